@@ -86,6 +86,7 @@ export type { Journal, JournalRestored, JournalStatus } from "./api/mesh/journal
 export type * from "./api/mesh/live-api.ts";
 export type * from "./api/mesh/log-api.ts";
 export type * from "./api/mesh/mesh-api.ts";
+export type { MeshWithKinds } from "./api/mesh/mesh-api.ts";
 export type * from "./api/mesh/mode-api.ts";
 export type {
   FrameTransport,
@@ -106,6 +107,22 @@ export type * from "./api/mesh/threat-api.ts";
 export type * from "./api/mesh/trace-api.ts";
 export type * from "./api/mesh/trust-api.ts";
 export type * from "./api/mesh/why-api.ts";
+export type {
+  AgentHandle,
+  CallOptions,
+  NamedAccess,
+  OneWayHandle,
+  OneWayOptions,
+} from "./api/named/handle.ts";
+export { type Action, defineKind, type Kind, type ValidatedAction } from "./api/named/kind.ts";
+export type { KindContext, Register, Schedule, ScheduledCall } from "./api/named/kind-context.ts";
+export type {
+  ActionOutline,
+  KindCounts,
+  KindOutline,
+  NamedAgents,
+} from "./api/named/named-agents.ts";
+export type { StandardSchema } from "./api/named/standard-schema.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/serve-mesh.ts";
 export type { ArrivalTime } from "./coordination/arrival-time.ts";
 export type { Kpi } from "./coordination/kpi.ts";

@@ -1,4 +1,5 @@
 import type { AgentCell } from "./cell.ts";
+import { TurnEnd } from "./turn-end.ts";
 
 /** True for what can be awaited. */
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
@@ -37,8 +38,9 @@ class Suspension {
     this.#cell = cell;
     this.#slot = slot;
     // A native promise settles only once. A second callback would resume the turn that has reused this object.
-    const own = promise instanceof Promise ? promise : Promise.resolve(promise);
-    then.call(own, this.#onValue, this.#onError);
+    if (promise instanceof Promise) then.call(promise, this.#onValue, this.#onError);
+    else if (promise instanceof TurnEnd) promise.onSettled(this.#onValue, this.#onError);
+    else then.call(Promise.resolve(promise), this.#onValue, this.#onError);
   }
 
   #settle(value: unknown, error: unknown): void {

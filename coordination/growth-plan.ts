@@ -4,7 +4,7 @@
  *     add:     free slots in used clusters, least loaded sectors first ──▶ new clusters in the smallest sectors
  *     remove:  the newest agents ──▶ whole clusters, each sector's last first
  */
-import type { Topology } from "./topology.ts";
+import { isNamedRow, type Topology } from "./topology.ts";
 
 /** What the plans read. */
 export interface PlacesView {
@@ -162,7 +162,8 @@ function vacantOf(
   const first = cluster * agentsPerCluster;
   const vacant: number[] = [];
   for (let agent = first; agent < first + agentsPerCluster; agent++)
-    if (agent >= from && agent < to && view.isVacant(agent)) vacant.push(agent);
+    if (agent >= from && agent < to && view.isVacant(agent) && !isNamedRow(view.topology, agent))
+      vacant.push(agent);
   return vacant;
 }
 

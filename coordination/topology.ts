@@ -9,7 +9,7 @@
  *     agent
  *
  * A mesh that can grow reserves the last clusters of every sector. Their slots exist, vacant, from the start, so later
- * agents already have addresses and no address ever changes.
+ * agents already have addresses and no address ever changes. The clusters of named agents come after those.
  */
 import { wholeNumber } from "./check.ts";
 import { type ClassShares, classCounts, dealClasses } from "./class-mix.ts";
@@ -38,6 +38,8 @@ export interface TopologyOptions {
    * sector. Default 0: no growth.
    */
   readonly growth?: number;
+  /** Rows for named agents, rounded up like `growth`. `createMesh` sets it from `maxActive`. Default 0. */
+  readonly named?: number;
   /** Shares of the impedance classes. Default: the `allocation` of each class in `IMPEDANCE_CLASSES`. */
   readonly classes?: ClassShares;
   /** The class index of each slot in index order, instead of shares. Used to reproduce another mesh. */
@@ -45,7 +47,10 @@ export interface TopologyOptions {
 }
 
 /** The options that reproduce a topology, apart from its classes. */
-export type TopologySize = Required<Omit<TopologyOptions, "total" | "classes" | "classOf">>;
+export type TopologySize = Required<
+  Omit<TopologyOptions, "total" | "named" | "classes" | "classOf">
+> &
+  Pick<TopologyOptions, "named">;
 
 /** Size and index space of a mesh; frozen, the same on every thread. */
 export interface Topology {
@@ -60,6 +65,8 @@ export interface Topology {
   readonly agentsPerSector: number;
   /** Agent slots reserved for growth, as whole clusters in every sector. */
   readonly growth: number;
+  /** Agent slots for named agents, as the last clusters of every sector. */
+  readonly named: number;
   /** Agent slots in the whole mesh, including vacant ones: indices 0 to `agents` − 1. */
   readonly agents: number;
   /** Index of the first cluster lead. */
@@ -84,12 +91,15 @@ export function createTopology(options: TopologyOptions = {}): Topology {
   const factor = (name: keyof Shape): number =>
     wholeNumber(name, shape[name] ?? DEFAULT_SHAPE[name], 1, MAX_SHAPE[name]);
   const sectors = factor("sectors");
-  const startingClusters = factor("clustersPerSector");
+  const wantedNamed = wholeNumber("named", options.named ?? 0, 0, MAX_AGENTS);
+  const isOnlyNamed = wantedNamed > 0 && shape.clustersPerSector === 0;
+  const startingClusters = isOnlyNamed ? 0 : factor("clustersPerSector");
   const agentsPerCluster = factor("agentsPerCluster");
   const spawnCapacity = wholeNumber("spawnCapacity", options.spawnCapacity ?? 4_096, 0, 1_000_000);
   const wanted = wholeNumber("growth", options.growth ?? 0, 0, 1_000_000);
   const reserved = Math.ceil(wanted / agentsPerCluster / sectors);
-  const clustersPerSector = startingClusters + reserved;
+  const namedClusters = Math.ceil(wantedNamed / agentsPerCluster / sectors);
+  const clustersPerSector = startingClusters + reserved + namedClusters;
   const clusters = sectors * clustersPerSector;
   const agents = wholeNumber(
     reserved > 0
@@ -108,6 +118,7 @@ export function createTopology(options: TopologyOptions = {}): Topology {
     clusters,
     agentsPerSector: clustersPerSector * agentsPerCluster,
     growth: sectors * reserved * agentsPerCluster,
+    named: sectors * namedClusters * agentsPerCluster,
     agents,
     leadBase: agents,
     coordinatorBase: agents + clusters,
@@ -117,15 +128,27 @@ export function createTopology(options: TopologyOptions = {}): Topology {
     rows: orchestrator + 1 + spawnCapacity,
     classOf:
       options.classOf === undefined
-        ? classesOf(sectors, [startingClusters, reserved], agentsPerCluster, options.classes)
+        ? classesOf(
+            sectors,
+            [startingClusters, reserved, namedClusters],
+            agentsPerCluster,
+            options.classes,
+          )
         : givenClasses(options.classOf, agents),
   });
 }
 
 /** The size of a topology. */
 export function topologySize(topology: Topology): TopologySize {
-  const { sectors, startingClusters, agentsPerCluster, spawnCapacity, growth } = topology;
-  return { sectors, clustersPerSector: startingClusters, agentsPerCluster, spawnCapacity, growth };
+  const { sectors, startingClusters, agentsPerCluster, spawnCapacity, growth, named } = topology;
+  const size = {
+    sectors,
+    clustersPerSector: startingClusters,
+    agentsPerCluster,
+    spawnCapacity,
+    growth,
+  };
+  return named === 0 ? size : { ...size, named };
 }
 
 /** Formats a size for display. */
@@ -133,13 +156,31 @@ export function sizeInWords(size: TopologySize): string {
   const { sectors, clustersPerSector, agentsPerCluster, spawnCapacity, growth } = size;
   const agents = `${sectors} × ${clustersPerSector} × ${agentsPerCluster} agents`;
   const reserve = growth === 0 ? "" : `, ${growth} places for growth`;
-  return `${agents}${reserve} and ${spawnCapacity} slots for children`;
+  const named = size.named ? `, ${size.named} rows for named agents (maxActive)` : "";
+  return `${agents}${reserve}${named} and ${spawnCapacity} slots for children`;
 }
 
 /** Whether this slot has an agent when the mesh starts, that is, it is not in a reserved cluster. */
 export function isOccupiedAtStart(topology: Topology, agent: number): boolean {
   const within = agent % topology.agentsPerSector;
   return within < topology.startingClusters * topology.agentsPerCluster;
+}
+
+/** Whether a row is one of those that named agents use in turn. */
+export function isNamedRow(
+  { agents, agentsPerSector, named, sectors }: Topology,
+  row: number,
+): boolean {
+  return named > 0 && row < agents && row % agentsPerSector >= agentsPerSector - named / sectors;
+}
+
+/** A sector's rows for named agents; `to` is exclusive. */
+export function namedRowsOf(
+  { agentsPerSector, named, sectors }: Topology,
+  sector: number,
+): { readonly from: number; readonly to: number } {
+  const to = (sector + 1) * agentsPerSector;
+  return { from: to - named / sectors, to };
 }
 
 function givenClasses(classOf: Uint8Array, agents: number): Uint8Array {
@@ -152,7 +193,7 @@ function givenClasses(classOf: Uint8Array, agents: number): Uint8Array {
 /** Assigns classes to the starting and reserved slots separately, so that a reserve changes no agent's class. */
 function classesOf(
   sectors: number,
-  [starting, reserved]: readonly [number, number],
+  [starting, reserved, named]: readonly [number, number, number],
   agentsPerCluster: number,
   shares: ClassShares | undefined,
 ): Uint8Array {
@@ -164,12 +205,13 @@ function classesOf(
       classCounts(sectors * clusters * agentsPerCluster, shares),
     );
   const there = deal(starting);
-  if (reserved === 0) return there;
+  if (reserved + named === 0) return there;
   const spare = deal(reserved);
   const [mine, more] = [starting * agentsPerCluster, reserved * agentsPerCluster];
-  const classOf = new Uint8Array(there.length + spare.length);
+  // Named agents run in the process, and keep class 0, the fastest.
+  const classOf = new Uint8Array(there.length + spare.length + sectors * named * agentsPerCluster);
   for (let sector = 0; sector < sectors; sector++) {
-    const at = sector * (mine + more);
+    const at = sector * (mine + more + named * agentsPerCluster);
     classOf.set(there.subarray(sector * mine, (sector + 1) * mine), at);
     classOf.set(spare.subarray(sector * more, (sector + 1) * more), at + mine);
   }

@@ -137,6 +137,13 @@ export class WaitEdges {
     return this.target === target && (this.version & 1) === 1 && this.#end(edge, this.version);
   }
 
+  /** Points the live edge from `asker` to `from` at `to`; this thread owns both. False if there is no such edge. */
+  retarget(asker: number, edge: number, from: number, to: number): boolean {
+    if (this.#checked(edge) === NO_EDGE || !this.read(asker, edge) || (this.version & 1) === 0)
+      return false;
+    return Atomics.compareExchange(this.#words, this.#wordOf(edge) + TARGET, from, to) === from;
+  }
+
   /** First edge of an actor's list, or NO_EDGE. */
   first(actor: number): number {
     return this.#checked(Atomics.load(this.#words, actor) - 1);

@@ -78,6 +78,14 @@ export class WaitGraph {
   }
 
   /**
+   * Records that an ask that was sent to `from` has been passed on to `to`; this thread owns both. Like {@link add}, it
+   * may close a cycle. Returns false if the wait was abandoned or never tracked.
+   */
+  retarget(asker: number, edge: number, from: number, to: number): boolean {
+    return this.#edges.retarget(asker, edge, from, to);
+  }
+
+  /**
    * The shortest cycle of waits from `asker` through `target` back to `asker`, as its actors in order, starting with
    * `asker`. Undefined if there is none within 64 steps and 1,024 actors. Call after {@link add}.
    */

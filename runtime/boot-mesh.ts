@@ -4,17 +4,20 @@ import { topologyFrom } from "../persistence/freeze/cut-topology.ts";
 import { openJournal } from "../persistence/journal/journal.ts";
 import { systemClock } from "../platform/clock.ts";
 import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
+import { withNamedRows } from "./config/named-topology.ts";
 import { readOptions } from "./config/options.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
 import { ThreadedMesh } from "./mesh.ts";
 import { surveyModules } from "./modules/module-survey.ts";
+import type { NamedParts } from "./named-agents.ts";
 
 /** See `createMesh`. */
-export async function bootMesh(options: MeshOptions): Promise<Mesh> {
+export async function bootMesh(given: MeshOptions): Promise<Mesh> {
   // First, because a misspelled option may be the cause of an error below.
-  for (const text of unknownOptions(options))
+  for (const text of unknownOptions(given))
     process.emitWarning(text, { code: "MESH_UNKNOWN_OPTION" });
-  const settings = readOptions(options);
+  const settings = readOptions(given);
+  const options = withNamedRows(given);
   const modules = await surveyModules(settings, topologyFrom(options), options.signal);
   const behaviors = modules.map(({ behavior }) => behavior);
   const capabilities = createCapabilityTable(
@@ -27,17 +30,22 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
   const from = journal?.cut ?? options.from;
   const all = from === undefined ? options : { ...options, from };
   let mesh: ThreadedMesh;
+  let named: NamedParts | undefined;
   try {
     // After opening the journal, whose lock guarantees that no other mesh is using the keys.
     if (settings.trust !== "off" && settings.dataDir !== undefined)
       await renewEndedKeys(settings.dataDir, process.env, systemClock.nowMs());
+    if (options.kinds !== undefined)
+      named = await (await import("./named-agents.ts")).openNamed(settings, modules);
     mesh = new ThreadedMesh(settings, all, {
-      modules,
+      modules: named?.modules ?? modules,
+      named,
       capabilities: capabilities.names,
       journal,
       multiNode,
     });
   } catch (error) {
+    await named?.store.close();
     await journal?.stop();
     throw error;
   }

@@ -1,7 +1,8 @@
 import { existsSync } from "node:fs";
 import { workerData } from "node:worker_threads";
 import { MeshError } from "../api/actor/errors.ts";
-import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
+import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
+import type { UntypedKinds } from "../api/named/handle.ts";
 import { codeUrl } from "../platform/package-files.ts";
 
 /**
@@ -15,6 +16,20 @@ import { codeUrl } from "../platform/package-files.ts";
  * await using mesh = await createMesh({ agent: new URL("./counter.js", import.meta.url), topology: { sectors: 10 } });
  * const answer = await mesh.ask("sector-1/cluster-1/agent-1", { add: 2 });
  */
+export function createMesh(options: MeshOptions & { readonly kinds?: undefined }): Promise<Mesh>;
+/**
+ * Starts a mesh with named agents. Give it the type of their module, and calls are checked and their results inferred.
+ * Rejects with MESH_KINDS_MODULE if the module cannot be loaded or exports no kind.
+ *
+ * @example
+ * import type * as kinds from "./kinds.ts";
+ * await using mesh = await createMesh<typeof kinds>({ kinds: new URL("./kinds.js", import.meta.url) });
+ * await mesh.get("lamp", "porch").flash("red");
+ */
+export function createMesh<Kinds = UntypedKinds>(
+  options: MeshOptions & { readonly kinds: string | URL },
+): Promise<MeshWithKinds<Kinds>>;
+export function createMesh(options: MeshOptions): Promise<Mesh>;
 export async function createMesh(options: MeshOptions): Promise<Mesh> {
   options?.signal?.throwIfAborted();
   checkNotBundled();
@@ -42,7 +57,7 @@ function checkNotBundled(): void {
 
 /** Every worker imports the agent module, so each would start another mesh, without end. */
 function checkNotInAgentModule(): void {
-  if (workerData?.meshTrial === undefined) return;
+  if (workerData?.meshTrial === undefined && !(Symbol.for("mesh-30k.worker") in globalThis)) return;
   throw new MeshError(
     "MESH_AGENT_MODULE",
     "createMesh was called while an agent module loaded. Every worker loads that module: put the call inside " +

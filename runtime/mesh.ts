@@ -1,5 +1,6 @@
 import { resolve, resolveRef } from "../actors/cell.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
+import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
@@ -51,6 +52,7 @@ import type { Threats } from "../api/mesh/threat-api.ts";
 import type { Traces } from "../api/mesh/trace-api.ts";
 import type { Trust } from "../api/mesh/trust-api.ts";
 import type { Why } from "../api/mesh/why-api.ts";
+import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
 import { addressOf } from "../coordination/address.ts";
 import type { AgentImpedance } from "../coordination/agent-impedance.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
@@ -59,6 +61,7 @@ import type { Kpis } from "../coordination/kpis.ts";
 import type { ClusterSummary, GlobalStats, SectorSummary } from "../coordination/summary.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
+import type { NamedClient } from "../named/client.ts";
 import type * as MultiNode from "../nodes/node-layer.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
@@ -81,6 +84,7 @@ import { MainServices } from "./main-services.ts";
 import type { MainModule } from "./modules/behavior-modules.ts";
 import { ModuleVersions } from "./modules/module-versions.ts";
 import { Reloads } from "./modules/reloads.ts";
+import type { NamedParts } from "./named-agents.ts";
 import { checkStarted } from "./start-check.ts";
 import { AdapterServices } from "./workers/adapter-services.ts";
 import { untilBooted } from "./workers/boot.ts";
@@ -97,6 +101,8 @@ export interface MeshParts {
   readonly modules: readonly MainModule[];
   readonly capabilities: readonly string[];
   readonly journal: MeshJournal | undefined;
+  /** Only with `options.kinds`. */
+  readonly named: NamedParts | undefined;
   /** The multi-node code; loaded only if `options.nodes` is set. */
   readonly multiNode: typeof MultiNode | undefined;
 }
@@ -109,6 +115,7 @@ export class ThreadedMesh implements Mesh {
   readonly agentOptions: unknown;
   readonly audits: AuditStore | undefined;
   readonly journal: MeshJournal | undefined;
+  readonly named: NamedClient | undefined;
   readonly #plan: MeshPlan;
   readonly #recentLog = recentLogMemory();
   readonly #mainServices: MainServices;
@@ -134,7 +141,7 @@ export class ThreadedMesh implements Mesh {
   constructor(
     settings: Settings,
     options: MeshOptions,
-    { modules, capabilities, journal, multiNode }: MeshParts,
+    { modules, capabilities, journal, multiNode, named }: MeshParts,
   ) {
     this.journal = journal;
     this.topology = settings.topology;
@@ -179,6 +186,7 @@ export class ThreadedMesh implements Mesh {
     trust?.nodes.revoked.lead(this.#mainServices.dispatcher.view.routes);
     const { losses, conflicts, nodes: endpoint } = this.#mainServices;
     this.audits = conflicts.audits;
+    this.named = named?.client(this.#mainServices);
     const versions = new ModuleVersions(settings.modules, settings.dataDir, log);
     this.#pool = new ShardPool(
       this.#plan,
@@ -373,6 +381,11 @@ export class ThreadedMesh implements Mesh {
     return this.#mainServices.stats();
   }
 
+  get(kind: string, key: string, options?: CallOptions | OneWayOptions): unknown {
+    if (this.named !== undefined) return this.named.get(kind, key, options);
+    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.get");
+  }
+
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
     return this.#services.actors.tell(target, message, options);
   }
@@ -523,8 +536,11 @@ export class ThreadedMesh implements Mesh {
     this.#mainServices.guards.close();
     await this.nodes?.leave(deadlineMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
-    if (!this.#mainServices.freezer.standsStill)
-      await drain(this.#mainServices, systemClock.nowMs() + deadlineMs);
+    if (!this.#mainServices.freezer.standsStill) {
+      const endMs = systemClock.nowMs() + deadlineMs;
+      await drain(this.#mainServices, endMs);
+      if (this.dataDir !== undefined) await this.named?.stop(endMs - systemClock.nowMs());
+    }
     // Before the shards stop: a waiting message that found capacity now would be accepted but never handled.
     this.#mainServices.dispatcher.outbox.abandon();
     this.#signal?.removeEventListener("abort", this.#abort);
@@ -535,6 +551,7 @@ export class ThreadedMesh implements Mesh {
     await this.#pool.stop(STOP_GRACE_MS);
     haltMain(this.#mainServices);
     await this.#duty;
+    await this.named?.store.close();
     const unsaved = await this.journal?.stop(this.#mainServices.dispatcher.journal);
     await this.nodes?.close();
     await this.#desks.close();

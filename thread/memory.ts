@@ -140,8 +140,8 @@ export function createMemory(
   const registry = new SharedArrayBuffer(registryBytes(topology.rows));
   const { state, waitsOn } = createRegistry(registry, topology.rows);
   waitsOn.fill(-1);
-  // Mark the growth reserve as vacant before any worker starts its agents.
-  for (let agent = 0; topology.growth > 0 && agent < topology.agents; agent++)
+  // Mark the growth reserve and the named rows as vacant before any worker starts its agents.
+  for (let agent = 0; topology.growth + topology.named > 0 && agent < topology.agents; agent++)
     if (!isOccupiedAtStart(topology, agent)) state[agent] = VACANT_SEAT;
   const seats = new SharedArrayBuffer(roleTableBytes(topology));
   new RoleTable(seats, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);

@@ -9,6 +9,8 @@ import type { AskOptions, SendOptions, TellOptions } from "../actor/context.ts";
 import type { Receipt } from "../actor/receipt.ts";
 import type { ActorRef, Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
+import type { NamedAccess, UntypedKinds } from "../named/handle.ts";
+import type { NamedAgents } from "../named/named-agents.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
 import type { BreakerOptions, CircuitEvent, Circuits, OpenCircuits } from "./circuit-api.ts";
 import type { Conflicts, HumanInbox, Quarantine } from "./conflict-api.ts";
@@ -284,6 +286,8 @@ export interface Mesh extends AsyncDisposable {
   readonly modules: readonly string[];
   /** The options that the modules were configured with. */
   readonly agentOptions: unknown;
+  /** Its named agents; absent without `kinds`. */
+  readonly named?: NamedAgents | undefined;
   /** The mesh-wide status, on any node. With `node`, only this node's counts, for callers that sum over nodes. */
   status(of?: "mesh" | "node"): MeshStatus;
   stats(): GlobalStats;
@@ -488,11 +492,20 @@ export interface MeshOptions {
   /**
    * The agents' code: the URL or path of a module whose default export is a behavior, a built-in kind (`{ http: { url }
    * }`), one of these per class (`{ CLASS_A_EDGE: …, default: … }`), or a function that returns one for an address.
+   * Required unless there are `kinds`.
    */
-  readonly agent:
+  readonly agent?:
     | AgentSource
     | AgentsByClass
-    | ((address: string, impedanceClass: ImpedanceClass) => AgentSource);
+    | ((address: string, impedanceClass: ImpedanceClass) => AgentSource)
+    | undefined;
+  /** Named agents: the URL or path of a module whose exports are made by `defineKind`. */
+  readonly kinds?: string | URL | undefined;
+  /**
+   * Named agents that can be in memory at once, 1 to 1,000,000; the mesh adds some rows because names spread unevenly.
+   * When they are all in use, the least recently used agent is unloaded. Default 30,000.
+   */
+  readonly maxActive?: number;
   /** Passed to the `configure(options)` export of each module that has no options of its own. Must be cloneable. */
   readonly agentOptions?: unknown;
   /** Default: that of `from`, or else 100 sectors of 10 clusters of 30 agents. */
@@ -508,7 +521,8 @@ export interface MeshOptions {
   /**
    * How messages, answers and snapshots are copied. `exact` copies them as `structuredClone` does (Map, Set, typed
    * arrays, Error, RegExp), and throws UnsupportedValueError for what it cannot copy. The default, `convert`, turns a
-   * Map into a plain object, a Set into an array and so on, and warns at the first such conversion.
+   * Map into a plain object, a Set into an array and so on, and warns at the first such conversion. With `kinds`, the
+   * default is `exact`.
    */
   readonly values?: ValueMode;
   /** Encoded bytes of one message. Default 64 KiB. */
@@ -570,4 +584,9 @@ export interface MeshOptions {
   readonly seed?: number;
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: MeshEvents["progress"]) => void;
+}
+
+/** A mesh that was created with `kinds`. `Kinds` is the type of their module. */
+export interface MeshWithKinds<Kinds = UntypedKinds> extends Mesh, NamedAccess<Kinds> {
+  readonly named: NamedAgents;
 }

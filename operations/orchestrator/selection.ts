@@ -6,7 +6,13 @@ import { CapableAgents } from "../../coordination/capable-agents.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
 import type { Registry } from "../../coordination/registry.ts";
 import type { RouteMarks } from "../../coordination/routes.ts";
-import { clusterOf, kindOf, sectorOf, type Topology } from "../../coordination/topology.ts";
+import {
+  clusterOf,
+  isNamedRow,
+  kindOf,
+  sectorOf,
+  type Topology,
+} from "../../coordination/topology.ts";
 import { countSkips, describeSkips, unroutable } from "./skips.ts";
 
 /** Indices [from, to) of agents. */
@@ -47,7 +53,7 @@ export class Selector {
     this.#capabilities = capabilities;
   }
 
-  /** The agents that a selection names, without vacant places; see {@link selectAgents}. */
+  /** The agents that a selection names, without named agents and vacant places; see {@link selectAgents}. */
   named(selection: string | undefined): Iterable<number> {
     const named = selectAgents(this.#topology, this.#registry, this.#capabilities, selection);
     return this.#occupied(named);
@@ -60,7 +66,8 @@ export class Selector {
 
   *#occupied(agents: Iterable<number>): Iterable<number> {
     const { state } = this.#registry;
-    for (const agent of agents) if (state[agent] !== VACANT_SEAT) yield agent;
+    for (const agent of agents)
+      if (state[agent] !== VACANT_SEAT && !isNamedRow(this.#topology, agent)) yield agent;
   }
 
   /**

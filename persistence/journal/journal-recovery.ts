@@ -154,9 +154,11 @@ export function cutOfJournal(
   nowMs: number,
 ): Cut {
   const { topology } = mesh as JournalMesh;
-  const { rows, agents } = createTopology(topology);
+  const { rows, agents, named, orchestrator } = createTopology(topology);
+  // Calls of named agents are addressed to coordinators.
+  const targets = named > 0 ? orchestrator : agents;
   const messages = messagesOf(live)
-    .filter(({ target }) => target < agents)
+    .filter(({ target }) => target < targets)
     .map((message) => ({
       ...message,
       sender: message.sender < agents ? message.sender : -1,

@@ -9,7 +9,7 @@ import {
   type ImpedanceClass,
   impedanceClassName,
 } from "../../coordination/impedance-class.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 
 /** Built-in agent kinds; `adapters/` has a module for each. */
@@ -39,18 +39,34 @@ interface Module {
   readonly options: unknown;
 }
 
-/** Parses the `agent` option. Throws InvalidOptionError when it names no module. */
+/** Parses the `agent` and `kinds` options. Throws InvalidOptionError when one names no module. */
 export function readModules(options: MeshOptions, topology: Topology): AgentModules {
+  if (options.kinds === undefined) return readFixedModules(options, topology);
+  const named = { kinds: moduleUrl(options.kinds, "kinds") };
+  if (topology.startingClusters === 0)
+    return { modules: [namedUrl()], moduleOptions: [named], moduleOf: undefined };
+  const fixed = readFixedModules(options, topology);
+  const placeOf = fixed.moduleOf ?? new Uint16Array(topology.agents);
+  for (let sector = 0; sector < topology.sectors; sector++) {
+    const { from, to } = namedRowsOf(topology, sector);
+    placeOf.fill(fixed.modules.length, from, to);
+  }
+  const modules = [...fixed.modules, namedUrl()];
+  return { modules, moduleOptions: [...fixed.moduleOptions, named], moduleOf: placeOf };
+}
+
+function readFixedModules(options: MeshOptions, topology: Topology): AgentModules {
   const { agent, agentOptions } = options;
   if (isSource(agent)) {
     const { url, options: own } = moduleOf(agent, options);
     return { modules: [url], moduleOptions: [own], moduleOf: undefined };
   }
-  const sourceOf = typeof agent === "function" ? agent : byClass(agent, topology);
+  const sourceOf = typeof agent === "function" ? agent : byClass(agent as AgentsByClass, topology);
   const places = new Map<string, number>();
   const modules: Module[] = [];
   const placeOf = new Uint16Array(topology.agents);
   for (let index = 0; index < topology.agents; index++) {
+    if (isNamedRow(topology, index)) continue;
     const source = sourceOf(
       addressOf(topology, index),
       impedanceClassName(topology.classOf[index]),
@@ -92,7 +108,10 @@ function byClass(agents: AgentsByClass, topology: Topology): SourceOf {
       `${EXPECTED}; a class is one of ${[...CLASSES].join(", ")}`,
     );
   for (const [index, { name }] of IMPEDANCE_CLASSES.entries()) {
-    if ((agents[name] ?? agents.default) === undefined && topology.classOf.includes(index))
+    if (
+      (agents[name] ?? agents.default) === undefined &&
+      topology.classOf.some((each, row) => each === index && !isNamedRow(topology, row))
+    )
       throw new InvalidOptionError(
         `agent.${name}`,
         undefined,
@@ -131,6 +150,11 @@ function kindUrl(kind: string): string {
   return codeUrl(`adapters/${kind}/${kind}-agent.ts`).href;
 }
 
+/** The URL of the module that runs the rows of named agents. */
+function namedUrl(): string {
+  return codeUrl("named/named-agent.ts").href;
+}
+
 /** Whether a module is a user's file rather than a built-in kind. */
 export function isUsersFile(url: string): boolean {
   return url.startsWith("file:") && !isReadyMade(url);
@@ -138,7 +162,7 @@ export function isUsersFile(url: string): boolean {
 
 /** Whether a module is built into the package. */
 export function isReadyMade(url: string): boolean {
-  return [...KINDS, "isolated"].some((kind) => kindUrl(kind) === url);
+  return url === namedUrl() || [...KINDS, "isolated"].some((kind) => kindUrl(kind) === url);
 }
 
 /** Whether a module is a built-in kind whose agents may be people, or replay people's timing. */
@@ -146,10 +170,10 @@ export function canBePeople(url: string): boolean {
   return url === kindUrl("human") || url === kindUrl("trace");
 }
 
-function moduleUrl(agent: string | URL): string {
+function moduleUrl(agent: string | URL, field = "agent"): string {
   if (agent instanceof URL) return agent.href;
   if (typeof agent !== "string" || agent === "") {
-    throw new InvalidOptionError("agent", agent, "the URL or path of a module");
+    throw new InvalidOptionError(field, agent, "the URL or path of a module");
   }
   return /^(file|data|node|https?):/.test(agent) ? agent : pathToFileURL(resolvePath(agent)).href;
 }

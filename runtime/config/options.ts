@@ -17,6 +17,7 @@ import { MAX_PAYLOAD_BYTES } from "../../thread/memory.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../trust/lanes/trust-plan.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { MAX_CUSTODY_BYTES } from "./custody-size.ts";
+import { withNamedRows } from "./named-topology.ts";
 
 /** Options with every default filled in. */
 export interface Settings extends AgentModules {
@@ -53,15 +54,15 @@ const POLICIES: readonly OverflowPolicy[] = ["block", "drop-oldest", "drop-newes
 /** Checks options and fills in defaults; InvalidOptionError names the field, its value and what was expected. */
 export function readOptions(options: MeshOptions): Settings {
   if (typeof options !== "object" || options === null) {
-    throw new InvalidOptionError("options", options, "an object with at least `agent`");
+    throw new InvalidOptionError("options", options, "an object with at least `agent` or `kinds`");
   }
-  const topology = named("topology", options.topology, () => createTopology(topologyFrom(options)));
-  const workers = number(
-    "workers",
-    options.workers ?? Math.min(availableParallelism(), topology.sectors),
-    1,
-    254,
+  const topology = named("topology", options.topology, () =>
+    createTopology(topologyFrom(withNamedRows(options))),
   );
+  const wanted = options.workers ?? Math.min(availableParallelism(), topology.sectors);
+  // The user chooses the sectors only of a fixed topology.
+  const most = topology.startingClusters === 0 ? topology.sectors : Number.POSITIVE_INFINITY;
+  const workers = Math.min(number("workers", wanted, 1, 254), most);
   if (workers > topology.sectors) {
     throw new InvalidOptionError(
       "workers",
@@ -102,7 +103,11 @@ export function readOptions(options: MeshOptions): Settings {
     checkpointMs: number("checkpointMs", options.checkpointMs ?? 1000, 10, 3_600_000),
     watch: readWatch(options.watch),
     trust: oneOf("trust", options.trust ?? "nodes", TRUST_LEVELS),
-    values: oneOf("values", options.values ?? "convert", VALUE_MODES),
+    values: oneOf(
+      "values",
+      options.values ?? (topology.named > 0 ? "exact" : "convert"),
+      VALUE_MODES,
+    ),
     log: oneOf("log", options.log ?? "info", LOG_LEVELS),
     logBodies: oneOf("logBodies", options.logBodies ?? false, [true, false]),
     seed: number("seed", options.seed ?? systemSeed(), 0, Number.MAX_SAFE_INTEGER),

@@ -14,6 +14,8 @@ interface NameTree {
 
 const NAMES: Names<MeshOptions> = {
   agent: true,
+  kinds: true,
+  maxActive: true,
   agentOptions: true,
   topology: {
     total: true,
@@ -22,6 +24,7 @@ const NAMES: Names<MeshOptions> = {
     agentsPerCluster: true,
     spawnCapacity: true,
     growth: true,
+    named: true,
     classes: true,
     classOf: true,
   },

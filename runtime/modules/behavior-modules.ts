@@ -1,14 +1,12 @@
-import { isMainThread } from "node:worker_threads";
 import { type BehaviorCatalog, behaviorKey, type Origin } from "../../actors/resource-snapshots.ts";
 import { type Behavior, checkOnFailure } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { enableSourceMaps, loadErrorText } from "../../platform/load-error.ts";
+import { loadErrorText } from "../../platform/load-error.ts";
 import { createLog } from "../../platform/log.ts";
-import { exportsOf } from "../../platform/module-exports.ts";
-import { loadTypeScript } from "../../platform/source-loader.ts";
+import { importUserModule } from "../../platform/user-module.ts";
 import type { AgentModules } from "../config/agent-modules.ts";
 
 /** Creates a thread's behaviors. Rejects with MeshError when a module cannot be imported or has no behavior. */
@@ -86,28 +84,8 @@ export async function importAhead(urls: readonly string[]): Promise<void> {
   await Promise.allSettled(urls.map(importModule));
 }
 
-async function importModule(url: string): Promise<AgentModule> {
-  // Not on main, where the host program decides how its stack traces look.
-  if (!isMainThread) enableSourceMaps();
-  try {
-    if (/\.[mc]?ts$/.test(new URL(url).pathname)) await loadTypeScript();
-    return exportsOf(await import(url)) as AgentModule;
-  } catch (cause) {
-    throw new MeshError(
-      "MESH_AGENT_MODULE",
-      `agent: cannot import ${url}: ${loadErrorText(cause)}${fixHint(cause)}`,
-      { cause },
-    );
-  }
-}
-
-/** Node's errors for `import`, `export` and `import.meta` in a file that it treats as CommonJS. */
-const ES_SYNTAX = /outside a module$|^Unexpected token 'export'$/;
-
-/** A hint for an ES module inside a CommonJS package, which is what `npm init` creates. */
-function fixHint(cause: unknown): string {
-  if (!(cause instanceof SyntaxError) || !ES_SYNTAX.test(cause.message)) return "";
-  return '; its package.json does not say "type": "module": npm pkg set type=module';
+function importModule(url: string): Promise<AgentModule> {
+  return importUserModule(url, "agent");
 }
 
 function behaviorOf(url: string, module: AgentModule, options: unknown, host: AgentHost): Behavior {

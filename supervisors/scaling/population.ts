@@ -2,7 +2,7 @@ import { addressOf } from "../../coordination/address.ts";
 import { NOT_STARTED, VACANT_SEAT } from "../../coordination/agent-state.ts";
 import { runsOf } from "../../coordination/growth-plan.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
-import { isOccupiedAtStart, topologySize } from "../../coordination/topology.ts";
+import { isNamedRow, isOccupiedAtStart, topologySize } from "../../coordination/topology.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { PopulationFile } from "./population-file.ts";
@@ -49,8 +49,10 @@ export class Population {
     if (runs === undefined && (topology.growth > 0 || file?.size !== undefined)) this.#keep();
   }
 
+  /** Whether no agent of the fixed topology is in this slot. */
   isVacant(agent: number): boolean {
-    return this.#ports.view.registry.state[agent] === VACANT_SEAT;
+    const { registry, topology } = this.#ports.view;
+    return registry.state[agent] === VACANT_SEAT || isNamedRow(topology, agent);
   }
 
   /** Whether an agent exists but gets no traffic, because it is joining or leaving. */
@@ -64,7 +66,7 @@ export class Population {
   }
 
   get vacant(): number {
-    return this.#count((agent) => this.isVacant(agent));
+    return this.#count((agent) => this.isVacant(agent)) - this.#ports.view.topology.named;
   }
 
   /** The agents added since the start, newest first. */
@@ -130,12 +132,11 @@ export class Population {
 
   /** Whether a sector has exactly its initial agents. */
   isAsAtStart(sector: number): boolean {
-    const { topology, registry } = this.#ports.view;
+    const { topology } = this.#ports.view;
     const from = sector * topology.agentsPerSector;
     // Called once a second for each of a node's sectors.
     for (let agent = from; agent < from + topology.agentsPerSector; agent++)
-      if (isOccupiedAtStart(topology, agent) === (registry.state[agent] === VACANT_SEAT))
-        return false;
+      if (isOccupiedAtStart(topology, agent) === this.isVacant(agent)) return false;
     return true;
   }
 

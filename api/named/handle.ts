@@ -1,0 +1,83 @@
+import type { Priority } from "../actor/context.ts";
+import type { Kind } from "./kind.ts";
+import type { SchemaInput } from "./standard-schema.ts";
+
+/** Options of `get`; they apply to every call through the handle. */
+export interface CallOptions {
+  /** The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000. */
+  readonly timeoutMs?: number;
+  /** Rejects the call with the signal's reason. A waiting call is dropped; a running action's `ctx.signal` aborts. */
+  readonly signal?: AbortSignal;
+  /** Default 1. */
+  readonly priority?: Priority;
+  readonly oneWay?: false;
+}
+
+/** Options of `get` for calls that do not wait for their action. An error of the action makes a dead letter. */
+export interface OneWayOptions {
+  readonly oneWay: true;
+  /** Default 1. */
+  readonly priority?: Priority;
+}
+
+/** The arguments that a caller passes to an action. */
+export type ArgumentsOf<Action> = Action extends (ctx: never, ...args: infer Args) => unknown
+  ? Args
+  : Action extends { readonly input: infer Schema }
+    ? undefined extends SchemaInput<Schema>
+      ? [input?: SchemaInput<Schema>]
+      : [input: SchemaInput<Schema>]
+    : never;
+
+/** The value that a call of an action resolves to. */
+export type ResultOf<Action> = Action extends (...args: never[]) => infer Result
+  ? Awaited<Result>
+  : Action extends { run(...args: never[]): infer Result }
+    ? Awaited<Result>
+    : never;
+
+/** A named agent as its caller sees it: one method for each action of its kind. */
+export type AgentHandle<Of extends Kind> = {
+  readonly [Name in keyof Of["actions"]]: (
+    ...args: ArgumentsOf<Of["actions"][Name]>
+  ) => Promise<ResultOf<Of["actions"][Name]>>;
+};
+
+/** A handle whose methods return `Sent` instead of the action's result. */
+export type OneWayHandle<Of extends Kind, Sent> = {
+  readonly [Name in keyof Of["actions"]]: (...args: ArgumentsOf<Of["actions"][Name]>) => Sent;
+};
+
+/** The names of the kinds among a module's exports. */
+export type KindName<Kinds> = {
+  [Name in keyof Kinds & string]: Kinds[Name] extends Kind ? Name : never;
+}[keyof Kinds & string];
+
+/** The kind that a module exports under a name. */
+export type KindAt<Kinds, Name extends keyof Kinds> = Extract<Kinds[Name], Kind>;
+
+/** Any kind with any actions: the types of a mesh whose kinds the compiler was not given. */
+export type UntypedKinds = Record<
+  string,
+  // biome-ignore lint/suspicious/noExplicitAny: callers without types must be able to use results
+  Kind<unknown, Record<string, (ctx: never, ...args: unknown[]) => any>>
+>;
+
+/** Access to named agents from outside the mesh. `Kinds` is the type of the kinds' module. */
+export interface NamedAccess<Kinds = UntypedKinds> {
+  /** A handle whose calls resolve once they are accepted: with a `dataDir`, once they are on disk. */
+  get<Name extends KindName<Kinds>>(
+    kind: Name,
+    key: string,
+    options: OneWayOptions,
+  ): OneWayHandle<KindAt<Kinds, Name>, Promise<void>>;
+  /**
+   * A handle of the agent `kind:key`, which its first call creates. A call rejects with what the action threw. Throws
+   * MESH_UNKNOWN_KIND, and InvalidOptionError unless `key` is Unicode text of at most 512 bytes.
+   */
+  get<Name extends KindName<Kinds>>(
+    kind: Name,
+    key: string,
+    options?: CallOptions,
+  ): AgentHandle<KindAt<Kinds, Name>>;
+}

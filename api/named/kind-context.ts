@@ -1,0 +1,94 @@
+import type { ActorContext, TellOptions } from "../actor/context.ts";
+import type { Target } from "../actor/ref.ts";
+import type {
+  AgentHandle,
+  CallOptions,
+  KindAt,
+  KindName,
+  OneWayHandle,
+  OneWayOptions,
+} from "./handle.ts";
+import type { Kind } from "./kind.ts";
+
+/**
+ * Declare `kinds` here to pass a kind's name to `ctx.get` in TypeScript.
+ *
+ * @example
+ * declare module "mesh-30k" {
+ *   interface Register { kinds: typeof import("./kinds.ts") }
+ * }
+ */
+// biome-ignore lint/suspicious/noEmptyInterface: users extend it by declaration merging
+export interface Register {}
+
+type Registered = Register extends { kinds: infer Kinds } ? Kinds : Record<never, never>;
+
+/** A call that an agent has scheduled for itself. */
+export interface ScheduledCall {
+  readonly id: number;
+  readonly action: string;
+  readonly args: readonly unknown[];
+  /** When it runs next, ms since the epoch. */
+  readonly dueMs: number;
+  /** Absent for a call that runs once. */
+  readonly everyMs?: number;
+}
+
+/**
+ * Schedules calls of the agent's own actions. They are saved with the state and wake an unloaded agent. An agent may
+ * have 1,000; one more throws MESH_SCHEDULE_LIMIT. `after`, `at` and `every` return an id for `cancel`.
+ */
+export interface Schedule<Name = string> {
+  /** Runs the action once after `delayMs`. If it throws, it is retried five times, after 1, 2, 4, 8 and 16 s. */
+  after(delayMs: number, action: Name, ...args: unknown[]): number;
+  /** Like `after`, at a date or at ms since the epoch. */
+  at(time: Date | number, action: Name, ...args: unknown[]): number;
+  /** Runs the action every `periodMs` (≥ 1), skipping missed periods. Repeating the same call adds no second one. */
+  every(periodMs: number, action: Name, ...args: unknown[]): number;
+  /** Cancels one call by its id, or all calls of an action. Returns how many. */
+  cancel(idOrAction: number | Name): number;
+  /** The scheduled calls, earliest first. */
+  list(): ScheduledCall[];
+}
+
+/**
+ * What an action gets. An action is a transaction: its changes to `state` and `schedule`, `destroy`, its one-way calls
+ * and its tells all take effect when it returns, and none does if it throws. Using those after the action has ended
+ * throws MESH_ACTION_ENDED.
+ */
+export interface KindContext<State = unknown, Name = string>
+  extends Pick<
+    ActorContext,
+    "envelope" | "signal" | "clock" | "random" | "log" | "ask" | "waitsFor" | "measured"
+  > {
+  readonly kind: string;
+  readonly key: string;
+  /** `kind:key` */
+  readonly address: string;
+  /** Change it or replace it. Saved as `structuredClone` copies it, up to 16 MiB (MESH_STATE_TOO_LARGE). */
+  state: State;
+  readonly schedule: Schedule<Name>;
+  /** A handle whose calls belong to this action's transaction: each is delivered once, or not at all if it throws. */
+  get<Of extends Kind>(kind: Of, key: string, options: OneWayOptions): OneWayHandle<Of, void>;
+  get<Of extends KindName<Registered>>(
+    kind: Of,
+    key: string,
+    options: OneWayOptions,
+  ): OneWayHandle<KindAt<Registered, Of>, void>;
+  /**
+   * A handle of another agent. Its calls leave at once and are not rolled back with this action. A call that would
+   * deadlock rejects with MESH_ASK_CYCLE.
+   */
+  get<Of extends Kind>(kind: Of, key: string, options?: CallOptions): AgentHandle<Of>;
+  get<Of extends KindName<Registered>>(
+    kind: Of,
+    key: string,
+    options?: CallOptions,
+  ): AgentHandle<KindAt<Registered, Of>>;
+  /** Sends to an agent of the fixed topology when the action returns; durably by default if there is a `dataDir`. */
+  tell<M>(target: Target<M>, message: M, options?: TellOptions): void;
+  /** Resolves after `delayMs`; rejects at the call's deadline. Other calls to this agent wait meanwhile. */
+  sleep(delayMs: number): Promise<void>;
+  /** Deletes the state and the schedule when the action returns. The next call creates the agent again. */
+  destroy(): void;
+}

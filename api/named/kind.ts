@@ -1,0 +1,100 @@
+import { InvalidOptionError } from "../actor/errors.ts";
+import type { KindContext } from "./kind-context.ts";
+import type { SchemaOutput } from "./standard-schema.ts";
+
+/** Identifies a kind even when its module has imported another copy of this package. */
+const BRAND = Symbol.for("mesh-30k.kind");
+const FIELDS: readonly string[] = ["state", "actions", "idleMs", "version", "migrate"];
+/** A handle with a `then` method would be awaited as a promise. */
+const RESERVED_ACTIONS: readonly string[] = ["then", "constructor", "__proto__"];
+const MAX_VERSION = 2 ** 32 - 1;
+
+/** A kind of named agent, made by {@link defineKind}. Its name is the name under which its module exports it. */
+export interface Kind<State = unknown, Actions = unknown> {
+  /** Creates the state of a new agent. */
+  readonly state: (key: string) => State;
+  readonly actions: Actions;
+  /** An agent without calls for this long is saved and unloaded, ms. Default 60,000; Infinity for never. */
+  readonly idleMs?: number;
+  /** The version of the state's layout, from 1. Default 1. */
+  readonly version?: number;
+  /**
+   * Converts a state that was stored under the earlier version `from`. If it throws, the stored state is kept and the
+   * agent's calls fail with MESH_STATE_UNREADABLE.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: the types of earlier versions no longer exist
+  readonly migrate?: (old: any, from: number) => NoInfer<State>;
+}
+
+/** An action: a function of the context and the caller's arguments. `Name` is the union of the kind's actions. */
+export type Action<State, Name = string> = (
+  ctx: KindContext<State, Name>,
+  ...args: never[]
+) => unknown;
+
+/** An action with one argument, which is validated first. An invalid one fails with MESH_INVALID_INPUT. */
+export interface ValidatedAction<State, Name, Schema> {
+  /** A Standard Schema, such as one of Zod or Valibot. */
+  readonly input: Schema;
+  run(ctx: KindContext<State, Name>, input: SchemaOutput<Schema>): unknown;
+}
+
+/** Gives each action the types of its `ctx` and input. `Schemas` is inferred: by action, its `input`. */
+export type ActionsOf<State, Schemas> = {
+  [Name in keyof Schemas]:
+    | Action<State, keyof Schemas>
+    | ValidatedAction<State, keyof Schemas, Schemas[Name]>;
+};
+
+/**
+ * Declares a kind of named agent. Export it from the module that `createMesh({ kinds })` names. Throws
+ * InvalidOptionError for an invalid definition.
+ *
+ * @example
+ * export const counter = defineKind({
+ *   state: () => ({ count: 0 }),
+ *   actions: { add: (ctx, amount: number) => (ctx.state.count += amount) },
+ * });
+ */
+export function defineKind<State, Schemas, Actions>(
+  definition: Kind<State, Actions & ActionsOf<State, Schemas>>,
+): Kind<State, Actions>;
+export function defineKind(definition: Kind): Kind {
+  if (typeof definition !== "object" || definition === null)
+    throw invalid("definition", definition, "an object with `state` and `actions`");
+  const { state, actions, idleMs = 0, version = 1, migrate } = definition;
+  const unknown = Object.keys(definition).find((field) => !FIELDS.includes(field));
+  if (unknown !== undefined) throw invalid("field", unknown, `one of ${FIELDS.join(", ")}`);
+  if (typeof state !== "function")
+    throw invalid("state", state, "a function that returns a new state, such as () => ({})");
+  if (typeof idleMs !== "number" || !(idleMs >= 0))
+    throw invalid("idleMs", idleMs, "ms from 0 up, or Infinity");
+  if (!Number.isInteger(version) || version < 1 || version > MAX_VERSION)
+    throw invalid("version", version, "a whole number from 1 up");
+  if (migrate !== undefined && typeof migrate !== "function")
+    throw invalid("migrate", migrate, "a function (old, from) => state");
+  if (typeof actions !== "object" || actions === null)
+    throw invalid("actions", actions, "an object of functions");
+  for (const [name, action] of Object.entries(actions)) checkAction(name, action);
+  return Object.defineProperty({ ...definition }, BRAND, { value: true });
+}
+
+/** Whether a value was made by {@link defineKind}. */
+export function isKind(value: unknown): value is Kind {
+  return typeof value === "object" && value !== null && BRAND in value;
+}
+
+function checkAction(name: string, action: unknown): void {
+  if (RESERVED_ACTIONS.includes(name))
+    throw invalid("actions", name, `a name other than ${RESERVED_ACTIONS.join(", ")}`);
+  if (typeof action === "function") return;
+  const { input, run } = Object(action);
+  if (typeof run !== "function")
+    throw invalid(`actions.${name}`, action, "a function, or { input, run }");
+  if (typeof input?.["~standard"]?.validate !== "function")
+    throw invalid(`actions.${name}.input`, input, "a Standard Schema, such as z.string()");
+}
+
+function invalid(field: string, value: unknown, expected: string): InvalidOptionError {
+  return new InvalidOptionError(`defineKind: ${field}`, value, expected);
+}

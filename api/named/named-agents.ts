@@ -1,0 +1,44 @@
+import type { CallOptions, NamedAccess, OneWayOptions } from "./handle.ts";
+
+/** What a thread that does not load the kinds' module knows of an action. */
+export interface ActionOutline {
+  /** It is a generator. */
+  readonly stream: boolean;
+  /** It has an `input` schema. */
+  readonly validated: boolean;
+}
+
+/** A kind and its actions. */
+export interface KindOutline {
+  readonly name: string;
+  readonly version: number;
+  readonly actions: Readonly<Record<string, ActionOutline>>;
+}
+
+/** The agents of one kind. An agent that was loaded from the store is in both counts. */
+export interface KindCounts {
+  /** In memory on this node. */
+  readonly active: number;
+  /** In the store. A new agent gets there when it is unloaded, or by `flush`. */
+  readonly stored: number;
+}
+
+/** The named agents of a mesh, for tools that do not know the kinds' types. A name is `kind:key`. */
+export interface NamedAgents extends NamedAccess {
+  readonly kinds: readonly KindOutline[];
+  /** Calls an action as a handle does. Also rejects with MESH_UNKNOWN_KIND and MESH_UNKNOWN_ACTION. */
+  call(
+    name: string,
+    action: string,
+    args?: readonly unknown[],
+    options?: CallOptions | OneWayOptions,
+  ): Promise<unknown>;
+  /** The row that the agent has now, which is a ref; −1 if it is not active on this node. */
+  rowOf(name: string): number;
+  /** The name of the agent in a row; undefined if there is none. */
+  nameOf(row: number): string | undefined;
+  /** By kind, including stored kinds that the module no longer exports. */
+  counts(): Promise<Record<string, KindCounts>>;
+  /** Writes this node's active agents to the store. Durability does not need it: the journal has their changes. */
+  flush(): Promise<void>;
+}

@@ -1,0 +1,259 @@
+import { isThenable } from "../actors/awaiting-turns.ts";
+import type { AgentCell } from "../actors/cell.ts";
+import { TurnEnd } from "../actors/turn-end.ts";
+import { describeError, summaryOf } from "../api/actor/error-details.ts";
+import { MeshError, PayloadTooLargeError } from "../api/actor/errors.ts";
+import { isRefusal, refuse } from "../api/actor/refusal.ts";
+import { ready } from "../api/actor/result.ts";
+import { FRAME_TYPE, FrameKind, frameKind } from "../mailbox/frame.ts";
+import { SLOT_DEATHS, SLOT_FRAME } from "../mailbox/layout.ts";
+import type { Activation } from "./activation.ts";
+import { type Call, errorReply, isCall, resultReply } from "./calls.ts";
+import type { KindEntry } from "./catalog.ts";
+import type { Committer, PendingCommit } from "./committer.ts";
+import { ActionContext, type ContextParts } from "./context.ts";
+import type { Loader } from "./loader.ts";
+import { hashOf, sectorOfHash } from "./names.ts";
+import { afterFailure, afterRun, isRetried } from "./schedule-table.ts";
+import { unknownAction } from "./stubs.ts";
+import { type NamedThread, pause, retryDelayMs } from "./thread.ts";
+import { Transaction } from "./transaction.ts";
+import type { Wakeups } from "./wakeups.ts";
+
+/** Delay before a commit that found no capacity is tried again, ms. */
+const CAPACITY_RETRY_MS = 1;
+/** Failed loads that a thread logs. A wrong `migrate` fails for every agent. */
+const LOGGED_LOADS = 10;
+
+/** The dependencies of {@link ActionRunner}. */
+export interface RunnerParts extends ContextParts {
+  readonly loader: Loader;
+  readonly committer: Committer;
+  readonly wakeups: Wakeups;
+}
+
+/**
+ * Runs the turns of named agents: loads the agent, runs one action as a transaction, and commits or rolls back. An
+ * error of the action is the caller's, so nothing here throws to the supervisor.
+ *
+ * Each step returns the turn's outcome, or a {@link TurnEnd} if it has to wait.
+ */
+export class ActionRunner {
+  readonly #parts: RunnerParts;
+  readonly #thread: NamedThread;
+  #failedLoads = 0;
+
+  constructor(parts: RunnerParts) {
+    this.#parts = parts;
+    this.#thread = parts.thread;
+  }
+
+  /** The `receive` of named rows. */
+  receive(activation: Activation, message: unknown, cell: AgentCell): unknown {
+    const { kind, name } = activation;
+    this.#parts.committer.endRead(activation, cell);
+    if (!isCall(message))
+      return refuse("MESH_NOT_A_CALL", `${name} takes only calls: use mesh.get`);
+    if (kind === undefined || (message[0] !== name && message[0] !== kind.name))
+      return this.#misdirected(activation, message, cell);
+    activation.usedMs = this.#thread.nowMs;
+    activation.isLeaving = false;
+    if (activation.isLoaded) return this.#run(activation, kind, message, cell);
+    return this.#after(
+      cell,
+      this.#fromStore(cell, () => this.#parts.loader.load(activation, kind)),
+      () => {
+        this.#parts.wakeups.arm(activation);
+        return this.#run(activation, kind, message, cell);
+      },
+      (error) => this.#unloadable(activation, message, cell, error),
+    );
+  }
+
+  /** A call that was sent to a row, such as a replayed dead letter, may find another agent there. */
+  #misdirected({ name, kind }: Activation, call: Call, cell: AgentCell): unknown {
+    const [wanted] = call;
+    if (kind === undefined || !wanted.includes(":") || this.#frameKind(cell) !== FrameKind.TELL)
+      return refuse("MESH_WRONG_AGENT", `the call is for ${wanted}, and its row has ${name}`);
+    const { coordinatorBase, sectors } = this.#thread.view.topology;
+    const durable = this.#thread.journal !== undefined;
+    cell.tell(coordinatorBase + sectorOfHash(hashOf(wanted), sectors), call, { durable });
+    return undefined;
+  }
+
+  #unloadable(activation: Activation, call: Call, cell: AgentCell, error: unknown): unknown {
+    if (++this.#failedLoads <= LOGGED_LOADS)
+      this.#log(activation, call, error, "a named agent could not be loaded");
+    return this.#errorOutcome(cell, error);
+  }
+
+  #run(activation: Activation, kind: KindEntry, call: Call, cell: AgentCell): unknown {
+    const transaction = new Transaction(activation, kind, cell);
+    if (call.length === 1) return this.#runScheduled(transaction);
+    return this.#runAction(transaction, call, call);
+  }
+
+  /** Runs the earliest scheduled call if it is due. It leaves the schedule in the same commit as its effects. */
+  #runScheduled(transaction: Transaction): unknown {
+    const { activation, cell } = transaction;
+    const { view, ports, plan } = this.#thread;
+    const nowMs = ports.clock.nowMs();
+    const wake: Call = [activation.name];
+    activation.wokenMs = 0;
+    if (activation.record === undefined || activation.dueMs > nowMs) {
+      this.#parts.wakeups.arm(activation);
+      return undefined;
+    }
+    // Otherwise a call that kills its worker would stay due, and do so without end.
+    if (view.custody.words[cell.slot + SLOT_DEATHS] >= Math.max(1, plan.maxDeliveries - 1))
+      return this.#fail(transaction, wake, new Error("its worker died while it ran"));
+    const [{ action, args }] = activation.schedule.calls;
+    transaction.schedule = afterRun(activation.schedule, nowMs);
+    const decoded = this.#parts.codec.decode(args) as unknown[];
+    return this.#runAction(transaction, [activation.name, action, ...decoded], wake);
+  }
+
+  /** `message` is what the turn received: `call`, or the wake that made it run. */
+  #runAction(transaction: Transaction, call: Call, message: Call): unknown {
+    const { activation, kind, cell } = transaction;
+    let result: unknown;
+    try {
+      const action = kind.actions.get(call[1] as string);
+      if (action === undefined) throw unknownAction(kind.outline, call[1]);
+      if (activation.record === undefined) this.#parts.loader.create(activation, kind);
+      const ctx = new ActionContext(this.#parts, transaction);
+      result = call.length === 3 ? action(ctx, call[2]) : action(ctx, ...call.slice(2));
+    } catch (error) {
+      return this.#fail(transaction, message, error);
+    }
+    if (!isThenable(result)) return this.#commit(transaction, message, result);
+    return this.#after(
+      cell,
+      result,
+      (value) => this.#commit(transaction, message, value),
+      (error) => this.#fail(transaction, message, error),
+    );
+  }
+
+  #commit(transaction: Transaction, message: Call, result: unknown): unknown {
+    const { activation, cell } = transaction;
+    transaction.isOver = true;
+    activation.usedMs = this.#thread.nowMs;
+    try {
+      if (isRefusal(result)) throw result;
+      const outcome = this.#resultOutcome(cell, result);
+      const pending = this.#parts.committer.commit(transaction);
+      return pending === undefined ? outcome : this.#commitLater(pending, message, outcome);
+    } catch (error) {
+      return this.#fail(transaction, message, error);
+    }
+  }
+
+  #commitLater(pending: PendingCommit, message: Call, outcome: unknown): TurnEnd {
+    const { transaction } = pending;
+    const { cell } = transaction;
+    const { committer } = this.#parts;
+    const end = new TurnEnd();
+    const commit = async (): Promise<void> => {
+      await this.#fromStore(cell, () => committer.saveBody(pending));
+      while (cell.alive && !committer.retry(pending)) {
+        const fault = this.#thread.journal?.fault;
+        if (fault !== undefined && this.#frameKind(cell) !== FrameKind.TELL) throw fault;
+        await pause(this.#thread, CAPACITY_RETRY_MS);
+      }
+      end.settleWith(() => outcome);
+    };
+    commit().catch((error) =>
+      end.settleWith(() => cell.alive && this.#fail(transaction, message, error)),
+    );
+    return end;
+  }
+
+  /** Rolls back, and gives the error to the caller, the dead letters or the schedule. */
+  #fail(transaction: Transaction, message: Call, error: unknown): unknown {
+    const { activation, kind, cell, hasState } = transaction;
+    transaction.isOver = true;
+    activation.usedMs = this.#thread.nowMs;
+    if (hasState) activation.rollBack();
+    this.#parts.committer.endRead(activation, cell);
+    if (message.length > 1) {
+      if (this.#frameKind(cell) === FrameKind.TELL)
+        this.#log(activation, message, error, "a one-way call failed, and is a dead letter");
+      return this.#errorOutcome(cell, error);
+    }
+    const { schedule } = activation;
+    const [failed] = schedule.calls;
+    const fate = isRetried(failed) || failed.everyMs > 0 ? "will run again" : "is dropped";
+    this.#log(
+      activation,
+      [activation.name, failed.action],
+      error,
+      `a scheduled call failed, and ${fate}`,
+    );
+    const next = new Transaction(activation, kind, cell);
+    next.schedule = afterFailure(schedule, this.#thread.ports.clock.nowMs());
+    // Not as a wake: if this commit fails too, the call stays due.
+    return this.#commit(next, [activation.name, failed.action], undefined);
+  }
+
+  /** Throws if the caller could not be sent the result, which must be known before the commit. */
+  #resultOutcome(cell: AgentCell, result: unknown): unknown {
+    const kind = this.#frameKind(cell);
+    if (result === undefined || kind === FrameKind.TELL) return undefined;
+    if (typeof result === "number" || typeof result === "boolean") return ready(result);
+    const { codec, plan } = this.#thread;
+    const reply = kind === FrameKind.ASK ? resultReply(result) : result;
+    const bytes = codec.encode(reply, "answer");
+    if (bytes > plan.maxPayloadBytes) throw new PayloadTooLargeError(bytes, plan.maxPayloadBytes);
+    return ready(reply);
+  }
+
+  #errorOutcome(cell: AgentCell, error: unknown): unknown {
+    if (this.#frameKind(cell) === FrameKind.ASK)
+      return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
+    const { code, name, message } = describeError(error);
+    return refuse(String(code || name || "Error").slice(0, 100), message);
+  }
+
+  /** A caller gets the store's error. A one-way call has no caller, and waits until the store is back. */
+  async #fromStore(cell: AgentCell, work: () => Promise<void>): Promise<void> {
+    for (let failures = 0; ; failures++) {
+      try {
+        return await work();
+      } catch (error) {
+        const isOutage = error instanceof MeshError && error.code === "MESH_STORE";
+        if (!isOutage || !cell.alive || this.#frameKind(cell) !== FrameKind.TELL) throw error;
+        cell.waitsFor(error.message);
+        await pause(this.#thread, retryDelayMs(failures));
+      }
+    }
+  }
+
+  /** Continues the turn when `promise` settles, unless the incarnation has ended. */
+  #after(
+    cell: AgentCell,
+    promise: PromiseLike<unknown>,
+    onValue: (value: unknown) => unknown,
+    onError: (error: unknown) => unknown,
+  ): TurnEnd {
+    const end = new TurnEnd();
+    const { freezeBarrier } = this.#thread;
+    const resume = (step: (settled: unknown) => unknown, settled: unknown): void =>
+      freezeBarrier.whenGoing(() => end.settleWith(() => (cell.alive ? step(settled) : undefined)));
+    Promise.resolve(promise).then(
+      (value) => resume(onValue, value),
+      (error) => resume(onError, error),
+    );
+    return end;
+  }
+
+  #frameKind({ slot }: AgentCell): number {
+    return frameKind(this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+  }
+
+  #log({ name }: Activation, [, action]: Call, error: unknown, text: string): void {
+    const details = describeError(error);
+    const fields = { actor: name, action, error: summaryOf(details), stack: details.stack };
+    this.#thread.ports.log.warn(fields, text);
+  }
+}

@@ -1,0 +1,116 @@
+import type { TimerId } from "../thread/timer-wheel.ts";
+import type { KindEntry } from "./catalog.ts";
+import { keyOfName } from "./names.ts";
+import { bodyAt, stateAt } from "./record.ts";
+import { NO_SCHEDULE, type ScheduleTable } from "./schedule-table.ts";
+import type { StateCodec } from "./state-codec.ts";
+
+/** Marks a state that has not been decoded from the record. A state may be any value, undefined included. */
+const UNDECODED = Symbol("undecoded");
+
+/** A named agent in memory: the runtime's state of its row, from its first call until it is unloaded or restarted. */
+export class Activation {
+  readonly row: number;
+  readonly name: string;
+  readonly key: string;
+  /** Undefined if the module no longer exports it; the agent is then only saved and unloaded. */
+  readonly kind: KindEntry | undefined;
+  readonly #codec: StateCodec;
+  /** The fields below are valid. Until then the agent's latest record is its snapshot, or else in the store. */
+  isLoaded = false;
+  /** The whole record as of the last action; undefined for an agent that is new or destroyed. */
+  record: Buffer | undefined = undefined;
+  /** What the row's snapshot is or would be: `record`, or its header if the body is in the store. */
+  snapshot: Buffer | undefined = undefined;
+  revision = 0;
+  /** When its earliest scheduled call is due, ms since the epoch. */
+  dueMs: number = Number.POSITIVE_INFINITY;
+  /** `record` was migrated, or has a first state that could not be made again: the next action commits it. */
+  mustCommit = false;
+  /** An action has succeeded, but nothing was committed or stored: the agent is stored when it is unloaded. */
+  isUnsaved = false;
+  /** The learned timing that the store has. */
+  profile: Uint8Array | undefined = undefined;
+  /** The cycle that last gave the journal its snapshot. */
+  writtenIn = 0;
+  /** When a call last began or ended, ms of the mesh clock. */
+  usedMs: number;
+  /** Above 0, it is not unloaded. */
+  pins = 0;
+  /** It is unloaded once it is saved, unless a call comes first. */
+  isLeaving = false;
+  /** The timer for `dueMs`; 0 for none. */
+  timer: TimerId = 0;
+  /** When it was last sent a wake call that it has not handled yet, ms; 0 for never. */
+  wokenMs = 0;
+  #state: unknown = UNDECODED;
+  #schedule: ScheduleTable | undefined = undefined;
+
+  constructor(
+    row: number,
+    name: string,
+    kind: KindEntry | undefined,
+    codec: StateCodec,
+    nowMs: number,
+  ) {
+    this.row = row;
+    this.name = name;
+    this.key = keyOfName(name);
+    this.kind = kind;
+    this.#codec = codec;
+    this.usedMs = nowMs;
+  }
+
+  /** The live state, which the running action may have changed. Needs a `record`. */
+  get state(): unknown {
+    if (this.#state === UNDECODED) {
+      const record = this.record as Buffer;
+      this.#state = this.#codec.decode(record.subarray(stateAt(record)));
+    }
+    return this.#state;
+  }
+
+  set state(state: unknown) {
+    this.#state = state;
+  }
+
+  /** The committed schedule. Needs a `record`. */
+  get schedule(): ScheduleTable {
+    if (this.#schedule === undefined) {
+      const bytes = this.scheduleBytes;
+      this.#schedule =
+        bytes.length === 0 ? NO_SCHEDULE : (this.#codec.decode(bytes) as ScheduleTable);
+    }
+    return this.#schedule;
+  }
+
+  /** The encoding of {@link schedule}. */
+  get scheduleBytes(): Uint8Array {
+    const record = this.record as Buffer;
+    return record.subarray(bodyAt(record), stateAt(record));
+  }
+
+  /** Keeps what must outlive a restart of the agent, until its record is loaded again. */
+  continueFrom({ dueMs, timer, pins, profile }: Activation): void {
+    Object.assign(this, { dueMs, timer, pins, profile });
+  }
+
+  /** Replaces the record. The live state is kept: see {@link rollBack}. */
+  setRecord(record: Buffer | undefined): void {
+    this.record = record;
+    this.#schedule = undefined;
+    if (record === undefined) this.rollBack();
+  }
+
+  /** Drops the live state; it is decoded from the record when it is next needed. */
+  rollBack(): void {
+    this.#state = UNDECODED;
+  }
+}
+
+// `inspect` shows the user's state.
+Object.defineProperty(Activation.prototype, Symbol.for("nodejs.util.inspect.custom"), {
+  value(this: Activation): unknown {
+    return this.record === undefined ? "(not loaded)" : this.state;
+  },
+});

@@ -1,0 +1,64 @@
+/** A call of a named agent, and its reply, as the payloads of an ordinary ask or tell. */
+import { describeError, reviveError } from "../api/actor/error-details.ts";
+import { MeshError, UndeliverableError } from "../api/actor/errors.ts";
+import type { Answer } from "../api/actor/result.ts";
+import { FRAME_DATA, FRAME_PAYLOAD } from "../mailbox/frame.ts";
+
+/**
+ * `[name, action, ...args]`. Without an action, it wakes the agent to run a scheduled call. With only a kind in place
+ * of the name, it is for whichever agent of that kind has the row that it is sent to.
+ */
+export type Call = readonly [name: string, action?: string, ...args: unknown[]];
+
+/** Default timeout of a call, ms. */
+export const CALL_TIMEOUT_MS = 30_000;
+/** Largest description of an error in a reply, bytes. */
+const MAX_ERROR_BYTES = 8192;
+
+/** Whether a message has the form of a call. */
+export function isCall(message: unknown): message is Call {
+  return Array.isArray(message) && typeof message[0] === "string";
+}
+
+/**
+ * The name in the frame at `word`, read without decoding the arguments. Undefined unless the payload is a plain
+ * MessagePack array that begins with a short string.
+ */
+export function peekName(words: Int32Array, bytes: Buffer, word: number): string | undefined {
+  const at = (word + FRAME_DATA) * 4;
+  if (words[word + FRAME_PAYLOAD] < 3 || (bytes[at] & 0xf0) !== 0x90) return undefined;
+  const marker = bytes[at + 1];
+  if ((marker & 0xe0) === 0xa0) return bytes.toString(undefined, at + 2, at + 2 + (marker & 31));
+  return marker === 0xd9 ? bytes.toString(undefined, at + 3, at + 3 + bytes[at + 2]) : undefined;
+}
+
+/** The reply for a result. Objects are wrapped, so that no result can be taken for an error. */
+export function resultReply(result: unknown): unknown {
+  return typeof result === "object" && result !== null ? { result } : result;
+}
+
+/** The reply for what an action threw, within `maxBytes`. */
+export function errorReply(thrown: unknown, maxBytes: number): unknown {
+  const room = Math.min(MAX_ERROR_BYTES, maxBytes - 64);
+  return { error: JSON.stringify(describeError(thrown, room)) };
+}
+
+/** The result in the answer to a call. Throws the action's error, or MESH_TIMEOUT. */
+export function resultOf(answer: Answer, [name, action]: Call): unknown {
+  if (answer.state === 1) {
+    const reply = answer.value as { result?: unknown; error?: string } | null;
+    if (typeof reply !== "object" || reply === null) return reply;
+    if (reply.error === undefined) return reply.result;
+    throw reviveError(JSON.parse(reply.error));
+  }
+  if (answer.state === -1) throw new UndeliverableError(name, answer.conflict.type);
+  const text = `${name} did not answer ${action} within ${Math.round(answer.waitedMs)} ms (timeoutMs); it may still have run`;
+  throw new MeshError("MESH_TIMEOUT", text);
+}
+
+/** An error of the runtime with the agent's name in place of the address of its row or sector. */
+export function withName(error: unknown, name: string): unknown {
+  if (error instanceof MeshError)
+    error.message = error.message.replace(/^sector-\d\S*/, () => name);
+  return error;
+}

@@ -1,0 +1,110 @@
+import { MeshError } from "../api/actor/errors.ts";
+import { isKind, type Kind } from "../api/named/kind.ts";
+import type { KindContext } from "../api/named/kind-context.ts";
+import type { KindOutline } from "../api/named/named-agents.ts";
+import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
+import { MAX_KIND_BYTES } from "./names.ts";
+import type { StateCodec } from "./state-codec.ts";
+
+const DEFAULT_IDLE_MS = 60_000;
+const KIND_NAME = /^[\p{L}_$][\p{L}\p{N}_$-]*$/u;
+/** Issues of one validation that its error lists. */
+const LISTED_ISSUES = 5;
+
+/** An action as the runtime calls it. */
+export type ActionFunction = (ctx: KindContext, ...args: unknown[]) => unknown;
+
+/** A kind with its name and defaults. */
+export interface KindEntry {
+  readonly name: string;
+  /** Position in the outline. */
+  readonly index: number;
+  readonly definition: Kind;
+  readonly version: number;
+  readonly idleMs: number;
+  readonly actions: ReadonlyMap<string, ActionFunction>;
+  readonly outline: KindOutline;
+  /** The encoded result of an earlier `state()`. A new state that equals it can be made again, and needs no write. */
+  readonly usualState: Uint8Array | undefined;
+}
+
+/** The kinds of a module. */
+export class Catalog {
+  readonly entries: readonly KindEntry[];
+  readonly #byName = new Map<string, KindEntry>();
+  readonly #byDefinition = new Map<unknown, KindEntry>();
+
+  /** Ignores exports that are not kinds. Throws MESH_KINDS_MODULE if there is none, or one has no usable name. */
+  constructor(exports: object, codec: StateCodec) {
+    const kinds = Object.entries(exports).filter(([, value]) => isKind(value));
+    if (kinds.length === 0)
+      throw invalid("it exports no kind; write `export const lamp = defineKind({ … })`");
+    this.entries = kinds.map(([name, kind], index) => entryOf(name, index, kind, codec));
+    for (const entry of this.entries) {
+      const twin = this.#byDefinition.get(entry.definition);
+      if (twin !== undefined)
+        throw invalid(`${twin.name} and ${entry.name} are one kind; call defineKind for each`);
+      this.#byName.set(entry.name, entry);
+      this.#byDefinition.set(entry.definition, entry);
+    }
+  }
+
+  /** The kind with this name or definition; undefined if the module does not export it. */
+  find(kind: unknown): KindEntry | undefined {
+    return typeof kind === "string" ? this.#byName.get(kind) : this.#byDefinition.get(kind);
+  }
+}
+
+function entryOf(name: string, index: number, definition: Kind, codec: StateCodec): KindEntry {
+  if (name === "default")
+    throw invalid("a default export has no name; write `export const lamp = defineKind({ … })`");
+  if (!KIND_NAME.test(name) || Buffer.byteLength(name) > MAX_KIND_BYTES)
+    throw invalid(`${JSON.stringify(name)} is not an identifier of up to ${MAX_KIND_BYTES} bytes`);
+  const { version = 1, idleMs = DEFAULT_IDLE_MS } = definition;
+  const given = definition.actions as Record<string, ActionFunction | Validated>;
+  const actions = new Map<string, ActionFunction>();
+  const outline = { name, version, actions: {} as Record<string, KindOutline["actions"][string]> };
+  for (const [action, value] of Object.entries(given)) {
+    const validated = typeof value !== "function";
+    const stream = /Generator/.test(Object.prototype.toString.call(validated ? value.run : value));
+    actions.set(action, validated ? withValidation(`${name}.${action}`, value) : value.bind(given));
+    outline.actions[action] = { stream, validated };
+  }
+  const usualState = sampleState(definition, codec);
+  return { name, index, definition, version, idleMs, actions, outline, usualState };
+}
+
+function sampleState({ state }: Kind, codec: StateCodec): Uint8Array | undefined {
+  // A function that takes the key is not called with an invented one.
+  if (state.length > 0) return undefined;
+  try {
+    return codec.copyOf((state as () => unknown)(), "state");
+  } catch {
+    // The first call of an agent reports it.
+    return undefined;
+  }
+}
+
+interface Validated {
+  readonly input: StandardSchema;
+  readonly run: ActionFunction;
+}
+
+function withValidation(label: string, action: Validated): ActionFunction {
+  const run = (ctx: KindContext, result: SchemaResult<unknown>): unknown => {
+    if (result.issues === undefined) return action.run(ctx, result.value);
+    const problems = result.issues.slice(0, LISTED_ISSUES).map(({ path = [], message }) => {
+      const keys = path.map((step) => String(typeof step === "object" ? step.key : step));
+      return `${["input", ...keys].join(".")}: ${message}`;
+    });
+    throw new MeshError("MESH_INVALID_INPUT", `${label}: ${problems.join("; ")}`);
+  };
+  return (ctx, input) => {
+    const result = action.input["~standard"].validate(input);
+    return result instanceof Promise ? result.then((each) => run(ctx, each)) : run(ctx, result);
+  };
+}
+
+function invalid(problem: string): MeshError {
+  return new MeshError("MESH_KINDS_MODULE", `kinds: ${problem}`);
+}

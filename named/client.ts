@@ -1,0 +1,165 @@
+import type { ControlSender } from "../actors/messaging/control-sender.ts";
+import type { AskOptions, TellOptions } from "../api/actor/context.ts";
+import { MeshError, UndeliverableError } from "../api/actor/errors.ts";
+import type { Log } from "../api/actor/ports.ts";
+import type { Receipt } from "../api/actor/receipt.ts";
+import type { KindCounts, KindOutline, NamedAgents } from "../api/named/named-agents.ts";
+import { sectorsOfShard } from "../coordination/placement.ts";
+import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
+import type { MeshPlan, ThreadView } from "../thread/memory.ts";
+import type { Call } from "./calls.ts";
+import { NameTable } from "./name-table.ts";
+import { keyOfName, kindOfName } from "./names.ts";
+import type { AgentStore } from "./store.ts";
+import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./stubs.ts";
+
+/** Time that a worker gets to write its agents to the store, ms. */
+const FLUSH_MS = 60_000;
+
+/** The main thread's services that named calls go through. */
+export interface NamedMain {
+  readonly dispatcher: {
+    readonly plan: MeshPlan;
+    readonly view: ThreadView;
+    readonly ports: { readonly log: Log };
+  };
+  readonly ingress: {
+    ask(target: number, message: unknown, options?: AskOptions): Promise<unknown>;
+  };
+  readonly requests: Pick<ControlSender, "ask">;
+  tell(target: number, message: unknown, options?: TellOptions): Receipt;
+}
+
+/** The dependencies of {@link NamedClient}. */
+export interface NamedClientOptions {
+  readonly main: NamedMain;
+  /** The memory of the mesh's `NameTable`. */
+  readonly table: SharedArrayBuffer;
+  readonly store: AgentStore;
+}
+
+/** Named agents from outside the mesh. Usable once a worker has started, which publishes the kinds. */
+export class NamedClient implements NamedAgents {
+  readonly table: NameTable;
+  readonly store: AgentStore;
+  readonly #main: NamedMain;
+  readonly #caller: Caller;
+  #kinds: readonly KindOutline[] = [];
+  #stubs: Stubs | undefined;
+
+  constructor({ main, table, store }: NamedClientOptions) {
+    this.table = new NameTable(table, main.dispatcher.view.topology);
+    this.store = store;
+    this.#main = main;
+    this.#caller = {
+      ask: (target, call, options) =>
+        main.ingress.ask(target, call, options) as ReturnType<Caller["ask"]>,
+      oneWay: (target, call, options) => this.#oneWay(target, call, options),
+    };
+  }
+
+  get kinds(): readonly KindOutline[] {
+    if (this.#kinds.length === 0) this.#kinds = this.table.outline;
+    return this.#kinds;
+  }
+
+  get(kind: string, key: string, options?: GetOptions): never {
+    this.#stubs ??= new Stubs(this.kinds, this.#main.dispatcher.view.topology);
+    return this.#stubs.get(this.#caller, kind, key, options) as never;
+  }
+
+  async call(
+    name: string,
+    action: string,
+    args: readonly unknown[] = [],
+    options?: GetOptions,
+  ): Promise<unknown> {
+    const outline = this.kinds.find((kind) => name.startsWith(`${kind.name}:`));
+    if (outline === undefined)
+      throw unknownKind(
+        name.includes(":") ? kindOfName(name) : `${name}:`,
+        this.kinds.map((kind) => kind.name),
+      );
+    if (!Object.hasOwn(outline.actions, action)) throw unknownAction(outline, action);
+    const handle: Record<string, (...args: unknown[]) => unknown> = this.get(
+      outline.name,
+      keyOfName(name),
+      options,
+    );
+    return handle[action](...args);
+  }
+
+  rowOf(name: string): number {
+    return this.table.rowOf(name);
+  }
+
+  nameOf(row: number): string | undefined {
+    return this.table.nameOf(row);
+  }
+
+  async counts(): Promise<Record<string, KindCounts>> {
+    const stored = new Map(Object.entries(await this.store.counts()));
+    const { topology } = this.#main.dispatcher.view;
+    const active = this.kinds.map(() => 0);
+    for (let sector = 0; sector < topology.sectors; sector++) {
+      const { from, to } = namedRowsOf(topology, sector);
+      for (let row = from; row < to; row++) {
+        const kind = this.table.kindOf(row);
+        if (kind >= 0) active[kind]++;
+      }
+    }
+    return Object.fromEntries([
+      ...[...stored].map(([name, count]) => [name, { active: 0, stored: count }]),
+      ...this.kinds.map(({ name }, i) => [
+        name,
+        { active: active[i], stored: stored.get(name) ?? 0 },
+      ]),
+    ]);
+  }
+
+  flush(): Promise<void> {
+    return this.#flush(false, FLUSH_MS);
+  }
+
+  /** Stops scheduled calls and flushes, within `timeoutMs`. Never rejects: the journal has what the store lacks. */
+  async stop(timeoutMs: number): Promise<void> {
+    if (timeoutMs <= 0) return;
+    await this.#flush(true, timeoutMs).catch((error: Error) => {
+      const text = "named agents stay in the journal until the next start";
+      this.#main.dispatcher.ports.log.warn({ error: error.message }, text);
+    });
+  }
+
+  async #flush(isFinal: boolean, timeoutMs: number): Promise<void> {
+    const { plan, view } = this.#main.dispatcher;
+    const { topology, placement } = view;
+    const workers = Array.from({ length: plan.threads - 1 }, async (_, i) => {
+      const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, i + 1);
+      let target = coordinatorOf(topology, from);
+      // Skip the sectors that run on other nodes.
+      while (target < coordinatorOf(topology, to) && placement[target] !== i + 1) target++;
+      if (target === coordinatorOf(topology, to)) return;
+      if (
+        (await this.#main.requests.ask(
+          target,
+          { verb: "flush-named", isFinal } as never,
+          timeoutMs,
+        )) === undefined
+      )
+        throw new MeshError(
+          "MESH_TIMEOUT",
+          `worker-${i + 1} did not store its agents within ${timeoutMs} ms`,
+        );
+    });
+    await Promise.all(workers);
+  }
+
+  async #oneWay(target: number, call: Call, { priority = 1 }: TellOptions): Promise<void> {
+    const durable = this.#main.dispatcher.plan.journal !== undefined;
+    const status = await this.#main.tell(target, call, { priority, durable });
+    if (status === "accepted") return;
+    const reason =
+      status === "dropped" ? "it is a dead letter" : "the mesh is overloaded or stopping";
+    throw new UndeliverableError(call[0], reason);
+  }
+}

@@ -1,0 +1,273 @@
+import type { AgentCell } from "../actors/cell.ts";
+import type { Behavior } from "../api/actor/behavior.ts";
+import { thrownMessage } from "../api/actor/error-details.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import { FRAME_BYTES } from "../mailbox/frame.ts";
+import { FULL } from "../mailbox/ring.ts";
+import type { Activation } from "./activation.ts";
+import { hashOf } from "./names.ts";
+import {
+  bodyAt,
+  createRecord,
+  MAX_STATE_BYTES,
+  setRevision,
+  stateAt,
+  withoutBody,
+} from "./record.ts";
+import { dueOf } from "./schedule-table.ts";
+import type { StateCodec } from "./state-codec.ts";
+import type { StoreAccess } from "./store.ts";
+import type { NamedThread } from "./thread.ts";
+import type { Transaction } from "./transaction.ts";
+import type { Wakeups } from "./wakeups.ts";
+import type { WriteBehind } from "./write-behind.ts";
+
+/** MessagePack's header of the binary that a record is in a snapshot, bytes. */
+const BINARY_HEADER_BYTES = 5;
+/** With this many sends waiting on the thread, or bytes of them, further ones might be shed or not be staged. */
+const MAX_WAITING_SENDS = 4096;
+const MAX_WAITING_SHARE = 1 / 16;
+/** Records up to this size use slots so small that custody's reserve always has one, bytes. */
+const SMALL_RECORD_BYTES = 256;
+const NOTHING = new Uint8Array(0);
+
+/** A commit that has to wait, for the store or for capacity. */
+export interface PendingCommit {
+  readonly transaction: Transaction;
+  /** The new whole record, and the snapshot that stands for it; undefined if there are only sends. */
+  readonly record: Buffer | undefined;
+  readonly snapshot: Buffer | undefined;
+}
+
+/** The dependencies of {@link Committer}. */
+export interface CommitterParts {
+  readonly thread: NamedThread;
+  readonly codec: StateCodec;
+  readonly store: StoreAccess;
+  readonly writeBehind: WriteBehind;
+  readonly wakeups: Wakeups;
+  /** The behavior of named rows, which takes no snapshot. */
+  readonly behavior: Behavior;
+}
+
+/**
+ * Commits transactions. It leaves the atomic part to the end of the turn, by choosing the behavior that the turn ends
+ * under, as `become` does. A change ends as a durable turn whose snapshot is the record; a read ends as a plain turn,
+ * and writes nothing. Capacity is checked first, so that the snapshot, the sends and the end of the turn share a cycle.
+ */
+export class Committer {
+  readonly #parts: CommitterParts;
+  readonly #thread: NamedThread;
+  readonly #codec: StateCodec;
+  readonly #maxSnapshotBytes: number;
+  /** Answers once the journal has everything so far on disk. */
+  readonly #waiting: Behavior;
+  readonly #writing: Behavior;
+  /** The latest cycle whose snapshots are on disk, and the latest for which that is being watched. */
+  #syncedCycle = 0;
+  #watchedCycle = 0;
+
+  constructor(parts: CommitterParts) {
+    const { thread, behavior } = parts;
+    this.#parts = parts;
+    this.#thread = thread;
+    this.#codec = parts.codec;
+    this.#maxSnapshotBytes = thread.plan.maxPayloadBytes - BINARY_HEADER_BYTES;
+    const durable = thread.journal !== undefined;
+    this.#waiting = { ...behavior, durable };
+    this.#writing = {
+      ...behavior,
+      durable,
+      snapshot: (state) => this.#snapshot(state as Activation),
+    };
+  }
+
+  /** Ends a turn that changes nothing. Its answer still waits for a change that it may have seen to reach the disk. */
+  endRead(activation: Activation, cell: AgentCell): void {
+    cell.behavior = activation.writtenIn > this.#syncedCycle ? this.#waiting : this.#parts.behavior;
+  }
+
+  /** Notes that the journal may not have the agent's snapshot on disk yet. */
+  watchDisk(activation: Activation): void {
+    const { journal, ledger } = this.#thread;
+    if (journal === undefined) return;
+    const { cycle } = ledger;
+    activation.writtenIn = cycle;
+    if (this.#watchedCycle === cycle) return;
+    this.#watchedCycle = cycle;
+    journal.onDisk(() => {
+      this.#syncedCycle = Math.max(this.#syncedCycle, cycle);
+    });
+  }
+
+  /**
+   * Commits, after which the turn must end without yielding; or returns what has to wait. Throws, with nothing
+   * committed, if the state cannot be encoded or is too large.
+   */
+  commit(transaction: Transaction): PendingCommit | undefined {
+    const { activation, hasState, newSchedule, isDestroying } = transaction;
+    const before = activation.record as Buffer;
+    const isRewritten = isDestroying || newSchedule !== undefined || activation.mustCommit;
+    let isChanged = isRewritten;
+    if (hasState && !isRewritten) {
+      const at = stateAt(before);
+      const length = this.#codec.encode(activation.state, "state");
+      isChanged = !this.#codec.equals(length, before, at);
+      // The usual change, a counter or a flag, fits into the record as it is.
+      if (isChanged && at + length === before.length && this.#fits(transaction, before)) {
+        this.#codec.copyTo(length, before, at);
+        setRevision(before, activation.revision + 1);
+        this.#apply(transaction, before, before);
+        return undefined;
+      }
+      if (isChanged) return this.#change(transaction, activation.scheduleBytes, length);
+    }
+    if (isChanged) return this.#rewrite(transaction);
+    if (transaction.sends === undefined || this.#fits(transaction, undefined)) {
+      this.#apply(transaction, undefined, undefined);
+      return undefined;
+    }
+    return { transaction, record: undefined, snapshot: undefined };
+  }
+
+  #rewrite(transaction: Transaction): PendingCommit | undefined {
+    const { activation, newSchedule, isDestroying } = transaction;
+    if (isDestroying) return this.#change(transaction, NOTHING, undefined);
+    const schedule =
+      newSchedule === undefined
+        ? activation.scheduleBytes
+        : this.#codec.copyOf(newSchedule, "schedule");
+    return this.#change(transaction, schedule, this.#codec.encode(activation.state, "state"));
+  }
+
+  /** The state's `length` bytes are in the codec's scratch buffer; undefined destroys the agent. */
+  #change(
+    transaction: Transaction,
+    schedule: Uint8Array,
+    length: number | undefined,
+  ): PendingCommit | undefined {
+    const { activation, kind, newSchedule } = transaction;
+    const { name } = activation;
+    for (const [part, bytes = 0] of [
+      ["state", length],
+      ["schedule", schedule.length],
+    ] as const) {
+      if (bytes <= MAX_STATE_BYTES) continue;
+      const text = `the ${part} of ${name} would be ${bytes} bytes, at most ${MAX_STATE_BYTES}; the earlier one is kept`;
+      throw new MeshError("MESH_STATE_TOO_LARGE", text);
+    }
+    const head = {
+      name,
+      version: kind.version,
+      revision: activation.revision + 1,
+      dueMs: length === undefined ? Number.POSITIVE_INFINITY : dueAfter(activation, newSchedule),
+    };
+    const record = createRecord(
+      head,
+      schedule,
+      length === undefined ? length : this.#codec.view(length),
+    );
+    if (this.#fits(transaction, record)) {
+      this.#apply(transaction, record, record);
+      return undefined;
+    }
+    const snapshot = record.length > this.#maxSnapshotBytes ? withoutBody(record) : record;
+    return { transaction, record, snapshot };
+  }
+
+  /** Writes the body of a large record to the store. Nothing refers to it until the commit. Rejects with MESH_STORE. */
+  async saveBody({ transaction, record, snapshot }: PendingCommit): Promise<void> {
+    if (record === undefined || record === snapshot) return;
+    const { name, revision } = transaction.activation;
+    try {
+      await this.#parts.store.saveBody(
+        name,
+        hashOf(name),
+        revision + 1,
+        record.subarray(bodyAt(record)),
+      );
+    } catch (cause) {
+      const text = `the state of ${name} could not be written to the store: ${thrownMessage(cause, 500)}`;
+      throw new MeshError("MESH_STORE", text, { cause });
+    }
+  }
+
+  /** Like {@link commit}, for what had to wait and has its body saved; false if it has to wait longer. */
+  retry({ transaction, record, snapshot }: PendingCommit): boolean {
+    if (!this.#fits(transaction, snapshot)) return false;
+    this.#apply(transaction, record, snapshot);
+    return true;
+  }
+
+  /** Whether custody, the journal's ring and the outbox can take this snapshot and the sends now. */
+  #fits({ sends }: Transaction, snapshot: Buffer | undefined): boolean {
+    const { journal, outbox, view, freezeBarrier } = this.#thread;
+    const bytes = (snapshot?.length ?? 0) + BINARY_HEADER_BYTES;
+    if (freezeBarrier.stands || bytes > this.#thread.plan.maxPayloadBytes) return false;
+    if (bytes > SMALL_RECORD_BYTES) {
+      const slot = view.custody.allocate(FRAME_BYTES + bytes, true);
+      if (slot === FULL) {
+        this.#parts.writeBehind.saveSnapshots();
+        return false;
+      }
+      view.custody.free(slot);
+    }
+    if (sends === undefined)
+      return journal === undefined || (journal.hasRoom && journal.fault === undefined);
+    const maxWaitingBytes = view.custody.bytes.length * MAX_WAITING_SHARE;
+    if (outbox.waiting > MAX_WAITING_SENDS || outbox.holdingBytes > maxWaitingBytes) return false;
+    if (journal === undefined) return true;
+    return (
+      journal.fault === undefined && journal.hasRoomFor([bytes, ...sends.map((send) => send.bytes)])
+    );
+  }
+
+  #apply(transaction: Transaction, record: Buffer | undefined, snapshot: Buffer | undefined): void {
+    const { activation, cell, sends } = transaction;
+    if (record !== undefined) this.#adopt(transaction, record, snapshot);
+    else if (sends !== undefined) cell.behavior = this.#waiting;
+    else this.endRead(activation, cell);
+    if (activation.snapshot === undefined) activation.isUnsaved = true;
+    if (sends === undefined) return;
+    for (const { target, message, options } of sends) {
+      try {
+        const { status } = cell.tell(target, message, options);
+        if (status === "rejected")
+          throw new Error("it was rejected by the mailbox or as part of a flood");
+      } catch (error) {
+        const fields = { actor: activation.name, target, error: thrownMessage(error, 500) };
+        this.#thread.ports.log.error(fields, "a message of a committed action was not sent");
+      }
+    }
+  }
+
+  #adopt(transaction: Transaction, record: Buffer, snapshot: Buffer | undefined): void {
+    const { activation, cell, newSchedule, isDestroying } = transaction;
+    const { writeBehind, wakeups } = this.#parts;
+    if (record !== activation.record) activation.setRecord(isDestroying ? undefined : record);
+    activation.snapshot = snapshot;
+    activation.revision++;
+    activation.mustCommit = false;
+    activation.isUnsaved = false;
+    cell.behavior = this.#writing;
+    if (isDestroying || newSchedule !== undefined) {
+      activation.dueMs = isDestroying
+        ? Number.POSITIVE_INFINITY
+        : dueAfter(activation, newSchedule);
+      wakeups.arm(activation);
+    }
+    // The store then deletes the agent's earlier bodies, or the agent.
+    if (isDestroying || snapshot !== record) writeBehind.save(activation);
+    if (isDestroying) activation.isLeaving = true;
+    writeBehind.checkPressure();
+  }
+
+  #snapshot(activation: Activation): unknown {
+    this.watchDisk(activation);
+    return activation.snapshot;
+  }
+}
+
+function dueAfter(activation: Activation, schedule: Transaction["newSchedule"]): number {
+  return schedule === undefined ? activation.dueMs : dueOf(schedule);
+}

@@ -1,0 +1,147 @@
+import { checkTellOptions } from "../actors/messaging/send-options.ts";
+import type { AskOptions, Envelope, TellOptions } from "../api/actor/context.ts";
+import { InvalidOptionError, PayloadTooLargeError } from "../api/actor/errors.ts";
+import type { Clock, Log, Random } from "../api/actor/ports.ts";
+import type { Target } from "../api/actor/ref.ts";
+import type { Answer } from "../api/actor/result.ts";
+import type { KindContext, Schedule } from "../api/named/kind-context.ts";
+import { indexOfAddress } from "../coordination/address.ts";
+import type { Catalog } from "./catalog.ts";
+import { Scheduler } from "./scheduler.ts";
+import type { StateCodec } from "./state-codec.ts";
+import { type Caller, type GetOptions, type Stubs, unknownKind } from "./stubs.ts";
+import type { NamedThread } from "./thread.ts";
+import type { Transaction } from "./transaction.ts";
+
+/** What all contexts of a thread share. */
+export interface ContextParts {
+  readonly thread: NamedThread;
+  readonly catalog: Catalog;
+  readonly stubs: Stubs;
+  readonly codec: StateCodec;
+}
+
+/** The `ctx` of one run of an action. */
+export class ActionContext implements KindContext {
+  readonly #parts: ContextParts;
+  readonly #transaction: Transaction;
+
+  constructor(parts: ContextParts, transaction: Transaction) {
+    this.#parts = parts;
+    this.#transaction = transaction;
+  }
+
+  get kind(): string {
+    return this.#transaction.kind.name;
+  }
+
+  get key(): string {
+    return this.#transaction.activation.key;
+  }
+
+  get address(): string {
+    return this.#transaction.activation.name;
+  }
+
+  get state(): unknown {
+    return this.#openState().activation.state;
+  }
+
+  set state(state: unknown) {
+    this.#openState().activation.state = state;
+  }
+
+  get schedule(): Schedule {
+    return new Scheduler(this.#transaction, this.#parts.codec);
+  }
+
+  get envelope(): Envelope {
+    this.#transaction.checkOpen();
+    return this.#transaction.cell.envelope;
+  }
+
+  get signal(): AbortSignal {
+    this.#transaction.checkOpen();
+    return this.#transaction.cell.signal;
+  }
+
+  get clock(): Clock {
+    return this.#transaction.cell.clock;
+  }
+
+  get random(): Random {
+    return this.#transaction.cell.random;
+  }
+
+  get log(): Log {
+    const { log } = this.#parts.thread.ports;
+    const actor = this.address;
+    return {
+      debug: (fields, text) => log.debug({ actor, ...fields }, text),
+      info: (fields, text) => log.info({ actor, ...fields }, text),
+      warn: (fields, text) => log.warn({ actor, ...fields }, text),
+      error: (fields, text) => log.error({ actor, ...fields }, text),
+    };
+  }
+
+  get(kind: unknown, key: string, options?: GetOptions): never {
+    const { catalog, stubs } = this.#parts;
+    const entry = catalog.find(kind);
+    if (entry === undefined)
+      throw unknownKind(
+        kind,
+        catalog.entries.map(({ name }) => name),
+      );
+    const caller: Caller = {
+      ask: (target, call, each) => this.ask(target, call, each),
+      oneWay: (target, call, { priority = 1 }) => this.tell(target, call, { priority }),
+    };
+    return stubs.get(caller, entry.name, key, options) as never;
+  }
+
+  async ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
+    this.#transaction.checkOpen();
+    return this.#transaction.cell.ask(target, message, options);
+  }
+
+  tell<M>(target: Target<M>, message: M, given?: TellOptions): void {
+    const { codec, plan, journal, view } = this.#parts.thread;
+    this.#transaction.checkOpen();
+    // Everything that could make the send fail is checked now, while the action can still be rolled back.
+    const options = { durable: journal !== undefined && given?.volatile !== true, ...given };
+    checkTellOptions(options);
+    if (options.durable && journal === undefined)
+      throw new InvalidOptionError("durable", true, "a mesh with a dataDir");
+    const ref = typeof target === "number" ? target : indexOfAddress(view.topology, target);
+    if (!(Number.isSafeInteger(ref) && ref >= 0))
+      throw new InvalidOptionError("target", target, "the ref or address of an agent");
+    const bytes = codec.encode(message, "message");
+    if (bytes > plan.maxPayloadBytes) throw new PayloadTooLargeError(bytes, plan.maxPayloadBytes);
+    this.#transaction.addSend({ target: ref, message: codec.decodeOwn(bytes), options, bytes });
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    this.#transaction.checkOpen();
+    return this.#transaction.cell.timers.sleep(delayMs);
+  }
+
+  destroy(): void {
+    this.#transaction.checkOpen();
+    this.#transaction.isDestroying = true;
+  }
+
+  waitsFor(what: string): void {
+    if (!this.#transaction.isOver) this.#transaction.cell.waitsFor(what);
+  }
+
+  measured(rttMs: number, processingMs: number): void {
+    if (!this.#transaction.isOver) this.#transaction.cell.measured(rttMs, processingMs);
+  }
+
+  #openState(): Transaction {
+    const transaction = this.#transaction;
+    transaction.checkOpen();
+    transaction.hasState = true;
+    return transaction;
+  }
+}

@@ -1,0 +1,277 @@
+import { DeadLetterCode } from "../actors/messaging/dead-letter-code.ts";
+import { AskCycleError } from "../api/actor/errors.ts";
+import { ready } from "../api/actor/result.ts";
+import { addressOf } from "../coordination/address.ts";
+import { NOT_STARTED, STOPPED, VACANT_SEAT } from "../coordination/agent-state.ts";
+import { coordinatorOf, isNamedRow, namedRowsOf, sectorOf } from "../coordination/topology.ts";
+import {
+  FRAME_HASH,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameKind,
+  frameKind,
+} from "../mailbox/frame.ts";
+import { Count, SLOT_FRAME } from "../mailbox/layout.ts";
+import { Activation } from "./activation.ts";
+import { errorReply, isCall, peekName } from "./calls.ts";
+import type { Catalog } from "./catalog.ts";
+import type { NameTable } from "./name-table.ts";
+import { hashOf, kindOfName, MAX_NAME_BYTES, sectorOfHash } from "./names.ts";
+import type { Profiles } from "./profiles.ts";
+import { readHead } from "./record.ts";
+import type { StateCodec } from "./state-codec.ts";
+import type { NamedThread } from "./thread.ts";
+
+/** The rows of one sector. */
+export interface SectorRows {
+  readonly sector: number;
+  readonly free: number[];
+  /** Calls that wait for a free row: their custody slots by name, oldest first. */
+  readonly waiting: Map<string, number[]>;
+}
+
+/** The dependencies of {@link Directory}. */
+export interface DirectoryParts {
+  readonly thread: NamedThread;
+  readonly catalog: Catalog;
+  readonly table: NameTable;
+  readonly codec: StateCodec;
+  readonly profiles: Profiles;
+  /** Called when an agent has got a row, and when a call has to wait for one. */
+  readonly onDemand: (isWaiting: boolean) => void;
+}
+
+/**
+ * Maps names to rows for the sectors of one worker. A call arrives addressed to its sector's coordinator; the
+ * directory activates the agent if need be and readdresses the frame to its row. Only this thread does so for these
+ * sectors, so an agent is active in at most one place without any lock.
+ */
+export class Directory {
+  readonly #parts: DirectoryParts;
+  readonly #thread: NamedThread;
+  readonly #bytes: Buffer;
+  readonly #rows = new Map<string, number>();
+  readonly #activations = new Map<number, Activation>();
+  readonly #sectors = new Map<number, SectorRows>();
+
+  constructor(parts: DirectoryParts) {
+    this.#parts = parts;
+    this.#thread = parts.thread;
+    this.#bytes = Buffer.from(parts.thread.view.custody.bytes.buffer);
+  }
+
+  /** The agents that have a row. */
+  get activations(): Iterable<Activation> {
+    return this.#activations.values();
+  }
+
+  get size(): number {
+    return this.#activations.size;
+  }
+
+  /** The sectors that run here. */
+  get sectors(): Iterable<SectorRows> {
+    return this.#sectors.values();
+  }
+
+  at(row: number): Activation | undefined {
+    return this.#activations.get(row);
+  }
+
+  find(name: string): Activation | undefined {
+    return this.#activations.get(this.#rows.get(name) ?? -1);
+  }
+
+  /**
+   * Takes charge of a sector whose agents have not started here. A row with a snapshot belongs to the agent in that
+   * snapshot. With `keepsNames`, other rows keep the agent that the name table has from a worker that died.
+   */
+  open(sector: number, keepsNames: boolean): void {
+    const { table, catalog } = this.#parts;
+    const { registry, topology } = this.#thread.view;
+    const { from, to } = namedRowsOf(topology, sector);
+    const names = new Map<number, string>();
+    const claim = (row: number, name: string | undefined): void => {
+      if (name === undefined || names.has(row) || this.#rows.has(name)) return;
+      names.set(row, name);
+      this.#rows.set(name, row);
+    };
+    for (const { row, name } of this.#snapshotsIn(from, to)) claim(row, name);
+    for (let row = from; keepsNames && row < to; row++) claim(row, table.nameOf(row));
+    const free: number[] = [];
+    for (let row = to - 1; row >= from; row--) {
+      const name = names.get(row);
+      if (name === undefined) {
+        if (registry.state[row] !== VACANT_SEAT || table.kindOf(row) >= 0) table.unbind(row);
+        // Only a superseded snapshot can be left here, and the row's next agent must not find it.
+        this.#thread.agents.checkpoints.forget(row);
+        registry.state[row] = VACANT_SEAT;
+        free.push(row);
+        continue;
+      }
+      table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
+      if (registry.state[row] === VACANT_SEAT || registry.state[row] === STOPPED)
+        registry.state[row] = NOT_STARTED;
+      this.begin(row);
+    }
+    this.#sectors.set(sector, { sector, free, waiting: new Map() });
+  }
+
+  /** Forgets a sector whose agents have left this thread. Calls that waited for a row follow them. */
+  close(sector: number): void {
+    const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
+    for (let row = from; row < to; row++) this.#unbind(row);
+    const waiting = [...(this.#sectors.get(sector)?.waiting.values() ?? [])];
+    this.#sectors.delete(sector);
+    for (const slot of waiting.flat()) this.#thread.inbox.deliver(slot);
+  }
+
+  /** The rows that have a snapshot, highest revision first. */
+  #snapshotsIn(from: number, to: number): { row: number; name: string; revision: number }[] {
+    const { agents, codec } = this.#thread;
+    const found = [];
+    for (let row = from; row < to; row++) {
+      if (!agents.checkpoints.has(row)) continue;
+      const { name, revision } = readHead(
+        codec.decodeBytes(agents.checkpoints.bytesOf(row)) as Uint8Array,
+      );
+      found.push({ row, name, revision });
+    }
+    return found.sort((a, b) => b.revision - a.revision);
+  }
+
+  /** Replaces the activation of a bound row with one that is not loaded, for a new incarnation. */
+  begin(row: number): Activation {
+    const { table, catalog, codec } = this.#parts;
+    const name = table.nameOf(row) as string;
+    const kind = catalog.find(kindOfName(name));
+    const activation = new Activation(row, name, kind, codec, this.#thread.nowMs);
+    const previous = this.#activations.get(row);
+    if (previous !== undefined) activation.continueFrom(previous);
+    this.#activations.set(row, activation);
+    return activation;
+  }
+
+  /** After a worker's death: sends the messages whose row now has another agent, or none, through the directory again. */
+  readdress(messages: readonly number[]): void {
+    const { custody, topology } = this.#thread.view;
+    for (const slot of messages) {
+      const row = custody.words[slot + SLOT_FRAME + FRAME_TARGET];
+      const name = isNamedRow(topology, row) ? this.#nameIn(slot) : undefined;
+      if (name?.includes(":") === true && this.#rows.get(name) !== row)
+        this.#retarget(slot, coordinatorOf(topology, sectorOf(topology, row)));
+    }
+  }
+
+  /** Takes a message whose target has no incarnation. False if it is no call of a kind that this thread has. */
+  route(slot: number): boolean {
+    const name = this.#nameIn(slot);
+    if (name === undefined) return false;
+    const row = this.#rows.get(name);
+    if (row === undefined) return this.#routeToNew(slot, name);
+    // Only if the row's agent has left with its sector, which `close` is about to follow.
+    if (this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TARGET] === row) return false;
+    this.#deliver(slot, row);
+    return true;
+  }
+
+  #routeToNew(slot: number, name: string): boolean {
+    const { view, agents, deadLetterRouter } = this.#thread;
+    const rows = this.#sectors.get(sectorOfHash(hashOf(name), view.topology.sectors));
+    const isName =
+      name.includes(":") && name.isWellFormed() && Buffer.byteLength(name) <= MAX_NAME_BYTES;
+    if (rows === undefined || !isName || this.#parts.catalog.find(kindOfName(name)) === undefined)
+      return false;
+    if (agents.stoppedCode === DeadLetterCode.MESH_STOPPING) {
+      deadLetterRouter.deadLetter(slot, DeadLetterCode.MESH_STOPPING);
+    } else if (rows.free.length > 0 && rows.waiting.size === 0) {
+      this.#deliver(slot, this.#activate(name, rows));
+    } else {
+      if (rows.waiting.get(name)?.push(slot) === undefined) rows.waiting.set(name, [slot]);
+      this.#parts.onDemand(true);
+    }
+    return true;
+  }
+
+  #activate(name: string, rows: SectorRows): number {
+    const { table, catalog, profiles } = this.#parts;
+    const row = rows.free.pop() as number;
+    this.#rows.set(name, row);
+    table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
+    profiles.clear(row);
+    this.#thread.agents.join(row);
+    this.#parts.onDemand(false);
+    return row;
+  }
+
+  #deliver(slot: number, row: number): void {
+    const { view, inbox, answers, ledger, plan } = this.#thread;
+    const asker = this.#retarget(slot, row);
+    const cycle = asker < 0 ? undefined : view.waits.findCycle(asker, row);
+    if (cycle === undefined) {
+      inbox.deliver(slot);
+      return;
+    }
+    const path = [...cycle, asker].map(
+      (each) => this.#parts.table.nameOf(each) ?? addressOf(view.topology, each),
+    );
+    answers.answer(slot, ready(errorReply(new AskCycleError(path), plan.maxPayloadBytes)), false);
+    ledger.counts[Count.HANDLED]++;
+    this.#thread.finish(slot, true);
+  }
+
+  /** Changes the target of a frame, and of its edge in the wait graph. Returns the agent that waits, or −1. */
+  #retarget(slot: number, target: number): number {
+    const { custody, waits } = this.#thread.view;
+    const { words } = custody;
+    const at = slot + SLOT_FRAME;
+    const previous = words[at + FRAME_TARGET];
+    words[at + FRAME_TARGET] = target;
+    const edge = words[at + FRAME_HASH] - 1;
+    if (edge < 0 || frameKind(words[at + FRAME_TYPE]) !== FrameKind.ASK) return -1;
+    const asker = words[at + FRAME_SOURCE];
+    return waits.retarget(asker, edge, previous, target) ? asker : -1;
+  }
+
+  #nameIn(slot: number): string | undefined {
+    const { view, inbox } = this.#thread;
+    const { words } = view.custody;
+    const kind = frameKind(words[slot + SLOT_FRAME + FRAME_TYPE]);
+    if (kind !== FrameKind.ASK && kind !== FrameKind.TELL) return undefined;
+    const name = peekName(words, this.#bytes, slot + SLOT_FRAME);
+    if (name !== undefined) return name;
+    try {
+      const message = inbox.decodeSlot(slot);
+      return isCall(message) ? message[0] : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Ends an agent's incarnation and frees its row. Its record must be in the store. */
+  unload({ row }: Activation): void {
+    this.#thread.agents.leave(row);
+    this.#unbind(row);
+    this.#sectors.get(sectorOf(this.#thread.view.topology, row))?.free.push(row);
+  }
+
+  #unbind(row: number): void {
+    const activation = this.#activations.get(row);
+    if (activation === undefined) return;
+    this.#rows.delete(activation.name);
+    this.#activations.delete(row);
+    this.#parts.table.unbind(row);
+  }
+
+  /** Gives a sector's free rows to the calls that have waited longest. */
+  admit(rows: SectorRows): void {
+    if (this.#thread.agents.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
+    for (const [name, slots] of rows.waiting) {
+      if (rows.free.length === 0) return;
+      rows.waiting.delete(name);
+      const row = this.#activate(name, rows);
+      for (const slot of slots) this.#deliver(slot, row);
+    }
+  }
+}

@@ -1,0 +1,141 @@
+import type { AgentCell } from "../actors/cell.ts";
+import type { NamedRouter } from "../actors/messaging/named-router.ts";
+import type { Behavior } from "../api/actor/behavior.ts";
+import { sectorsOfShard } from "../coordination/placement.ts";
+import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology.ts";
+import { ActionRunner } from "./action-runner.ts";
+import type { Activation } from "./activation.ts";
+import { Catalog } from "./catalog.ts";
+import { Committer } from "./committer.ts";
+import { Directory } from "./directory.ts";
+import { Loader } from "./loader.ts";
+import { NameTable } from "./name-table.ts";
+import { Profiles } from "./profiles.ts";
+import { StateCodec } from "./state-codec.ts";
+import type { StoreAccess } from "./store.ts";
+import { Stubs } from "./stubs.ts";
+import type { NamedThread } from "./thread.ts";
+import { Unloader } from "./unloader.ts";
+import { Wakeups } from "./wakeups.ts";
+import { WriteBehind } from "./write-behind.ts";
+
+/** What one worker needs to run named agents. */
+export interface NamedHostOptions {
+  /** The exports of the kinds' module, or any object of kinds by name. */
+  readonly kinds: object;
+  readonly store: StoreAccess;
+  /** The mesh's `NameTable`: `nameTableBytes` long, zeroed at first, and the same for all threads. */
+  readonly table: SharedArrayBuffer;
+}
+
+/** The behavior of named rows, and the last of a mesh's behaviors. A shard calls `attach` before any agent starts. */
+export interface NamedBehavior extends Behavior {
+  attach(thread: NamedThread): void;
+}
+
+/** Assembles the parts that run named agents on one incarnation of a worker. */
+export class NamedHost implements NamedRouter {
+  readonly behavior: NamedBehavior;
+  readonly #options: NamedHostOptions;
+  readonly #codec = new StateCodec();
+  readonly #catalog: Catalog;
+  #thread!: NamedThread;
+  #directory!: Directory;
+  #loader!: Loader;
+  #wakeups!: Wakeups;
+  #writeBehind!: WriteBehind;
+  #unloader!: Unloader;
+  #committer!: Committer;
+  #runner!: ActionRunner;
+
+  /** Throws MESH_KINDS_MODULE if `kinds` has no usable kind. */
+  constructor(options: NamedHostOptions) {
+    this.#options = options;
+    this.#catalog = new Catalog(options.kinds, this.#codec);
+    this.behavior = {
+      onFailure: "restore",
+      init: ({ self }) => this.#directory.begin(self),
+      restore: (snapshot, { self }) => this.#restore(self, snapshot as Uint8Array),
+      // The context of a topology agent is its cell.
+      receive: (state, message, ctx) =>
+        this.#runner.receive(state as Activation, message, ctx as AgentCell) as undefined,
+      attach: (thread) => this.#attach(thread),
+    };
+  }
+
+  #attach(thread: NamedThread): void {
+    const { plan, view } = thread;
+    const { topology } = view;
+    const { store } = this.#options;
+    const { behavior } = this;
+    const [catalog, codec] = [this.#catalog, this.#codec];
+    const outline = catalog.entries.map((kind) => kind.outline);
+    const table = new NameTable(this.#options.table, topology);
+    table.publish(outline);
+    const profiles = new Profiles(plan, view);
+    const onDemand = (isWaiting: boolean): void => this.#unloader.watch(isWaiting);
+    const onSaved = (saved: readonly Activation[]): void => this.#unloader.onSaved(saved);
+    const directory = new Directory({ thread, catalog, table, codec, profiles, onDemand });
+    const loader = new Loader(store, codec, profiles);
+    const wakeups = new Wakeups({ thread, store, catalog, directory });
+    const writeBehind = new WriteBehind({ thread, store, directory, profiles, onSaved });
+    const committer = new Committer({ thread, codec, store, writeBehind, wakeups, behavior });
+    const stubs = new Stubs(outline, topology);
+    this.#thread = thread;
+    this.#directory = directory;
+    this.#loader = loader;
+    this.#wakeups = wakeups;
+    this.#writeBehind = writeBehind;
+    this.#committer = committer;
+    this.#unloader = new Unloader({ thread, catalog, directory, writeBehind, wakeups });
+    this.#runner = new ActionRunner({ thread, catalog, stubs, codec, loader, committer, wakeups });
+    Object.assign(thread.inbox, { named: this });
+    const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
+    for (let sector = from; sector < to; sector++)
+      if (view.placement[coordinatorOf(topology, sector)] === view.thread)
+        directory.open(sector, true);
+    directory.readdress(view.custody.survey(thread.ledger.committed).messages);
+    this.#begin();
+  }
+
+  #begin(): void {
+    this.#unloader.watch(false);
+    this.#wakeups.rescan();
+  }
+
+  #restore(row: number, snapshot: Uint8Array): Activation {
+    const activation = this.#directory.begin(row);
+    this.#loader.restore(activation, snapshot);
+    this.#committer.watchDisk(activation);
+    this.#wakeups.arm(activation);
+    return activation;
+  }
+
+  route(slot: number): boolean {
+    return this.#directory.route(slot);
+  }
+
+  *rowsBehind(target: number): Iterable<number> {
+    const { topology } = this.#thread.view;
+    if (target < topology.coordinatorBase || target >= topology.orchestrator) {
+      yield target;
+      return;
+    }
+    const { from, to } = namedRowsOf(topology, sectorOf(topology, target));
+    for (let row = from; row < to; row++) if (this.#directory.at(row) !== undefined) yield row;
+  }
+
+  flush(isFinal: boolean): Promise<void> {
+    if (isFinal) this.#wakeups.stop();
+    return this.#writeBehind.flush();
+  }
+
+  adopt(sector: number): void {
+    this.#directory.open(sector, false);
+    this.#begin();
+  }
+
+  release(sector: number): void {
+    this.#directory.close(sector);
+  }
+}

@@ -1,0 +1,154 @@
+import { thrownMessage } from "../api/actor/error-details.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import type { Activation } from "./activation.ts";
+import type { KindEntry } from "./catalog.ts";
+import type { Profiles } from "./profiles.ts";
+import { createRecord, ownCopy, type RecordHead, readHead, withBody } from "./record.ts";
+import type { StateCodec } from "./state-codec.ts";
+import type { StoreAccess, StoredAgent } from "./store.ts";
+
+/** Agents in one request to the store. */
+const BATCH = 512;
+const NOTHING = new Uint8Array(0);
+
+interface Wanted {
+  readonly name: string;
+  readonly resolve: (stored: StoredAgent | undefined) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Gives activations their records: from the row's snapshot, the store, a migration, or the kind's `state`. */
+export class Loader {
+  readonly #store: StoreAccess;
+  readonly #codec: StateCodec;
+  readonly #profiles: Profiles;
+  #wanted: Wanted[] = [];
+
+  constructor(store: StoreAccess, codec: StateCodec, profiles: Profiles) {
+    this.#store = store;
+    this.#codec = codec;
+    this.#profiles = profiles;
+  }
+
+  /** Takes over the row's snapshot. The agent is loaded later if it has a body in the store or needs a migration. */
+  restore(activation: Activation, snapshot: Uint8Array): void {
+    const head = this.#adopt(activation, snapshot);
+    if (head.isBodyInStore || head.version !== activation.kind?.version) return;
+    activation.setRecord(head.isDestroyed ? undefined : activation.snapshot);
+    activation.isLoaded = true;
+  }
+
+  /**
+   * Loads an agent. Rejects with MESH_STORE if the store fails, and with MESH_STATE_UNREADABLE if its record cannot be
+   * used. Nothing stored is changed, and the load can be repeated.
+   */
+  async load(activation: Activation, kind: KindEntry): Promise<void> {
+    const { name } = activation;
+    const failed = (cause: unknown): never => {
+      const text = `${name} could not be loaded from the store: ${thrownMessage(cause, 500)}`;
+      throw new MeshError("MESH_STORE", text, { cause });
+    };
+    if (activation.snapshot === undefined) {
+      const stored = await this.#fetch(name).catch(failed);
+      activation.dueMs = Number.POSITIVE_INFINITY;
+      if (stored?.record !== undefined) {
+        readable(name, () => this.#adopt(activation, stored.record as Uint8Array));
+        activation.profile = stored.profile;
+        this.#profiles.apply(activation.row, stored.profile);
+      }
+    }
+    const { snapshot } = activation;
+    const head = snapshot && readHead(snapshot);
+    if (snapshot !== undefined && head?.isDestroyed === false) {
+      const body = head.isBodyInStore
+        ? await this.#store.loadBody(name, head.revision).catch(failed)
+        : NOTHING;
+      readable(name, () => {
+        if (body === undefined)
+          throw new Error(`the store has no body of revision ${head.revision}`);
+        this.#open(
+          activation,
+          kind,
+          head,
+          head.isBodyInStore ? withBody(snapshot, body) : snapshot,
+        );
+      });
+    }
+    activation.isLoaded = true;
+  }
+
+  /** Gives a new or destroyed agent its first state. Throws what `state` throws. */
+  create(activation: Activation, kind: KindEntry): void {
+    const { name, key, revision } = activation;
+    const length = this.#codec.encode(kind.definition.state(key), "state");
+    const head = { name, revision, version: kind.version, dueMs: Number.POSITIVE_INFINITY };
+    activation.setRecord(createRecord(head, NOTHING, this.#codec.view(length)));
+    // Decoded from the record, so that agents share no object even if `state` returns the same one.
+    activation.rollBack();
+    const isUsual = kind.usualState !== undefined && this.#codec.equals(length, kind.usualState, 0);
+    // After a destruction, the snapshot says that the agent does not exist.
+    activation.mustCommit = !isUsual || activation.snapshot !== undefined;
+  }
+
+  #adopt(activation: Activation, snapshot: Uint8Array): RecordHead {
+    const head = readHead(snapshot);
+    activation.snapshot = ownCopy(snapshot);
+    activation.revision = head.revision;
+    activation.dueMs = head.dueMs;
+    return head;
+  }
+
+  #open(activation: Activation, kind: KindEntry, head: RecordHead, record: Buffer): void {
+    const { version, definition } = kind;
+    let state = this.#codec.decode(record.subarray(head.stateAt));
+    if (head.version === version) {
+      activation.setRecord(record);
+      activation.state = state;
+      return;
+    }
+    const versions = `it has version ${head.version}, and the kind has version ${version}`;
+    if (head.version > version) throw new Error(`${versions}; run the release that wrote it`);
+    if (definition.migrate === undefined) throw new Error(`${versions} but no migrate`);
+    state = definition.migrate(state, head.version);
+    if (state === undefined) throw new Error("migrate returned nothing; return the new state");
+    const bytes = this.#codec.view(this.#codec.encode(state, "state"));
+    const schedule = record.subarray(head.bodyAt, head.stateAt);
+    activation.setRecord(createRecord({ ...head, version }, schedule, bytes));
+    activation.rollBack();
+    activation.mustCommit = true;
+  }
+
+  /** The turns of one cycle share a request. */
+  #fetch(name: string): Promise<StoredAgent | undefined> {
+    return new Promise((resolve, reject) => {
+      if (this.#wanted.push({ name, resolve, reject }) === 1) queueMicrotask(() => this.#request());
+    });
+  }
+
+  #request(): void {
+    const wanted = this.#wanted;
+    this.#wanted = [];
+    for (let from = 0; from < wanted.length; from += BATCH) {
+      const batch = wanted.slice(from, from + BATCH);
+      const request = async (): ReturnType<StoreAccess["load"]> =>
+        this.#store.load(batch.map(({ name }) => name));
+      request().then(
+        (found) => {
+          for (const [i, { resolve }] of batch.entries()) resolve(found[i]);
+        },
+        (error) => {
+          for (const { reject } of batch) reject(error);
+        },
+      );
+    }
+  }
+}
+
+function readable(name: string, read: () => void): void {
+  try {
+    read();
+  } catch (cause) {
+    const text = `the stored state of ${name} cannot be used, and is kept: ${thrownMessage(cause, 500)}`;
+    throw new MeshError("MESH_STATE_UNREADABLE", text, { cause });
+  }
+}

@@ -1,0 +1,134 @@
+import { MeshError } from "../api/actor/errors.ts";
+import { kindOfName } from "./names.ts";
+import type { AgentStore, DueAgent, DueQuery, StoredAgent } from "./store.ts";
+
+/** Default capacity, bytes. */
+const MAX_BYTES = 1024 ** 3;
+/** Heap that an agent takes besides its bytes. */
+const AGENT_BYTES = 400;
+
+/** The store of a mesh without a data directory. It lasts as long as the object, and has one writer, so no fence. */
+export class MemoryStore implements AgentStore {
+  readonly #kinds = new Map<string, Map<string, StoredAgent>>();
+  readonly #scheduled = new Map<string, StoredAgent>();
+  /** By name and revision. */
+  readonly #bodies = new Map<string, Map<number, Uint8Array>>();
+  /** Sorted views, dropped when they change. */
+  #dueOrder: StoredAgent[] | undefined;
+  readonly #nameOrder = new Map<string, string[]>();
+  readonly #maxBytes: number;
+  #bytes = 0;
+
+  /** Writes that would exceed `maxBytes` reject with MESH_STORE_FULL. */
+  constructor(maxBytes: number = MAX_BYTES) {
+    this.#maxBytes = maxBytes;
+  }
+
+  async load(names: readonly string[]): Promise<readonly (StoredAgent | undefined)[]> {
+    return names.map((name) => this.#get(name));
+  }
+
+  async save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
+    const newer = agents.filter(
+      ({ name, revision }) => revision >= (this.#get(name)?.revision ?? 0),
+    );
+    this.#reserve(
+      newer.reduce((sum, each) => sum + bytesOf(each) - bytesOf(this.#get(each.name)), 0),
+    );
+    for (const agent of newer) this.#put(agent);
+    return [];
+  }
+
+  async saveBody(name: string, _hash: number, revision: number, body: Uint8Array): Promise<void> {
+    const bodies = this.#bodies.get(name) ?? new Map<number, Uint8Array>();
+    this.#reserve(body.length - (bodies.get(revision)?.length ?? 0));
+    this.#bodies.set(name, bodies.set(revision, new Uint8Array(body)));
+  }
+
+  async loadBody(name: string, revision: number): Promise<Uint8Array | undefined> {
+    return this.#bodies.get(name)?.get(revision);
+  }
+
+  async due({ fromHash, toHash, after, limit }: DueQuery): Promise<readonly DueAgent[]> {
+    this.#dueOrder ??= [...this.#scheduled.values()].sort(compareDue);
+    const order = this.#dueOrder;
+    const found: DueAgent[] = [];
+    let at = after === undefined ? 0 : firstAfter(order, (each) => compareDue(each, after) > 0);
+    for (; at < order.length && found.length < limit; at++) {
+      const { name, hash, dueMs } = order[at];
+      if (hash >= fromHash && hash < toHash) found.push({ name, dueMs: dueMs as number });
+    }
+    return found;
+  }
+
+  async names(kind: string, after: string | undefined, limit: number): Promise<readonly string[]> {
+    const order = this.#nameOrder.get(kind) ?? [...(this.#kinds.get(kind)?.keys() ?? [])].sort();
+    if (order.length > 0) this.#nameOrder.set(kind, order);
+    const from = after === undefined ? 0 : firstAfter(order, (name) => name > after);
+    return order.slice(from, from + limit);
+  }
+
+  async counts(): Promise<Record<string, number>> {
+    return Object.fromEntries([...this.#kinds].map(([kind, agents]) => [kind, agents.size]));
+  }
+
+  async acquire(): Promise<void> {}
+
+  async close(): Promise<void> {}
+
+  #get(name: string): StoredAgent | undefined {
+    return this.#kinds.get(kindOfName(name))?.get(name);
+  }
+
+  #put(agent: StoredAgent): void {
+    const { name, record, dueMs } = agent;
+    const kind = kindOfName(name);
+    const agents = this.#kinds.get(kind) ?? new Map<string, StoredAgent>();
+    if (agents.has(name) === (record === undefined)) this.#nameOrder.delete(kind);
+    if (record === undefined) agents.delete(name);
+    else agents.set(name, agent);
+    if (agents.size === 0) this.#kinds.delete(kind);
+    else this.#kinds.set(kind, agents);
+    if (this.#scheduled.delete(name) || dueMs !== undefined) this.#dueOrder = undefined;
+    if (record !== undefined && dueMs !== undefined) this.#scheduled.set(name, agent);
+    this.#dropBodies(agent);
+  }
+
+  #dropBodies({ name, revision }: StoredAgent): void {
+    const bodies = this.#bodies.get(name);
+    for (const [older, body] of bodies ?? []) {
+      if (older >= revision) continue;
+      bodies?.delete(older);
+      this.#bytes -= body.length;
+    }
+    if (bodies?.size === 0) this.#bodies.delete(name);
+  }
+
+  #reserve(bytes: number): void {
+    if (bytes > 0 && this.#bytes + bytes > this.#maxBytes) {
+      const text = `named agents take more than ${this.#maxBytes} bytes of memory; give the mesh a dataDir`;
+      throw new MeshError("MESH_STORE_FULL", text);
+    }
+    this.#bytes += bytes;
+  }
+}
+
+function bytesOf(agent: StoredAgent | undefined): number {
+  if (agent?.record === undefined) return 0;
+  return AGENT_BYTES + agent.record.length + (agent.profile?.length ?? 0);
+}
+
+function compareDue(a: Pick<StoredAgent, "name" | "dueMs">, b: typeof a): number {
+  return (a.dueMs as number) - (b.dueMs as number) || (a.name < b.name ? -1 : +(a.name > b.name));
+}
+
+/** Binary search for the first item that `isAfter` accepts. */
+function firstAfter<T>(sorted: readonly T[], isAfter: (item: T) => boolean): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isAfter(sorted[middle])) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

@@ -1,0 +1,119 @@
+import { arrivalColumns, COUNT, FLOATS, SAMPLE, SHORTS } from "../coordination/arrival-columns.ts";
+import { sectorsOfShard } from "../coordination/placement.ts";
+import {
+  FLAG_LATENCY_MEASURED,
+  FLAG_LATENCY_REPORTED,
+  FLAG_PROCESSING_MEASURED,
+} from "../coordination/registry.ts";
+import type { MeshPlan, ThreadView } from "../thread/memory.ts";
+
+/** Changes with the layout below or the predictor's. A profile of another format is ignored, and learned again. */
+const FORMAT = 1;
+const MEASURED = FLAG_LATENCY_MEASURED | FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED;
+const COLUMNS = [
+  "processingMs",
+  "processingSpreadMs",
+  "latencyMs",
+  "latencySpreadMs",
+  "ownDelayMs",
+  "reliability",
+] as const;
+/** A profile is 32-bit floats: format, flags, the columns, and then the predictor's state if it has any samples. */
+const COLUMNS_AT = 2;
+const PREDICTOR_AT = COLUMNS_AT + COLUMNS.length;
+const SHORTS_AT = PREDICTOR_AT + FLOATS;
+const ALL_FLOATS = SHORTS_AT + Math.ceil((SHORTS + SAMPLE) / 2);
+
+/** New predictor samples, or a change of the processing time (a factor, and ms), that are worth a write. */
+const NEW_SAMPLES = 4;
+const CHANGE = 1.25;
+const NOISE_MS = 2;
+
+/** Moves an agent's learned timing between its row and the store. */
+export class Profiles {
+  readonly #view: ThreadView;
+  readonly #firstRow: number;
+  /** Only the default predictor's layout is known. */
+  readonly #predictor: ReturnType<typeof arrivalColumns> | undefined;
+
+  constructor(plan: MeshPlan, view: ThreadView) {
+    const { sectors, agentsPerSector } = view.topology;
+    const { from, to } = sectorsOfShard(sectors, plan.threads - 1, view.thread);
+    this.#view = view;
+    this.#firstRow = from * agentsPerSector;
+    if (plan.predictor === "arrival")
+      this.#predictor = arrivalColumns(
+        plan.memory.arrivals[view.thread],
+        (to - from) * agentsPerSector,
+      );
+  }
+
+  /** Forgets what the predictor has learned of the row's previous agent. */
+  clear(row: number): void {
+    this.#view.registry.ownDelayMs[row] = 0;
+    if (this.#samples(row) > 0) for (const part of this.#predictorParts(row)) part.fill(0);
+  }
+
+  /** The profile of the agent in a row. */
+  read(row: number): Uint8Array {
+    const { registry } = this.#view;
+    const floats = new Float32Array(this.#samples(row) > 0 ? ALL_FLOATS : PREDICTOR_AT);
+    floats.set([FORMAT, registry.flags[row] & MEASURED]);
+    for (const [i, column] of COLUMNS.entries()) floats[COLUMNS_AT + i] = registry[column][row];
+    if (floats.length === ALL_FLOATS) copyParts(this.#predictorParts(row), partsOf(floats));
+    return new Uint8Array(floats.buffer);
+  }
+
+  /** Puts a stored profile into a row. */
+  apply(row: number, profile: Uint8Array | undefined): void {
+    const floats = floatsOf(profile);
+    if (floats === undefined) return;
+    const { registry } = this.#view;
+    registry.flags[row] = (registry.flags[row] & ~MEASURED) | (floats[1] & MEASURED);
+    for (const [i, column] of COLUMNS.entries()) registry[column][row] = floats[COLUMNS_AT + i];
+    if (floats.length === ALL_FLOATS) copyParts(partsOf(floats), this.#predictorParts(row));
+  }
+
+  /** Whether the row has learned enough since `stored` to write an agent that has not changed otherwise. */
+  hasLearned(row: number, stored: Uint8Array | undefined): boolean {
+    const floats = floatsOf(stored);
+    if (floats === undefined) return true;
+    const [now, then] = [this.#view.registry.processingMs[row], floats[COLUMNS_AT]];
+    if (Math.max(now, then) > CHANGE * Math.min(now, then) + NOISE_MS) return true;
+    return this.#samples(row) - (floats[PREDICTOR_AT + COUNT] ?? 0) >= NEW_SAMPLES;
+  }
+
+  #samples(row: number): number {
+    return this.#predictor?.floats[(row - this.#firstRow) * FLOATS + COUNT] ?? 0;
+  }
+
+  #predictorParts(row: number): Part[] {
+    if (this.#predictor === undefined) return [];
+    const { floats, shorts, sample } = this.#predictor;
+    const index = row - this.#firstRow;
+    const slice = (column: Part, width: number): Part =>
+      column.subarray(index * width, (index + 1) * width);
+    return [slice(floats, FLOATS), slice(shorts, SHORTS), slice(sample, SAMPLE)];
+  }
+}
+
+type Part = Float32Array | Int16Array;
+
+function partsOf(floats: Float32Array): Part[] {
+  const shorts = new Int16Array(floats.buffer, SHORTS_AT * 4, SHORTS + SAMPLE);
+  return [
+    floats.subarray(PREDICTOR_AT, SHORTS_AT),
+    shorts.subarray(0, SHORTS),
+    shorts.subarray(SHORTS),
+  ];
+}
+
+function copyParts(from: readonly Part[], to: readonly Part[]): void {
+  for (let i = 0; i < Math.min(from.length, to.length); i++) to[i].set(from[i]);
+}
+
+function floatsOf(profile: Uint8Array | undefined): Float32Array | undefined {
+  if (profile?.length !== PREDICTOR_AT * 4 && profile?.length !== ALL_FLOATS * 4) return undefined;
+  const floats = new Float32Array(new Uint8Array(profile).buffer);
+  return floats[0] === FORMAT ? floats : undefined;
+}

@@ -1,0 +1,119 @@
+/**
+ * The record of a named agent: everything that an action can change, in bytes that do not depend on the mesh's shape.
+ * It is the row's snapshot in the journal, and the agent's value in the store. Little-endian:
+ *
+ *   byte 0        1       2            4         8          16       24               28
+ *        ├ format ┼ flags ┼ name bytes ┼ version ┼ revision ┼ due ───┼ schedule bytes ┼ name ┼ schedule ┼ state ┤
+ *          u8       u8      u16          u32       f64        f64      u32                     └──── body ──────┘
+ *
+ * `version` is the kind's. `due` is the time of the earliest scheduled call, Infinity if there is none. The schedule
+ * (absent if empty) and the state are MessagePack with inline keys and exact values.
+ */
+const FORMAT = 1;
+const FLAGS_AT = 1;
+const NAME_BYTES_AT = 2;
+const VERSION_AT = 4;
+const REVISION_AT = 8;
+const DUE_AT = 16;
+const SCHEDULE_BYTES_AT = 24;
+const HEADER_BYTES = 28;
+
+/** The agent was destroyed; the record has no body. */
+const DESTROYED = 1;
+/** The record ends after the name; the store has its body, under the record's revision. */
+const BODY_IN_STORE = 2;
+
+/** Largest state, bytes. */
+export const MAX_STATE_BYTES: number = 16 * 1024 * 1024;
+
+/** The header of a record. */
+export interface RecordHead {
+  readonly name: string;
+  readonly version: number;
+  readonly revision: number;
+  readonly dueMs: number;
+  readonly isDestroyed: boolean;
+  readonly isBodyInStore: boolean;
+  /** Offsets in the whole record. */
+  readonly bodyAt: number;
+  readonly stateAt: number;
+}
+
+/** Reads a header. Throws if the bytes are not a record of this format. */
+export function readHead(bytes: Uint8Array): RecordHead {
+  const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  if (record[0] !== FORMAT)
+    throw new Error(`the record has format ${record[0]}, and this release reads ${FORMAT}`);
+  const bodyAt = HEADER_BYTES + record.readUInt16LE(NAME_BYTES_AT);
+  return {
+    name: record.toString("utf8", HEADER_BYTES, bodyAt),
+    version: record.readUInt32LE(VERSION_AT),
+    revision: record.readDoubleLE(REVISION_AT),
+    dueMs: record.readDoubleLE(DUE_AT),
+    isDestroyed: (record[FLAGS_AT] & DESTROYED) !== 0,
+    isBodyInStore: (record[FLAGS_AT] & BODY_IN_STORE) !== 0,
+    bodyAt,
+    stateAt: bodyAt + record.readUInt32LE(SCHEDULE_BYTES_AT),
+  };
+}
+
+/** A whole record in memory of its own. Without a state, it is that of a destroyed agent. */
+export function createRecord(
+  { name, version, revision, dueMs }: Pick<RecordHead, "name" | "version" | "revision" | "dueMs">,
+  schedule: Uint8Array,
+  state: Uint8Array | undefined,
+): Buffer {
+  const nameBytes = Buffer.byteLength(name);
+  const stateAt = HEADER_BYTES + nameBytes + schedule.length;
+  // Not from the pool: a record that lives long would keep a whole slab alive.
+  const record = Buffer.allocUnsafeSlow(stateAt + (state?.length ?? 0));
+  record[0] = FORMAT;
+  record[FLAGS_AT] = state === undefined ? DESTROYED : 0;
+  record.writeUInt16LE(nameBytes, NAME_BYTES_AT);
+  record.writeUInt32LE(version, VERSION_AT);
+  setRevision(record, revision);
+  record.writeDoubleLE(dueMs, DUE_AT);
+  record.writeUInt32LE(schedule.length, SCHEDULE_BYTES_AT);
+  record.write(name, HEADER_BYTES);
+  record.set(schedule, HEADER_BYTES + nameBytes);
+  if (state !== undefined) record.set(state, stateAt);
+  return record;
+}
+
+/** Changes the revision of a record in place. */
+export function setRevision(record: Buffer, revision: number): void {
+  record.writeDoubleLE(revision, REVISION_AT);
+}
+
+/** Offset of the body of a record. */
+export function bodyAt(record: Buffer): number {
+  return HEADER_BYTES + record.readUInt16LE(NAME_BYTES_AT);
+}
+
+/** Offset of the state in a whole record. */
+export function stateAt(record: Buffer): number {
+  return bodyAt(record) + record.readUInt32LE(SCHEDULE_BYTES_AT);
+}
+
+/** The record that stands for a whole one whose body is in the store. */
+export function withoutBody(record: Buffer): Buffer {
+  const head = ownCopy(record.subarray(0, bodyAt(record)));
+  head[FLAGS_AT] |= BODY_IN_STORE;
+  return head;
+}
+
+/** The inverse of {@link withoutBody}. */
+export function withBody(head: Uint8Array, body: Uint8Array): Buffer {
+  const record = Buffer.allocUnsafeSlow(head.length + body.length);
+  record.set(head);
+  record.set(body, head.length);
+  record[FLAGS_AT] &= ~BODY_IN_STORE;
+  return record;
+}
+
+/** A copy in memory of its own, which can be kept or posted to another thread without the rest of a pool. */
+export function ownCopy(bytes: Uint8Array): Buffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}

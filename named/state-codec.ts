@@ -1,0 +1,45 @@
+import { PayloadCodec } from "../mailbox/payload.ts";
+import { valuePolicy } from "../thread/value-policy.ts";
+
+/** Below this many bytes, a loop is faster than a native call with its views. */
+const SHORT_BYTES = 128;
+
+/** Encodes states and schedules exactly and without the mesh's shape table, so that any later mesh can read them. */
+export class StateCodec {
+  readonly #codec = new PayloadCodec(undefined, valuePolicy("exact"));
+
+  /** Encodes into a scratch buffer that the thread's next encoding overwrites; returns the length, bytes. */
+  encode(value: unknown, root: string): number {
+    return this.#codec.encodeKeyed(value, root);
+  }
+
+  /** A view of the scratch buffer. */
+  view(length: number): Uint8Array {
+    return this.#codec.bytes.subarray(0, length);
+  }
+
+  /** The encoding of a value in memory of its own. */
+  copyOf(value: unknown, root: string): Uint8Array {
+    return new Uint8Array(this.view(this.encode(value, root)));
+  }
+
+  /** Whether the scratch buffer equals `other` from `at` to its end. */
+  equals(length: number, other: Uint8Array, at: number): boolean {
+    if (other.length - at !== length) return false;
+    if (length > SHORT_BYTES) return Buffer.compare(this.view(length), other.subarray(at)) === 0;
+    const { bytes } = this.#codec;
+    for (let i = 0; i < length; i++) if (bytes[i] !== other[at + i]) return false;
+    return true;
+  }
+
+  /** Copies the scratch buffer into `target` at `at`. */
+  copyTo(length: number, target: Uint8Array, at: number): void {
+    const { bytes } = this.#codec;
+    if (length > SHORT_BYTES) target.set(this.view(length), at);
+    else for (let i = 0; i < length; i++) target[at + i] = bytes[i];
+  }
+
+  decode(encoded: Uint8Array): unknown {
+    return this.#codec.decodeBytes(encoded);
+  }
+}

@@ -1,0 +1,26 @@
+/** Gives workers access to the store on the main thread. */
+import type { StoreAccess } from "./store.ts";
+
+type Method = keyof StoreAccess;
+type StoreRequest = readonly [method: Method, ...args: unknown[]];
+
+/** The worker's end, over a function that calls {@link serveStore} on main. */
+export function remoteStore(call: (request: unknown) => Promise<unknown>): StoreAccess {
+  const method =
+    (name: Method) =>
+    (...args: unknown[]): Promise<never> =>
+      call([name, ...args] satisfies StoreRequest) as Promise<never>;
+  return {
+    load: method("load"),
+    save: method("save"),
+    saveBody: method("saveBody"),
+    loadBody: method("loadBody"),
+    due: method("due"),
+  };
+}
+
+/** Main's end: carries out one request. */
+export function serveStore(store: StoreAccess, request: unknown): Promise<unknown> {
+  const [method, ...args] = request as StoreRequest;
+  return Reflect.apply(store[method], store, args);
+}

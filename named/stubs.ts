@@ -1,0 +1,115 @@
+/** The handles that `get` returns. */
+
+import type { AskOptions, TellOptions } from "../api/actor/context.ts";
+import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
+import type { Answer } from "../api/actor/result.ts";
+import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
+import type { KindOutline } from "../api/named/named-agents.ts";
+import type { Topology } from "../coordination/topology.ts";
+import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
+import { checkKey, hashOf, hashPrefix, sectorOfHash } from "./names.ts";
+
+/** The options of either form of `get`. */
+export type GetOptions = CallOptions | OneWayOptions;
+
+/** Sends the calls of handles: from main, or from one action. `target` is the coordinator of the agent's sector. */
+export interface Caller {
+  ask(target: number, call: Call, options: AskOptions): Promise<Answer>;
+  oneWay(target: number, call: Call, options: TellOptions): unknown;
+}
+
+const OPTIONS: readonly string[] = ["timeoutMs", "signal", "priority", "oneWay"];
+const DEFAULTS: AskOptions = { timeoutMs: CALL_TIMEOUT_MS };
+
+class Stub {
+  readonly #caller: Caller;
+  readonly #name: string;
+  readonly #target: number;
+  readonly #options: AskOptions & { readonly oneWay?: boolean };
+
+  constructor(caller: Caller, name: string, target: number, options: GetOptions | undefined) {
+    this.#caller = caller;
+    this.#name = name;
+    this.#target = target;
+    this.#options = options === undefined ? DEFAULTS : withDefaults(options);
+  }
+
+  /** A class with a method for each action. A Proxy would cost more than the rest of a call. */
+  static classFor({ actions }: KindOutline): typeof Stub {
+    class AgentHandle extends Stub {}
+    for (const action of Object.keys(actions)) {
+      function value(this: Stub, ...args: unknown[]): unknown {
+        return this.#send([this.#name, action, ...args]);
+      }
+      Object.defineProperty(AgentHandle.prototype, action, { value });
+    }
+    return AgentHandle;
+  }
+
+  #send(call: Call): unknown {
+    if (this.#options.oneWay === true)
+      return this.#caller.oneWay(this.#target, call, this.#options);
+    return this.#caller.ask(this.#target, call, this.#options).then(
+      (answer) => resultOf(answer, call),
+      (error) => Promise.reject(withName(error, call[0])),
+    );
+  }
+}
+
+function withDefaults(options: GetOptions): AskOptions & { readonly oneWay?: boolean } {
+  if (typeof options !== "object" || options === null)
+    throw new InvalidOptionError("options", options, `an object with ${OPTIONS.join(", ")}`);
+  for (const field in options)
+    if (!OPTIONS.includes(field))
+      throw new InvalidOptionError("options", field, `one of ${OPTIONS.join(", ")}`);
+  const { timeoutMs = CALL_TIMEOUT_MS, oneWay = false } = options as CallOptions;
+  if (typeof oneWay !== "boolean") throw new InvalidOptionError("oneWay", oneWay, "true or false");
+  return oneWay ? options : { ...options, timeoutMs };
+}
+
+interface StubKind {
+  readonly Handle: typeof Stub;
+  readonly prefix: string;
+  readonly prefixHash: number;
+}
+
+/** Makes the handles of one thread. */
+export class Stubs {
+  readonly #kinds = new Map<string, StubKind>();
+  readonly #topology: Topology;
+
+  constructor(outline: readonly KindOutline[], topology: Topology) {
+    this.#topology = topology;
+    for (const kind of outline) {
+      const prefix = `${kind.name}:`;
+      this.#kinds.set(kind.name, {
+        Handle: Stub.classFor(kind),
+        prefix,
+        prefixHash: hashPrefix(prefix),
+      });
+    }
+  }
+
+  /** A handle of `kind:key`. Throws MESH_UNKNOWN_KIND, and InvalidOptionError for a key or option. */
+  get(caller: Caller, kind: string, key: string, options?: GetOptions): object {
+    const found = this.#kinds.get(kind);
+    if (found === undefined) throw unknownKind(kind, this.#kinds.keys());
+    checkKey(key);
+    const { coordinatorBase, sectors } = this.#topology;
+    const target = coordinatorBase + sectorOfHash(hashOf(key, found.prefixHash), sectors);
+    return new found.Handle(caller, found.prefix + key, target, options);
+  }
+}
+
+/** The error for a kind that the module does not export. */
+export function unknownKind(kind: unknown, known: Iterable<string>): MeshError {
+  const got = typeof kind === "string" ? JSON.stringify(kind) : "a kind that it does not export";
+  const text = `kind: expected one that the kinds' module exports (${[...known].join(", ")}), got ${got}`;
+  return new MeshError("MESH_UNKNOWN_KIND", text);
+}
+
+/** The error for an action that a kind does not have. */
+export function unknownAction({ name, actions }: KindOutline, action: unknown): MeshError {
+  const text = `action: expected one of ${name} (${Object.keys(actions).join(", ")}), got ${JSON.stringify(action)}`;
+  return new MeshError("MESH_UNKNOWN_ACTION", text);
+}

@@ -1,0 +1,69 @@
+import type { AgentCell } from "../actors/cell.ts";
+import type { TellOptions } from "../api/actor/context.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import type { Activation } from "./activation.ts";
+import type { KindEntry } from "./catalog.ts";
+import type { ScheduleTable } from "./schedule-table.ts";
+
+/** Limits on the one-way calls and tells of one action, which must fit into the journal's ring together. */
+const MAX_SENDS = 10_000;
+const MAX_SEND_BYTES = 1024 * 1024;
+
+/** A message that leaves if its action commits. `message` is a copy. */
+export interface PendingSend {
+  readonly target: number;
+  readonly message: unknown;
+  readonly options: TellOptions;
+  /** Encoded size. */
+  readonly bytes: number;
+}
+
+/** What one run of an action has changed and sent so far. */
+export class Transaction {
+  readonly activation: Activation;
+  readonly kind: KindEntry;
+  readonly cell: AgentCell;
+  /** The action has had access to the state, and so may have changed it. */
+  hasState = false;
+  isDestroying = false;
+  /** Undefined while it is the committed one. */
+  newSchedule: ScheduleTable | undefined = undefined;
+  sends: PendingSend[] | undefined = undefined;
+  /** The action has returned or thrown. */
+  isOver = false;
+  #sendBytes = 0;
+
+  constructor(activation: Activation, kind: KindEntry, cell: AgentCell) {
+    this.activation = activation;
+    this.kind = kind;
+    this.cell = cell;
+  }
+
+  get schedule(): ScheduleTable {
+    this.checkOpen();
+    return this.newSchedule ?? this.activation.schedule;
+  }
+
+  set schedule(table: ScheduleTable) {
+    this.newSchedule = table;
+  }
+
+  /** Throws MESH_SEND_LIMIT beyond 10,000 messages or 1 MiB. */
+  addSend(send: PendingSend): void {
+    this.sends ??= [];
+    if (this.sends.length >= MAX_SENDS || this.#sendBytes + send.bytes > MAX_SEND_BYTES) {
+      const limit = `${MAX_SENDS} one-way calls of ${MAX_SEND_BYTES} bytes in all`;
+      const text = `an action of ${this.activation.name} may make ${limit}; continue in a scheduled call`;
+      throw new MeshError("MESH_SEND_LIMIT", text);
+    }
+    this.#sendBytes += send.bytes;
+    this.sends.push(send);
+  }
+
+  /** Throws MESH_ACTION_ENDED once the action has ended: a later change would belong to no transaction. */
+  checkOpen(): void {
+    if (!this.isOver && this.cell.alive) return;
+    const text = `the action of ${this.activation.name} has ended; await its work, or use ctx.schedule`;
+    throw new MeshError("MESH_ACTION_ENDED", text);
+  }
+}

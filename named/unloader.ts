@@ -1,0 +1,127 @@
+import { ACTIVE, DEGRADED, STOPPED } from "../coordination/agent-state.ts";
+import { namedRowsOf } from "../coordination/topology.ts";
+import type { TimerTarget } from "../thread/timer-wheel.ts";
+import type { Activation } from "./activation.ts";
+import type { Catalog } from "./catalog.ts";
+import type { Directory, SectorRows } from "./directory.ts";
+import type { NamedThread } from "./thread.ts";
+import { HORIZON_MS, type Wakeups } from "./wakeups.ts";
+import type { WriteBehind } from "./write-behind.ts";
+
+/** One timer visits all agents, a few times per idle period: a timer for each would keep the thread awake. */
+const SWEEPS_PER_IDLE = 4;
+const LEAST_SWEEP_MS = 5;
+/** Delay between attempts to free rows for waiting calls, ms. */
+const EVICT_MS = 1;
+/** Share of a full sector that is unloaded beyond the need, so that each new agent does not cost a scan and a write. */
+const SPARE_SHARE = 1 / 32;
+const Timer = { SWEEP: 0, EVICT: 1 } as const;
+
+/** The dependencies of {@link Unloader}. */
+export interface UnloaderParts {
+  readonly thread: NamedThread;
+  readonly catalog: Catalog;
+  readonly directory: Directory;
+  readonly writeBehind: WriteBehind;
+  readonly wakeups: Wakeups;
+}
+
+/** Makes the rows a cache: unloads idle agents, and the least recently used ones when a sector has no free row. */
+export class Unloader implements TimerTarget {
+  readonly #parts: UnloaderParts;
+  readonly #thread: NamedThread;
+  readonly #sweepMs: number;
+  readonly #isScheduled = [false, false];
+
+  constructor(parts: UnloaderParts) {
+    this.#parts = parts;
+    this.#thread = parts.thread;
+    const idleMs = Math.min(...parts.catalog.entries.map((kind) => kind.idleMs));
+    this.#sweepMs = Math.min(HORIZON_MS / 2, Math.max(LEAST_SWEEP_MS, idleMs / SWEEPS_PER_IDLE));
+  }
+
+  /** Starts the timers that are needed: there are active agents, and with `isWaiting` calls that wait for a row. */
+  watch(isWaiting: boolean): void {
+    this.#schedule(Timer.SWEEP, this.#sweepMs);
+    if (isWaiting) this.#schedule(Timer.EVICT, EVICT_MS);
+  }
+
+  #schedule(timer: number, delayMs: number): void {
+    if (this.#isScheduled[timer]) return;
+    this.#isScheduled[timer] = true;
+    this.#thread.wheel.schedule(this.#thread.nowMs + delayMs, this, timer);
+  }
+
+  onTimer(timer: number, nowMs: number): void {
+    const { directory } = this.#parts;
+    this.#isScheduled[timer] = false;
+    if (timer === Timer.SWEEP) this.#sweep(nowMs);
+    let isWaiting = false;
+    for (const rows of directory.sectors) {
+      if (rows.waiting.size > rows.free.length) this.#evict(rows);
+      directory.admit(rows);
+      isWaiting ||= rows.waiting.size > 0;
+    }
+    if (directory.size > 0) this.watch(isWaiting);
+  }
+
+  /** Unloads the agents that were only waiting to be saved. */
+  onSaved(saved: readonly Activation[]): void {
+    const { directory, writeBehind } = this.#parts;
+    for (const activation of saved) {
+      if (!activation.isLeaving || directory.at(activation.row) !== activation) continue;
+      activation.isLeaving = false;
+      if (this.#isIdle(activation) && !writeBehind.isBehind(activation)) this.#unload(activation);
+    }
+    for (const rows of directory.sectors) directory.admit(rows);
+    this.#thread.nudge();
+  }
+
+  #sweep(nowMs: number): void {
+    const { directory, wakeups } = this.#parts;
+    for (const activation of directory.activations) {
+      const idleMs = activation.kind?.idleMs ?? 0;
+      if (nowMs - activation.usedMs >= idleMs && !activation.isLeaving && this.#isIdle(activation))
+        this.#release(activation);
+      else if (activation.timer === 0 && activation.dueMs < nowMs + HORIZON_MS)
+        wakeups.arm(activation);
+    }
+  }
+
+  #evict({ sector, free, waiting }: SectorRows): void {
+    const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
+    let wanted = waiting.size - free.length;
+    const idle: Activation[] = [];
+    for (let row = from; row < to; row++) {
+      const activation = this.#parts.directory.at(row);
+      if (activation?.isLeaving === true) wanted--;
+      else if (activation !== undefined && this.#isIdle(activation)) idle.push(activation);
+    }
+    if (wanted <= 0) return;
+    idle.sort((a, b) => a.usedMs - b.usedMs);
+    for (const activation of idle.slice(0, wanted + Math.floor((to - from) * SPARE_SHARE)))
+      this.#release(activation);
+  }
+
+  /** A quarantined agent keeps its row, so that it stays quarantined. */
+  #isIdle({ row, pins }: Activation): boolean {
+    const { view, mailboxes, turns } = this.#thread;
+    const state = view.registry.state[row];
+    if (pins > 0 || mailboxes.depth[row] > 0) return false;
+    return state === STOPPED || ((state === ACTIVE || state === DEGRADED) && !turns.isBusy(row));
+  }
+
+  #release(activation: Activation): void {
+    if (!this.#parts.writeBehind.isBehind(activation)) {
+      this.#unload(activation);
+      return;
+    }
+    activation.isLeaving = true;
+    this.#parts.writeBehind.save(activation);
+  }
+
+  #unload(activation: Activation): void {
+    this.#parts.directory.unload(activation);
+    this.#parts.wakeups.onUnloaded(activation);
+  }
+}

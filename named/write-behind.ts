@@ -1,0 +1,192 @@
+import { thrownMessage } from "../api/actor/error-details.ts";
+import type { Activation } from "./activation.ts";
+import type { Directory } from "./directory.ts";
+import { hashOf } from "./names.ts";
+import type { Profiles } from "./profiles.ts";
+import { ownCopy, readHead } from "./record.ts";
+import type { StoreAccess, StoredAgent } from "./store.ts";
+import { type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
+
+/** Limits of one transaction of the store. */
+const BATCH_AGENTS = 2048;
+const BATCH_BYTES = 4 * 1024 * 1024;
+/** Share of custody that snapshots may fill before they are moved to the store. */
+const SNAPSHOT_SHARE = 1 / 4;
+/** Space in the journal's ring for the entry that drops one snapshot, bytes. */
+const ENDED_BYTES = 64;
+
+/** The dependencies of {@link WriteBehind}. */
+export interface WriteBehindParts {
+  readonly thread: NamedThread;
+  readonly store: StoreAccess;
+  readonly directory: Directory;
+  readonly profiles: Profiles;
+  /** Called with each batch that the store has taken. */
+  readonly onSaved: (saved: readonly Activation[]) => void;
+}
+
+/**
+ * Moves records from snapshots to the store, one batch at a time. A record goes to the store only after the journal
+ * has it on disk, because otherwise a crash could repeat a call whose effect is stored. Its snapshot is dropped only
+ * after the store has it. While the store fails, the snapshots stay and the batch is retried.
+ */
+export class WriteBehind {
+  readonly #parts: WriteBehindParts;
+  readonly #thread: NamedThread;
+  readonly #maxSnapshotWords: number;
+  readonly #queue = new Set<Activation>();
+  /** Settles with the running pass, or with its first failure. */
+  #listeners: { resolve(): void; reject(error: unknown): void }[] = [];
+  #isRunning = false;
+
+  constructor(parts: WriteBehindParts) {
+    this.#parts = parts;
+    this.#thread = parts.thread;
+    this.#maxSnapshotWords = parts.thread.view.custody.words.length * SNAPSHOT_SHARE;
+  }
+
+  /** Whether the store lacks something of this agent. */
+  isBehind(activation: Activation): boolean {
+    const { row, snapshot, record, isUnsaved, profile } = activation;
+    if (isUnsaved || this.#thread.agents.checkpoints.has(row)) return true;
+    return (
+      snapshot !== undefined &&
+      record !== undefined &&
+      this.#parts.profiles.hasLearned(row, profile)
+    );
+  }
+
+  /** Queues an agent. */
+  save(activation: Activation): void {
+    this.#queue.add(activation);
+    if (!this.#isRunning) void this.#run();
+  }
+
+  /** Queues every agent that has a snapshot, to free custody. */
+  saveSnapshots(): void {
+    if (this.#isRunning) return;
+    const { checkpoints } = this.#thread.agents;
+    for (const activation of this.#parts.directory.activations)
+      if (checkpoints.has(activation.row)) this.save(activation);
+  }
+
+  /** Frees custody before it is full. */
+  checkPressure(): void {
+    if (this.#thread.agents.checkpoints.words > this.#maxSnapshotWords) this.saveSnapshots();
+  }
+
+  /** Resolves when the store has all agents as they are now. Rejects with the store's error. */
+  flush(): Promise<void> {
+    for (const activation of this.#parts.directory.activations)
+      if (this.isBehind(activation)) this.save(activation);
+    if (!this.#isRunning) return Promise.resolve();
+    return new Promise((resolve, reject) => this.#listeners.push({ resolve, reject }));
+  }
+
+  async #run(): Promise<void> {
+    this.#isRunning = true;
+    let failures = 0;
+    while (this.#queue.size > 0) {
+      // A flush waits only for the agents that were queued before it, so busy agents cannot hold it up.
+      const listeners = this.#listeners.splice(0);
+      let pass = [...this.#queue];
+      this.#queue.clear();
+      try {
+        while (pass.length > 0) pass = pass.slice(await this.#writeBatch(pass));
+        failures = 0;
+        for (const { resolve } of listeners) resolve();
+      } catch (error) {
+        for (const activation of pass) this.#queue.add(activation);
+        for (const { reject } of [...listeners, ...this.#listeners.splice(0)]) reject(error);
+        if (failures === 0) {
+          const fields = { agents: pass.length, error: thrownMessage(error, 500) };
+          this.#thread.ports.log.error(
+            fields,
+            "named agents could not be stored; they stay in memory",
+          );
+        }
+        await pause(this.#thread, retryDelayMs(failures++));
+      }
+    }
+    this.#isRunning = false;
+    for (const { resolve } of this.#listeners.splice(0)) resolve();
+  }
+
+  /** Saves the first of these agents; returns how many of them it has dealt with. */
+  async #writeBatch(queued: readonly Activation[]): Promise<number> {
+    const { store, directory, onSaved } = this.#parts;
+    // Also lets the turn that queued an agent end, and take its snapshot.
+    await thawed(this.#thread);
+    const batch = new Map<Activation, StoredAgent>();
+    let taken = 0;
+    for (
+      let bytes = 0;
+      taken < queued.length && taken < BATCH_AGENTS && bytes < BATCH_BYTES;
+      taken++
+    ) {
+      const activation = queued[taken];
+      if (directory.at(activation.row) !== activation || !this.isBehind(activation)) continue;
+      const stored = this.#storedOf(activation);
+      batch.set(activation, stored);
+      bytes += stored.record?.length ?? 0;
+    }
+    if (batch.size > 0) {
+      await this.#committed();
+      await thawed(this.#thread);
+      for (const name of await store.save([...batch.values()])) {
+        // Another node has the sector, and is about to take it from this one.
+        for (const activation of batch.keys())
+          if (activation.name === name) batch.delete(activation);
+      }
+      await this.#dropSnapshots(batch);
+    }
+    onSaved(queued.slice(0, taken));
+    return taken;
+  }
+
+  #storedOf(activation: Activation): StoredAgent {
+    const { agents, codec } = this.#thread;
+    const { row, name, snapshot, record } = activation;
+    const bytes = ownCopy(
+      agents.checkpoints.has(row)
+        ? (codec.decodeBytes(agents.checkpoints.bytesOf(row)) as Uint8Array)
+        : ((snapshot ?? record) as Buffer),
+    );
+    const { revision, dueMs, isDestroyed } = readHead(bytes);
+    return {
+      name,
+      hash: hashOf(name),
+      revision,
+      dueMs: Number.isFinite(dueMs) ? dueMs : undefined,
+      record: isDestroyed ? undefined : bytes,
+      profile: this.#parts.profiles.read(row),
+    };
+  }
+
+  /** Resolves when nothing that this thread has done so far can be undone by a crash. */
+  #committed(): Promise<void> {
+    const thread = this.#thread;
+    return new Promise((resolve, reject) => {
+      if (thread.journal === undefined) resolve();
+      else thread.journal.onDisk(resolve, reject);
+      thread.commitBetweenCycles();
+      thread.nudge();
+    });
+  }
+
+  /** The journal must record each drop in the same cycle, or it would keep a record that the store has overtaken. */
+  async #dropSnapshots(batch: ReadonlyMap<Activation, StoredAgent>): Promise<void> {
+    const { journal, agents, freezeBarrier } = this.#thread;
+    while (freezeBarrier.stands || journal?.hasRoomFor([batch.size * ENDED_BYTES]) === false)
+      await pause(this.#thread, 1);
+    for (const [activation, { revision, record, profile }] of batch) {
+      if (this.#parts.directory.at(activation.row) !== activation) continue;
+      activation.profile = profile;
+      if (activation.revision !== revision) continue;
+      activation.snapshot ??= record && activation.record;
+      activation.isUnsaved = false;
+      agents.checkpoints.forget(activation.row);
+    }
+    this.#thread.commitBetweenCycles();
+  }
+}

@@ -1,0 +1,54 @@
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { createTopology, type TopologyOptions } from "../../coordination/topology.ts";
+
+/** Default of `maxActive`, and its upper limit. */
+const DEFAULT_MAX_ACTIVE = 30_000;
+const MOST_ACTIVE = 1_000_000;
+/** The shape of a mesh that has only named agents. A small one has fewer sectors. */
+const SECTORS = 100;
+const ACTIVE_PER_SECTOR = 8;
+const AGENTS_PER_CLUSTER = 30;
+/** Spare rows of a sector, in standard deviations of the number of names that fall to it. */
+const SPARE_DEVIATIONS = 5;
+
+/**
+ * The options with rows for their `kinds` in the topology; unchanged without kinds, or if it has them already. Throws
+ * InvalidOptionError for options that have no effect without `kinds`, or without `agent`.
+ */
+export function withNamedRows(options: MeshOptions): MeshOptions {
+  const { kinds, agent, maxActive, topology, from } = options;
+  const given = topology ?? from?.topology;
+  if (kinds === undefined && (maxActive ?? given?.named) !== undefined)
+    throw new InvalidOptionError("kinds", kinds, "a module of kinds, for a mesh with named agents");
+  if (kinds === undefined || given?.named !== undefined) return options;
+  if (agent === undefined && given !== undefined)
+    throw new InvalidOptionError(
+      "agent",
+      agent,
+      "the agents of the topology; kinds need only maxActive",
+    );
+  const fixed = agent === undefined ? undefined : (given ?? {});
+  return { ...options, topology: namedTopology(maxActive, fixed) };
+}
+
+/**
+ * A topology with rows for `maxActive` named agents, added to the `fixed` one if there is one. Throws
+ * InvalidOptionError for an invalid `maxActive`.
+ */
+export function namedTopology(
+  maxActive: number = DEFAULT_MAX_ACTIVE,
+  fixed?: TopologyOptions,
+): TopologyOptions {
+  if (!Number.isInteger(maxActive) || maxActive < 1 || maxActive > MOST_ACTIVE)
+    throw new InvalidOptionError("maxActive", maxActive, `a whole number from 1 to ${MOST_ACTIVE}`);
+  const sectors =
+    fixed === undefined
+      ? Math.max(1, Math.min(SECTORS, Math.floor(maxActive / ACTIVE_PER_SECTOR)))
+      : createTopology(fixed).sectors;
+  const mean = maxActive / sectors;
+  const rows = sectors === 1 ? mean : Math.ceil(mean + SPARE_DEVIATIONS * Math.sqrt(mean));
+  const agentsPerCluster = Math.min(AGENTS_PER_CLUSTER, rows);
+  const shape = fixed ?? { sectors, clustersPerSector: 0, agentsPerCluster, spawnCapacity: 0 };
+  return { ...shape, named: rows * sectors };
+}
