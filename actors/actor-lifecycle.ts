@@ -10,11 +10,7 @@ import {
   staysDown,
   VACANT_SEAT,
 } from "../coordination/agent-state.ts";
-import {
-  type CapabilityTable,
-  createCapabilityTable,
-  setCapabilities,
-} from "../coordination/capability.ts";
+import { type CapabilityTable, setCapabilities } from "../coordination/capability.ts";
 import { refOf, rowOfRef } from "../coordination/child-ref.ts";
 import { seedProfile } from "../coordination/profile.ts";
 import { FLAG_LOST, FLAG_UNRESTORED } from "../coordination/registry.ts";
@@ -36,28 +32,23 @@ import {
   SLOT_FRAME,
 } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
-import type { FrameMemory } from "../mailbox/ring.ts";
-import { ControlHandler } from "../runtime/dispatch/control-handler.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { SupervisionTree } from "../supervisors/supervision-tree.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { noteActs } from "./act-flag.ts";
-import { BehaviorSwap } from "./behavior-swap.ts";
+import type { BehaviorSwap } from "./behavior-swap.ts";
 import { AgentCell } from "./cell.ts";
-import { Checkpoints } from "./checkpoints.ts";
-import { ChildIndex } from "./child-index.ts";
+import type { CellTable, Range } from "./cell-table.ts";
+import type { Checkpoints } from "./checkpoints.ts";
 import { ChildSlots } from "./child-slots.ts";
-import { ContextIntegrity } from "./context-integrity.ts";
-import { DeathWatch } from "./death-watch.ts";
+import type { ContextIntegrity } from "./context-integrity.ts";
+import type { DeathWatch } from "./death-watch.ts";
+import type { Hooks, LifecycleHooks } from "./hooks.ts";
 import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
-import { StopHooks } from "./stop-hooks.ts";
-
-/** Indices [from, to). */
-interface Range {
-  readonly from: number;
-  readonly to: number;
-}
-
-const NONE: Range = { from: 0, to: 0 };
+import type { DeadLetterRouter } from "./messaging/dead-letter-router.ts";
+import type { Inbox } from "./messaging/inbox.ts";
+import type { Outbox } from "./messaging/outbox.ts";
+import type { ResourceSnapshots } from "./resource-snapshots.ts";
+import type { Stashes } from "./stashes.ts";
+import type { StopHooks } from "./stop-hooks.ts";
 
 /** Why an incarnation ends. */
 export type EndReason = "stopped" | "failed" | "killed" | "lost";
@@ -76,41 +67,82 @@ const CLEANUP_REASONS: Readonly<Record<Ending, CleanupReason["reason"]>> = {
   quarantined: "quarantined",
 };
 
-/** The lifecycle of a thread's agents: starts, restarts and stops their incarnations. */
-export class ActorLifecycle {
+type ActorLifecycleHooks = Pick<
+  Hooks,
+  "cellHost" | "cycle" | "freezeGate" | "operations" | "roles" | "supervisor" | "turns"
+>;
+
+/** The collaborators of {@link ActorLifecycle}. */
+export interface ActorLifecycleParts {
+  readonly thread: ThreadContext;
+  readonly hooks: ActorLifecycleHooks;
+  readonly cells: CellTable;
   readonly capabilities: CapabilityTable;
   readonly checkpoints: Checkpoints;
-  readonly failures: SupervisionTree;
-  readonly watches: DeathWatch;
-  readonly contexts: ContextIntegrity;
-  readonly swap: BehaviorSwap;
-  readonly #dispatcher: Dispatcher;
-  readonly #requests: ControlHandler;
-  readonly #cells: (AgentCell | undefined)[] = [];
-  /** Indexed by position in the spawn range. */
-  readonly #spawned: (AgentCell | undefined)[] = [];
-  #behaviors: Behavior[] = [];
-  #range: Range = NONE;
-  readonly #places: ChildSlots;
-  #siblings = new ChildIndex(0, 0);
+  readonly outbox: Outbox;
+  readonly deadLetterRouter: DeadLetterRouter;
+  readonly inbox: Inbox;
+  readonly stashes: Stashes;
   readonly stopHooks: StopHooks;
+  readonly deathWatch: DeathWatch;
+  readonly contextIntegrity: ContextIntegrity;
+  readonly behaviorSwap: BehaviorSwap;
+  readonly resourceSnapshots: ResourceSnapshots;
+}
+
+/** The lifecycle of a thread's agents: starts, restarts and stops their incarnations. */
+export class ActorLifecycle implements LifecycleHooks {
+  readonly #thread: ThreadContext;
+  readonly #hooks: ActorLifecycleHooks;
+  readonly #cells: CellTable;
+  readonly #capabilities: CapabilityTable;
+  readonly #checkpoints: Checkpoints;
+  readonly #deadLetterRouter: DeadLetterRouter;
+  readonly #inbox: Inbox;
+  readonly #stashes: Stashes;
+  readonly #stopHooks: StopHooks;
+  readonly #deathWatch: DeathWatch;
+  readonly #contextIntegrity: ContextIntegrity;
+  readonly #behaviorSwap: BehaviorSwap;
+  readonly #resourceSnapshots: ResourceSnapshots;
+  #behaviors: Behavior[] = [];
+  readonly #childSlots: ChildSlots;
   /** Incarnations whose `init` or `restore` has not returned a state: there is nothing to clean up. */
   readonly #stateless = new WeakSet<AgentCell>();
   /** Cleanup reasons that are more specific than the argument of {@link end}. */
   readonly #endings = new WeakMap<AgentCell, CleanupReason>();
   #stopping = false;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.capabilities = createCapabilityTable(dispatcher.plan.capabilities);
-    this.checkpoints = new Checkpoints(dispatcher);
-    this.failures = new SupervisionTree(dispatcher);
-    this.watches = new DeathWatch(dispatcher);
-    this.contexts = new ContextIntegrity(dispatcher);
-    this.swap = new BehaviorSwap(dispatcher);
-    this.stopHooks = new StopHooks(dispatcher);
-    this.#requests = new ControlHandler(dispatcher);
-    this.#places = new ChildSlots(dispatcher);
+  constructor({
+    thread,
+    hooks,
+    cells,
+    capabilities,
+    checkpoints,
+    outbox,
+    deadLetterRouter,
+    inbox,
+    stashes,
+    stopHooks,
+    deathWatch,
+    contextIntegrity,
+    behaviorSwap,
+    resourceSnapshots,
+  }: ActorLifecycleParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#cells = cells;
+    this.#capabilities = capabilities;
+    this.#checkpoints = checkpoints;
+    this.#deadLetterRouter = deadLetterRouter;
+    this.#inbox = inbox;
+    this.#stashes = stashes;
+    this.#stopHooks = stopHooks;
+    this.#deathWatch = deathWatch;
+    this.#contextIntegrity = contextIntegrity;
+    this.#behaviorSwap = behaviorSwap;
+    this.#resourceSnapshots = resourceSnapshots;
+    this.#childSlots = new ChildSlots(thread, outbox);
   }
 
   /** The dead-letter code for a message to a stopped agent. */
@@ -118,30 +150,15 @@ export class ActorLifecycle {
     return this.#stopping ? DeadLetterCode.MESH_STOPPING : DeadLetterCode.STOPPED;
   }
 
-  /** The topology agents that run on this thread. */
-  get range(): Range {
-    return this.#range;
-  }
-
-  /** The live or last incarnation; undefined before the first. */
-  cellOf(agent: number): AgentCell | undefined {
-    return agent < this.#range.to
-      ? this.#cells[agent - this.#range.from]
-      : this.#spawned[agent - this.#places.from];
-  }
-
   /**
    * Starts all agents of this thread, in order. `behaviors` are indexed by module. A replacement worker restores its
    * agents from the checkpoints.
    */
   async boot(behaviors: readonly Behavior[], range: Range): Promise<void> {
-    const { view, plan } = this.#dispatcher;
+    const { view, plan } = this.#thread;
     this.#behaviors = [...behaviors];
-    this.#range = range;
-    if (plan.threads > 1 && view.thread > 0) {
-      this.#places.survey();
-      this.#siblings = new ChildIndex(this.#places.from, this.#places.to);
-    }
+    if (plan.threads > 1 && view.thread > 0) this.#childSlots.survey();
+    this.#cells.open(range, this.#childSlots);
     const pending: Promise<void>[] = [];
     for (let agent = range.from; agent < range.to; agent++) {
       // The agent runs on another node.
@@ -159,15 +176,19 @@ export class ActorLifecycle {
 
   /** Restarts the children that were saved with their parents, unless the parent has already spawned new ones. */
   async #bringUpChildren(): Promise<void> {
-    const { belongings, ports } = this.#dispatcher;
+    const { ports } = this.#thread;
     const bereft = new Map<number, boolean>();
     const pending: (Promise<void> | undefined)[] = [];
-    for (const belonging of belongings.children) {
+    for (const belonging of this.#resourceSnapshots.children) {
       const { child, parent } = belonging;
-      if (!bereft.has(parent)) bereft.set(parent, this.childrenOf(parent).length === 0);
-      const behavior = belongings.behaviorOf(belonging);
-      if (behavior !== undefined && bereft.get(parent) && this.cellOf(parent)?.alive === true) {
-        this.#siblings.add(parent, child);
+      if (!bereft.has(parent)) bereft.set(parent, this.#cells.childrenOf(parent).length === 0);
+      const behavior = this.#resourceSnapshots.behaviorOf(belonging);
+      if (
+        behavior !== undefined &&
+        bereft.get(parent) &&
+        this.#cells.cellOf(parent)?.alive === true
+      ) {
+        this.#cells.addChild(parent, child);
         pending.push(this.#start(child, behavior, parent));
         continue;
       }
@@ -177,20 +198,15 @@ export class ActorLifecycle {
       );
       this.#giveUpChild(belonging);
     }
-    belongings.settle();
+    this.#resourceSnapshots.settle();
     await Promise.all(pending);
   }
 
   #giveUpChild({ child }: ChildResource): void {
-    const { registry } = this.#dispatcher.view;
+    const { registry } = this.#thread.view;
     registry.state[child] = STOPPED;
     registry.flags[child] |= FLAG_LOST;
-    this.checkpoints.forget(child);
-  }
-
-  /** The topology agents that have a live incarnation. */
-  *living(): Iterable<AgentCell> {
-    for (const cell of this.#cells) if (cell?.alive === true) yield cell;
+    this.#checkpoints.forget(child);
   }
 
   /**
@@ -198,17 +214,17 @@ export class ActorLifecycle {
    * immediately or already running.
    */
   join(agent: number): Promise<void> | undefined {
-    const { view } = this.#dispatcher;
-    if (this.cellOf(agent)?.alive === true) return undefined;
-    this.failures.forgive(agent);
-    this.contexts.forget(agent);
+    const { view } = this.#thread;
+    if (this.#cells.cellOf(agent)?.alive === true) return undefined;
+    this.#hooks.supervisor.forgive(agent);
+    this.#contextIntegrity.forget(agent);
     seedProfile(view.registry, agent, view.topology.classOf[agent]);
     return this.#start(agent, this.#behaviorOf(agent));
   }
 
   /** Starts an agent from a cut, keeping its measurements. Undefined if it is ready immediately or already running. */
   begin(agent: number): Promise<void> | undefined {
-    if (this.cellOf(agent)?.alive === true) return undefined;
+    if (this.#cells.cellOf(agent)?.alive === true) return undefined;
     return this.#start(agent, this.#behaviorOf(agent));
   }
 
@@ -217,12 +233,12 @@ export class ActorLifecycle {
    * starts it here again.
    */
   leave(agent: number, state: number = VACANT_SEAT): void {
-    const { registry } = this.#dispatcher.view;
+    const { registry } = this.#thread.view;
     if (registry.state[agent] === VACANT_SEAT) return;
     if (state === OFFLINE) this.halt(agent);
     this.stopIndex(agent, "stopped");
-    this.#cells[agent - this.#range.from] = undefined;
-    this.checkpoints.forget(agent);
+    this.#cells.set(agent, undefined);
+    this.#checkpoints.forget(agent);
     registry.capabilitiesLow[agent] = 0;
     registry.capabilitiesHigh[agent] = 0;
     registry.flags[agent] = 0;
@@ -235,23 +251,23 @@ export class ActorLifecycle {
     this.#behaviors[module] = behavior;
     // The new version may be able to restore snapshots that the old one could not.
     for (const agent of this.#agentsOf(module)) {
-      const { registry, placement, thread } = this.#dispatcher.view;
+      const { registry, placement, thread } = this.#thread.view;
       if (placement[agent] !== thread || !isUnrestored(registry, agent)) continue;
-      this.failures.forgive(agent);
+      this.#hooks.supervisor.forgive(agent);
       this.restart(agent);
     }
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
     return changed;
   }
 
   *#agentsOf(module: number): Iterable<number> {
-    const { moduleOf } = this.#dispatcher.plan;
-    for (let agent = this.#range.from; agent < this.#range.to; agent++)
+    const { moduleOf } = this.#thread.plan;
+    for (let agent = this.#cells.range.from; agent < this.#cells.range.to; agent++)
       if ((moduleOf?.[agent] ?? 0) === module) yield agent;
   }
 
   #behaviorOf(agent: number): Behavior {
-    return this.#behaviors[this.#dispatcher.plan.moduleOf?.[agent] ?? 0];
+    return this.#behaviors[this.#thread.plan.moduleOf?.[agent] ?? 0];
   }
 
   /** Creates a new incarnation. Undefined if it is ready immediately, else a promise that never rejects. */
@@ -261,14 +277,13 @@ export class ActorLifecycle {
     parent = -1,
     bornIn = Number.NaN,
   ): Promise<void> | undefined {
-    const { registry, routes } = this.#dispatcher.view;
-    const cleaning = this.stopHooks.pendingOf(this.cellOf(agent));
-    const cell = new AgentCell(this.#dispatcher, agent, behavior);
+    const { registry, routes } = this.#thread.view;
+    const cleaning = this.#stopHooks.pendingOf(this.#cells.cellOf(agent));
+    const cell = new AgentCell(this.#hooks.cellHost, agent, behavior);
     cell.parent = parent;
     if (parent >= 0) routes.setParent(agent, parent);
     cell.bornIn = bornIn;
-    if (agent < this.#range.to) this.#cells[agent - this.#range.from] = cell;
-    else this.#spawned[agent - this.#places.from] = cell;
+    this.#cells.set(agent, cell);
     registry.generation[agent]++;
     registry.currentSinceMs[agent] = 0;
     registry.waitsOn[agent] = -1;
@@ -276,7 +291,7 @@ export class ActorLifecycle {
     if (parent < 0) registry.flags[agent] &= ~FLAG_UNRESTORED;
     noteActs(registry, agent, behavior);
     if (behavior.capabilities !== undefined)
-      setCapabilities(registry, agent, this.capabilities, behavior.capabilities);
+      setCapabilities(registry, agent, this.#capabilities, behavior.capabilities);
     return cleaning === undefined ? this.#initialise(cell) : this.#initialiseAfter(cell, cleaning);
   }
 
@@ -284,16 +299,18 @@ export class ActorLifecycle {
     let state: unknown;
     const named = this.#name(cell.self);
     try {
-      state = this.swap.isOwed(cell.self) ? this.swap.owed(cell) : this.#load(cell);
+      state = this.#behaviorSwap.isOwed(cell.self)
+        ? this.#behaviorSwap.owed(cell)
+        : this.#load(cell);
     } catch (error) {
-      if (named) this.#dispatcher.view.control[CONTROL_CURRENT] = 0;
+      if (named) this.#thread.view.control[CONTROL_CURRENT] = 0;
       this.#failedToStart(cell, error);
       return undefined;
     }
-    if (named) this.#dispatcher.view.control[CONTROL_CURRENT] = 0;
+    if (named) this.#thread.view.control[CONTROL_CURRENT] = 0;
     if (state instanceof Promise) return this.#startLater(cell, state);
     cell.state = state;
-    this.swap.late(cell);
+    this.#behaviorSwap.late(cell);
     this.#ready(cell);
     return undefined;
   }
@@ -303,23 +320,23 @@ export class ActorLifecycle {
     cell.busy = true;
     this.#stateless.add(cell);
     await cleaning;
-    await new Promise<void>((resolve) => this.#dispatcher.freezeBarrier.whenGoing(resolve));
+    await new Promise<void>((resolve) => this.#hooks.freezeGate.whenGoing(resolve));
     if (!cell.alive) return;
     cell.busy = false;
     this.#stateless.delete(cell);
     const starting = this.#initialise(cell);
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
     await starting;
   }
 
   #load(cell: AgentCell): unknown {
     return this.#hasSnapshot(cell)
-      ? this.checkpoints.restore(cell)
+      ? this.#checkpoints.restore(cell)
       : cell.behavior.init(cell.context);
   }
 
   #hasSnapshot({ behavior, self }: AgentCell): boolean {
-    return behavior.restore !== undefined && this.checkpoints.has(self);
+    return behavior.restore !== undefined && this.#checkpoints.has(self);
   }
 
   /**
@@ -328,30 +345,30 @@ export class ActorLifecycle {
    */
   reloadState(cell: AgentCell): void {
     const lastTimer = cell.extras?.timers?.last ?? 0;
-    const children = this.childrenOf(cell.self);
+    const children = this.#cells.childrenOf(cell.self);
     const finish = (state: unknown): void => {
       cell.state = state;
       cell.extras?.timers?.replace(lastTimer);
-      const [youngest] = this.childrenOf(cell.self);
+      const [youngest] = this.#cells.childrenOf(cell.self);
       if (youngest === undefined || children.includes(youngest)) return;
       for (const child of children)
-        if (this.cellOf(child)?.parent === cell.self) this.stopIndex(child, "stopped");
+        if (this.#cells.cellOf(child)?.parent === cell.self) this.stopIndex(child, "stopped");
     };
     const named = this.#name(cell.self);
-    this.stopHooks.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });
+    this.#stopHooks.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });
     try {
       const state = this.#load(cell);
       if (!(state instanceof Promise)) finish(state);
       else
         this.#await(cell, state, (value) => {
           finish(value);
-          this.swap.late(cell);
-          this.#dispatcher.turns.wake(cell.self);
+          this.#behaviorSwap.late(cell);
+          this.#hooks.turns.wake(cell.self);
         });
     } catch (error) {
       this.#failedToLoad(cell, error);
     }
-    if (named) this.#dispatcher.view.control[CONTROL_CURRENT] = 0;
+    if (named) this.#thread.view.control[CONTROL_CURRENT] = 0;
   }
 
   /**
@@ -359,7 +376,7 @@ export class ActorLifecycle {
    * spawns and for the restarts that its failure causes.
    */
   #name(agent: number): boolean {
-    const { view, ports } = this.#dispatcher;
+    const { view, ports } = this.#thread;
     if (view.control[CONTROL_CURRENT] !== 0) return false;
     view.controlDoubles[CONTROL_SINCE_F64] = ports.clock.nowMs();
     view.control[CONTROL_CURRENT_SLOT] = 0;
@@ -370,7 +387,7 @@ export class ActorLifecycle {
   #startLater(cell: AgentCell, state: Promise<unknown>): Promise<void> {
     return this.#await(cell, state, (value) => {
       cell.state = value;
-      this.swap.late(cell);
+      this.#behaviorSwap.late(cell);
       this.#ready(cell);
     });
   }
@@ -383,16 +400,16 @@ export class ActorLifecycle {
       (value) => {
         if (!cell.alive) {
           const why = this.#endings.get(cell) ?? { reason: "stopped" };
-          this.stopHooks.cleanUp(cell, cell.behavior, value, why);
+          this.#stopHooks.cleanUp(cell, cell.behavior, value, why);
           return;
         }
         this.#stateless.delete(cell);
         cell.busy = false;
         then(value);
-        this.#dispatcher.nudge();
+        this.#thread.nudge();
       },
       (error) => {
-        this.#dispatcher.freezeBarrier.whenGoing(() => {
+        this.#hooks.freezeGate.whenGoing(() => {
           if (cell.alive) this.#failedToStart(cell, error);
         });
       },
@@ -400,17 +417,17 @@ export class ActorLifecycle {
   }
 
   #ready(cell: AgentCell): void {
-    const { view, mailboxes, runQueue } = this.#dispatcher;
+    const { view, mailboxes, runQueue } = this.#thread;
     view.registry.state[cell.self] = ACTIVE;
     view.control[CONTROL_BOOTED]++;
-    this.#dispatcher.belongings.onReady(cell);
-    if (!this.contexts.isWhole(cell)) return;
-    this.#dispatcher.roles.started(cell.self);
+    this.#resourceSnapshots.onReady(cell);
+    if (!this.#contextIntegrity.isWhole(cell)) return;
+    this.#hooks.roles.started(cell.self);
     if (mailboxes.depth[cell.self] > 0) runQueue.push(cell.self);
   }
 
   #failedToStart(cell: AgentCell, error: unknown): void {
-    this.#dispatcher.view.control[CONTROL_BOOTED]++;
+    this.#thread.view.control[CONTROL_BOOTED]++;
     this.#failedToLoad(cell, error);
   }
 
@@ -420,12 +437,13 @@ export class ActorLifecycle {
   #failedToLoad(cell: AgentCell, error: unknown): void {
     this.#stateless.add(cell);
     if (cell.parent >= 0 || !this.#hasSnapshot(cell)) {
-      this.failures.fail(cell, error);
+      this.#hooks.supervisor.fail(cell, error);
       return;
     }
     this.end(cell, "stopped");
-    this.#dispatcher.view.registry.flags[cell.self] |= FLAG_UNRESTORED;
-    const { mailboxes, operations, deadLetterRouter } = this.#dispatcher;
+    this.#thread.view.registry.flags[cell.self] |= FLAG_UNRESTORED;
+    const { mailboxes } = this.#thread;
+    const { operations } = this.#hooks;
     const waiting: number[] = [];
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self))
       waiting.push(slot);
@@ -433,10 +451,10 @@ export class ActorLifecycle {
     for (const slot of waiting) {
       if (operations.has(slot)) operations.skip(slot, cell.self);
       else if (!this.holdForRestore(slot))
-        deadLetterRouter.deadLetter(slot, DeadLetterCode.STOPPED);
+        this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.STOPPED);
     }
-    this.failures.restoreFailed(cell, error);
-    this.#dispatcher.nudge();
+    this.#hooks.supervisor.restoreFailed(cell, error);
+    this.#thread.nudge();
   }
 
   /**
@@ -444,7 +462,7 @@ export class ActorLifecycle {
    * the release that restores the state also gets the message. False for any other message.
    */
   holdForRestore(slot: number): boolean {
-    const { view, mailboxes } = this.#dispatcher;
+    const { view, mailboxes } = this.#thread;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
     const agent = words[at + FRAME_TARGET];
@@ -455,31 +473,17 @@ export class ActorLifecycle {
   }
 
   #isUnrestored(agent: number): boolean {
-    const { registry, topology } = this.#dispatcher.view;
+    const { registry, topology } = this.#thread.view;
     return agent < topology.agents && isUnrestored(registry, agent);
   }
 
   /** Whether the snapshot of an agent that is not running waits for its next start. */
   #keepsSnapshot(agent: number, behavior: Behavior): boolean {
-    const { registry, topology } = this.#dispatcher.view;
+    const { registry, topology } = this.#thread.view;
     if (agent < topology.agents)
-      return this.checkpoints.isKept(behavior) || isUnrestored(registry, agent);
+      return this.#checkpoints.isKept(behavior) || isUnrestored(registry, agent);
     // The next child in this place must not find it.
-    return registry.state[agent] !== STOPPED && this.checkpoints.isKept(behavior);
-  }
-
-  /** See {@link SupervisionTree.fail}. */
-  fail(cell: AgentCell, error: unknown): void {
-    this.failures.fail(cell, error);
-  }
-
-  /** See {@link Checkpoints.take}. */
-  checkpoint(cell: AgentCell, durably: boolean): void {
-    this.checkpoints.take(cell, durably);
-  }
-
-  onControl(ring: FrameMemory, word: number): void {
-    this.#requests.onControl(ring, word);
+    return registry.state[agent] !== STOPPED && this.#checkpoints.isKept(behavior);
   }
 
   /**
@@ -487,18 +491,18 @@ export class ActorLifecycle {
    * `state` says `keep` to restore any snapshot, or `reset` to delete it. The promise, if any, is that of the start.
    */
   restart(agent: number, state?: "keep" | "reset"): Promise<void> | undefined {
-    const cell = this.cellOf(agent);
-    const isOfTopology = agent >= this.#range.from && agent < this.#range.to;
+    const cell = this.#cells.cellOf(agent);
+    const isOfTopology = agent >= this.#cells.range.from && agent < this.#cells.range.to;
     if (cell === undefined && !isOfTopology) return undefined;
-    const { ledger, view } = this.#dispatcher;
+    const { counters, view } = this.#thread;
     if (view.registry.state[agent] === VACANT_SEAT) return undefined;
     if (cell !== undefined) this.end(cell, "restarted");
     const behavior = isOfTopology ? this.#behaviorOf(agent) : (cell as AgentCell).origin;
     const keeps = state === undefined ? this.#keepsSnapshot(agent, behavior) : state === "keep";
-    if (!keeps) this.checkpoints.forget(agent);
+    if (!keeps) this.#checkpoints.forget(agent);
     view.registry.restarts[agent]++;
-    ledger.counts[Count.RESTARTS]++;
-    this.#dispatcher.touch();
+    counters.counts[Count.RESTARTS]++;
+    this.#thread.touch();
     return this.#start(agent, behavior, cell?.parent, cell?.bornIn);
   }
 
@@ -507,21 +511,21 @@ export class ActorLifecycle {
    * state if there is none. The promise, if any, is that of the start.
    */
   renew(agent: number): Promise<void> | undefined {
-    const cell = this.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     if (cell?.alive !== true) return undefined;
     this.end(cell, "relieved of its task");
-    this.#dispatcher.view.registry.restarts[agent]++;
-    this.#dispatcher.ledger.counts[Count.RESTARTS]++;
-    this.#dispatcher.touch();
+    this.#thread.view.registry.restarts[agent]++;
+    this.#thread.counters.counts[Count.RESTARTS]++;
+    this.#thread.touch();
     return this.#start(agent, cell.behavior, cell.parent);
   }
 
   /** Takes an agent offline until its delayed restart. Its mailbox keeps filling, within its limits. */
   suspend(agent: number): void {
-    const cell = this.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     if (cell === undefined) return;
     this.end(cell, "restarting");
-    this.#dispatcher.view.registry.state[agent] = OFFLINE;
+    this.#thread.view.registry.state[agent] = OFFLINE;
   }
 
   /**
@@ -529,17 +533,12 @@ export class ActorLifecycle {
    * with the others for {@link leave}.
    */
   halt(agent: number): void {
-    const cell = this.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     if (cell?.alive !== true) return;
     this.willEnd(cell, { reason: "moved" });
-    this.stopHooks.bid(cell);
-    this.#dispatcher.turns.cutOff(cell, false);
+    this.#stopHooks.bid(cell);
+    this.#hooks.turns.cutOff(cell, false);
     this.suspend(agent);
-  }
-
-  /** The children that an agent has spawned, the youngest first. */
-  childrenOf(agent: number): readonly number[] {
-    return this.#siblings.youngestFirst(agent);
   }
 
   /** Sets the reason that `cleanup` gets for an incarnation that is about to end. */
@@ -550,7 +549,7 @@ export class ActorLifecycle {
   /** Ends the current incarnation: its turn, timers, children and signal. The mailbox stays. */
   end(cell: AgentCell, reason: Ending): void {
     if (!cell.alive) return;
-    const { turns, stashes } = this.#dispatcher;
+    const { turns } = this.#hooks;
     const { extras } = cell;
     // Read it first: ending the turn clears it.
     const controller = extras?.controller;
@@ -560,8 +559,8 @@ export class ActorLifecycle {
     turns.spend(cell, reason);
     cell.alive = false;
     cell.busy = false;
-    this.#dispatcher.view.registry.currentSinceMs[cell.self] = 0;
-    for (const child of this.childrenOf(cell.self)) this.stopIndex(child, "stopped");
+    this.#thread.view.registry.currentSinceMs[cell.self] = 0;
+    for (const child of this.#cells.childrenOf(cell.self)) this.stopIndex(child, "stopped");
     if (extras !== undefined) {
       const error = new MeshError(
         "MESH_INCARNATION_ENDED",
@@ -569,31 +568,31 @@ export class ActorLifecycle {
       );
       controller?.abort(error);
       extras.timers?.end(error);
-      stashes.empty(cell);
+      this.#stashes.empty(cell);
     }
     if (cell.behavior.cleanup === undefined) return;
     const why = this.#endings.get(cell) ?? {
       reason: this.#stopping ? "shutdown" : CLEANUP_REASONS[reason],
     };
     this.#endings.set(cell, why);
-    if (!this.#stateless.has(cell)) this.stopHooks.cleanUp(cell, cell.behavior, cell.state, why);
+    if (!this.#stateless.has(cell)) this.#stopHooks.cleanUp(cell, cell.behavior, cell.state, why);
   }
 
   /** Stops an agent permanently: `stopped` runs, waiting messages become dead letters, and watchers are notified. */
   stop(cell: AgentCell, reason: EndReason): void {
     // An agent that waits for a restart (offline) or a restore has no incarnation, but has a mailbox and watchers.
-    const isOffline = this.#dispatcher.view.registry.state[cell.self] === OFFLINE;
+    const isOffline = this.#thread.view.registry.state[cell.self] === OFFLINE;
     if (!cell.alive && !isOffline && !this.#isUnrestored(cell.self)) return;
-    if (cell.alive) this.stopHooks.bid(cell);
-    if (this.#stopping) this.#dispatcher.turns.cutOff(cell, true);
+    if (cell.alive) this.#stopHooks.bid(cell);
+    if (this.#stopping) this.#hooks.turns.cutOff(cell, true);
     this.end(cell, reason);
     this.#close(cell, STOPPED, this.stoppedCode, reason);
-    if (cell.parent >= 0) this.#forgetChild(cell.parent, cell.self);
+    if (cell.parent >= 0) this.#cells.removeChild(cell.parent, cell.self);
   }
 
   /** Quarantines an agent until an operator releases it; its messages become dead letters. */
   quarantine(agent: number, reason: EndReason): void {
-    const cell = this.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     if (cell !== undefined) {
       this.end(cell, "quarantined");
       this.#close(cell, QUARANTINED, DeadLetterCode.QUARANTINED, reason);
@@ -601,36 +600,37 @@ export class ActorLifecycle {
   }
 
   stopIndex(agent: number, reason: EndReason): void {
-    const cell = this.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     if (cell !== undefined) this.stop(cell, reason);
   }
 
   #close(cell: AgentCell, state: number, code: number, reason: EndReason): void {
-    const { view, mailboxes, operations, deadLetterRouter } = this.#dispatcher;
+    const { view, mailboxes } = this.#thread;
+    const { operations } = this.#hooks;
     const isElsewhere = view.placement[cell.self] !== view.thread;
     view.registry.state[cell.self] = state;
     // At shutdown the journal keeps the snapshot, so that the agent continues from it at the next start.
-    if (this.#stopping) this.checkpoints.leave(cell.self);
-    else if (!this.#keepsSnapshot(cell.self, cell.behavior)) this.checkpoints.forget(cell.self);
+    if (this.#stopping) this.#checkpoints.leave(cell.self);
+    else if (!this.#keepsSnapshot(cell.self, cell.behavior)) this.#checkpoints.forget(cell.self);
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
       if (operations.has(slot)) operations.skip(slot, cell.self, isElsewhere);
-      else if (isElsewhere) this.#dispatcher.inbox.passOn(slot);
-      else deadLetterRouter.deadLetter(slot, code);
+      else if (isElsewhere) this.#inbox.passOn(slot);
+      else this.#deadLetterRouter.deadLetter(slot, code);
     }
     // An agent that moves to another node has not terminated.
-    if (!isElsewhere) this.watches.ended(cell.context.self, reason);
-    this.#dispatcher.touch();
-    if (!this.#stopping) this.#dispatcher.roles.ended(cell.self);
+    if (!isElsewhere) this.#deathWatch.ended(cell.context.self, reason);
+    this.#thread.touch();
+    if (!this.#stopping) this.#hooks.roles.ended(cell.self);
   }
 
   /** Stops after the current turn, or at once between turns. */
   stopSoon(cell: AgentCell): void {
-    if (cell.slot === 0) this.failures.ended(cell);
+    if (cell.slot === 0) this.#hooks.supervisor.ended(cell);
     else cell.more.stopping = true;
   }
 
   stopChild(parent: AgentCell, child: number): void {
-    const cell = this.cellOf(rowOfRef(this.#dispatcher.view.topology, child));
+    const cell = this.#cells.cellOf(rowOfRef(this.#thread.view.topology, child));
     if (cell?.parent !== parent.self || cell.context.self !== child) {
       throw new MeshError(
         "MESH_NOT_A_CHILD",
@@ -642,41 +642,21 @@ export class ActorLifecycle {
 
   /** Starts a child and returns its ref. */
   spawn(parent: AgentCell, behavior: Behavior): number {
-    const { view } = this.#dispatcher;
-    const index = this.#places.take();
-    this.#siblings.add(parent.self, index);
+    const { view } = this.#thread;
+    const index = this.#childSlots.take();
+    this.#cells.addChild(parent.self, index);
     parent.recordEffects()?.children.push(index);
     seedProfile(view.registry, index, view.registry.class[parent.self]);
     this.#start(index, behavior, parent.self, parent.turn);
     return refOf(view.topology, view.registry, index);
   }
 
-  #forgetChild(parent: number, child: number): void {
-    this.#siblings.remove(parent, child);
-    this.#spawned[child - this.#places.from] = undefined;
-  }
-
   /** Stops all agents in reverse order of start. Resolves when the last hook has finished; main limits the wait. */
   async stopAll(): Promise<void> {
     this.#stopping = true;
-    this.#dispatcher.operations.leaveToJournal();
-    for (let i = this.#spawned.length - 1; i >= 0; i--) {
-      const cell = this.#spawned[i];
-      if (cell !== undefined) this.stop(cell, "stopped");
-    }
-    for (let i = this.#cells.length - 1; i >= 0; i--) {
-      const cell = this.#cells[i];
-      if (cell !== undefined) this.stop(cell, "stopped");
-    }
-    this.#dispatcher.commit();
-    await this.stopHooks.through();
-  }
-
-  watch(watcher: number, watched: number): void {
-    this.watches.watch(watcher, watched);
-  }
-
-  unwatch(watcher: number, watched: number): void {
-    this.watches.unwatch(watcher, watched);
+    this.#hooks.operations.leaveToJournal();
+    for (const cell of this.#cells.reversed()) this.stop(cell, "stopped");
+    this.#hooks.cycle.commit();
+    await this.#stopHooks.through();
   }
 }

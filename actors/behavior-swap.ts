@@ -1,10 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Behavior } from "../api/actor/behavior.ts";
+import type { CapabilityTable } from "../coordination/capability.ts";
 import { setCapabilities } from "../coordination/capability.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { SavedState } from "../thread/control-requests.ts";
 import { noteActs } from "./act-flag.ts";
 import type { AgentCell } from "./cell.ts";
+import type { CellTable } from "./cell-table.ts";
+import type { Checkpoints } from "./checkpoints.ts";
+import type { Hooks } from "./hooks.ts";
+import type { StopHooks } from "./stop-hooks.ts";
 
 /** An agent as it was before its module was reloaded. */
 interface Before {
@@ -25,12 +30,29 @@ interface Turned extends Before {
   readonly timer: number;
 }
 
+type BehaviorSwapHooks = Pick<Hooks, "freezeGate" | "supervisor">;
+
+/** The collaborators of {@link BehaviorSwap}. */
+export interface BehaviorSwapParts {
+  readonly thread: ThreadContext;
+  readonly hooks: BehaviorSwapHooks;
+  readonly cells: CellTable;
+  readonly capabilities: CapabilityTable;
+  readonly checkpoints: Checkpoints;
+  readonly stopHooks: StopHooks;
+}
+
 /**
  * Switches a module's agents to another version between turns, all or none. States are converted with the old version's
  * `snapshot` and the new version's `restore`, or kept as they are without those hooks.
  */
 export class BehaviorSwap {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: BehaviorSwapHooks;
+  readonly #cells: CellTable;
+  readonly #capabilities: CapabilityTable;
+  readonly #checkpoints: Checkpoints;
+  readonly #stopHooks: StopHooks;
   /** Rollback data for the latest switch, by agent. */
   readonly #before = new Map<number, Turned>();
   /** Agents whose rollback is pending until their restart or the end of their turn. */
@@ -38,8 +60,13 @@ export class BehaviorSwap {
   /** The old version can read the new version's snapshots: they contain everything that its own did. */
   #isReadable = true;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor({ thread, hooks, cells, capabilities, checkpoints, stopHooks }: BehaviorSwapParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#cells = cells;
+    this.#capabilities = capabilities;
+    this.#checkpoints = checkpoints;
+    this.#stopHooks = stopHooks;
   }
 
   /** Switches `agents`; returns how many. If a state cannot be converted, undoes all switches and throws. */
@@ -69,9 +96,8 @@ export class BehaviorSwap {
   /** The states from before the switch, for a replacement thread; empty if the old version can read the new ones. */
   get unreadable(): readonly SavedState[] {
     if (this.#isReadable) return [];
-    const { checkpoints } = this.#dispatcher.agents;
     return [...this.#before.values()].flatMap(({ cell: { self }, snapshot }): SavedState[] =>
-      snapshot === undefined ? checkpoints.statesOf(self, self + 1) : [[self, snapshot]],
+      snapshot === undefined ? this.#checkpoints.statesOf(self, self + 1) : [[self, snapshot]],
     );
   }
 
@@ -125,9 +151,9 @@ export class BehaviorSwap {
       cell.extras.timers?.replace(timer);
     } catch (error) {
       // Fail outside the turn, which has just succeeded.
-      this.#dispatcher.freezeBarrier.whenGoing(() =>
+      this.#hooks.freezeGate.whenGoing(() =>
         queueMicrotask(() => {
-          if (cell.alive) this.#dispatcher.agents.fail(cell, error);
+          if (cell.alive) this.#hooks.supervisor.fail(cell, error);
         }),
       );
     }
@@ -137,17 +163,16 @@ export class BehaviorSwap {
   /** Calls `cleanup` for an agent's previous state, if `restore` has replaced it. */
   #cleanUp(cell: AgentCell, { behavior, state }: Pick<Before, "behavior" | "state">): void {
     if (Object.is(cell.state, state)) return;
-    this.#dispatcher.agents.stopHooks.cleanUp(cell, behavior, state, { reason: "reloaded" });
+    this.#stopHooks.cleanUp(cell, behavior, state, { reason: "reloaded" });
   }
 
   #turnOver(agent: number, next: Behavior): void {
-    const { agents } = this.#dispatcher;
-    const cell = agents.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     if (cell === undefined || !cell.alive) return;
     const { behavior, state } = cell;
     const snapshot = cell.busy ? undefined : structuredClone(behavior.snapshot?.(state));
     const timer = cell.extras?.timers?.last ?? 0;
-    const isSaved = agents.checkpoints.has(agent);
+    const isSaved = this.#checkpoints.has(agent);
     this.#before.set(agent, { cell, behavior, state, snapshot, timer, isSaved });
     if (cell.busy) {
       cell.more.nextBehavior = next;
@@ -159,7 +184,7 @@ export class BehaviorSwap {
   }
 
   #turnBack(agent: number, old: Behavior, before: Before | undefined): void {
-    const cell = this.#dispatcher.agents.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     if (cell?.extras !== undefined) delete cell.extras.nextBehavior;
     if (cell === undefined || !cell.alive) {
       if (before !== undefined && !this.#continues(agent, cell, before)) this.#owe(agent, before);
@@ -186,18 +211,16 @@ export class BehaviorSwap {
 
   /** Whether an agent that has failed since the change has kept its state, in a form that the older version reads. */
   #continues(agent: number, cell: AgentCell | undefined, before: Before): boolean {
-    const { checkpoints } = this.#dispatcher.agents;
     if (!this.#isReadable || cell === undefined || before.cell === undefined) return false;
-    return checkpoints.has(agent) && checkpoints.survivesFailure(cell.behavior);
+    return this.#checkpoints.has(agent) && this.#checkpoints.survivesFailure(cell.behavior);
   }
 
   /** Marks the agent to start with its earlier state, and saves that in custody in case the thread dies first. */
   #owe(agent: number, before: Before): void {
     this.#owed.set(agent, before);
     const { snapshot, isSaved } = before;
-    const { checkpoints } = this.#dispatcher.agents;
     if (isSaved && snapshot !== undefined)
-      checkpoints.adoptStates(agent, agent + 1, [[agent, snapshot]]);
+      this.#checkpoints.adoptStates(agent, agent + 1, [[agent, snapshot]]);
   }
 
   /** Rolls an agent back to `old` with its current state, or with that of `before` if `old` cannot read it. */
@@ -218,16 +241,15 @@ export class BehaviorSwap {
 
   /** Saves a snapshot again: the one in custody is the new version's, or was deleted with a failed incarnation. */
   #save(cell: AgentCell, { isSaved }: Before): void {
-    const { agents } = this.#dispatcher;
-    const isWanted = isSaved || agents.checkpoints.has(cell.self);
-    if (isWanted && cell.behavior.snapshot !== undefined) agents.checkpoint(cell, false);
+    const isWanted = isSaved || this.#checkpoints.has(cell.self);
+    if (isWanted && cell.behavior.snapshot !== undefined) this.#checkpoints.take(cell, false);
   }
 
   #set(cell: AgentCell, behavior: Behavior, state: unknown): void {
-    const { agents, view } = this.#dispatcher;
+    const { view } = this.#thread;
     cell.behavior = behavior;
     cell.state = state;
-    setCapabilities(view.registry, cell.self, agents.capabilities, behavior.capabilities ?? []);
+    setCapabilities(view.registry, cell.self, this.#capabilities, behavior.capabilities ?? []);
     noteActs(view.registry, cell.self, behavior);
   }
 }

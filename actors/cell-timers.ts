@@ -1,7 +1,7 @@
 import type { Timer, Timers } from "../api/actor/context.ts";
 import { deadlineError, InvalidOptionError } from "../api/actor/errors.ts";
 import { CONTROL_RESUMED } from "../mailbox/layout.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
 import type { AgentCell } from "./cell.ts";
 
@@ -32,7 +32,7 @@ class Sleep implements TimerTarget {
     this.#resolve = resolve;
   }
 
-  begin(delayMs: number, late: boolean, { wheel, ports }: Dispatcher): void {
+  begin(delayMs: number, late: boolean, { wheel, ports }: ThreadContext): void {
     this.#id = wheel.schedule(ports.clock.nowMs() + delayMs, this, late ? LATE : 0);
   }
 
@@ -42,7 +42,7 @@ class Sleep implements TimerTarget {
   }
 
   /** Rejects the sleep early. */
-  end(error: Error, { wheel }: Dispatcher): void {
+  end(error: Error, { wheel }: ThreadContext): void {
     wheel.cancel(this.#id);
     this.#resolve(Promise.reject(error));
   }
@@ -79,11 +79,11 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     const late = leftMs < delay;
     return new Promise<undefined>((resolve) => {
       const sleep = new Sleep(this, resolve);
-      sleep.begin(late ? Math.max(0, leftMs) : delay, late, this.#cell.dispatcher);
+      sleep.begin(late ? Math.max(0, leftMs) : delay, late, this.#cell.host.thread);
       sleep.next = this.#firstSleep;
       if (sleep.next !== undefined) sleep.next.previous = sleep;
       this.#firstSleep = sleep;
-      this.#cell.dispatcher.nudge();
+      this.#cell.host.thread.nudge();
     });
   }
 
@@ -92,8 +92,8 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     if (sleep.previous === undefined) this.#firstSleep = sleep.next;
     else sleep.previous.next = sleep.next;
     if (sleep.next !== undefined) sleep.next.previous = sleep.previous;
-    const { dispatcher, self } = this.#cell;
-    dispatcher.view.control[CONTROL_RESUMED] = self + 1;
+    const { host, self } = this.#cell;
+    host.thread.view.control[CONTROL_RESUMED] = self + 1;
   }
 
   /** Whether this incarnation has ever started a timer. */
@@ -113,7 +113,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
 
   /** Copies and validates the message now: when the timer fires, no caller is left to get the error. */
   #copyOf(message: unknown): unknown {
-    return this.#cell.dispatcher.answers.copyOf(message, "message");
+    return this.#cell.host.copyOf(message);
   }
 
   /** The number of the latest timer; 0 before the first. */
@@ -134,30 +134,30 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
 
   /** Cancels all timers, and rejects pending sleeps with `error`. */
   end(error: Error): void {
-    const { dispatcher } = this.#cell;
-    for (const entry of this.#entries?.values() ?? []) dispatcher.wheel.cancel(entry.id);
+    const { thread } = this.#cell.host;
+    for (const entry of this.#entries?.values() ?? []) thread.wheel.cancel(entry.id);
     this.#entries = undefined;
     let sleep = this.#firstSleep;
     this.#firstSleep = undefined;
-    for (; sleep !== undefined; sleep = sleep.next) sleep.end(error, dispatcher);
+    for (; sleep !== undefined; sleep = sleep.next) sleep.end(error, thread);
   }
 
   onTimer(key: number): void {
     const entry = this.#entries?.get(key);
     if (entry === undefined) return;
-    const { dispatcher, self } = this.#cell;
+    const { thread } = this.#cell.host;
     if (entry.periodMs === 0) {
       this.#entries?.delete(key);
     } else {
       // Count from the due time, so that the period does not drift; missed periods are skipped.
-      entry.dueMs = Math.max(entry.dueMs + entry.periodMs, dispatcher.nowMs);
-      entry.id = dispatcher.wheel.schedule(entry.dueMs, this, key);
+      entry.dueMs = Math.max(entry.dueMs + entry.periodMs, thread.nowMs);
+      entry.id = thread.wheel.schedule(entry.dueMs, this, key);
     }
-    dispatcher.outbox.tell(self, self, entry.message, undefined, undefined);
+    this.#cell.host.tellSelf(this.#cell, entry.message);
   }
 
   #start(delayMs: number, periodMs: number, message: unknown): Timer {
-    const { wheel, ports } = this.#cell.dispatcher;
+    const { wheel, ports } = this.#cell.host.thread;
     this.#cell.recordEffects();
     const key = ++this.#key;
     const dueMs = ports.clock.nowMs() + delayMs;
@@ -169,7 +169,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
       dueMs,
       turn: this.#cell.turn,
     });
-    this.#cell.dispatcher.nudge();
+    this.#cell.host.thread.nudge();
     return {
       cancel: () => this.#cancel(key),
     };
@@ -178,7 +178,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   #cancel(key: number): void {
     const entry = this.#entries?.get(key);
     if (entry === undefined) return;
-    this.#cell.dispatcher.wheel.cancel(entry.id);
+    this.#cell.host.thread.wheel.cancel(entry.id);
     this.#entries?.delete(key);
   }
 }

@@ -4,9 +4,10 @@ import { addressOf } from "../coordination/address.ts";
 import { FRAME_BYTES, FRAME_DATA } from "../mailbox/frame.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { SavedState } from "../thread/control-requests.ts";
 import type { AgentCell } from "./cell.ts";
+import type { Hooks } from "./hooks.ts";
 
 /** A snapshot could not be saved. It fails one turn, and is no crash of the agent. */
 export class SnapshotError extends MeshError {}
@@ -16,14 +17,16 @@ export class SnapshotError extends MeshError {}
  * replacement worker finds states and messages consistent with each other.
  */
 export class Checkpoints {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
   /** Where an agent's newest snapshot is, by row; 0 without one. */
   readonly #slots: Int32Array;
   #words = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.#slots = new Int32Array(dispatcher.view.topology.rows);
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal">) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#slots = new Int32Array(thread.view.topology.rows);
   }
 
   /** Words of custody that the snapshots use. */
@@ -34,7 +37,7 @@ export class Checkpoints {
   /** Takes over what a predecessor left. */
   adopt(slots: ReadonlyMap<number, number>): void {
     for (const [agent, slot] of slots) this.#put(agent, slot);
-    this.#dispatcher.journal?.adopt(slots.keys());
+    this.#hooks.journal?.adopt(slots.keys());
   }
 
   /** Where an agent's newest snapshot is; 0 without one. */
@@ -48,7 +51,7 @@ export class Checkpoints {
 
   /** Whether snapshots of this behavior outlive every restart, stop and quarantine that is not a requested reset. */
   isKept({ onFailure }: Behavior): boolean {
-    return this.#dispatcher.journal !== undefined || onFailure === "restore";
+    return this.#hooks.journal !== undefined || onFailure === "restore";
   }
 
   /** Whether an agent of this behavior continues from its snapshot after a failure of its own. */
@@ -71,29 +74,27 @@ export class Checkpoints {
 
   /** Makes a prepared snapshot the agent's newest. `durably`: the turn that produced it was a durable one. */
   commit(agent: number, slot: number, durably: boolean): void {
-    const { view, ledger, journal } = this.#dispatcher;
+    const { view, counters } = this.#thread;
+    const { journal } = this.#hooks;
     if (slot !== this.#slots[agent]) {
-      view.custody.stamp(slot, SlotState.CHECKPOINT, ledger.cycle);
+      view.custody.stamp(slot, SlotState.CHECKPOINT, counters.cycle);
       this.leave(agent);
       this.#put(agent, slot);
     }
     journal?.saved(agent, slot, durably);
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /** Frees a prepared snapshot whose turn has failed after all. */
   discard(agent: number, slot: number): void {
-    if (slot !== this.#slots[agent]) this.#dispatcher.view.custody.free(slot);
+    if (slot !== this.#slots[agent]) this.#thread.view.custody.free(slot);
   }
 
   /** Whether the newest snapshot is that of the agent's present state. */
   isCurrent(cell: AgentCell): boolean {
     if (!this.has(cell.self)) return false;
     try {
-      const length = this.#dispatcher.codec.encode(
-        cell.behavior.snapshot?.(cell.state),
-        "snapshot",
-      );
+      const length = this.#thread.codec.encode(cell.behavior.snapshot?.(cell.state), "snapshot");
       return this.#equalsScratch(cell.self, length);
     } catch {
       return false;
@@ -101,7 +102,7 @@ export class Checkpoints {
   }
 
   #write(agent: number, snapshot: unknown): number {
-    const { codec, plan } = this.#dispatcher;
+    const { codec, plan } = this.#thread;
     let length: number;
     try {
       length = codec.encode(snapshot, "snapshot");
@@ -117,7 +118,7 @@ export class Checkpoints {
 
   /** Copies `length` bytes of the codec's scratch buffer into custody. */
   #store(agent: number, length: number): number {
-    const { codec, view } = this.#dispatcher;
+    const { codec, view } = this.#thread;
     const { custody } = view;
     const slot = custody.allocate(FRAME_BYTES + length, true);
     if (slot === FULL) {
@@ -135,18 +136,18 @@ export class Checkpoints {
   }
 
   #equalsScratch(agent: number, length: number): boolean {
-    const encoded = this.#dispatcher.codec.bytes.subarray(0, length);
+    const encoded = this.#thread.codec.bytes.subarray(0, length);
     return Buffer.compare(this.bytesOf(agent), encoded) === 0;
   }
 
   #error(code: string, agent: number, problem: string): SnapshotError {
-    const address = addressOf(this.#dispatcher.view.topology, agent);
+    const address = addressOf(this.#thread.view.topology, agent);
     return new SnapshotError(code, `snapshot of ${address} ${problem}`);
   }
 
   /** The encoded snapshot of an agent that has one: a view of custody, valid until the next one is saved. */
   bytesOf(agent: number): Uint8Array {
-    const { custody } = this.#dispatcher.view;
+    const { custody } = this.#thread.view;
     const slot = this.#slots[agent];
     const from = (slot + SLOT_FRAME + FRAME_DATA) * 4;
     return custody.bytes.subarray(from, from + custody.words[slot + SLOT_AUX]);
@@ -154,7 +155,7 @@ export class Checkpoints {
 
   /** Reinstates a copy of {@link bytesOf} as the agent's snapshot. Throws SnapshotError when custody is full. */
   putBack(agent: number, bytes: Uint8Array): void {
-    this.#dispatcher.codec.adopt(bytes, bytes.length);
+    this.#thread.codec.adopt(bytes, bytes.length);
     this.commit(agent, this.#store(agent, bytes.length), true);
   }
 
@@ -179,7 +180,7 @@ export class Checkpoints {
   }
 
   #snapshotOf(agent: number): unknown {
-    const { codec, view } = this.#dispatcher;
+    const { codec, view } = this.#thread;
     const { custody } = view;
     const slot = this.#slots[agent];
     return codec.decode(
@@ -194,21 +195,21 @@ export class Checkpoints {
   forget(agent: number): void {
     if (!this.has(agent)) return;
     this.leave(agent);
-    this.#dispatcher.journal?.ended(agent);
+    this.#hooks.journal?.ended(agent);
   }
 
   /** Frees the snapshot's custody slot; the journal keeps its copy. */
   leave(agent: number): void {
     if (!this.has(agent)) return;
     const slot = this.#slots[agent];
-    this.#words -= this.#dispatcher.view.custody.wordsOf(slot);
-    this.#dispatcher.giveBack(slot);
+    this.#words -= this.#thread.view.custody.wordsOf(slot);
+    this.#thread.giveBack(slot);
     this.#slots[agent] = 0;
   }
 
   #put(agent: number, slot: number): void {
     this.#slots[agent] = slot;
-    this.#words += this.#dispatcher.view.custody.wordsOf(slot);
+    this.#words += this.#thread.view.custody.wordsOf(slot);
   }
 }
 

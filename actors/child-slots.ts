@@ -3,22 +3,25 @@ import { NOT_STARTED, STOPPED } from "../coordination/agent-state.ts";
 import { ChildTags } from "../coordination/child-ref.ts";
 import { FLAG_LOST } from "../coordination/registry.ts";
 import { seededRandom } from "../platform/clock.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
+import type { Outbox } from "./messaging/outbox.ts";
 
 /** A thread's registry rows for spawned children. Empty until {@link survey} is called. */
 export class ChildSlots {
   readonly #view: ThreadView;
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #outbox: Outbox;
   #tags: ChildTags | undefined;
   #from = 0;
   #to = 0;
   #count = 0;
   #next = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.#view = dispatcher.view;
+  constructor(thread: ThreadContext, outbox: Outbox) {
+    this.#thread = thread;
+    this.#outbox = outbox;
+    this.#view = thread.view;
   }
 
   /** The first of this thread's rows. */
@@ -64,10 +67,10 @@ export class ChildSlots {
   }
 
   #tag(index: number): number {
-    const { plan, ports, outbox } = this.#dispatcher;
+    const { plan, ports } = this.#thread;
     const { topology, registry } = this.#view;
     this.#tags ??= new ChildTags(topology, ports.clock.nowMs(), seededRandom(plan.seed).next());
-    registry.bornAfter[index] = outbox.nextSequence();
+    registry.bornAfter[index] = this.#outbox.nextSequence();
     registry.childTag[index] = this.#tags.take();
     return index;
   }

@@ -1,5 +1,8 @@
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
+import type { Hooks } from "./hooks.ts";
+
+type ContextIntegrityHooks = Pick<Hooks, "lifecycle" | "supervisor">;
 
 /**
  * Detects CONTEXT_CORRUPTION in this thread's agents. A context is hashed when its agent is first ready, and checked at
@@ -7,12 +10,14 @@ import type { AgentCell } from "./cell.ts";
  * has changed, and the agent is quarantined.
  */
 export class ContextIntegrity {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: ContextIntegrityHooks;
   /** Agents that were restarted for a mismatch and have not passed the check since. */
   readonly #reloading = new Set<number>();
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, hooks: ContextIntegrityHooks) {
+    this.#thread = thread;
+    this.#hooks = hooks;
   }
 
   /**
@@ -21,7 +26,7 @@ export class ContextIntegrity {
    */
   isWhole(cell: AgentCell): boolean {
     if (cell.behavior.context === undefined) return true;
-    const { registry } = this.#dispatcher.view;
+    const { registry } = this.#thread.view;
     const hash = this.#hashOf(cell);
     const known = registry.contextHash[cell.self];
     if (known === 0) registry.contextHash[cell.self] = hash;
@@ -35,26 +40,26 @@ export class ContextIntegrity {
 
   /** Drops the reference hash at an operator's restart, so that the next loaded context becomes the reference. */
   forget(agent: number): void {
-    this.#dispatcher.view.registry.contextHash[agent] = 0;
+    this.#thread.view.registry.contextHash[agent] = 0;
     this.#reloading.delete(agent);
   }
 
   #mend(agent: number, known: number, hash: number): void {
-    const { agents } = this.#dispatcher;
+    const { supervisor, lifecycle } = this.#hooks;
     const what = `the hash of its context is ${hexOf(hash)}, expected ${hexOf(known)}`;
     if (this.#reloading.delete(agent)) {
       const text = `${what}, even after a reload`;
-      agents.failures.quarantine(agent, text, "CONTEXT_CORRUPTION");
+      supervisor.quarantine(agent, text, "CONTEXT_CORRUPTION");
       return;
     }
     this.#reloading.add(agent);
-    agents.failures.found(agent, what, "reload", "CONTEXT_CORRUPTION", true);
-    agents.restart(agent);
+    supervisor.found(agent, what, "reload", "CONTEXT_CORRUPTION", true);
+    lifecycle.restart(agent);
   }
 
   /** FNV-1a of the encoded context; never 0, which means no hash. Throws if the context cannot be encoded. */
   #hashOf(cell: AgentCell): number {
-    const { codec } = this.#dispatcher;
+    const { codec } = this.#thread;
     const length = codec.encode(cell.behavior.context?.(cell.state), "context");
     let hash = 0x811c9dc5;
     for (let i = 0; i < length; i++) hash = Math.imul(hash ^ codec.bytes[i], 0x01000193);

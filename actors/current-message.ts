@@ -8,12 +8,16 @@ import {
 } from "../mailbox/frame.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_CURRENT_SLOT, SLOT_FRAME } from "../mailbox/layout.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { extendedDeadline } from "../thread/debugger-pauses.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** Whether an agent on any thread is handling the message `sequence` now. Reads shared memory only. */
-export function isAtMessage({ view, plan }: Dispatcher, agent: number, sequence: number): boolean {
+export function isAtMessage(
+  { view, plan }: ThreadContext,
+  agent: number,
+  sequence: number,
+): boolean {
   const { registry, placement } = view;
   if (registry.currentSinceMs[agent] > 0)
     return registry.currentMessage[agent] === sequence % 2 ** 32;

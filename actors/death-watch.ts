@@ -1,22 +1,25 @@
 import { NOT_STARTED, QUARANTINED, STOPPED, VACANT_SEAT } from "../coordination/agent-state.ts";
 import { refOf, rowOfRef, tagOf } from "../coordination/child-ref.ts";
 import { FLAG_LOST } from "../coordination/registry.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { EndReason } from "./actor-lifecycle.ts";
+import type { Outbox } from "./messaging/outbox.ts";
 
 /**
  * Death watch. A watch is kept on the watched actor's thread. A watch across threads is registered there by a request,
  * which is repeated when that thread is replaced. Actors are named by ref, not by row.
  */
 export class DeathWatch {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #outbox: Outbox;
   /** By watched actor of this thread. */
   readonly #watchers = new Map<number, Set<number>>();
   /** Actors of other threads, with their watchers on this one. */
   readonly #remote = new Map<number, Set<number>>();
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, outbox: Outbox) {
+    this.#thread = thread;
+    this.#outbox = outbox;
   }
 
   watch(watcher: number, watched: number): void {
@@ -47,7 +50,7 @@ export class DeathWatch {
 
   /** Registers watches again on a replaced thread, which has lost them. */
   renew(thread: number): void {
-    const { placement } = this.#dispatcher.view;
+    const { placement } = this.#thread.view;
     for (const [watched, watchers] of this.#remote) {
       if (placement[this.#rowOf(watched)] !== thread) continue;
       for (const watcher of watchers) this.#ask("watch", watcher, watched);
@@ -83,7 +86,7 @@ export class DeathWatch {
   #endOf(ref: number): EndReason | undefined {
     if (!this.#isCurrent(ref)) return "stopped";
     const watched = this.#rowOf(ref);
-    const { registry, topology } = this.#dispatcher.view;
+    const { registry, topology } = this.#thread.view;
     switch (registry.state[watched]) {
       case VACANT_SEAT:
         return "stopped";
@@ -101,38 +104,33 @@ export class DeathWatch {
   }
 
   #tell(watcher: number, watched: number, reason: EndReason): void {
-    const { outbox, view } = this.#dispatcher;
+    const { view } = this.#thread;
     const signal = { type: "terminated", actor: watched, reason };
-    outbox.signal(
+    this.#outbox.signal(
       this.#rowOf(watched),
       this.#rowOf(watcher),
       signal,
       tagOf(view.topology, watcher),
     );
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
   }
 
   #ask(verb: "watch" | "unwatch", watcher: number, watched: number): void {
-    this.#dispatcher.outbox.control(
-      this.#rowOf(watched),
-      0,
-      { verb, watcher, watched },
-      this.#rowOf(watcher),
-    );
-    this.#dispatcher.nudge();
+    this.#outbox.control(this.#rowOf(watched), 0, { verb, watcher, watched }, this.#rowOf(watcher));
+    this.#thread.nudge();
   }
 
   #isLocal(actor: number): boolean {
-    const { view } = this.#dispatcher;
+    const { view } = this.#thread;
     return view.placement[this.#rowOf(actor)] === view.thread;
   }
 
   #rowOf(ref: number): number {
-    return rowOfRef(this.#dispatcher.view.topology, ref);
+    return rowOfRef(this.#thread.view.topology, ref);
   }
 
   #isCurrent(ref: number): boolean {
-    const { topology, registry } = this.#dispatcher.view;
+    const { topology, registry } = this.#thread.view;
     return refOf(topology, registry, this.#rowOf(ref)) === ref;
   }
 }

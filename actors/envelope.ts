@@ -14,8 +14,10 @@ import {
 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { firstNameAt } from "../mailbox/origin-id.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { causationIdOf, messageIdOf } from "../thread/message-id.ts";
+import type { Hooks } from "./hooks.ts";
+import type { CapabilityGuard } from "./messaging/capability-guard.ts";
 
 /**
  * The envelope of the message in `slot`. Rarely used fields are getters on the class, because defining accessors on
@@ -31,18 +33,25 @@ export class SlotEnvelope implements Envelope {
   readonly messageId: string;
   readonly lamport: number;
   declare readonly operation?: OperationEnvelope;
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #capabilityGuard: CapabilityGuard;
   readonly #slot: number;
   readonly #self: number;
 
-  constructor(dispatcher: Dispatcher, slot: number, self: number) {
-    const { custody, topology, registry } = dispatcher.view;
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "operations">,
+    capabilityGuard: CapabilityGuard,
+    slot: number,
+    self: number,
+  ) {
+    const { custody, topology, registry } = thread.view;
     const word = slot + SLOT_FRAME;
     const double = word >>> 1;
     const type = custody.words[word + FRAME_TYPE];
     const source = custody.words[word + FRAME_SOURCE];
     const isOperation = frameKind(type) === FrameKind.OPERATION;
-    const operation = isOperation ? dispatcher.operations.envelopeOf(slot, self) : undefined;
+    const operation = isOperation ? hooks.operations.envelopeOf(slot, self) : undefined;
     const sequence = custody.doubles[double + FRAME_SEQUENCE_F64];
     const isOutside = source < 0 || source === topology.orchestrator;
     this.sender = isOutside ? undefined : senderRefOf(topology, registry, source, sequence);
@@ -52,27 +61,28 @@ export class SlotEnvelope implements Envelope {
     this.deadlineMs = custody.doubles[double + FRAME_DEADLINE_F64] || Number.POSITIVE_INFINITY;
     this.redelivered = (frameFlags(type) & FrameFlag.REDELIVERED) !== 0;
     this.messageId = operation?.id ?? messageIdOf(topology, source, this.sequence);
-    this.lamport = dispatcher.lamport;
+    this.lamport = thread.lamport;
     if (operation !== undefined) this.operation = operation;
-    this.#dispatcher = dispatcher;
+    this.#thread = thread;
+    this.#capabilityGuard = capabilityGuard;
     this.#slot = slot;
     this.#self = self;
   }
 
   get causationId(): string | undefined {
-    const { view } = this.#dispatcher;
+    const { view } = this.#thread;
     const source = rowOfRef(view.topology, this.sender ?? view.topology.orchestrator);
     return causationIdOf(view, source, this.sequence);
   }
 
   get originId(): string {
-    const { custody, topology } = this.#dispatcher.view;
+    const { custody, topology } = this.#thread.view;
     if (this.operation !== undefined) return this.operation.id;
     const [source, sequence, createdMs] = firstNameAt(custody, this.#slot + SLOT_FRAME);
     return `${messageIdOf(topology, source, sequence)} ${createdMs}`;
   }
 
   get granted(): readonly string[] {
-    return this.#dispatcher.capabilityGuard.granted(this.#self, this.#slot);
+    return this.#capabilityGuard.granted(this.#self, this.#slot);
   }
 }

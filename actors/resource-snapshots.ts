@@ -11,9 +11,12 @@ import {
 } from "../mailbox/actor-resource.ts";
 import { CONTROL_UNKEPT } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
+import type { CellTable } from "./cell-table.ts";
 import { CellTimers } from "./cell-timers.ts";
+import type { DeathWatch } from "./death-watch.ts";
+import type { SendDeduplicator } from "./messaging/send-deduplicator.ts";
 
 /** Locates a behavior in another process: the index of an agent module, and the name of its export. */
 export interface Origin {
@@ -40,7 +43,10 @@ export function behaviorKey({ module, name }: Origin): string {
  * a mesh that starts from a cut, or by the replacement of a worker that died while frozen.
  */
 export class ResourceSnapshots {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #cells: CellTable;
+  readonly #deduplicator: SendDeduplicator;
+  readonly #deathWatch: DeathWatch;
   /** The behaviors from which spawned children can be recreated in another process. */
   catalog: BehaviorCatalog = NO_BREEDS;
   /** Custody slots that were saved or adopted. */
@@ -49,40 +55,48 @@ export class ResourceSnapshots {
   readonly #children = new Map<number, ChildResource>();
   #watches: WatchResource[] = [];
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(
+    thread: ThreadContext,
+    cells: CellTable,
+    deduplicator: SendDeduplicator,
+    deathWatch: DeathWatch,
+  ) {
+    this.#thread = thread;
+    this.#cells = cells;
+    this.#deduplicator = deduplicator;
+    this.#deathWatch = deathWatch;
   }
 
   /** Copies everything to custody, parents before their children. What cannot be saved is counted for main. */
   keep(): void {
-    const { agents, view } = this.#dispatcher;
+    const { view } = this.#thread;
     this.letGo();
     let unkept = 0;
     const unborn = new Set<number>();
-    const cells = [...agents.living()];
+    const cells = [...this.#cells.living()];
     // Children are appended during the loop, so each comes after its parent.
     for (let i = 0; i < cells.length; i++) {
       const cell = cells[i];
       unkept += this.#keepTimers(cell);
-      for (const child of agents.childrenOf(cell.self).toReversed()) {
-        const born = agents.cellOf(child);
+      for (const child of this.#cells.childrenOf(cell.self).toReversed()) {
+        const born = this.#cells.cellOf(child);
         // The open turn will be repeated, and will spawn its children again.
         if (born === undefined || born.bornIn === cell.turn) unborn.add(child);
         else if (this.#keepChild(born)) cells.push(born);
         else unkept++;
       }
     }
-    for (const [watcher, watched] of agents.watches.ofThisThread())
+    for (const [watcher, watched] of this.#deathWatch.ofThisThread())
       if (!unborn.has(watcher) && !unborn.has(watched))
         this.#keep({ kind: "watch", watcher, watched });
     view.control[CONTROL_UNKEPT] = unkept;
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /** Saves an agent's timers; returns how many could not be saved. */
   #keepTimers(cell: AgentCell): number {
     const waiting = cell.extras?.timers?.waiting() ?? [];
-    const { codec, nowMs } = this.#dispatcher;
+    const { codec, nowMs } = this.#thread;
     let unkept = 0;
     for (const { message, periodMs, dueMs } of waiting) {
       const length = codec.encodeForwarded(message);
@@ -94,15 +108,15 @@ export class ResourceSnapshots {
   }
 
   #keepChild({ self, parent, origin }: AgentCell): boolean {
-    const state = this.#dispatcher.view.registry.state[self];
+    const state = this.#thread.view.registry.state[self];
     if (state === QUARANTINED || state === STOPPED) return false;
     const from = this.catalog.origins.get(origin);
     return from !== undefined && this.#keep({ kind: "child", child: self, parent, ...from });
   }
 
   #keep(belonging: ActorResource): boolean {
-    const { view, ledger } = this.#dispatcher;
-    const slot = keepResource(view.custody, belonging, ledger.cycle);
+    const { view, counters } = this.#thread;
+    const slot = keepResource(view.custody, belonging, counters.cycle);
     if (slot === FULL) return false;
     this.#slots.push(slot);
     return true;
@@ -110,7 +124,7 @@ export class ResourceSnapshots {
 
   /** Frees the copies, after a thaw or once everything is restored. */
   letGo(): void {
-    for (const slot of this.#slots) this.#dispatcher.giveBack(slot);
+    for (const slot of this.#slots) this.#thread.giveBack(slot);
     this.#slots = [];
   }
 
@@ -118,9 +132,9 @@ export class ResourceSnapshots {
   adopt(slots: readonly number[]): void {
     this.#slots = [];
     for (const slot of slots) {
-      const belonging = resourceIn(this.#dispatcher.view.custody, slot);
+      const belonging = resourceIn(this.#thread.view.custody, slot);
       if (belonging.kind === "sent") {
-        this.#dispatcher.sends.adopt(slot, belonging);
+        this.#deduplicator.adopt(slot, belonging);
         continue;
       }
       this.#slots.push(slot);
@@ -165,7 +179,7 @@ export class ResourceSnapshots {
     if (timers === undefined) return;
     this.#timers.delete(cell.self);
     if (cell.extras?.timers?.begun === true) return;
-    const { codec, ports } = this.#dispatcher;
+    const { codec, ports } = this.#thread;
     const { more } = cell;
     more.timers ??= new CellTimers(cell);
     for (const { leftMs, periodMs, bytes } of timers) {
@@ -189,11 +203,11 @@ export class ResourceSnapshots {
    * may still move to this node.
    */
   settle(): void {
-    const { agents, view } = this.#dispatcher;
+    const { view } = this.#thread;
     for (const { watcher, watched } of this.#watches) {
-      const cell = agents.cellOf(watcher);
+      const cell = this.#cells.cellOf(watcher);
       if (cell?.alive === true)
-        agents.watches.watch(cell.context.self, refOf(view.topology, view.registry, watched));
+        this.#deathWatch.watch(cell.context.self, refOf(view.topology, view.registry, watched));
     }
     this.#watches = [];
     for (const agent of this.#timers.keys())

@@ -2,60 +2,109 @@ import { isRefusal } from "../api/actor/refusal.ts";
 import { asResult } from "../api/actor/result.ts";
 import { FRAME_TYPE, FrameKind, frameKind } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { ActorLifecycle } from "./actor-lifecycle.ts";
+import type { BehaviorSwap } from "./behavior-swap.ts";
 import type { AgentCell } from "./cell.ts";
+import type { CellTable } from "./cell-table.ts";
+import type { Checkpoints } from "./checkpoints.ts";
+import type { Hooks } from "./hooks.ts";
+import type { Outbox } from "./messaging/outbox.ts";
+import type { ReplyRouter } from "./messaging/reply-router.ts";
 
-/**
- * Drops what the open turn of an agent with `snapshot` has changed, without a restart: its state, and the timers,
- * children, `become` and `stop` of that turn, and its durable sends that have not left. `endTurn` settles the turn's
- * message.
- */
-export function rollBackTurn(
-  { agents, outbox }: Dispatcher,
-  cell: AgentCell,
-  endTurn: () => void,
-): void {
-  outbox.dropDurable(cell);
-  const { more } = cell;
-  const { effects, nextBehavior } = more;
-  if (effects !== undefined) {
-    cell.behavior = effects.behavior;
-    more.timers?.endAfter(effects.lastTimer);
-    for (const child of agents.childrenOf(cell.self))
-      if (effects.children.includes(child)) agents.stopIndex(child, "stopped");
-  }
-  more.stopping = false;
-  // A pending reload must convert the state that is rolled back to, not the one that is dropped.
-  delete more.nextBehavior;
-  endTurn();
-  if (!agents.checkpoints.isCurrent(cell)) agents.reloadState(cell);
-  if (nextBehavior === undefined) return;
-  more.nextBehavior = nextBehavior;
-  if (!cell.busy) agents.swap.late(cell);
+/** The collaborators of {@link Rollback}. */
+export interface RollbackParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "operations">;
+  readonly cells: CellTable;
+  readonly checkpoints: Checkpoints;
+  readonly outbox: Outbox;
+  readonly replyRouter: ReplyRouter;
+  readonly behaviorSwap: BehaviorSwap;
+  readonly lifecycle: ActorLifecycle;
 }
 
-/**
- * Sends what a turn has deferred, now that its handler has `returned`. First it does whatever could still fail the
- * turn, and throws what that throws. Returns the slot of the prepared snapshot, for the caller to commit or discard; 0
- * if none.
- */
-export function confirmTurn(dispatcher: Dispatcher, cell: AgentCell, returned: unknown): number {
-  const { view, agents, answers, operations, outbox } = dispatcher;
-  const { slot, more } = cell;
-  let snapshot = 0;
-  // A turn that has stashed its message neither answers nor saves.
-  if (cell.behavior.snapshot !== undefined && more.stash?.at(-1) !== slot) {
-    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
-    const isOperation = kind === FrameKind.OPERATION;
-    if (kind !== FrameKind.SIGNAL && !isRefusal(returned)) {
-      const result = asResult(returned);
-      const isAnswered = isOperation
-        ? operations.respondentOf(slot, cell.self, result) >= 0
-        : kind === FrameKind.ASK;
-      if (isAnswered) answers.copyOf(result.state === 1 ? result.value : result.conflict);
-    }
-    if (!isOperation || !operations.onlyLooks(slot)) snapshot = agents.checkpoints.prepare(cell);
+/** Makes the turn of an agent with `snapshot` all or nothing. */
+export class Rollback {
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "operations">;
+  readonly #cells: CellTable;
+  readonly #checkpoints: Checkpoints;
+  readonly #outbox: Outbox;
+  readonly #replyRouter: ReplyRouter;
+  readonly #behaviorSwap: BehaviorSwap;
+  readonly #lifecycle: ActorLifecycle;
+
+  constructor({
+    thread,
+    hooks,
+    cells,
+    checkpoints,
+    outbox,
+    replyRouter,
+    behaviorSwap,
+    lifecycle,
+  }: RollbackParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#cells = cells;
+    this.#checkpoints = checkpoints;
+    this.#outbox = outbox;
+    this.#replyRouter = replyRouter;
+    this.#behaviorSwap = behaviorSwap;
+    this.#lifecycle = lifecycle;
   }
-  if (more.sends !== undefined) outbox.flush(more.sends);
-  return snapshot;
+
+  /**
+   * Drops what the open turn of an agent with `snapshot` has changed, without a restart: its state, and the timers,
+   * children, `become` and `stop` of that turn, and its durable sends that have not left. `endTurn` settles the turn's
+   * message.
+   */
+  rollBack(cell: AgentCell, endTurn: () => void): void {
+    this.#outbox.dropDurable(cell);
+    const { more } = cell;
+    const { effects, nextBehavior } = more;
+    if (effects !== undefined) {
+      cell.behavior = effects.behavior;
+      more.timers?.endAfter(effects.lastTimer);
+      for (const child of this.#cells.childrenOf(cell.self))
+        if (effects.children.includes(child)) this.#lifecycle.stopIndex(child, "stopped");
+    }
+    more.stopping = false;
+    // A pending reload must convert the state that is rolled back to, not the one that is dropped.
+    delete more.nextBehavior;
+    endTurn();
+    if (!this.#checkpoints.isCurrent(cell)) this.#lifecycle.reloadState(cell);
+    if (nextBehavior === undefined) return;
+    more.nextBehavior = nextBehavior;
+    if (!cell.busy) this.#behaviorSwap.late(cell);
+  }
+
+  /**
+   * Sends what a turn has deferred, now that its handler has `returned`. First it does whatever could still fail the
+   * turn, and throws what that throws. Returns the slot of the prepared snapshot, for the caller to commit or discard; 0
+   * if none.
+   */
+  confirm(cell: AgentCell, returned: unknown): number {
+    const { view } = this.#thread;
+    const { operations } = this.#hooks;
+    const { slot, more } = cell;
+    let snapshot = 0;
+    // A turn that has stashed its message neither answers nor saves.
+    if (cell.behavior.snapshot !== undefined && more.stash?.at(-1) !== slot) {
+      const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+      const isOperation = kind === FrameKind.OPERATION;
+      if (kind !== FrameKind.SIGNAL && !isRefusal(returned)) {
+        const result = asResult(returned);
+        const isAnswered = isOperation
+          ? operations.respondentOf(slot, cell.self, result) >= 0
+          : kind === FrameKind.ASK;
+        if (isAnswered)
+          this.#replyRouter.copyOf(result.state === 1 ? result.value : result.conflict);
+      }
+      if (!isOperation || !operations.onlyLooks(slot)) snapshot = this.#checkpoints.prepare(cell);
+    }
+    if (more.sends !== undefined) this.#outbox.flush(more.sends);
+    return snapshot;
+  }
 }

@@ -2,20 +2,20 @@
 import { MeshError } from "../api/actor/errors.ts";
 import { FRAME_LENGTH, FRAME_TYPE, FrameKind, frameKind, framePriority } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
 
 /** The stashes of a thread's agents. */
 export class Stashes {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext) {
+    this.#thread = thread;
   }
 
   /** Puts the message of the current turn aside. */
   add(cell: AgentCell): void {
-    const { plan, view } = this.#dispatcher;
+    const { plan, view } = this.#thread;
     const { more } = cell;
     if (cell.slot === 0)
       throw new MeshError("MESH_NO_MESSAGE", `${cell.address} has no current message to stash`);
@@ -36,7 +36,7 @@ export class Stashes {
   empty(cell: AgentCell): void {
     const stash = cell.extras?.stash;
     if (stash === undefined) return;
-    const { mailboxes, view, runQueue } = this.#dispatcher;
+    const { mailboxes, view, runQueue } = this.#thread;
     // The message of the running turn, if it was stashed in this very turn, stays aside.
     const running = stash[stash.length - 1] === cell.slot ? stash.pop() : undefined;
     for (let slot = stash.pop(); slot !== undefined; slot = stash.pop()) {

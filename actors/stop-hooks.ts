@@ -1,6 +1,6 @@
 import type { Behavior, CleanupReason } from "../api/actor/behavior.ts";
 import { describeError, summaryOf } from "../api/actor/error-details.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { isThenable } from "./awaiting-turns.ts";
 import type { AgentCell } from "./cell.ts";
 
@@ -9,14 +9,14 @@ const HOOK_MS = 5_000;
 
 /** Calls the hooks of agents that end, `stopped` and `cleanup`. What they throw is logged, and is not a failure. */
 export class StopHooks {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
   /** Asynchronous hooks that are still running. */
   readonly #open = new Set<Promise<void>>();
   /** The latest unfinished hook of each incarnation. */
   readonly #pending = new WeakMap<AgentCell, Promise<void>>();
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext) {
+    this.#thread = thread;
   }
 
   /** Calls `stopped` for a live agent. */
@@ -49,7 +49,7 @@ export class StopHooks {
   }
 
   #call(cell: AgentCell, hook: string, call: () => unknown): Promise<void> | undefined {
-    const { wheel, ports } = this.#dispatcher;
+    const { wheel, ports } = this.#thread;
     const complain = (error: unknown): void => {
       const exception = describeError(error);
       const fields = { actor: cell.address, error: summaryOf(exception), exception };
@@ -69,7 +69,7 @@ export class StopHooks {
         resolve();
       };
       const timer = wheel.schedule(ports.clock.nowMs() + HOOK_MS, { onTimer }, 0);
-      this.#dispatcher.nudge();
+      this.#thread.nudge();
       ending.then(() => {
         wheel.cancel(timer);
         resolve();

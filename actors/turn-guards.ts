@@ -10,9 +10,10 @@ import {
   frameKind,
 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
 import { deadlineOf } from "./current-message.ts";
+import type { Hooks } from "./hooks.ts";
 import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
 
 /** The flag of a liveness probe, shifted to its position in a frame's type word. */
@@ -23,8 +24,14 @@ export const NO_BAR = -1;
 const { REVOKED } = RouteMark;
 
 /** Why the message in `slot` gets no turn: a {@link DeadLetterCode}, or {@link NO_BAR}. */
-export function skipReason(dispatcher: Dispatcher, cell: AgentCell, slot: number): number {
-  const { view, nowMs, trust, operations } = dispatcher;
+export function skipReason(
+  thread: ThreadContext,
+  hooks: Pick<Hooks, "operations">,
+  cell: AgentCell,
+  slot: number,
+): number {
+  const { view, nowMs, trust } = thread;
+  const { operations } = hooks;
   const { words, doubles } = view.custody;
   const at = slot + SLOT_FRAME;
   const type = words[at + FRAME_TYPE];

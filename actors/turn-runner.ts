@@ -26,15 +26,28 @@ import {
   SLOT_FRAME,
 } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import { turnsMsPerCommit } from "../thread/commit-size.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { ActorLifecycle } from "./actor-lifecycle.ts";
 import { AwaitingTurns, isThenable } from "./awaiting-turns.ts";
+import type { BehaviorSwap } from "./behavior-swap.ts";
 import { type AgentCell, forgetTurn } from "./cell.ts";
+import type { CellTable } from "./cell-table.ts";
+import type { Checkpoints } from "./checkpoints.ts";
 import { SnapshotError } from "./checkpoints.ts";
+import type { DeathWatch } from "./death-watch.ts";
+import type { Hooks, TurnHooks } from "./hooks.ts";
+import type { CapabilityGuard } from "./messaging/capability-guard.ts";
 import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
+import type { DeadLetterRouter } from "./messaging/dead-letter-router.ts";
 import { failureText, MAX_REASON } from "./messaging/failure-text.ts";
+import type { Outbox } from "./messaging/outbox.ts";
+import type { PayloadReader } from "./messaging/payload-reader.ts";
+import type { ReplyRouter } from "./messaging/reply-router.ts";
+import type { SendDeduplicator } from "./messaging/send-deduplicator.ts";
+import type { Spans } from "./messaging/spans.ts";
 import { isTraced } from "./messaging/spans.ts";
-import { confirmTurn, rollBackTurn } from "./rollback.ts";
+import { Rollback } from "./rollback.ts";
 import { unstashRunning } from "./stashes.ts";
 import { isTimeoutError } from "./timeout-error.ts";
 import { isRevoked, NO_BAR, PROBE, skipReason } from "./turn-guards.ts";
@@ -61,10 +74,46 @@ const CYCLE_WITH_RELEASES_MS = 0.25;
 
 const { FROZEN } = RouteMark;
 
+type TurnRunnerHooks = Pick<
+  Hooks,
+  "conflicts" | "cycle" | "freezeGate" | "journal" | "operations" | "supervisor" | "timings"
+>;
+
+/** The collaborators of {@link TurnRunner}. */
+export interface TurnRunnerParts {
+  readonly thread: ThreadContext;
+  readonly hooks: TurnRunnerHooks;
+  readonly cells: CellTable;
+  readonly payloadReader: PayloadReader;
+  readonly spans: Spans;
+  readonly deduplicator: SendDeduplicator;
+  readonly checkpoints: Checkpoints;
+  readonly outbox: Outbox;
+  readonly replyRouter: ReplyRouter;
+  readonly deadLetterRouter: DeadLetterRouter;
+  readonly capabilityGuard: CapabilityGuard;
+  readonly deathWatch: DeathWatch;
+  readonly behaviorSwap: BehaviorSwap;
+  readonly lifecycle: ActorLifecycle;
+}
+
 /** Runs agents' turns, one message at a time per agent, and records each turn's outcome. */
-export class TurnRunner {
+export class TurnRunner implements TurnHooks {
   readonly times: TurnTimes;
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: TurnRunnerHooks;
+  readonly #cells: CellTable;
+  readonly #payloadReader: PayloadReader;
+  readonly #spans: Spans;
+  readonly #deduplicator: SendDeduplicator;
+  readonly #checkpoints: Checkpoints;
+  readonly #outbox: Outbox;
+  readonly #replyRouter: ReplyRouter;
+  readonly #deadLetterRouter: DeadLetterRouter;
+  readonly #capabilityGuard: CapabilityGuard;
+  readonly #deathWatch: DeathWatch;
+  readonly #behaviorSwap: BehaviorSwap;
+  readonly #rollback: Rollback;
   readonly #marks: Uint16Array;
   /** When the current turn began. It is the end of the previous one, so that the clock is read once per turn. */
   #sinceMs = 0;
@@ -77,15 +126,52 @@ export class TurnRunner {
   /** Continuations of the turns that wait for their sends to go out. */
   readonly #unsent = new WeakMap<AgentCell, () => void>();
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.#marks = dispatcher.view.routes.marks;
-    this.times = new TurnTimes(dispatcher.view);
+  constructor({
+    thread,
+    hooks,
+    cells,
+    payloadReader,
+    spans,
+    deduplicator,
+    checkpoints,
+    outbox,
+    replyRouter,
+    deadLetterRouter,
+    capabilityGuard,
+    deathWatch,
+    behaviorSwap,
+    lifecycle,
+  }: TurnRunnerParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#cells = cells;
+    this.#payloadReader = payloadReader;
+    this.#spans = spans;
+    this.#deduplicator = deduplicator;
+    this.#checkpoints = checkpoints;
+    this.#outbox = outbox;
+    this.#replyRouter = replyRouter;
+    this.#deadLetterRouter = deadLetterRouter;
+    this.#capabilityGuard = capabilityGuard;
+    this.#deathWatch = deathWatch;
+    this.#behaviorSwap = behaviorSwap;
+    this.#rollback = new Rollback({
+      thread,
+      hooks,
+      cells,
+      checkpoints,
+      outbox,
+      replyRouter,
+      behaviorSwap,
+      lifecycle,
+    });
+    this.#marks = thread.view.routes.marks;
+    this.times = new TurnTimes(thread.view);
   }
 
   /** True when the agent cannot take a turn now: suspended in one, frozen, restarting, or gone. */
   isBusy(agent: number): boolean {
-    return !this.#isReady(this.#dispatcher.agents.cellOf(agent));
+    return !this.#isReady(this.#cells.cellOf(agent));
   }
 
   #isReady(cell: AgentCell | undefined): cell is AgentCell {
@@ -96,8 +182,8 @@ export class TurnRunner {
 
   /** Serves runnable agents in queue order, within the cycle's budget; returns the number of turns. */
   run(): number {
-    const { runQueue, releases, trust } = this.#dispatcher;
-    const startMs = this.#dispatcher.nowMs;
+    const { runQueue, releases, trust } = this.#thread;
+    const startMs = this.#thread.nowMs;
     const budgetMs = releases.size > 0 ? CYCLE_WITH_RELEASES_MS : turnsMsPerCommit(trust);
     const suspendable = this.#mostSuspensions(startMs - this.#sinceMs);
     const mostSuspended = this.#suspensions.size + suspendable;
@@ -105,8 +191,7 @@ export class TurnRunner {
     let turns = 0;
     while (runQueue.length > 0 && turns < TURNS_PER_CYCLE) {
       turns += this.#serve(runQueue.shift());
-      if (this.#dispatcher.nowMs - startMs > budgetMs || this.#suspensions.size >= mostSuspended)
-        break;
+      if (this.#thread.nowMs - startMs > budgetMs || this.#suspensions.size >= mostSuspended) break;
     }
     this.#suspendable = runQueue.length > 0 ? suspendable : 0;
     return turns;
@@ -120,9 +205,9 @@ export class TurnRunner {
   }
 
   #serve(agent: number): number {
-    const { agents, mailboxes, runQueue } = this.#dispatcher;
+    const { mailboxes, runQueue } = this.#thread;
     for (let turns = 0; turns < TURNS_AN_AGENT; turns++) {
-      const cell = agents.cellOf(agent);
+      const cell = this.#cells.cellOf(agent);
       if (!this.#isReady(cell)) return turns;
       const slot = mailboxes.pop(agent);
       if (slot === EMPTY || this.#isHeld(cell, slot)) return turns;
@@ -134,7 +219,8 @@ export class TurnRunner {
 
   /** Puts a message back if the journal has no space for its turn. */
   #isHeld(cell: AgentCell, slot: number): boolean {
-    const { journal, mailboxes, view } = this.#dispatcher;
+    const { journal } = this.#hooks;
+    const { mailboxes, view } = this.#thread;
     if (journal === undefined || !this.#isPromised(cell, slot) || journal.hasRoom) return false;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
@@ -148,34 +234,35 @@ export class TurnRunner {
 
   /** Whether the turn's effects must be journaled. */
   #isPromised(cell: AgentCell, slot: number): boolean {
-    const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
     return (
       (frameFlags(type) & FrameFlag.DURABLE) !== 0 ||
       cell.behavior.durable === true ||
-      (frameKind(type) === FrameKind.OPERATION && this.#dispatcher.operations.isJournaled(slot))
+      (frameKind(type) === FrameKind.OPERATION && this.#hooks.operations.isJournaled(slot))
     );
   }
 
   #turn(cell: AgentCell, slot: number): void {
-    const { view, inbox, operations, deadLetterRouter, sends, spans, nowMs } = this.#dispatcher;
+    const { view, nowMs } = this.#thread;
+    const { operations } = this.#hooks;
     const { control, custody } = view;
     const { words } = custody;
     const at = slot + SLOT_FRAME;
     const type = words[at + FRAME_TYPE];
     const kind = frameKind(type);
-    const bar = skipReason(this.#dispatcher, cell, slot);
+    const bar = skipReason(this.#thread, this.#hooks, cell, slot);
     if (bar !== NO_BAR) {
       if (kind === FrameKind.OPERATION) operations.skip(slot, cell.self);
-      else deadLetterRouter.deadLetter(slot, bar);
+      else this.#deadLetterRouter.deadLetter(slot, bar);
       return;
     }
     if (kind === FrameKind.OPERATION && operations.isKnown(slot, cell.self)) return;
     let message: unknown;
     try {
-      message = inbox.decodeWhole(words, custody.bytes, at);
+      message = this.#payloadReader.decodeWhole(words, custody.bytes, at);
     } catch (error) {
       if (kind === FrameKind.OPERATION) operations.refuse(slot, cell.self, error);
-      else deadLetterRouter.deadLetter(slot, DeadLetterCode.UNDECODABLE);
+      else this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNDECODABLE);
       return;
     }
     control[CONTROL_TURNS]++;
@@ -183,12 +270,12 @@ export class TurnRunner {
     control[CONTROL_CURRENT_SLOT] = slot;
     control[CONTROL_CURRENT] = cell.self + 1;
     cell.slot = slot;
-    sends.begin(cell);
-    this.#dispatcher.clockStale = true;
+    this.#deduplicator.begin(cell);
+    this.#thread.clockStale = true;
     let result: unknown;
     try {
       result = isTraced(type)
-        ? spans.turn(cell, slot, () => this.#handle(cell, slot, type, message))
+        ? this.#spans.turn(cell, slot, () => this.#handle(cell, slot, type, message))
         : this.#handle(cell, slot, type, message);
     } catch (error) {
       control[CONTROL_CURRENT] = 0;
@@ -196,7 +283,7 @@ export class TurnRunner {
       if (cell.alive) this.fail(cell, error);
       return;
     }
-    this.#dispatcher.ports.failpoint?.("turn-returned");
+    this.#thread.ports.failpoint?.("turn-returned");
     control[CONTROL_CURRENT] = 0;
     // The turn itself may have ended the incarnation (a child's escalation), which consumed its message.
     if (!cell.alive) {
@@ -209,7 +296,7 @@ export class TurnRunner {
     }
     let snapshot = 0;
     try {
-      if (cell.extras?.sends !== undefined) snapshot = confirmTurn(this.#dispatcher, cell, result);
+      if (cell.extras?.sends !== undefined) snapshot = this.#rollback.confirm(cell, result);
     } catch (error) {
       this.#measure(cell);
       this.fail(cell, error);
@@ -230,7 +317,7 @@ export class TurnRunner {
 
   /** Frees a prepared snapshot, if there is one: its turn has failed, or will take another when it ends. */
   #discard(cell: AgentCell, snapshot: number): void {
-    if (snapshot !== 0) this.#dispatcher.agents.checkpoints.discard(cell.self, snapshot);
+    if (snapshot !== 0) this.#checkpoints.discard(cell.self, snapshot);
   }
 
   /** Passes the message to the right hook of the behavior. */
@@ -239,13 +326,13 @@ export class TurnRunner {
     const kind = frameKind(type);
     if (kind === FrameKind.SIGNAL) return this.#signal(cell, message as Signal);
     if ((type & PROBE) !== 0) return this.#answerProbe(cell);
-    if (kind === FrameKind.OPERATION && this.#dispatcher.operations.isActing(slot, cell.self))
+    if (kind === FrameKind.OPERATION && this.#hooks.operations.isActing(slot, cell.self))
       return behavior.act?.(state, message, cell.context);
-    this.#dispatcher.ports.overhear?.(cell.address, AuthorizedMessage.contentOf(message));
+    this.#thread.ports.overhear?.(cell.address, AuthorizedMessage.contentOf(message));
     // Fast path: without guards and tokens, the cost is one field test and one `instanceof`.
     if (behavior.guarded === undefined && !(message instanceof AuthorizedMessage))
       return behavior.receive(state, message, cell.context);
-    const refusal = this.#dispatcher.capabilityGuard.refusal(cell, slot, message);
+    const refusal = this.#capabilityGuard.refusal(cell, slot, message);
     return refusal ?? behavior.receive(state, AuthorizedMessage.contentOf(message), cell.context);
   }
 
@@ -254,7 +341,7 @@ export class TurnRunner {
    * not fit; the turn then ends when the last of them is sent.
    */
   #stage(cell: AgentCell): boolean {
-    return cell.sendsLoose === 0 || this.#dispatcher.outbox.stage(cell);
+    return cell.sendsLoose === 0 || this.#outbox.stage(cell);
   }
 
   /** After a turn whose sends wait in custody: blocks the agent's next turn until they have gone out. */
@@ -263,7 +350,7 @@ export class TurnRunner {
     this.#hold(cell);
     this.#unsent.set(cell, () => {
       if (!cell.alive) return;
-      this.#dispatcher.view.registry.currentSinceMs[cell.self] = 0;
+      this.#thread.view.registry.currentSinceMs[cell.self] = 0;
       cell.busy = false;
       this.wake(cell.self);
     });
@@ -271,11 +358,10 @@ export class TurnRunner {
 
   /** Clock reading at the end of a turn; the next one begins with it. */
   #measure(cell: AgentCell): void {
-    const nowMs = this.#dispatcher.ports.clock.nowMs();
+    const nowMs = this.#thread.refreshClock();
     this.times.ran(cell.self, this.#sinceMs, nowMs, cell.extras?.measured === undefined);
     this.#sinceMs = nowMs;
-    this.#dispatcher.nowMs = nowMs;
-    this.#dispatcher.clockStale = false;
+    this.#thread.clockStale = false;
   }
 
   /** Answers a liveness probe: the agent got its turn, and its remote system, if any, responds. */
@@ -287,8 +373,7 @@ export class TurnRunner {
   }
 
   #signal(cell: AgentCell, signal: Signal): unknown {
-    if (signal.type === "terminated")
-      this.#dispatcher.agents.watches.heard(cell.context.self, signal.actor);
+    if (signal.type === "terminated") this.#deathWatch.heard(cell.context.self, signal.actor);
     return cell.behavior.signal?.(cell.state, signal, cell.context);
   }
 
@@ -300,13 +385,11 @@ export class TurnRunner {
 
   /** Blocks the agent's other turns until this one resumes. */
   #hold(cell: AgentCell): void {
-    const { view, ports } = this.#dispatcher;
-    const { registry } = view;
-    const nowMs = ports.clock.nowMs();
+    const { registry } = this.#thread.view;
+    const nowMs = this.#thread.refreshClock();
     this.times.suspended(cell.self, this.#sinceMs, nowMs);
     this.#sinceMs = nowMs;
-    this.#dispatcher.nowMs = nowMs;
-    this.#dispatcher.clockStale = false;
+    this.#thread.clockStale = false;
     cell.busy = true;
     registry.currentSinceMs[cell.self] = nowMs;
     if (cell.slot !== 0) registry.currentMessage[cell.self] = this.#sequenceOf(cell.slot);
@@ -315,23 +398,24 @@ export class TurnRunner {
   #resume(cell: AgentCell, slot: number, value: unknown, error: unknown): void {
     // The incarnation may have ended meanwhile: its message was dealt with then.
     if (!cell.alive || cell.slot !== slot || !cell.busy) return;
-    const { view, ports, arrivals, freezeBarrier } = this.#dispatcher;
+    const { view } = this.#thread;
+    const { timings, freezeGate } = this.#hooks;
     const sends = cell.extras?.sends;
     if (sends !== undefined) sends.isSettled = true;
-    if (freezeBarrier.stands) {
-      freezeBarrier.whenGoing(() => this.#resume(cell, slot, value, error));
+    if (freezeGate.stands) {
+      freezeGate.whenGoing(() => this.#resume(cell, slot, value, error));
       return;
     }
-    const nowMs = ports.clock.nowMs();
-    const continuedMs = (nowMs - this.#dispatcher.nowMs) / (this.#suspensions.size + 1);
-    this.#dispatcher.nowMs = nowMs;
+    const lastMs = this.#thread.nowMs;
+    const nowMs = this.#thread.refreshClock();
+    const continuedMs = (nowMs - lastMs) / (this.#suspensions.size + 1);
     // Continuations run between cycles, and a long run of them is both a backlog and progress.
-    this.#dispatcher.stalls?.busy(nowMs);
+    this.#thread.stalls?.busy(nowMs);
     view.control[CONTROL_CYCLES]++;
     let snapshot = 0;
     try {
       if (error === undefined && sends !== undefined)
-        snapshot = confirmTurn(this.#dispatcher, cell, value);
+        snapshot = this.#rollback.confirm(cell, value);
     } catch (thrown) {
       this.#resume(cell, slot, undefined, thrown ?? new Error("threw without a reason"));
       return;
@@ -341,7 +425,7 @@ export class TurnRunner {
       this.#whenSent(cell, value);
       return;
     }
-    const { journal } = this.#dispatcher;
+    const { journal } = this.#hooks;
     if (journal !== undefined && this.#isPromised(cell, slot) && !journal.hasRoom) {
       this.#discard(cell, snapshot);
       journal.whenRoom(() => this.#resume(cell, slot, value, error));
@@ -352,19 +436,19 @@ export class TurnRunner {
     this.times.resumed(cell.self, nowMs, continuedMs, cell.extras?.measured === undefined);
     if (error !== undefined && cell.deadlineMs <= nowMs)
       registry.abandonedSinceMs[cell.self] = sinceMs;
-    if (error === undefined) arrivals.answered(cell.self, slot, sinceMs);
+    if (error === undefined) timings.answered(cell.self, slot, sinceMs);
     registry.currentSinceMs[cell.self] = 0;
     cell.busy = false;
     if (error === undefined) this.#complete(cell, value, snapshot);
     else this.fail(cell, error);
     this.#holdUntilSent(cell);
     this.wake(cell.self);
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
   }
 
   /** Queues an agent that has messages, if it can take a turn. */
   wake(agent: number): void {
-    const { mailboxes, runQueue } = this.#dispatcher;
+    const { mailboxes, runQueue } = this.#thread;
     if (mailboxes.depth[agent] > 0 && !this.isBusy(agent)) runQueue.push(agent);
   }
 
@@ -386,20 +470,21 @@ export class TurnRunner {
 
   /** `prepared` is the turn's snapshot if that has been taken already, else 0. */
   #complete(cell: AgentCell, returned: unknown, prepared: number): void {
-    const { view, answers, operations, ledger, agents } = this.#dispatcher;
+    const { view, counters } = this.#thread;
+    const { operations, supervisor } = this.#hooks;
     const slot = cell.slot;
     const type = view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
     const kind = frameKind(type);
     const { extras } = cell;
     if (extras?.stash?.[extras.stash.length - 1] === slot) {
       this.#endTurn(cell);
-      if (extras.stopping === true) agents.failures.ended(cell);
+      if (extras.stopping === true) supervisor.ended(cell);
       return;
     }
     if (isRevoked(this.#marks, cell, type)) {
       this.#discard(cell, prepared);
       this.spend(cell, "its keys were revoked while it worked");
-      if (extras?.stopping === true) agents.failures.ended(cell);
+      if (extras?.stopping === true) supervisor.ended(cell);
       return;
     }
     // Undefined for a refusal. Checking `state` first spares READY results the slower `isRefusal`.
@@ -412,9 +497,10 @@ export class TurnRunner {
         result = asResult(returned);
       const onlyLooks = kind === FrameKind.OPERATION && operations.onlyLooks(slot);
       if (snapshot === 0 && cell.behavior.snapshot !== undefined && !onlyLooks)
-        snapshot = agents.checkpoints.prepare(cell);
+        snapshot = this.#checkpoints.prepare(cell);
       if (result !== undefined) {
-        if (kind === FrameKind.ASK) answers.answer(slot, result, cell.behavior.durable === true);
+        if (kind === FrameKind.ASK)
+          this.#replyRouter.answer(slot, result, cell.behavior.durable === true);
         else if (kind === FrameKind.OPERATION) operations.respond(slot, cell.self, result);
       }
     } catch (error) {
@@ -422,30 +508,29 @@ export class TurnRunner {
       this.fail(cell, error);
       return;
     }
-    if (snapshot !== 0)
-      agents.checkpoints.commit(cell.self, snapshot, this.#isPromised(cell, slot));
+    if (snapshot !== 0) this.#checkpoints.commit(cell.self, snapshot, this.#isPromised(cell, slot));
     if (result === undefined) {
       this.#refuse(cell, returned as RefusalError);
-      if (extras?.stopping === true) agents.failures.ended(cell);
+      if (extras?.stopping === true) supervisor.ended(cell);
       return;
     }
     const { registry } = view;
     observeOutcome(registry, cell.self, true);
     if (result.state === -1 && !operations.isStandIn(slot, cell.self)) {
-      ledger.counts[Count.CONFLICTS]++;
-      this.#dispatcher.conflicts.note(cell.self, slot, result.conflict);
+      counters.counts[Count.CONFLICTS]++;
+      this.#hooks.conflicts.note(cell.self, slot, result.conflict);
     }
     if (kind === FrameKind.OPERATION) {
       operations.note(slot, cell.self, result.state);
     } else {
-      ledger.counts[Count.HANDLED]++;
-      this.#dispatcher.finish(slot, true);
+      counters.counts[Count.HANDLED]++;
+      this.#hooks.cycle.finish(slot, true);
     }
     if (extras?.measured !== undefined && extras.measured !== UNMEASURED) {
-      this.#dispatcher.arrivals.selfReported.turned(cell.self, extras.measured);
+      this.#hooks.timings.selfReported.turned(cell.self, extras.measured);
     }
     this.#endTurn(cell);
-    if (extras?.stopping === true) agents.failures.ended(cell);
+    if (extras?.stopping === true) supervisor.ended(cell);
   }
 
   /**
@@ -453,24 +538,25 @@ export class TurnRunner {
    * is a failure: the message is consumed, and the supervisor decides what happens to the agent.
    */
   fail(cell: AgentCell, thrown: unknown): void {
-    const { view, agents } = this.#dispatcher;
+    const { view } = this.#thread;
+    const { supervisor } = this.#hooks;
     const slot = cell.slot;
     const error = thrown instanceof UnsupportedValueError ? this.#asRefusal(cell, thrown) : thrown;
     if (isRefusal(error)) {
       const end = (): void => this.#refuse(cell, error);
       if (cell.behavior.snapshot === undefined) end();
-      else rollBackTurn(this.#dispatcher, cell, end);
-      if (cell.extras?.stopping === true) agents.failures.ended(cell);
+      else this.#rollback.rollBack(cell, end);
+      if (cell.extras?.stopping === true) supervisor.ended(cell);
       return;
     }
     if (error instanceof SnapshotError) {
-      agents.failures.rolledBack(cell.self, error);
+      supervisor.rolledBack(cell.self, error);
       const reason = `${error.message}; its previous state is kept`;
-      rollBackTurn(this.#dispatcher, cell, () => this.spend(cell, reason, error));
+      this.#rollback.rollBack(cell, () => this.spend(cell, reason, error));
       return;
     }
     const isAborted = cell.extras?.controller?.signal.aborted === true;
-    const isLate = isAborted || cell.deadlineMs <= this.#dispatcher.nowMs;
+    const isLate = isAborted || cell.deadlineMs <= this.#thread.nowMs;
     if (isLate && isTimeoutError(error, isAborted)) {
       this.#expireRunning(cell);
       return;
@@ -482,20 +568,21 @@ export class TurnRunner {
     const { control } = view;
     control[CONTROL_CURRENT_SLOT] = slot;
     control[CONTROL_CURRENT] = cell.self + 1;
-    agents.fail(cell, error);
+    supervisor.fail(cell, error);
     control[CONTROL_CURRENT] = 0;
   }
 
   /** An answer or a sent message that cannot be copied: a restart would fix nothing. */
   #asRefusal(cell: AgentCell, { code, message }: UnsupportedValueError): RefusalError {
     // Logged, because the sender of a tell gets no error.
-    this.#dispatcher.ports.log.warn({ actor: cell.address, code }, message);
+    this.#thread.ports.log.warn({ actor: cell.address, code }, message);
     return refuse(code, message);
   }
 
   /** Ends the turn with its handler's refusal. The agent has worked as it should, so its reliability does not fall. */
   #refuse(cell: AgentCell, refusal: RefusalError): void {
-    const { view, answers, operations, outbox, deadLetterRouter, ledger, plan } = this.#dispatcher;
+    const { view, counters, plan } = this.#thread;
+    const { operations } = this.#hooks;
     const { slot } = cell;
     const reason = reasonOf(refusal, plan.maxPayloadBytes);
     unstashRunning(cell);
@@ -504,21 +591,22 @@ export class TurnRunner {
     if (kind === FrameKind.OPERATION) {
       const part = operations.partIn(slot);
       if (part !== undefined && !operations.isStandIn(slot, cell.self))
-        outbox.respond(cell.self, part.operation, 0, reason);
+        this.#outbox.respond(cell.self, part.operation, 0, reason);
       operations.note(slot, cell.self, 0);
     } else if (kind === FrameKind.ASK) {
-      answers.answerRefusal(slot, reason, cell.behavior.durable === true);
-      ledger.counts[Count.HANDLED]++;
-      this.#dispatcher.finish(slot, true);
+      this.#replyRouter.answerRefusal(slot, reason, cell.behavior.durable === true);
+      counters.counts[Count.HANDLED]++;
+      this.#hooks.cycle.finish(slot, true);
     } else {
-      deadLetterRouter.deadLetter(slot, DeadLetterCode.REFUSED);
+      this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.REFUSED);
     }
     this.#endTurn(cell);
   }
 
   /** The handler gave up because its message's deadline passed or its caller aborted: no failure of the agent. */
   #expireRunning(cell: AgentCell): void {
-    const { view, answers, operations, deadLetterRouter } = this.#dispatcher;
+    const { view } = this.#thread;
+    const { operations } = this.#hooks;
     const slot = cell.slot;
     unstashRunning(cell);
     const waitedFor = cell.extras?.waitsFor;
@@ -529,27 +617,32 @@ export class TurnRunner {
       operations.skip(slot, cell.self);
       return;
     }
-    if (kind === FrameKind.ASK) answers.expire(slot);
-    deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+    if (kind === FrameKind.ASK) this.#replyRouter.expire(slot);
+    this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
   }
 
   /** Consumes the message of a turn that will not complete. An asker gets the reason and what was `thrown`. */
   spend(cell: AgentCell, reason: string, thrown?: unknown): void {
-    const { view, agents, answers, operations, outbox, ledger, plan } = this.#dispatcher;
+    const { view, counters, plan } = this.#thread;
+    const { operations } = this.#hooks;
     const slot = cell.slot;
     if (slot === 0) return;
-    if (cell.behavior.snapshot !== undefined && agents.checkpoints.survivesFailure(cell.behavior))
-      outbox.dropDurable(cell);
+    if (cell.behavior.snapshot !== undefined && this.#checkpoints.survivesFailure(cell.behavior))
+      this.#outbox.dropDurable(cell);
     unstashRunning(cell);
     const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
     observeOutcome(view.registry, cell.self, false);
     if (kind === FrameKind.ASK)
-      answers.refuse(slot, FrameFlag.FAILED, failureText(reason, thrown, plan.maxPayloadBytes));
+      this.#replyRouter.refuse(
+        slot,
+        FrameFlag.FAILED,
+        failureText(reason, thrown, plan.maxPayloadBytes),
+      );
     if (kind === FrameKind.OPERATION) {
       operations.note(slot, cell.self, 0);
     } else {
-      ledger.counts[Count.HANDLED]++;
-      this.#dispatcher.finish(slot, false);
+      counters.counts[Count.HANDLED]++;
+      this.#hooks.cycle.finish(slot, false);
     }
     this.#endTurn(cell);
   }
@@ -559,7 +652,8 @@ export class TurnRunner {
    * agent's next host, and an operation stays open. At shutdown, only durable or journaled turns are cut off.
    */
   cutOff(cell: AgentCell, isMeshEnd: boolean): void {
-    const { view, mailboxes, operations, sends } = this.#dispatcher;
+    const { view, mailboxes } = this.#thread;
+    const { operations } = this.#hooks;
     const { slot } = cell;
     if (slot === 0) return;
     const { words } = view.custody;
@@ -570,7 +664,7 @@ export class TurnRunner {
     if (isMeshEnd && !(isOperation ? operations.isJournaled(slot) : isDurable)) return;
     unstashRunning(cell);
     // Keep the record of its sends, including those of the open cycle, so that the repeat does not resend them.
-    sends.leave(cell);
+    this.#deduplicator.leave(cell);
     const controller = cell.extras?.controller;
     this.#endTurn(cell);
     // Keep the controller: the end of the incarnation, which follows, aborts the turn's remaining work.
@@ -585,20 +679,19 @@ export class TurnRunner {
 
   #endTurn(cell: AgentCell): void {
     // What is still deferred belongs to a turn that is not rolled back, such as one that timed out.
-    if (cell.extras?.sends !== undefined) this.#dispatcher.outbox.flush(cell.extras.sends);
-    this.#dispatcher.sends.end(cell);
+    if (cell.extras?.sends !== undefined) this.#outbox.flush(cell.extras.sends);
+    this.#deduplicator.end(cell);
     cell.slot = 0;
     const { extras } = cell;
     if (extras === undefined) return;
-    if (extras.deadlineTimer) this.#dispatcher.wheel.cancel(extras.deadlineTimer);
+    if (extras.deadlineTimer) this.#thread.wheel.cancel(extras.deadlineTimer);
     forgetTurn(extras);
-    if (extras.nextBehavior !== undefined) this.#dispatcher.agents.swap.late(cell);
+    if (extras.nextBehavior !== undefined) this.#behaviorSwap.late(cell);
   }
 
   #sequenceOf(slot: number): number {
     return (
-      this.#dispatcher.view.custody.doubles[((slot + SLOT_FRAME) >>> 1) + FRAME_SEQUENCE_F64] %
-      2 ** 32
+      this.#thread.view.custody.doubles[((slot + SLOT_FRAME) >>> 1) + FRAME_SEQUENCE_F64] % 2 ** 32
     );
   }
 }

@@ -1,3 +1,7 @@
+import type { ConflictSink } from "../actors/hooks.ts";
+import type { Outbox } from "../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
+import type { SharedPayloads } from "../actors/messaging/shared-payloads.ts";
 import type { ConflictDetail } from "../api/actor/result.ts";
 import {
   FRAME_CREATED_F64,
@@ -9,7 +13,8 @@ import {
   framePriority,
 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { SectorCoordinator } from "../operations/sector/sector-coordinator.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { causationIdOf } from "../thread/message-id.ts";
 
 /** A shard's report to main of a turn that ended in CONFLICT. */
@@ -46,17 +51,40 @@ export function agentInConflict(report: unknown, reporter: number): number {
 /** Maximum length of the error text for a message that cannot be decoded. */
 const MAX_TEXT = 200;
 
+/** The collaborators of {@link ConflictReporter}. */
+export interface ConflictReporterParts {
+  readonly thread: ThreadContext;
+  readonly payloads: SharedPayloads;
+  readonly payloadReader: PayloadReader;
+  readonly outbox: Outbox;
+  readonly sectorCoordinator: SectorCoordinator;
+}
+
 /**
  * Reports conflicts to main, one frame each. The frame is published by the commit that completes the turn, so a
  * worker's death loses both or neither. If all buffers are full, a conflict is only counted, and the count is sent with
  * the next report.
  */
-export class ConflictReporter {
-  readonly #dispatcher: Dispatcher;
+export class ConflictReporter implements ConflictSink {
+  readonly #thread: ThreadContext;
+  readonly #payloads: SharedPayloads;
+  readonly #payloadReader: PayloadReader;
+  readonly #outbox: Outbox;
+  readonly #sectorCoordinator: SectorCoordinator;
   #unnamed = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor({
+    thread,
+    payloads,
+    payloadReader,
+    outbox,
+    sectorCoordinator,
+  }: ConflictReporterParts) {
+    this.#thread = thread;
+    this.#payloads = payloads;
+    this.#payloadReader = payloadReader;
+    this.#outbox = outbox;
+    this.#sectorCoordinator = sectorCoordinator;
   }
 
   /** Reports that the agent's turn for the message in `slot` ended in this conflict. */
@@ -72,16 +100,16 @@ export class ConflictReporter {
     message: unknown,
     detail: ConflictDetail,
   ): void {
-    const { nowMs, outbox } = this.#dispatcher;
-    const lamport = ++this.#dispatcher.lamport;
-    const sequence = outbox.nextSequence();
+    const { nowMs } = this.#thread;
+    const lamport = ++this.#thread.lamport;
+    const sequence = this.#outbox.nextSequence();
     const whose = { source, sequence, priority: 1, createdMs: nowMs, lamport };
     this.#record(agent, { atMs: nowMs, detail, via, ...whose }, { message });
   }
 
   /** Reports a conflict that the runtime found in an agent, outside any turn. */
   found(agent: number, detail: ConflictDetail): void {
-    const { orchestrator } = this.#dispatcher.view.topology;
+    const { orchestrator } = this.#thread.view.topology;
     this.unsent(agent, orchestrator, "tell", undefined, detail);
   }
 
@@ -109,11 +137,11 @@ export class ConflictReporter {
 
   /** Whether the report was sent; undefined if it is too long or cannot be encoded. */
   #tell(agent: number, item: ConflictNewsItem): boolean | undefined {
-    const { outbox, ports, view } = this.#dispatcher;
+    const { ports, view } = this.#thread;
     try {
       if (view.thread === 0) ports.sink?.onConflict(agent, item);
-      else if (view.placement[agent] === view.thread) return outbox.conflict(agent, item);
-      else return outbox.conflict(item.source, { ...item, agent });
+      else if (view.placement[agent] === view.thread) return this.#outbox.conflict(agent, item);
+      else return this.#outbox.conflict(item.source, { ...item, agent });
       return true;
     } catch {
       return undefined;
@@ -121,7 +149,7 @@ export class ConflictReporter {
   }
 
   #factsOf(agent: number, slot: number, detail: ConflictDetail): ConflictNewsItem {
-    const { view, nowMs } = this.#dispatcher;
+    const { view, nowMs } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     const kind = frameKind(words[at + FRAME_TYPE]);
@@ -140,7 +168,7 @@ export class ConflictReporter {
       sequence,
       priority: framePriority(words[at + FRAME_TYPE]),
       createdMs: doubles[(at >>> 1) + FRAME_CREATED_F64],
-      lamport: ++this.#dispatcher.lamport,
+      lamport: ++this.#thread.lamport,
       ...(causationId !== undefined && { causationId }),
       ...(operation && { operationId: operation.messageId, requires: operation.requires }),
       ...(this.#unnamed > 0 && { unnamed: this.#unnamed }),
@@ -151,22 +179,22 @@ export class ConflictReporter {
     slot: number,
     agent: number,
   ): { messageId: string; causationId: string; requires: readonly string[] } | undefined {
-    const { operations, payloads, view } = this.#dispatcher;
-    if (!operations.has(slot)) return undefined;
+    const { view } = this.#thread;
+    if (!this.#sectorCoordinator.has(slot)) return undefined;
     try {
-      const facts = payloads.factsAt(view.custody.words, slot + SLOT_FRAME);
+      const facts = this.#payloads.factsAt(view.custody.words, slot + SLOT_FRAME);
       const { messageId, causationId, requiresCapabilities } = facts;
       return { messageId, causationId, requires: requiresCapabilities };
     } catch {
       // The payload is corrupted, and the ids are part of it.
-      const { operation } = operations.partIn(slot) ?? { operation: agent };
+      const { operation } = this.#sectorCoordinator.partIn(slot) ?? { operation: agent };
       return { messageId: `operation ${operation}`, causationId: "", requires: [] };
     }
   }
 
   #messageOf(slot: number): { readonly message: unknown } | { readonly missing: string } {
     try {
-      return { message: this.#dispatcher.inbox.decodeSlot(slot) };
+      return { message: this.#payloadReader.decodeSlot(slot) };
     } catch (error) {
       return { missing: `the message cannot be read: ${String(error).slice(0, MAX_TEXT)}` };
     }

@@ -3,7 +3,7 @@ import type { Incident } from "../api/mesh/incident-api.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
 import { addressOf } from "../coordination/address.ts";
 import { isUnrestored, STOPPED } from "../coordination/agent-state.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 
 /** Timeout and polling interval for a worker's error report, ms. */
 const REPORT_MS = 2000;
@@ -12,7 +12,7 @@ const LOOK_MS = 10;
 const NAMED = 3;
 
 /** The `unrestored` part of the status, read from shared memory; empty when every snapshot was restored. */
-export function unrestoredStatus({ view }: Dispatcher): Pick<MeshStatus, "unrestored"> {
+export function unrestoredStatus({ view }: ThreadContext): Pick<MeshStatus, "unrestored"> {
   const { registry, topology } = view;
   const states = registry.state.subarray(0, topology.agents);
   const addresses: string[] = [];
@@ -28,7 +28,7 @@ export function unrestoredStatus({ view }: Dispatcher): Pick<MeshStatus, "unrest
  * almost always a mistake in a new release, which should not go into service.
  */
 export async function checkRestored(
-  { plan, view }: Dispatcher,
+  { plan, view }: ThreadContext,
   snapshotAgents: readonly number[],
   incidentsOf: (agent: number) => readonly Incident[],
 ): Promise<void> {

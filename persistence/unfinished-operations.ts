@@ -6,31 +6,31 @@ import type {
   UnfinishedOperation,
 } from "../operations/orchestrator/operation-journal.ts";
 import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { carriedOperations } from "./freeze/carried-operations.ts";
 
 /** Resumes operations that another process started, and logs their results. */
 export class UnfinishedOperations {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
   readonly #orchestrator: Orchestrator;
   readonly #journal: OperationJournal | undefined;
   readonly #peers: Peers;
 
   constructor(
-    dispatcher: Dispatcher,
+    thread: ThreadContext,
     orchestrator: Orchestrator,
     journal: OperationJournal | undefined,
     peers: Peers,
   ) {
     this.#peers = peers;
-    this.#dispatcher = dispatcher;
+    this.#thread = thread;
     this.#orchestrator = orchestrator;
     this.#journal = journal;
   }
 
   /** Resumes the operations of the starting cut and of the journal. */
   goOn(from: Cut | undefined, nowMs: number): void {
-    const { topology } = this.#dispatcher.view;
+    const { topology } = this.#thread.view;
     if (from !== undefined)
       for (const { gather, shares } of carriedOperations(from, topology).operations)
         this.carryOn(gather, shares, nowMs - from.takenMs);
@@ -46,7 +46,7 @@ export class UnfinishedOperations {
 
   /** Resumes an operation whose timestamps come from a clock that is `shiftMs` behind. */
   carryOn(gather: CutGather, shares: ReadonlyMap<number, SectorShare>, shiftMs: number): void {
-    const { log } = this.#dispatcher.ports;
+    const { log } = this.#thread.ports;
     const { operation, kind } = gather;
     log.info({ operation, kind, sectors: shares.size }, "operation goes on");
     this.#orchestrator.carryOn(gather, shares, shiftMs).then(

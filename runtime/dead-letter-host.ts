@@ -55,19 +55,19 @@ export class MainDeadLetterHost implements DeadLetterHost {
 
   decode(record: CutDeadLetter): unknown {
     const bytes = frameOfLetter(record);
-    return this.#main.dispatcher.inbox.decodeAt(new Int32Array(bytes.buffer), bytes, 0);
+    return this.#main.dispatcher.payloadReader.decodeAt(new Int32Array(bytes.buffer), bytes, 0);
   }
 
   store(record: CutDeadLetter): void {
     const { dispatcher } = this.#main;
     dispatcher.journal?.dead(markOfLetter(record), frameOfLetter(record));
-    dispatcher.nudge();
+    dispatcher.thread.nudge();
   }
 
   erase(record: CutDeadLetter): void {
     const { dispatcher } = this.#main;
     dispatcher.journal?.end(record);
-    dispatcher.nudge();
+    dispatcher.thread.nudge();
   }
 
   onLetter(letter: DeadLetter): void {

@@ -29,5 +29,5 @@ export function haltMain(mainServices: MainServices): void {
   dispatcher.asks.abandon();
   gathers.abandon();
   mainServices.halted = true;
-  dispatcher.nudge();
+  dispatcher.thread.nudge();
 }

@@ -1,6 +1,6 @@
-import { resolve } from "../actors/cell.ts";
 import { isEnclosing } from "../actors/messaging/capability-guard.ts";
 import { ControlSender } from "../actors/messaging/control-sender.ts";
+import { resolve } from "../actors/resolve.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { TellOptions } from "../api/actor/context.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
@@ -177,17 +177,25 @@ export class MainServices {
     const main = { clock, random, log, warn, sink: this.#sink(), ...(session && { session }) };
     const dispatcher = new Dispatcher(plan, view, main);
     this.dispatcher = dispatcher;
-    this.requests = new ControlSender(dispatcher, () => this.halted);
-    this.gathers = new ScatterGather(dispatcher);
+    this.requests = new ControlSender(
+      dispatcher.thread,
+      dispatcher.outbox,
+      dispatcher.asks,
+      () => this.halted,
+    );
+    this.gathers = new ScatterGather(dispatcher.thread, dispatcher.cells, dispatcher.outbox);
     this.nodes = this.#openEndpoint(outside);
-    this.#resends = new Resends(dispatcher, this.gathers);
+    this.#resends = new Resends(dispatcher.thread, this.gathers);
     this.selector = new Selector(view.topology, view.registry, capabilities, view.routes);
     const routes = new RouteTable(view.routes, view.topology);
     this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs());
     // With several nodes, the routes come from the shared configuration instead.
     if (from !== undefined && !isShared) this.route.adopt(from.routes);
     const ports = {
-      dispatcher,
+      thread: dispatcher.thread,
+      spans: dispatcher.spans,
+      asks: dispatcher.asks,
+      askSender: dispatcher.askSender,
       forecasts: new Forecasts(plan, view, outside.behaviors ?? []),
       random,
       later,
@@ -204,7 +212,8 @@ export class MainServices {
     const scoreAnswers: DelegationPorts["scoreAnswers"] = (kind, answers, elapsedMs) =>
       this.scores.answers(kind, answers, clock.nowMs(), elapsedMs);
     this.delegations = new Delegations({ ...ports, scoreAnswers });
-    const operations = journal && new OperationJournal(dispatcher, journal);
+    const operations =
+      journal && new OperationJournal(dispatcher.thread, dispatcher.hooks, journal);
     this.orchestrator = new Orchestrator({
       ...ports,
       journal: operations,
@@ -221,7 +230,7 @@ export class MainServices {
       scoreAnswers,
     });
     this.unfinished = new UnfinishedOperations(
-      dispatcher,
+      dispatcher.thread,
       this.orchestrator,
       operations,
       this.#peers,
@@ -231,7 +240,8 @@ export class MainServices {
     if (!isShared) this.office.restore(from?.deadLetters ?? [], false);
     this.statusReader = new StatusReader(plan, view, workers, clock, this.#peers);
     this.losses = new WorkerSupervisor({
-      dispatcher,
+      thread: dispatcher.thread,
+      outbox: dispatcher.outbox,
       incidents: this.incidents,
       listeners: this.listeners,
       redelivered: (thread) => this.statusReader.redelivered(thread),
@@ -269,7 +279,20 @@ export class MainServices {
   #openEndpoint(outside: MainServicesPorts): NodeEndpoint | undefined {
     const { dispatcher, gathers, requests } = this;
     const onPopulation = (): void => this.scale.population.learned();
-    return outside.openEndpoint?.({ ...outside, dispatcher, gathers, requests, onPopulation });
+    return outside.openEndpoint?.({
+      ...outside,
+      thread: dispatcher.thread,
+      hooks: dispatcher.hooks,
+      payloadReader: dispatcher.payloadReader,
+      outbox: dispatcher.outbox,
+      replyRouter: dispatcher.replyRouter,
+      asks: dispatcher.asks,
+      deadLetterRouter: dispatcher.deadLetterRouter,
+      conflictReporter: dispatcher.conflictReporter,
+      gathers,
+      requests,
+      onPopulation,
+    });
   }
 
   #meshTasks({ capabilities, later }: MainServicesPorts, forecasts: Forecasts): MeshTasks {
@@ -280,7 +303,7 @@ export class MainServices {
     const outlook = new TaskForecaster({ view, selector, forecasts, capabilities, outAt });
     return new MeshTasks({
       peers: this.#peers,
-      dispatcher,
+      thread: dispatcher.thread,
       book,
       outlook,
       capabilities,
@@ -291,7 +314,9 @@ export class MainServices {
 
   #freezing({ dataDir, later }: MainServicesPorts): Freezer {
     return new Freezer({
-      dispatcher: this.dispatcher,
+      thread: this.dispatcher.thread,
+      hooks: this.dispatcher.hooks,
+      outbox: this.dispatcher.outbox,
       interventions: this.interventions,
       dataDir,
       later,
@@ -321,7 +346,7 @@ export class MainServices {
       isRunning,
     });
     return new Scaling({
-      dispatcher,
+      thread: dispatcher.thread,
       population,
       requests,
       later,
@@ -336,7 +361,9 @@ export class MainServices {
   /** Administrative actions on agents, roles and workers. */
   #intervene({ capabilities, workers }: MainServicesPorts): AdminActions {
     return new AdminActions({
-      dispatcher: this.dispatcher,
+      thread: this.dispatcher.thread,
+      outbox: this.dispatcher.outbox,
+      asks: this.dispatcher.asks,
       status: this.statusReader,
       capabilities,
       isHalted: () => this.halted,
@@ -353,7 +380,9 @@ export class MainServices {
     const meshFreezer = (): MeshFreezer => this.#peers.freezer() ?? this.freezer;
     return new Safeguards({
       peers: this.#peers,
-      dispatcher: this.dispatcher,
+      thread: this.dispatcher.thread,
+      outbox: this.dispatcher.outbox,
+      asks: this.dispatcher.asks,
       routes,
       log: outside.log,
       listeners: this.listeners,
@@ -394,13 +423,13 @@ export class MainServices {
       capabilities,
       request: (target, request, timeoutMs) => interventions.request(target, request, timeoutMs),
       signal: (target, signal) => {
-        dispatcher.nowMs = clock.nowMs();
+        dispatcher.thread.refreshClock();
         dispatcher.outbox.signal(dispatcher.view.topology.orchestrator, target, signal);
-        dispatcher.nudge();
+        dispatcher.thread.nudge();
       },
       tell: (to, message, priority) => this.tell(to, message, { priority, durable: !!dataDir }),
       resend: (operation, agent, promised) => {
-        dispatcher.nowMs = clock.nowMs();
+        dispatcher.thread.refreshClock();
         return this.#resends.again(operation, agent, promised);
       },
       delegate: (task, options) => this.delegations.delegate(task, options),
@@ -526,9 +555,9 @@ export class MainServices {
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
     if (!this.isRunning || !this.guards.modes.admits(options?.priority ?? 1)) return REJECTED;
     const { dispatcher } = this;
-    dispatcher.nowMs = this.#clock.nowMs();
+    dispatcher.thread.refreshClock();
     const { orchestrator } = dispatcher.view.topology;
-    const index = resolve(dispatcher, target);
+    const index = resolve(dispatcher.thread, target);
     const way = isEnclosing(options) ? dispatcher.capabilityGuard : dispatcher.outbox;
     const receipt = dispatcher.spans.telling(index, () =>
       way.tell(
@@ -540,7 +569,7 @@ export class MainServices {
         tagOf(dispatcher.view.topology, target),
       ),
     );
-    dispatcher.nudge();
+    dispatcher.thread.nudge();
     return receipt;
   }
 }

@@ -1,4 +1,4 @@
-import { resolve, resolveRef } from "../actors/cell.ts";
+import { resolve, resolveRef } from "../actors/resolve.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
@@ -251,11 +251,11 @@ export class ThreadedMesh implements Mesh {
     return new TrustService(options, nodes, {
       clock: systemClock,
       hand: (thread, session) => {
-        if (thread === 0) this.#mainServices.dispatcher.trust?.renew(session);
+        if (thread === 0) this.#mainServices.dispatcher.thread.trust?.renew(session);
         else this.#pool.renew(thread, session);
       },
       threadOf: (row) => this.#mainServices.dispatcher.view.placement[row],
-      ref: (address) => resolve(this.#mainServices.dispatcher, address),
+      ref: (address) => resolve(this.#mainServices.dispatcher.thread, address),
       onForged: (accused) => this.#mainServices.guards.threats.forged(accused),
     });
   }
@@ -342,8 +342,10 @@ export class ThreadedMesh implements Mesh {
     });
     await logOpen;
     await this.nodes?.join(this.#signal);
-    await checkRestored(this.#mainServices.dispatcher, this.#snapshotAgents.splice(0), (agent) =>
-      this.#mainServices.incidents.of(addressOf(this.topology, agent)),
+    await checkRestored(
+      this.#mainServices.dispatcher.thread,
+      this.#snapshotAgents.splice(0),
+      (agent) => this.#mainServices.incidents.of(addressOf(this.topology, agent)),
     );
     await checkStarted(dispatcher, () => incidents.list(), this.#signal);
     onProgress?.({ ready: total, total });
@@ -368,7 +370,7 @@ export class ThreadedMesh implements Mesh {
     const trust = this.trust?.status();
     const own = {
       ...this.#mainServices.status(),
-      ...unrestoredStatus(this.#mainServices.dispatcher),
+      ...unrestoredStatus(this.#mainServices.dispatcher.thread),
       ...(trust && { trust }),
       ...(this.journal && { journal: this.journal.status() }),
       droppedLogLines: Atomics.load(this.#droppedLines, 0) >>> 0,
@@ -448,7 +450,7 @@ export class ThreadedMesh implements Mesh {
   }
 
   ref(address: string): ActorRef {
-    return resolveRef(this.#mainServices.dispatcher, address);
+    return resolveRef(this.#mainServices.dispatcher.thread, address);
   }
 
   address(ref: ActorRef): string {

@@ -1,6 +1,6 @@
 import { addressOf, clusterAddress, sectorAddress } from "../coordination/address.ts";
-import type { Failpoint } from "../runtime/dispatch/dispatcher.ts";
 import type { MainServices } from "../runtime/main-services.ts";
+import type { Failpoint } from "../thread/context.ts";
 import type { AgentFaults } from "./agent-faults.ts";
 import { DISK_FAULTS, type Disk } from "./disk.ts";
 import { Event, type EventTrace } from "./event-trace.ts";

@@ -58,7 +58,7 @@ export class DurableBooks {
     const look = (agent: number, { id, sends = [] }: Entry, by: string): void => {
       const { threads, mainServices } = hostOf(agent);
       const thread = threads.dispatcherOf(mainServices.dispatcher.view.placement[agent]);
-      const ids = (thread?.agents.cellOf(agent)?.state ?? []) as number[];
+      const ids = (thread?.cells.cellOf(agent)?.state ?? []) as number[];
       const times = ids.filter((other) => other === id).length;
       const message = `message ${id} to agent ${agent}, which ${by} had accepted`;
       if (times === 0) oracle.accuse("lost", message);

@@ -1,4 +1,4 @@
-import type { Failpoint } from "../runtime/dispatch/dispatcher.ts";
+import type { Failpoint } from "../thread/context.ts";
 import type { DiskFault } from "./disk.ts";
 
 /** The random faults of a simulated mesh. Times are in ms; hourly rates are the means of random arrivals. */

@@ -22,7 +22,7 @@ const MUTANTS = [
     name: "every timeout counts against its agent",
     detail: /not answered/,
     sabotage({ mainServices: { dispatcher, guards } }) {
-      dispatcher.answers.onAskTimeout = (agent, ms) => guards.failures.silent(agent, ms);
+      dispatcher.replyRouter.onAskTimeout = (agent, ms) => guards.failures.silent(agent, ms);
     },
   },
   {

@@ -279,7 +279,7 @@ class JournalStorm {
   #audit(): void {
     const books = Array.from(
       { length: AGENTS },
-      (_, agent) => this.#shard.agents.cellOf(agent)?.state as Books,
+      (_, agent) => this.#shard.cells.cellOf(agent)?.state as Books,
     );
     for (const [stream, numbers] of this.#accepted) {
       const seen = books[Number(stream.split(">")[1])].seen[stream] ?? [];
@@ -318,7 +318,7 @@ class JournalStorm {
     // The successor goes back to the last commit, which may be earlier.
     this.#beforeFailure.clear();
     for (let agent = 0; agent < AGENTS; agent++) {
-      const cell = this.#shard.agents.cellOf(agent);
+      const cell = this.#shard.cells.cellOf(agent);
       if (cell !== undefined) cell.alive = false;
     }
   }

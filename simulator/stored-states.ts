@@ -39,7 +39,8 @@ export class StoredStates {
 
   /** Reads the snapshots as each worker's successor would find them. */
   #read(): ReadonlyMap<number, Books> {
-    const { plan, view, codec } = this.#main;
+    const { plan, view } = this.#main;
+    const { codec } = this.#main.thread;
     const stored = new Map<number, Books>();
     for (let thread = 1; thread < plan.threads; thread++) {
       const custody = new Custody(plan.memory.custody[thread]);

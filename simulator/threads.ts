@@ -12,10 +12,11 @@ import {
 } from "../mailbox/layout.ts";
 import { seededRandom } from "../platform/clock.ts";
 import type { Death } from "../runtime/dispatch/crash-recovery.ts";
-import { Dispatcher, type Failpoint } from "../runtime/dispatch/dispatcher.ts";
+import { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import type { WorkerHost } from "../runtime/main-services.ts";
 import { bootShard } from "../runtime/workers/shard-boot.ts";
 import type { PoolListener } from "../supervisors/worker-host.ts";
+import type { Failpoint } from "../thread/context.ts";
 import { type MeshPlan, viewMemory } from "../thread/memory.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import type { Oracle } from "./oracle.ts";
@@ -162,14 +163,18 @@ export class Threads implements WorkerHost {
     oracle.step++;
     trace.note(time.elapsedMs, Event.cycle, thread.index, worked ? 1 : 0);
     if (thread.dispatcher !== dispatcher) return "worked";
-    dispatcher.clockStale = true;
+    dispatcher.thread.clockStale = true;
     if (worked) return "worked";
     lieDown(thread.control);
     const nowMs = time.currentMs;
     // As in `duty.ts`, a thread checks once more before it sleeps. If its work is blocked, it retries soon.
     thread.dueMs = dispatcher.busy
       ? nowMs + SPIN_MS
-      : nowMs + Math.min(dispatcher.wheel.nextDueMs(nowMs), dispatcher.releases.nextDueMs(nowMs));
+      : nowMs +
+        Math.min(
+          dispatcher.thread.wheel.nextDueMs(nowMs),
+          dispatcher.thread.releases.nextDueMs(nowMs),
+        );
     return "lay down";
   }
 
@@ -352,15 +357,15 @@ export class Threads implements WorkerHost {
 
 /** Marks a dead thread's agents as dead. Their promises may still settle, and must then have no effect. */
 function silence(dispatcher: Dispatcher): void {
-  const { agents, view } = dispatcher;
+  const { cells, view } = dispatcher;
   const { topology } = view;
-  const { from, to } = agents.range;
+  const { from, to } = cells.range;
   for (let agent = from; agent < to; agent++) hush(dispatcher, agent);
   for (let agent = topology.spawnBase; agent < topology.rows; agent++)
     if (view.placement[agent] === view.thread) hush(dispatcher, agent);
 }
 
 function hush(dispatcher: Dispatcher, agent: number): void {
-  const cell = dispatcher.agents.cellOf(agent);
+  const cell = dispatcher.cells.cellOf(agent);
   if (cell !== undefined) cell.alive = false;
 }

@@ -1,9 +1,12 @@
+import type { CellTable } from "../actors/cell-table.ts";
+import type { Hooks } from "../actors/hooks.ts";
+import type { Outbox } from "../actors/messaging/outbox.ts";
 import { ReportFlag } from "../mailbox/operation-frame.ts";
 import { CustodyReader } from "../operations/sector/custody-reader.ts";
 import { PendingActs } from "../operations/sector/pending-acts.ts";
 import type { SectorOperation } from "../operations/sector/sector-operation.ts";
 import { SectorReports } from "../operations/sector/sector-reports.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 
 /**
  * Acts as backup coordinator for sectors whose own thread is down. At the end of each operation it reports the sector's
@@ -11,18 +14,27 @@ import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
  * holder, as it does when the replacement worker is up.
  */
 export class BackupCoordinator {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "roles">;
+  readonly #outbox: Outbox;
   readonly #heldActs: PendingActs;
   #reports: SectorReports | undefined;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.#heldActs = new PendingActs(dispatcher);
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "roles">,
+    cells: CellTable,
+    outbox: Outbox,
+  ) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#outbox = outbox;
+    this.#heldActs = new PendingActs(thread, cells);
   }
 
   /** Takes over the operations in the custody of `thread`, for the sectors whose role this thread now holds. */
   assume(thread: number): void {
-    const { view, plan, wheel } = this.#dispatcher;
+    const { view, plan, wheel } = this.#thread;
     const custodyReader = new CustodyReader(plan, view.topology, thread);
     for (const part of custodyReader.parts()) {
       const { holder, term } = view.seats.coordinator(part.sector);
@@ -34,14 +46,14 @@ export class BackupCoordinator {
   }
 
   #speak(custodyReader: CustodyReader, seen: SectorOperation, term: number): void {
-    const { seats, thread } = this.#dispatcher.view;
+    const { seats, thread } = this.#thread.view;
     const role = seats.coordinator(seen.sector);
     if (role.term !== term || role.holder !== thread) return;
     const part = custodyReader.again(seen);
     if (part === undefined) return;
     this.#heldActs.giveUp(part);
-    this.#reports ??= new SectorReports(this.#dispatcher);
+    this.#reports ??= new SectorReports(this.#thread, this.#hooks, this.#outbox);
     this.#reports.send(part, ReportFlag.FINAL, term);
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 }

@@ -1,7 +1,8 @@
+import type { Outbox } from "../actors/messaging/outbox.ts";
 import { foldCluster, foldSector } from "../coordination/aggregate.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../mailbox/layout.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { backupThread } from "./candidates.ts";
 
 /**
@@ -9,15 +10,17 @@ import { backupThread } from "./candidates.ts";
  * sectors' summaries are refreshed. The replacement worker takes the roles back once its agents are up.
  */
 export class CoordinatorFailover {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #outbox: Outbox;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, outbox: Outbox) {
+    this.#thread = thread;
+    this.#outbox = outbox;
   }
 
   /** Called when the thread has ended and main has updated its rows. */
   onLost(thread: number): void {
-    const { view, plan, outbox } = this.#dispatcher;
+    const { view, plan } = this.#thread;
     const { topology, placement, seats } = view;
     const backup = this.backupOf(thread);
     const homes = new Set<number>();
@@ -33,13 +36,13 @@ export class CoordinatorFailover {
     const place = placement.indexOf(backup, topology.coordinatorBase);
     if (place < 0 || place >= topology.orchestrator) return;
     for (const home of homes)
-      if (home < plan.threads) outbox.control(place, 0, { verb: "deputise", thread: home });
-    this.#dispatcher.nudge();
+      if (home < plan.threads) this.#outbox.control(place, 0, { verb: "deputise", thread: home });
+    this.#thread.nudge();
   }
 
   /** The thread that coordinates the sectors of `thread` while it is down. */
   backupOf(thread: number): number {
-    const { memory, threads } = this.#dispatcher.plan;
+    const { memory, threads } = this.#thread.plan;
     return backupThread(
       thread,
       threads,
@@ -49,7 +52,7 @@ export class CoordinatorFailover {
   }
 
   #fold(sector: number): void {
-    const { view, ports } = this.#dispatcher;
+    const { view, ports } = this.#thread;
     const { topology, registry, clusters, sectors } = view;
     const nowMs = ports.clock.nowMs();
     const first = sector * topology.clustersPerSector;

@@ -1,4 +1,7 @@
 import type { AgentCell } from "../actors/cell.ts";
+import type { CellTable } from "../actors/cell-table.ts";
+import type { ContextIntegrity } from "../actors/context-integrity.ts";
+import type { Hooks, Probes } from "../actors/hooks.ts";
 import type { Probe } from "../api/actor/behavior.ts";
 import { ACTIVE } from "../coordination/agent-state.ts";
 import { foldCluster, foldSector } from "../coordination/aggregate.ts";
@@ -14,9 +17,11 @@ import {
 } from "../mailbox/heartbeat.ts";
 import { Count } from "../mailbox/layout.ts";
 import type { FrameMemory } from "../mailbox/ring.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ArrivalPlanner } from "../operations/sector/arrival-planner.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
 import { ProbeRetries } from "./probe-retries.ts";
+import type { SupervisionTree } from "./supervision-tree.ts";
 
 /**
  * Slices of the heartbeat period over which the clusters are spread. Waking a thread costs as much as a thousand
@@ -30,12 +35,27 @@ const SPARSE_ROUNDS = 6;
 const rowFloats = new Float32Array(3);
 const rowWords = new Int32Array(rowFloats.buffer);
 
+/** The collaborators of {@link Heartbeats}. */
+export interface HeartbeatsParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "freezeGate">;
+  readonly cells: CellTable;
+  readonly contextIntegrity: ContextIntegrity;
+  readonly arrivalPlanner: ArrivalPlanner;
+  readonly supervisionTree: SupervisionTree;
+}
+
 /**
  * The heartbeats of this thread's agents. Once a period each lead refreshes its rows and folds them into its summary;
  * after a sector's last cluster, the coordinator folds those summaries. Clusters are spread evenly over the period.
  */
-export class Heartbeats implements TimerTarget {
-  readonly #dispatcher: Dispatcher;
+export class Heartbeats implements Probes, TimerTarget {
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "freezeGate">;
+  readonly #cells: CellTable;
+  readonly #contextIntegrity: ContextIntegrity;
+  readonly #arrivalPlanner: ArrivalPlanner;
+  readonly #supervisionTree: SupervisionTree;
   /** Clock offsets of agents whose probes report the remote time. */
   readonly #clocks = new Map<number, ClockOffset>();
   #firstCluster = 0;
@@ -46,16 +66,30 @@ export class Heartbeats implements TimerTarget {
   #beaten = 0;
   readonly #unanswered: ProbeRetries;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.#unanswered = new ProbeRetries(dispatcher, (agent) => this.probe(agent));
+  constructor({
+    thread,
+    hooks,
+    cells,
+    contextIntegrity,
+    arrivalPlanner,
+    supervisionTree,
+  }: HeartbeatsParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#cells = cells;
+    this.#contextIntegrity = contextIntegrity;
+    this.#arrivalPlanner = arrivalPlanner;
+    this.#supervisionTree = supervisionTree;
+    this.#unanswered = new ProbeRetries(thread, cells, supervisionTree, (agent) =>
+      this.probe(agent),
+    );
   }
 
   /** Folds all clusters of this thread once, and then each once a period. */
   start(firstCluster: number, clusters: number): void {
     this.#firstCluster = firstCluster;
     this.#clusters = clusters;
-    this.#startMs = this.#dispatcher.nowMs;
+    this.#startMs = this.#thread.nowMs;
     for (let i = 0; i < clusters; i++) {
       // Probe first, before any prediction relies on these agents.
       this.#probe(firstCluster + i);
@@ -65,7 +99,7 @@ export class Heartbeats implements TimerTarget {
   }
 
   onTimer(_data: number, nowMs: number): void {
-    const { heartbeatMs } = this.#dispatcher.plan;
+    const { heartbeatMs } = this.#thread.plan;
     const due = Math.floor(((nowMs - this.#startMs) / heartbeatMs) * this.#clusters);
     // After a long pause, one full round is enough to catch up.
     if (due - this.#beaten > this.#clusters) this.#beaten = due - this.#clusters;
@@ -80,7 +114,7 @@ export class Heartbeats implements TimerTarget {
   /** Probes and folds a cluster whose agents have just started, ahead of its regular heartbeat. */
   refresh(cluster: number): void {
     this.#probe(cluster);
-    const { view, nowMs } = this.#dispatcher;
+    const { view, nowMs } = this.#thread;
     const { topology } = view;
     foldCluster(view.registry, topology, view.clusters, cluster, nowMs);
     const sector = Math.floor(cluster / topology.clustersPerSector);
@@ -89,21 +123,21 @@ export class Heartbeats implements TimerTarget {
 
   #schedule(): void {
     if (this.#clusters === 0) return;
-    const { plan, wheel, nowMs } = this.#dispatcher;
+    const { plan, wheel, nowMs } = this.#thread;
     const part = plan.heartbeatMs / Math.min(PARTS, this.#clusters);
     wheel.schedule(nowMs + part, this, 0);
   }
 
   #beat(cluster: number): void {
-    const { ledger, view } = this.#dispatcher;
+    const { counters, view } = this.#thread;
     this.#probe(cluster);
     this.#fold(cluster);
-    ledger.counts[Count.HEARTBEATS] += view.clusters.activeCount[cluster];
-    this.#dispatcher.touch();
+    counters.counts[Count.HEARTBEATS] += view.clusters.activeCount[cluster];
+    this.#thread.touch();
   }
 
   #fold(cluster: number): void {
-    const { view, nowMs } = this.#dispatcher;
+    const { view, nowMs } = this.#thread;
     const { topology } = view;
     foldCluster(view.registry, topology, view.clusters, cluster, nowMs);
     if ((cluster + 1) % topology.clustersPerSector === 0) {
@@ -114,17 +148,17 @@ export class Heartbeats implements TimerTarget {
 
   /** Probes a cluster's remote agents and checks its agents' contexts. */
   #probe(cluster: number): void {
-    const { view, agents } = this.#dispatcher;
+    const { view } = this.#thread;
     const { agentsPerCluster } = view.topology;
     const from = cluster * agentsPerCluster;
     const round = Math.floor(this.#beaten / Math.max(1, this.#clusters));
     // Probing is background work, but missed heartbeats are still checked in every round.
     const isDue = MODES[view.routes.mode].limits.background || round % SPARSE_ROUNDS === 0;
     for (let agent = from; agent < from + agentsPerCluster; agent++) {
-      const cell = agents.cellOf(agent);
+      const cell = this.#cells.cellOf(agent);
       if (cell === undefined || !cell.alive) continue;
       if (cell.behavior.context !== undefined && view.registry.state[agent] === ACTIVE)
-        agents.contexts.isWhole(cell);
+        this.#contextIntegrity.isWhole(cell);
       if (cell.behavior.probe !== undefined && !this.#unanswered.isMissed(agent) && isDue)
         this.#ask(cell);
     }
@@ -132,12 +166,12 @@ export class Heartbeats implements TimerTarget {
 
   /** Probes one agent, if it has a `probe` and is up. */
   probe(agent: number): void {
-    const cell = this.#dispatcher.agents.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     if (cell?.alive === true) this.#ask(cell);
   }
 
   #ask(cell: AgentCell): void {
-    const { view, agents, ports } = this.#dispatcher;
+    const { view, ports } = this.#thread;
     if (cell.behavior.probe === undefined || view.registry.state[cell.self] !== ACTIVE) return;
     const sentMs = ports.clock.nowMs();
     try {
@@ -146,7 +180,7 @@ export class Heartbeats implements TimerTarget {
       if (probe instanceof Promise) this.#await(cell, probe, sentMs);
       else this.#observe(cell.self, probe, sentMs);
     } catch (error) {
-      agents.fail(cell, error);
+      this.#supervisionTree.fail(cell, error);
     }
   }
 
@@ -159,9 +193,9 @@ export class Heartbeats implements TimerTarget {
         this.#observe(cell.self, value, sentMs);
       },
       (error) =>
-        this.#dispatcher.freezeBarrier.whenGoing(() => {
+        this.#hooks.freezeGate.whenGoing(() => {
           if (!cell.alive) return;
-          this.#dispatcher.readClock();
+          this.#thread.readClock();
           this.#unanswered.failed(cell.self, error);
         }),
     );
@@ -170,7 +204,7 @@ export class Heartbeats implements TimerTarget {
   #observe(agent: number, probe: Probe | undefined, sentMs: number): void {
     if (probe === undefined) return;
     if (probe.clockMs !== undefined) this.#observeClock(agent, probe, probe.clockMs, sentMs);
-    this.#dispatcher.arrivals.selfReported.probed(agent, probe);
+    this.#arrivalPlanner.selfReported.probed(agent, probe);
   }
 
   /** Only the round trip and the remote time are known, so assume that the probe arrived halfway. */
@@ -213,16 +247,16 @@ export class Heartbeats implements TimerTarget {
     rowWords[0] = words[at];
     rowWords[1] = words[at + 1];
     rowWords[2] = words[at + 2];
-    const { registry } = this.#dispatcher.view;
+    const { registry } = this.#thread.view;
     storeHeartbeat(registry, agent, rowFloats[0], rowFloats[1], rowFloats[2], words[at + 3]);
   }
 
   #count(rows: number, ring: FrameMemory, word: number): void {
-    const { ledger, view } = this.#dispatcher;
+    const { counters, view } = this.#thread;
     const measuredMs = ring.doubles[(word >>> 1) + FRAME_CREATED_F64];
     const agent = ring.words[word + FRAME_SOURCE];
     for (let i = 0; i < rows; i++) view.registry.lastHeartbeatMs[agent + i] = measuredMs;
-    ledger.counts[Count.HEARTBEATS] += rows;
-    this.#dispatcher.touch();
+    counters.counts[Count.HEARTBEATS] += rows;
+    this.#thread.touch();
   }
 }

@@ -1,4 +1,5 @@
 import { type ControlSender, REQUEST_MS } from "../actors/messaging/control-sender.ts";
+import type { Outbox } from "../actors/messaging/outbox.ts";
 import { MeshError, UnknownActorError } from "../api/actor/errors.ts";
 import type { CoordinatorReport, LeadReport, Roles } from "../api/mesh/roles-api.ts";
 import {
@@ -8,24 +9,24 @@ import {
   sectorAddress,
 } from "../coordination/address.ts";
 import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../coordination/topology.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { VACANT } from "../thread/role-table.ts";
 import { CoordinatorFailover } from "./coordinator-failover.ts";
 
 /** Implements `mesh.roles` from shared memory, so reading works even if a worker does not answer. */
 export class MeshRoles implements Roles {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
   readonly #requests: ControlSender;
   readonly #takeovers: CoordinatorFailover;
 
-  constructor(dispatcher: Dispatcher, requests: ControlSender) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, outbox: Outbox, requests: ControlSender) {
+    this.#thread = thread;
     this.#requests = requests;
-    this.#takeovers = new CoordinatorFailover(dispatcher);
+    this.#takeovers = new CoordinatorFailover(thread, outbox);
   }
 
   lead(address: string): LeadReport {
-    const { topology, seats } = this.#dispatcher.view;
+    const { topology, seats } = this.#thread.view;
     const cluster = this.#clusterOf(address);
     const { holder, term } = seats.lead(cluster);
     const adopter = seats.adopterOf(cluster);
@@ -46,7 +47,7 @@ export class MeshRoles implements Roles {
   }
 
   coordinator(address: string): CoordinatorReport {
-    const { topology, seats, placement } = this.#dispatcher.view;
+    const { topology, seats, placement } = this.#thread.view;
     const index = indexOfAddress(topology, address);
     const sector = index < 0 ? -1 : sectorOf(topology, index);
     if (sector < 0)
@@ -63,7 +64,7 @@ export class MeshRoles implements Roles {
   }
 
   async giveUp(address: string): Promise<boolean> {
-    const { topology } = this.#dispatcher.view;
+    const { topology } = this.#thread.view;
     const lead = leadOf(topology, this.#clusterOf(address));
     const reply = await this.#requests.ask(lead, { verb: "give-up" }, REQUEST_MS);
     if (reply === undefined)
@@ -72,7 +73,7 @@ export class MeshRoles implements Roles {
   }
 
   #clusterOf(address: string): number {
-    const { topology } = this.#dispatcher.view;
+    const { topology } = this.#thread.view;
     const index = indexOfAddress(topology, address);
     const cluster = index < 0 ? -1 : clusterOf(topology, index);
     if (cluster >= 0) return cluster;

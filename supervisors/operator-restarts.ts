@@ -1,6 +1,12 @@
+import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
+import type { Checkpoints } from "../actors/checkpoints.ts";
+import type { ContextIntegrity } from "../actors/context-integrity.ts";
+import type { Hooks } from "../actors/hooks.ts";
 import { VACANT_SEAT } from "../coordination/agent-state.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { RestartRequest } from "../thread/control-requests.ts";
+import type { Roles } from "./roles.ts";
+import type { SupervisionTree } from "./supervision-tree.ts";
 
 /** The answer to a {@link RestartRequest}. */
 export interface RestartReply {
@@ -14,20 +20,52 @@ export interface RestartReply {
 /** Restarts whose copies are kept. */
 const MAX_RESETS = 100;
 
+/** The collaborators of {@link OperatorRestarts}. */
+export interface OperatorRestartsParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "journal">;
+  readonly checkpoints: Checkpoints;
+  readonly contextIntegrity: ContextIntegrity;
+  readonly lifecycle: ActorLifecycle;
+  readonly supervisionTree: SupervisionTree;
+  readonly roles: Roles;
+}
+
 /** Carries out operators' restarts, and keeps the state copies for undoing them. */
 export class OperatorRestarts {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
+  readonly #checkpoints: Checkpoints;
+  readonly #contextIntegrity: ContextIntegrity;
+  readonly #lifecycle: ActorLifecycle;
+  readonly #supervisionTree: SupervisionTree;
+  readonly #roles: Roles;
   /** Encoded snapshots by reset id and agent, the oldest reset first. */
   readonly #resets = new Map<string, Map<number, Uint8Array>>();
   #bytes = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor({
+    thread,
+    hooks,
+    checkpoints,
+    contextIntegrity,
+    lifecycle,
+    supervisionTree,
+    roles,
+  }: OperatorRestartsParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#checkpoints = checkpoints;
+    this.#contextIntegrity = contextIntegrity;
+    this.#lifecycle = lifecycle;
+    this.#supervisionTree = supervisionTree;
+    this.#roles = roles;
   }
 
   /** Returns a promise if some agents start asynchronously. A failed start is left to the supervisor. */
   carryOut(request: RestartRequest): RestartReply | Promise<RestartReply> {
-    const { agents, view, journal } = this.#dispatcher;
+    const { view } = this.#thread;
+    const { journal } = this.#hooks;
     const { from, to, verb, resetId } = request;
     const earlier = verb === "undo-restart" ? this.#resets.get(request.restore) : undefined;
     if (verb === "undo-restart" && earlier === undefined) return { restarted: 0, isUnknown: true };
@@ -39,10 +77,10 @@ export class OperatorRestarts {
       if (view.registry.state[agent] === VACANT_SEAT || earlier?.has(agent) === false) continue;
       if (copies !== undefined && this.#copy(agent, copies)) statesReset++;
       const bytes = earlier?.get(agent);
-      if (bytes !== undefined) agents.checkpoints.putBack(agent, bytes);
-      agents.failures.forgive(agent);
-      agents.contexts.forget(agent);
-      waits.push(agents.restart(agent, verb === "restart" ? "reset" : "keep"));
+      if (bytes !== undefined) this.#checkpoints.putBack(agent, bytes);
+      this.#supervisionTree.forgive(agent);
+      this.#contextIntegrity.forget(agent);
+      waits.push(this.#lifecycle.restart(agent, verb === "restart" ? "reset" : "keep"));
     }
     const reply = { restarted: waits.length, ...(journal !== undefined && { statesReset }) };
     this.#evict();
@@ -60,10 +98,11 @@ export class OperatorRestarts {
 
   /** False if the agent has no stored state. A child's state is never stored. */
   #copy(agent: number, copies: Map<number, Uint8Array>): boolean {
-    const { agents, view, journal } = this.#dispatcher;
-    if (journal === undefined || agent >= view.topology.agents || !agents.checkpoints.has(agent))
+    const { view } = this.#thread;
+    const { journal } = this.#hooks;
+    if (journal === undefined || agent >= view.topology.agents || !this.#checkpoints.has(agent))
       return false;
-    const bytes = agents.checkpoints.bytesOf(agent).slice();
+    const bytes = this.#checkpoints.bytesOf(agent).slice();
     copies.set(agent, bytes);
     this.#bytes += bytes.length;
     return true;
@@ -71,7 +110,7 @@ export class OperatorRestarts {
 
   /** The newest reset always stays: it came out of custody, so it is no larger. */
   #evict(): void {
-    const maxBytes = this.#dispatcher.view.custody.bytes.length;
+    const maxBytes = this.#thread.view.custody.bytes.length;
     for (const [resetId, copies] of this.#resets) {
       if (this.#resets.size <= MAX_RESETS && this.#bytes <= maxBytes) return;
       for (const { length } of copies.values()) this.#bytes -= length;
@@ -81,10 +120,10 @@ export class OperatorRestarts {
 
   /** Ends the adoption of clusters that restart as a whole. */
   #bringHome(from: number, to: number): void {
-    const { roles, view } = this.#dispatcher;
+    const { view } = this.#thread;
     const { agentsPerCluster, agents } = view.topology;
     const first = Math.ceil(from / agentsPerCluster);
     for (let cluster = first; (cluster + 1) * agentsPerCluster <= Math.min(to, agents); cluster++)
-      roles.bringHome(cluster);
+      this.#roles.bringHome(cluster);
   }
 }

@@ -1,10 +1,12 @@
+import type { CellTable } from "../actors/cell-table.ts";
 import { CRASHED_AFTER_MS } from "../actors/messaging/silent-agents.ts";
 import { MODES } from "../coordination/operating-mode.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { longestStallMs } from "../thread/stalls.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
 import { failureClass } from "./failure-classes.ts";
 import { retryWaitMs } from "./failure-detector.ts";
+import type { SupervisionTree } from "./supervision-tree.ts";
 
 interface Silence {
   readonly sinceMs: number;
@@ -24,12 +26,21 @@ const ESCALATE_AT = failureClass("TRANSIENT_NETWORK").escalateAt;
  * crashed.
  */
 export class ProbeRetries implements TimerTarget {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #cells: CellTable;
+  readonly #supervisionTree: SupervisionTree;
   readonly #probe: (agent: number) => void;
   readonly #silent = new Map<number, Silence>();
 
-  constructor(dispatcher: Dispatcher, probe: (agent: number) => void) {
-    this.#dispatcher = dispatcher;
+  constructor(
+    thread: ThreadContext,
+    cells: CellTable,
+    supervisionTree: SupervisionTree,
+    probe: (agent: number) => void,
+  ) {
+    this.#thread = thread;
+    this.#cells = cells;
+    this.#supervisionTree = supervisionTree;
     this.#probe = probe;
   }
 
@@ -50,8 +61,8 @@ export class ProbeRetries implements TimerTarget {
   isMissed(agent: number): boolean {
     const silence = this.#silent.get(agent);
     if (silence === undefined) return false;
-    const { nowMs, agents, view, plan } = this.#dispatcher;
-    const cell = agents.cellOf(agent);
+    const { nowMs, view, plan } = this.#thread;
+    const cell = this.#cells.cellOf(agent);
     if (cell?.alive !== true) {
       this.heard(agent);
       return false;
@@ -64,7 +75,10 @@ export class ProbeRetries implements TimerTarget {
     const isOverdue = stallMs === 0 || silentMs >= plan.heartbeatMs / 2;
     if (silentMs >= CRASHED_AFTER_MS) {
       this.heard(agent);
-      agents.fail(cell, new Error(`no heartbeat for ${Math.round(silentMs / 1000)} s`));
+      this.#supervisionTree.fail(
+        cell,
+        new Error(`no heartbeat for ${Math.round(silentMs / 1000)} s`),
+      );
     } else if (isOverdue && !silence.hasFailed) this.#miss(agent, silence);
     return true;
   }
@@ -79,18 +93,18 @@ export class ProbeRetries implements TimerTarget {
   }
 
   #miss(agent: number, silence: Silence, why?: string): void {
-    const { nowMs, agents, wheel, ports, view } = this.#dispatcher;
+    const { nowMs, wheel, ports, view } = this.#thread;
     silence.missed++;
     const reason = why === undefined ? "" : `: ${why.slice(0, MAX_REASON)}`;
     const text = `${silence.missed} ${silence.missed === 1 ? "heartbeat" : "heartbeats"} missed${reason}`;
     if (silence.missed === 1)
-      agents.failures.found(agent, text, "retry", "TRANSIENT_NETWORK", false);
+      this.#supervisionTree.found(agent, text, "retry", "TRANSIENT_NETWORK", false);
     else if (silence.missed === ESCALATE_AT)
-      agents.failures.found(agent, text, "escalate", "TRANSIENT_NETWORK", true);
+      this.#supervisionTree.found(agent, text, "escalate", "TRANSIENT_NETWORK", true);
     const { patience } = MODES[view.routes.mode].limits;
     const waitMs = retryWaitMs(silence.missed, ports.random.next()) * patience;
     wheel.schedule(nowMs + waitMs, this, agent);
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
   }
 
   onTimer(agent: number): void {

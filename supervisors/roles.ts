@@ -1,23 +1,30 @@
+import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
+import type { RoleHooks } from "../actors/hooks.ts";
 import { addressOf, clusterAddress } from "../coordination/address.ts";
 import { OFFLINE } from "../coordination/agent-state.ts";
 import { clusterOf, coordinatorOf, leadOf } from "../coordination/topology.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { VACANT } from "../thread/role-table.ts";
 import { fittestAdopter, fittestLead, mayLead } from "./candidates.ts";
+import type { SupervisionTree } from "./supervision-tree.ts";
 
 /**
  * The roles that this thread holds: coordinator of its sectors and lead of its clusters. A holder's knowledge is in
  * shared memory (rows, custody, the role table), so a new holder only has to claim the role in the next term. Pending
  * decisions of an earlier term are void, and the new holder decides again.
  */
-export class Roles {
-  readonly #dispatcher: Dispatcher;
+export class Roles implements RoleHooks {
+  readonly #thread: ThreadContext;
+  readonly #lifecycle: ActorLifecycle;
+  readonly #supervisionTree: SupervisionTree;
   #firstSector = 0;
   /** This thread's coordinator terms, by sector counted from the first; 0 until it holds the role. */
   #terms: number[] = [];
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, lifecycle: ActorLifecycle, supervisionTree: SupervisionTree) {
+    this.#thread = thread;
+    this.#lifecycle = lifecycle;
+    this.#supervisionTree = supervisionTree;
   }
 
   /**
@@ -25,7 +32,7 @@ export class Roles {
    * backups and elects new leads, because the previous ones died with their thread.
    */
   begin(firstSector: number, sectors: number): void {
-    const { view, epoch } = this.#dispatcher;
+    const { view, epoch } = this.#thread;
     const { clustersPerSector } = view.topology;
     this.#firstSector = firstSector;
     this.#terms = Array.from({ length: sectors }, () => 0);
@@ -47,14 +54,14 @@ export class Roles {
    */
   termOf(sector: number): number {
     const term = this.#terms[sector - this.#firstSector] ?? 0;
-    const role = this.#dispatcher.view.seats.coordinator(sector);
-    return role.term === term && role.holder === this.#dispatcher.view.thread
+    const role = this.#thread.view.seats.coordinator(sector);
+    return role.term === term && role.holder === this.#thread.view.thread
       ? term
       : this.#take(sector);
   }
 
   #take(sector: number): number {
-    const { seats, thread } = this.#dispatcher.view;
+    const { seats, thread } = this.#thread.view;
     for (;;) {
       const taken = seats.promoteCoordinator(sector, seats.sectorTerm(sector), thread);
       if (taken === 0) continue;
@@ -64,7 +71,7 @@ export class Roles {
   }
 
   #isLed(cluster: number): boolean {
-    const { seats, registry, topology } = this.#dispatcher.view;
+    const { seats, registry, topology } = this.#thread.view;
     const { holder } = seats.lead(cluster);
     if (holder === VACANT) return false;
     return mayLead(registry.state[cluster * topology.agentsPerCluster + holder]);
@@ -72,7 +79,7 @@ export class Roles {
 
   /** Elects a cluster's fittest agent as its lead, preferably not the previous one; returns its position, or VACANT. */
   elect(cluster: number): number {
-    const { seats, registry, topology } = this.#dispatcher.view;
+    const { seats, registry, topology } = this.#thread.view;
     const { holder, term } = seats.lead(cluster);
     const next = fittestLead(registry, topology, cluster, holder);
     // Only this thread assigns the leads of its clusters, so the term cannot have changed.
@@ -82,7 +89,7 @@ export class Roles {
 
   /** An agent has ended permanently. If it led its cluster, a new lead is elected and keeps the restart counts. */
   ended(agent: number): void {
-    const { seats, topology } = this.#dispatcher.view;
+    const { seats, topology } = this.#thread.view;
     const cluster = clusterOf(topology, agent);
     if (cluster < 0 || this.#terms.length === 0) return;
     if (seats.lead(cluster).holder !== agent - cluster * topology.agentsPerCluster) return;
@@ -91,7 +98,7 @@ export class Roles {
 
   /** An agent has started: elects a lead if its cluster has none. */
   started(agent: number): void {
-    const { seats, topology } = this.#dispatcher.view;
+    const { seats, topology } = this.#thread.view;
     const cluster = clusterOf(topology, agent);
     if (cluster < 0 || this.#terms.length === 0 || seats.lead(cluster).holder !== VACANT) return;
     this.elect(cluster);
@@ -99,14 +106,14 @@ export class Roles {
 
   /** Replaces a failed or retired lead with another agent, and resets the restart counts. */
   loseLead(cluster: number, why: string): void {
-    const { topology, seats } = this.#dispatcher.view;
+    const { topology, seats } = this.#thread.view;
     const position = this.elect(cluster);
     const leads =
       position === VACANT
         ? "none of its agents can lead it"
         : `${addressOf(topology, cluster * topology.agentsPerCluster + position)} leads it`;
     const text = `${why}; ${leads} in term ${seats.leadTerm(cluster)}`;
-    this.#dispatcher.agents.failures.note(leadOf(topology, cluster), text, "promote");
+    this.#supervisionTree.note(leadOf(topology, cluster), text, "promote");
     this.#beginAgain(cluster);
     for (let guest = this.#firstCluster; guest < this.#endCluster; guest++)
       if (seats.adopterOf(guest) === cluster) this.#beginAgain(guest);
@@ -117,11 +124,11 @@ export class Roles {
    * operations' custody. It keeps their progress, resets its leads' restart counts, and elects missing leads.
    */
   loseCoordinator(sector: number, why: string): void {
-    const { topology } = this.#dispatcher.view;
+    const { topology } = this.#thread.view;
     const { clustersPerSector } = topology;
     this.#take(sector);
-    this.#dispatcher.agents.failures.forgetCoordinator(sector);
-    this.#dispatcher.agents.failures.note(coordinatorOf(topology, sector), why, "promote");
+    this.#supervisionTree.forgetCoordinator(sector);
+    this.#supervisionTree.note(coordinatorOf(topology, sector), why, "promote");
     for (let i = 0; i < clustersPerSector; i++) {
       const cluster = sector * clustersPerSector + i;
       if (!this.#isLed(cluster)) this.elect(cluster);
@@ -134,12 +141,12 @@ export class Roles {
    * because the earlier decision is void.
    */
   #beginAgain(cluster: number): void {
-    const { view, agents } = this.#dispatcher;
-    agents.failures.forgetLead(cluster);
+    const { view } = this.#thread;
+    this.#supervisionTree.forgetLead(cluster);
     const { agentsPerCluster } = view.topology;
     const from = cluster * agentsPerCluster;
     for (let agent = from; agent < from + agentsPerCluster; agent++)
-      if (view.registry.state[agent] === OFFLINE) agents.restart(agent);
+      if (view.registry.state[agent] === OFFLINE) this.#lifecycle.restart(agent);
   }
 
   /**
@@ -148,23 +155,26 @@ export class Roles {
    * fail.
    */
   adopt(cluster: number, why: string): boolean {
-    const { seats, registry, topology } = this.#dispatcher.view;
+    const { seats, registry, topology } = this.#thread.view;
     const by = fittestAdopter(registry, topology, seats, cluster);
     if (by < 0) return false;
     seats.adopt(cluster, by);
     // Clusters that this one had adopted move to the new adopter too.
     for (let other = this.#firstCluster; other < this.#endCluster; other++)
       if (seats.adopterOf(other) === cluster) seats.adopt(other, by);
-    const { failures } = this.#dispatcher.agents;
     const adopter = clusterAddress(topology, by);
-    failures.note(leadOf(topology, cluster), `${why}; ${adopter} supervises its agents`, "adopt");
+    this.#supervisionTree.note(
+      leadOf(topology, cluster),
+      `${why}; ${adopter} supervises its agents`,
+      "adopt",
+    );
     this.#beginAgain(cluster);
     return true;
   }
 
   /** Returns an adopted cluster to its own lead; false if it was not adopted, or none of its agents can lead. */
   bringHome(cluster: number): boolean {
-    const { seats } = this.#dispatcher.view;
+    const { seats } = this.#thread.view;
     if (seats.adopterOf(cluster) < 0) return false;
     if (seats.lead(cluster).holder === VACANT && this.elect(cluster) === VACANT) return false;
     seats.adopt(cluster, -1);
@@ -173,11 +183,11 @@ export class Roles {
   }
 
   get #firstCluster(): number {
-    return this.#firstSector * this.#dispatcher.view.topology.clustersPerSector;
+    return this.#firstSector * this.#thread.view.topology.clustersPerSector;
   }
 
   get #endCluster(): number {
-    const { clustersPerSector } = this.#dispatcher.view.topology;
+    const { clustersPerSector } = this.#thread.view.topology;
     return this.#firstCluster + this.#terms.length * clustersPerSector;
   }
 }

@@ -1,12 +1,16 @@
-import type { EndReason } from "../actors/actor-lifecycle.ts";
+import type { ActorLifecycle, EndReason } from "../actors/actor-lifecycle.ts";
 import type { AgentCell } from "../actors/cell.ts";
+import type { CellTable } from "../actors/cell-table.ts";
+import type { Checkpoints } from "../actors/checkpoints.ts";
+import type { Hooks, SupervisorHooks } from "../actors/hooks.ts";
+import type { Outbox } from "../actors/messaging/outbox.ts";
 import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
 import type { FailureClass } from "../api/mesh/failure-api.ts";
 import { BY_OPERATOR, type Incident } from "../api/mesh/incident-api.ts";
 import type { Supervision } from "../api/mesh/supervision.ts";
 import { isOver, OFFLINE, STARTING } from "../coordination/agent-state.ts";
 import { clusterOf, leadOf } from "../coordination/topology.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import type { ExitReason } from "./restart.ts";
 import { type ChildSpec, type RestartDecision, Supervisor } from "./supervisor.ts";
@@ -33,13 +37,28 @@ const MAX_WAITING_STRAYS = 1_000;
 /** The error fields of an incident, other than its text. */
 type Thrown = Pick<Incident, "exception" | "isStartFailure">;
 
+/** The collaborators of {@link SupervisionTree}. */
+export interface SupervisionTreeParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "roles">;
+  readonly cells: CellTable;
+  readonly checkpoints: Checkpoints;
+  readonly outbox: Outbox;
+  readonly lifecycle: ActorLifecycle;
+}
+
 /**
  * The supervision tree: when an agent fails, asks its supervisor, carries out the decision and reports to main. A
  * cluster lead supervises its agents, a coordinator its leads, and a parent its spawned children. Supervisors are
  * created on demand, because most agents never fail.
  */
-export class SupervisionTree {
-  readonly #dispatcher: Dispatcher;
+export class SupervisionTree implements SupervisorHooks {
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "roles">;
+  readonly #cells: CellTable;
+  readonly #checkpoints: Checkpoints;
+  readonly #outbox: Outbox;
+  readonly #lifecycle: ActorLifecycle;
   readonly #leads = new Map<number, Supervisor>();
   readonly #coordinators = new Map<number, Supervisor>();
   readonly #parents = new Map<number, Supervisor>();
@@ -50,10 +69,15 @@ export class SupervisionTree {
   readonly #leadSpecs: readonly ChildSpec[];
   #failedRestores = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    const { topology } = dispatcher.view;
-    const { restart } = dispatcher.plan;
+  constructor({ thread, hooks, cells, checkpoints, outbox, lifecycle }: SupervisionTreeParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#cells = cells;
+    this.#checkpoints = checkpoints;
+    this.#outbox = outbox;
+    this.#lifecycle = lifecycle;
+    const { topology } = thread.view;
+    const { restart } = thread.plan;
     const specs = (name: string, count: number): ChildSpec[] =>
       Array.from({ length: count }, (_, i) => ({ name: `${name}-${i + 1}`, restart }));
     this.#agentSpecs = specs("agent", topology.agentsPerCluster);
@@ -64,7 +88,7 @@ export class SupervisionTree {
   fail(cell: AgentCell, error: unknown): void {
     if (!cell.alive) return;
     const exception = this.#describe(error);
-    const isStarting = this.#dispatcher.view.registry.state[cell.self] === STARTING;
+    const isStarting = this.#thread.view.registry.state[cell.self] === STARTING;
     const thrown: Thrown = {
       exception,
       ...(isStarting && cell.parent < 0 && { isStartFailure: true }),
@@ -75,18 +99,18 @@ export class SupervisionTree {
   /** Reports an error outside any turn, which is no agent's failure; `skipped` more were not reported. */
   stray(error: unknown, skipped: number): void {
     if (this.#unreported.length >= MAX_WAITING_STRAYS) return;
-    const { view, ports } = this.#dispatcher;
+    const { view } = this.#thread;
     const exception = this.#describe(error);
     const more = skipped === 0 ? "" : ` (${skipped} more were not listed)`;
     const text = `${summaryOf(exception).slice(0, MAX_ERROR_TEXT - more.length)}${more}`;
-    this.#dispatcher.nowMs = ports.clock.nowMs();
+    this.#thread.refreshClock();
     this.#report(view.thread, text, "continue", 0, { exception });
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
   }
 
   /** The exception and the text of an incident each get half of a frame's space. */
   #describe(error: unknown): ErrorDetails {
-    const room = (this.#dispatcher.plan.maxPayloadBytes - INCIDENT_BYTES) / 2;
+    const room = (this.#thread.plan.maxPayloadBytes - INCIDENT_BYTES) / 2;
     return describeError(error, Math.min(MAX_EXCEPTION_BYTES, room));
   }
 
@@ -96,7 +120,7 @@ export class SupervisionTree {
     const summary = summaryOf(exception).slice(0, MAX_ERROR_TEXT);
     const text = `its snapshot could not be restored: ${summary}`;
     if (++this.#failedRestores <= LOGGED_RESTORES) {
-      this.#dispatcher.ports.log.error(
+      this.#thread.ports.log.error(
         { actor: cell.address, error: summary, stack: exception.stack },
         "restore failed: the agent is stopped and its snapshot is kept",
       );
@@ -112,23 +136,23 @@ export class SupervisionTree {
 
   /** The operator ends the incarnation; whether another follows is the supervisor's decision. */
   kill(agent: number): void {
-    const cell = this.#dispatcher.agents.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     if (cell?.alive === true) this.#end(cell, "killed", BY_OPERATOR, undefined);
   }
 
   /** Quarantines an agent for a detected fault, until an operator restarts it. */
   quarantine(agent: number, text: string, failure: FailureClass): void {
-    const { view, agents } = this.#dispatcher;
+    const { view } = this.#thread;
     const cluster = clusterOf(view.topology, agent);
     if (cluster >= 0)
       this.#lead(cluster).quarantine(agent - cluster * view.topology.agentsPerCluster);
-    agents.quarantine(agent, "failed");
+    this.#lifecycle.quarantine(agent, "failed");
     this.found(agent, text, "quarantine", failure, true);
   }
 
   /** Records an ask from this thread that the agent could have answered and did not. */
   silent(agent: number): void {
-    const { registry } = this.#dispatcher.view;
+    const { registry } = this.#thread.view;
     if (this.#silences.note(agent, registry.handled[agent]) === "escalated")
       this.found(
         agent,
@@ -147,19 +171,19 @@ export class SupervisionTree {
     failure: FailureClass | undefined,
     escalated: boolean,
   ): void {
-    const atMs = this.#dispatcher.nowMs;
+    const atMs = this.#thread.nowMs;
     const error = text.slice(0, MAX_ERROR_TEXT);
     this.#unreported.push({
       atMs,
       subject,
-      handled: this.#dispatcher.view.registry.handled[subject],
+      handled: this.#thread.view.registry.handled[subject],
       error,
       decision,
       delayMs: 0,
       ...(failure !== undefined && { class: failure }),
       escalated,
     });
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /** The agent stopped itself. */
@@ -169,7 +193,7 @@ export class SupervisionTree {
 
   /** Clears an agent's failure record at an operator's restart; its supervisor counts it as running. */
   forgive(agent: number): void {
-    const { topology } = this.#dispatcher.view;
+    const { topology } = this.#thread.view;
     const cluster = clusterOf(topology, agent);
     if (cluster < 0) {
       this.#parents.delete(agent);
@@ -198,14 +222,14 @@ export class SupervisionTree {
   /** `reason` is what watchers get if no restart follows. The supervisor treats a kill as a failure. */
   #end(cell: AgentCell, reason: EndReason, text: string, error: unknown, thrown?: Thrown): void {
     if (!cell.alive) return;
-    const { nowMs, view, agents } = this.#dispatcher;
+    const { nowMs, view } = this.#thread;
     const agent = cell.self;
     view.registry.stoppedItself[agent] = reason === "stopped" ? 1 : 0;
-    if (reason === "failed") agents.willEnd(cell, { reason, error });
-    else agents.willEnd(cell, { reason: reason === "killed" ? reason : "stopped" });
+    if (reason === "failed") this.#lifecycle.willEnd(cell, { reason, error });
+    else this.#lifecycle.willEnd(cell, { reason: reason === "killed" ? reason : "stopped" });
     // Now, not at the restart: a back-off, a quarantine or the death of the worker may come between.
-    if (reason !== "stopped" && !agents.checkpoints.survivesFailure(cell.behavior))
-      agents.checkpoints.forget(agent);
+    if (reason !== "stopped" && !this.#checkpoints.survivesFailure(cell.behavior))
+      this.#checkpoints.forget(agent);
     const cluster = clusterOf(view.topology, agent);
     if (cluster < 0) {
       this.#endChild(cell, reason, text, error, thrown);
@@ -227,7 +251,7 @@ export class SupervisionTree {
     error: unknown,
     thrown?: Thrown,
   ): void {
-    const { nowMs, agents, plan, ports, outbox } = this.#dispatcher;
+    const { nowMs, plan, ports } = this.#thread;
     const child = cell.self;
     let supervisor = this.#parents.get(child);
     if (supervisor === undefined) {
@@ -245,7 +269,7 @@ export class SupervisionTree {
       this.#tell(child, text, decision, thrown);
       if (parent >= 0) {
         const { action } = decision;
-        outbox.signal(child, parent, {
+        this.#outbox.signal(child, parent, {
           type: "child-failed",
           actor: cell.context.self,
           error: text,
@@ -254,9 +278,9 @@ export class SupervisionTree {
       }
     }
     if (decision.action !== "restart") this.#parents.delete(child);
-    const parentCell = agents.cellOf(parent);
+    const parentCell = this.#cells.cellOf(parent);
     if (decision.action === "escalate" && parentCell !== undefined) {
-      agents.stopIndex(child, reason);
+      this.#lifecycle.stopIndex(child, reason);
       this.fail(parentCell, error ?? new Error(`child ${cell.address} failed too often`));
       return;
     }
@@ -271,16 +295,16 @@ export class SupervisionTree {
     reason: EndReason,
     isInForce: () => boolean,
   ): void {
-    const { agents, wheel, nowMs } = this.#dispatcher;
-    for (const child of decision.stopFirst) agents.suspend(first + child);
+    const { wheel, nowMs } = this.#thread;
+    for (const child of decision.stopFirst) this.#lifecycle.suspend(first + child);
     switch (decision.action) {
       case "restart": {
         const children = decision.children.map((child) => first + child);
         if (decision.delayMs === 0) {
-          for (const agent of children) agents.restart(agent);
+          for (const agent of children) this.#lifecycle.restart(agent);
           return;
         }
-        for (const agent of children) agents.suspend(agent);
+        for (const agent of children) this.#lifecycle.suspend(agent);
         wheel.schedule(
           nowMs + decision.delayMs,
           { onTimer: () => isInForce() && this.#restartLater(children) },
@@ -289,11 +313,11 @@ export class SupervisionTree {
         return;
       }
       case "quarantine":
-        agents.quarantine(failed, reason);
-        for (const child of decision.stopFirst) agents.stopIndex(first + child, "stopped");
+        this.#lifecycle.quarantine(failed, reason);
+        for (const child of decision.stopFirst) this.#lifecycle.stopIndex(first + child, "stopped");
         return;
       case "stop":
-        agents.stopIndex(failed, reason);
+        this.#lifecycle.stopIndex(failed, reason);
         return;
       default:
         return;
@@ -301,16 +325,16 @@ export class SupervisionTree {
   }
 
   #restartLater(agents: readonly number[]): void {
-    const { state } = this.#dispatcher.view.registry;
+    const { state } = this.#thread.view.registry;
     for (const agent of agents) {
       // Skip agents that were restarted, stopped or quarantined meanwhile.
-      if (state[agent] === OFFLINE) this.#dispatcher.agents.restart(agent);
+      if (state[agent] === OFFLINE) this.#lifecycle.restart(agent);
     }
   }
 
   /** A lead has failed: its coordinator restarts the whole cluster, or the sector, or gives it up. */
   #escalate(cluster: number, text: string, ended: number, reason: EndReason): void {
-    const { view, nowMs } = this.#dispatcher;
+    const { view, nowMs } = this.#thread;
     const { topology } = view;
     const sector = Math.floor(cluster / topology.clustersPerSector);
     const firstCluster = sector * topology.clustersPerSector;
@@ -329,9 +353,8 @@ export class SupervisionTree {
       const onTimer = (): void => {
         if (this.#coordinators.get(sector) === coordinator) restart();
       };
-      this.#dispatcher.wheel.schedule(nowMs + decision.delayMs, { onTimer }, 0);
-      for (const each of clusters)
-        this.#eachOf(each, (agent) => this.#dispatcher.agents.suspend(agent));
+      this.#thread.wheel.schedule(nowMs + decision.delayMs, { onTimer }, 0);
+      for (const each of clusters) this.#eachOf(each, (agent) => this.#lifecycle.suspend(agent));
     } else {
       this.#giveUp(cluster, ended, reason);
     }
@@ -342,32 +365,32 @@ export class SupervisionTree {
    * adopts the others. Without such a lead the whole cluster is quarantined, and left to an operator.
    */
   #giveUp(cluster: number, ended: number, reason: EndReason): void {
-    const { agents, roles } = this.#dispatcher;
-    agents.quarantine(ended, reason);
+    const { roles } = this.#hooks;
+    this.#lifecycle.quarantine(ended, reason);
     if (roles.adopt(cluster, "failed too often")) return;
-    this.#eachOf(cluster, (agent) => agents.quarantine(agent, "failed"));
+    this.#eachOf(cluster, (agent) => this.#lifecycle.quarantine(agent, "failed"));
   }
 
   #restartCluster(cluster: number): void {
-    const { agents, roles } = this.#dispatcher;
+    const { roles } = this.#hooks;
     this.#leads.delete(cluster);
-    this.#eachOf(cluster, (agent) => agents.restart(agent));
+    this.#eachOf(cluster, (agent) => this.#lifecycle.restart(agent));
     // Its lead has failed with it.
     roles.elect(cluster);
   }
 
   #eachOf(cluster: number, act: (agent: number) => void): void {
-    const { agentsPerCluster } = this.#dispatcher.view.topology;
+    const { agentsPerCluster } = this.#thread.view.topology;
     for (let i = 0; i < agentsPerCluster; i++) act(cluster * agentsPerCluster + i);
   }
 
   #lead(cluster: number): Supervisor {
     const known = this.#leads.get(cluster);
     if (known !== undefined) return known;
-    const isGuest = this.#dispatcher.view.seats.adopterOf(cluster) >= 0;
+    const isGuest = this.#thread.view.seats.adopterOf(cluster) >= 0;
     const lead = this.#made(this.#leads, cluster, this.#agentSpecs, isGuest);
     // On a replacement worker: a sibling's restart must not revive agents that the previous lead had ended.
-    const { registry, topology } = this.#dispatcher.view;
+    const { registry, topology } = this.#thread.view;
     for (let child = 0; child < topology.agentsPerCluster; child++) {
       if (isOver(registry.state[cluster * topology.agentsPerCluster + child]))
         lead.quarantine(child);
@@ -387,7 +410,7 @@ export class SupervisionTree {
   ): Supervisor {
     const known = map.get(key);
     if (known !== undefined) return known;
-    const { plan, ports } = this.#dispatcher;
+    const { plan, ports } = this.#thread;
     // An adopted agent never escalates to its adopter.
     const supervision: Supervision = ofGuests
       ? { ...plan.supervision, whenExceeded: "quarantine" }
@@ -410,17 +433,17 @@ export class SupervisionTree {
     thrown?: Thrown,
   ): void {
     // A character takes up to three bytes.
-    const room = (this.#dispatcher.plan.maxPayloadBytes - INCIDENT_BYTES) / (thrown ? 6 : 3);
+    const room = (this.#thread.plan.maxPayloadBytes - INCIDENT_BYTES) / (thrown ? 6 : 3);
     this.#unreported.push({
-      atMs: this.#dispatcher.nowMs,
+      atMs: this.#thread.nowMs,
       subject,
-      handled: this.#dispatcher.view.registry.handled[subject],
+      handled: this.#thread.view.registry.handled[subject],
       error: error.slice(0, Math.floor(room)),
       ...thrown,
       decision,
       delayMs,
     });
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /** True if there are incidents that main has not been sent. */
@@ -430,21 +453,21 @@ export class SupervisionTree {
 
   /** Sends the incidents since the last report to main, many per frame. */
   report(): void {
-    const { outbox, plan } = this.#dispatcher;
+    const { plan } = this.#thread;
     let batch: ShardIncident[] = [];
     let bytes = 0;
     for (const incident of this.#unreported) {
       const size =
         INCIDENT_BYTES + Buffer.byteLength(JSON.stringify([incident.error, incident.exception]));
       if (batch.length === 64 || (batch.length > 0 && bytes + size > plan.maxPayloadBytes)) {
-        outbox.incidents(batch);
+        this.#outbox.incidents(batch);
         batch = [];
         bytes = 0;
       }
       batch.push(incident);
       bytes += size;
     }
-    if (batch.length > 0) outbox.incidents(batch);
+    if (batch.length > 0) this.#outbox.incidents(batch);
     this.#unreported = [];
   }
 }

@@ -1,3 +1,4 @@
+import type { Outbox } from "../actors/messaging/outbox.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { addressOf } from "../coordination/address.ts";
@@ -5,7 +6,7 @@ import { ACTIVE, DEGRADED, OFFLINE, QUARANTINED, STARTING } from "../coordinatio
 import type { Incidents } from "../inspection/incidents.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../mailbox/layout.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { CoordinatorFailover } from "./coordinator-failover.ts";
 import { hungAgentOf } from "./hung-agent.ts";
 import type { Hang } from "./watchdog.ts";
@@ -13,7 +14,8 @@ import type { PoolListener } from "./worker-host.ts";
 
 /** What main needs to handle lost workers. */
 export interface LossPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
+  readonly outbox: Outbox;
   readonly incidents: Incidents;
   readonly listeners: MeshListeners;
   /** Messages redelivered on a thread since the start. */
@@ -38,7 +40,7 @@ export class WorkerSupervisor implements PoolListener {
 
   constructor(ports: LossPorts) {
     this.#ports = ports;
-    this.#takeovers = new CoordinatorFailover(ports.dispatcher);
+    this.#takeovers = new CoordinatorFailover(ports.thread, ports.outbox);
   }
 
   /** Why a worker could not start; undefined while all could. */
@@ -47,21 +49,21 @@ export class WorkerSupervisor implements PoolListener {
   }
 
   /** Its agents have no owner until the successor starts, so main writes their registry rows. */
-  onLost(thread: number, reason: string): void {
-    const { dispatcher, incidents, listeners, redelivered } = this.#ports;
-    this.#vacate(thread);
-    this.#redeliveredBefore[thread] = redelivered(thread);
-    if (!this.#reported.delete(thread)) {
+  onLost(threadId: number, reason: string): void {
+    const { thread, incidents, listeners, redelivered } = this.#ports;
+    this.#vacate(threadId);
+    this.#redeliveredBefore[threadId] = redelivered(threadId);
+    if (!this.#reported.delete(threadId)) {
       incidents.add({
-        atMs: dispatcher.ports.clock.nowMs(),
-        subject: `worker-${thread}`,
+        atMs: thread.ports.clock.nowMs(),
+        subject: `worker-${threadId}`,
         error: reason,
         decision: "replace-worker",
         delayMs: 0,
       });
     }
-    this.#blame(thread);
-    listeners.emit("workerLost", { worker: `worker-${thread}`, reason });
+    this.#blame(threadId);
+    listeners.emit("workerLost", { worker: `worker-${threadId}`, reason });
   }
 
   /**
@@ -69,7 +71,7 @@ export class WorkerSupervisor implements PoolListener {
    * one that keeps throwing: each death costs its neighbours their turn, and their state if they have no snapshot.
    */
   #blame(thread: number): void {
-    const { plan, view, ports } = this.#ports.dispatcher;
+    const { plan, view, ports } = this.#ports.thread;
     // The worker failed to start without that agent too, so that agent was not the cause.
     const acquitted = this.#accused.get(thread);
     if (acquitted !== undefined) view.registry.state[acquitted.agent] = OFFLINE;
@@ -89,16 +91,16 @@ export class WorkerSupervisor implements PoolListener {
   }
 
   /** The worker is back without the agent that was blamed, which confirms the quarantine. */
-  #confirmQuarantine(thread: number): void {
-    const accused = this.#accused.get(thread);
+  #confirmQuarantine(threadId: number): void {
+    const accused = this.#accused.get(threadId);
     if (accused === undefined) return;
-    this.#accused.delete(thread);
-    const { dispatcher, incidents } = this.#ports;
+    this.#accused.delete(threadId);
+    const { thread, incidents } = this.#ports;
     const { agent, count } = accused;
     incidents.add({
-      atMs: dispatcher.ports.clock.nowMs(),
-      subject: addressOf(dispatcher.view.topology, agent),
-      error: `it killed worker-${thread} ${count} times in a row`,
+      atMs: thread.ports.clock.nowMs(),
+      subject: addressOf(thread.view.topology, agent),
+      error: `it killed worker-${threadId} ${count} times in a row`,
       decision: "quarantine",
       delayMs: 0,
       class: "AGENT_CRASH",
@@ -107,7 +109,7 @@ export class WorkerSupervisor implements PoolListener {
   }
 
   #vacate(thread: number): void {
-    const { registry, placement, topology } = this.#ports.dispatcher.view;
+    const { registry, placement, topology } = this.#ports.thread.view;
     for (let row = 0; row < topology.agents; row++) {
       if (placement[row] !== thread) continue;
       const state = registry.state[row];
@@ -117,31 +119,30 @@ export class WorkerSupervisor implements PoolListener {
     this.#takeovers.onLost(thread);
   }
 
-  onBack(thread: number, afterMs: number): void {
-    const { dispatcher, listeners, redelivered } = this.#ports;
-    const { placement, topology } = dispatcher.view;
-    for (let other = 1; other < dispatcher.plan.threads; other++) {
+  onBack(threadId: number, afterMs: number): void {
+    const { thread, outbox, listeners, redelivered } = this.#ports;
+    const { placement, topology } = thread.view;
+    for (let other = 1; other < thread.plan.threads; other++) {
       const sector = placement.indexOf(other, topology.coordinatorBase);
-      if (other !== thread && sector >= 0)
-        dispatcher.outbox.control(sector, 0, { verb: "renew", thread });
+      if (other !== threadId && sector >= 0)
+        outbox.control(sector, 0, { verb: "renew", thread: threadId });
     }
-    dispatcher.nudge();
-    this.#confirmQuarantine(thread);
+    thread.nudge();
+    this.#confirmQuarantine(threadId);
     listeners.emit("workerBack", {
-      worker: `worker-${thread}`,
+      worker: `worker-${threadId}`,
       afterMs,
-      redelivered: redelivered(thread) - (this.#redeliveredBefore[thread] ?? 0),
+      redelivered: redelivered(threadId) - (this.#redeliveredBefore[threadId] ?? 0),
     });
   }
 
   /** Reports the agent that blocks a thread, and replaces the worker. */
   onHang(hang: Hang): void {
-    const { dispatcher, incidents, replace } = this.#ports;
-    const nowMs = dispatcher.ports.clock.nowMs();
-    const { registry, placement } = dispatcher.view;
+    const { thread, incidents, replace } = this.#ports;
+    const nowMs = thread.ports.clock.nowMs();
+    const { registry, placement } = thread.view;
     const hungAgent = hungAgentOf(hang, registry, placement);
-    const name =
-      hungAgent < 0 ? "an unknown callback" : addressOf(dispatcher.view.topology, hungAgent);
+    const name = hungAgent < 0 ? "an unknown callback" : addressOf(thread.view.topology, hungAgent);
     const guess = hang.certain ? "" : " (inferred from its thread's last activity)";
     const where = hang.starting ? " in its init" : "";
     const what = `${name} has not yielded for ${Math.round(nowMs - hang.sinceMs)} ms${where}${guess}`;
@@ -157,21 +158,21 @@ export class WorkerSupervisor implements PoolListener {
     replace(hang.thread, `${what} ${advice}`);
   }
 
-  onStartFailed(thread: number, error: Error, retryMs?: number): void {
-    const { dispatcher, incidents } = this.#ports;
-    this.#vacate(thread);
-    const message = `worker-${thread} cannot start: ${error.message}`;
+  onStartFailed(threadId: number, error: Error, retryMs?: number): void {
+    const { thread, incidents } = this.#ports;
+    this.#vacate(threadId);
+    const message = `worker-${threadId} cannot start: ${error.message}`;
     // A module's own error needs no wrapping.
     this.#hopeless ??=
       error instanceof MeshError ? error : new MeshError("MESH_WORKER", message, { cause: error });
     incidents.add({
-      atMs: dispatcher.ports.clock.nowMs(),
-      subject: `worker-${thread}`,
+      atMs: thread.ports.clock.nowMs(),
+      subject: `worker-${threadId}`,
       error: `cannot start: ${error.message}${retryMs === undefined ? "" : `; retrying in ${retryMs / 1000} s`}`,
       decision: "escalate",
       delayMs: retryMs ?? 0,
     });
-    this.#reported.delete(thread);
-    this.#blame(thread);
+    this.#reported.delete(threadId);
+    this.#blame(threadId);
   }
 }

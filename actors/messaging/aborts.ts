@@ -3,18 +3,35 @@ import { FRAME_SOURCE, FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/fr
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { AbortRequest } from "../../thread/control-requests.ts";
+import type { CellTable } from "../cell-table.ts";
+import type { Hooks } from "../hooks.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
+import type { DeadLetterRouter } from "./dead-letter-router.ts";
+import type { Outbox } from "./outbox.ts";
 
 /** An abort may overtake its ask, so it is remembered for at least this long, ms. */
 const EXPECTED_MS = 60_000;
 /** Early aborts that a thread remembers per period. Beyond that, their asks run if they arrive. */
 const MAX_EXPECTED = 65_536;
 
+/** The collaborators of {@link Aborts}. */
+export interface AbortsParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "freezeGate">;
+  readonly cells: CellTable;
+  readonly outbox: Outbox;
+  readonly deadLetterRouter: DeadLetterRouter;
+}
+
 /** Delivers the abort of an ask to its agent: a waiting message expires, and a running turn's signal aborts. */
 export class Aborts {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "freezeGate">;
+  readonly #cells: CellTable;
+  readonly #outbox: Outbox;
+  readonly #deadLetterRouter: DeadLetterRouter;
   /** Aborted asks that were not found: they are still in transit, or were answered meanwhile. */
   #expected = new Set<string>();
   /** The same for the previous period. */
@@ -22,32 +39,37 @@ export class Aborts {
   /** Whether {@link drops} can be true at all. */
   isExpecting = false;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor({ thread, hooks, cells, outbox, deadLetterRouter }: AbortsParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#cells = cells;
+    this.#outbox = outbox;
+    this.#deadLetterRouter = deadLetterRouter;
   }
 
   /** The caller's side: `asker` no longer waits for the ask that it sent to `target`. */
   send(asker: number, target: number, sequence: number, createdMs: number): void {
-    const { view, outbox, freezeBarrier } = this.#dispatcher;
-    freezeBarrier.whenGoing(() => {
-      if (outbox.expireAsk(sequence)) return;
+    const { view } = this.#thread;
+    const { freezeGate } = this.#hooks;
+    freezeGate.whenGoing(() => {
+      if (this.#outbox.expireAsk(sequence)) return;
       const request: AbortRequest = { verb: "abort", sequence, createdMs };
       if (view.thread !== 0 && view.placement[target] === view.thread)
         this.receive(asker, target, request);
-      else outbox.control(target, 0, request, asker);
-      this.#dispatcher.nudge();
+      else this.#outbox.control(target, 0, request, asker);
+      this.#thread.nudge();
     });
   }
 
   /** The agent's side. Only the ask's own sender can abort it. */
   receive(asker: number, agent: number, { sequence, createdMs }: AbortRequest): void {
-    const { agents, mailboxes, deadLetterRouter } = this.#dispatcher;
+    const { mailboxes } = this.#thread;
     const key = keyOf(asker, sequence, createdMs);
     const isIt = (slot: number): boolean => {
       const name = this.#nameOf(slot);
       return name?.[1] === sequence && name[2] === createdMs && name[0] === asker;
     };
-    const cell = agents.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
       // Reading `signal` creates it, for a turn that reads it only later.
       if (!cell.signal.aborted) cell.more.controller?.abort(abortError());
@@ -56,7 +78,7 @@ export class Aborts {
     const stash = cell?.extras?.stash ?? [];
     const stashed = stash.findIndex(isIt);
     const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isIt);
-    if (slot !== EMPTY) deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+    if (slot !== EMPTY) this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
     else this.#expect(key);
   }
 
@@ -74,7 +96,7 @@ export class Aborts {
   }
 
   #forgetLater(): void {
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     const onTimer = (): void => {
       this.#older = this.#expected;
       this.#expected = new Set();
@@ -87,7 +109,7 @@ export class Aborts {
 
   /** Undefined unless the message is an ask. The sender is the frame's: another node knows a child by its parent. */
   #nameOf(slot: number): readonly [number, number, number] | undefined {
-    const { custody } = this.#dispatcher.view;
+    const { custody } = this.#thread.view;
     const at = slot + SLOT_FRAME;
     if (frameKind(custody.words[at + FRAME_TYPE]) !== FrameKind.ASK) return undefined;
     const [, sequence, createdMs] = firstNameAt(custody, at);

@@ -1,5 +1,6 @@
 import type { FailureClass } from "../../api/mesh/failure-api.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { Hooks } from "../hooks.ts";
 
 /** Refusals of one sender within the window that make one anomaly: an honest agent may try a bad token a few times. */
 const REFUSALS_AN_ANOMALY = 10;
@@ -12,19 +13,26 @@ const MOST_SENDERS = 1_024;
  * BYZANTINE_BEHAVIOR, such as forged tokens, make a rogue agent (`coordination/anomaly-tree.ts`).
  */
 export class AbuseCounter {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "supervisor">;
   readonly #refused = new Map<number, { count: number; readonly sinceMs: number }>();
 
   readonly #failure: FailureClass | undefined;
 
-  constructor(dispatcher: Dispatcher, failure: FailureClass | undefined) {
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "supervisor">,
+    failure: FailureClass | undefined,
+  ) {
     this.#failure = failure;
-    this.#dispatcher = dispatcher;
+    this.#thread = thread;
+    this.#hooks = hooks;
   }
 
   /** Counts a refusal for `sender`; `why` is human-readable. */
   note(sender: number, why: string): void {
-    const { nowMs, agents } = this.#dispatcher;
+    const { nowMs } = this.#thread;
+    const { supervisor } = this.#hooks;
     let known = this.#refused.get(sender);
     if (known === undefined || nowMs - known.sinceMs > WINDOW_MS) {
       known = { count: 0, sinceMs: nowMs };
@@ -36,6 +44,6 @@ export class AbuseCounter {
     known.count++;
     if (known.count % REFUSALS_AN_ANOMALY !== 0) return;
     const text = `${known.count} refused within a minute, the last: ${why}`;
-    agents.failures.found(sender, text, "watch", this.#failure, false);
+    supervisor.found(sender, text, "watch", this.#failure, false);
   }
 }

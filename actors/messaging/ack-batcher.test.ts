@@ -15,13 +15,13 @@ async function told() {
   const threads = await twoThreads({});
   const { main } = threads;
   const finished: number[] = [];
-  main.gateway = {
+  main.hooks.gateway = {
     take: () => false,
     answered: () => false,
     finished: (receipt) => finished.push(receipt),
     departures: { holdsBack: () => false, keep: () => false },
   };
-  const frames = new FrameRouter(main);
+  const frames = new FrameRouter(main.thread, main.hooks);
   for (const receipt of RECEIPTS) {
     const sequence = main.outbox.nextSequence();
     const header = { ...emptyHeader(), kind: FrameKind.TELL, target: 1, source: -1, sequence };
@@ -53,7 +53,7 @@ test("receipts that wait for room on the way to main are told by the successor o
   const { main, shard, settle, finished } = await told();
   fillLaneToMain(shard);
   for (let cycle = 0; cycle < 5; cycle++) shard.cycle();
-  expect(shard.ledger.counts[0]).toBe(RECEIPTS.length);
+  expect(shard.thread.counters.counts[0]).toBe(RECEIPTS.length);
   settle([main, successorOf(main, shard)]);
   expect(finished).toEqual(RECEIPTS);
 });
@@ -70,7 +70,7 @@ test("so is an answer, and whoever asked hears it", async () => {
   main.commit();
   fillLaneToMain(shard);
   for (let cycle = 0; cycle < 5; cycle++) shard.cycle();
-  expect(shard.ledger.counts[0]).toBe(1);
+  expect(shard.thread.counters.counts[0]).toBe(1);
   settle([main, successorOf(main, shard)]);
   expect(await asked).toMatchObject({ state: 1, value: "done" });
 });

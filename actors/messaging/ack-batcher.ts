@@ -1,20 +1,32 @@
-import { FRAME_DATA, FRAME_PAYLOAD, FrameKind } from "../../mailbox/frame.ts";
+import {
+  FRAME_DATA,
+  FRAME_OPERATION_F64,
+  FRAME_PAYLOAD,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+} from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { Hooks } from "../hooks.ts";
 import type { Gateway } from "./gateway.ts";
+import type { Outbox } from "./outbox.ts";
 
 /** Receipts per frame; a commit may have several frames. */
 const RECEIPTS_PER_FRAME = 128;
 
 /** Batches the acknowledgements that main waits for. They are sent in the commit that finishes their messages. */
 export class AckBatcher {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #outbox: Outbox;
   readonly #numbers = new Float64Array(RECEIPTS_PER_FRAME);
   readonly #words = new Int32Array(this.#numbers.buffer);
   #count = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, outbox: Outbox) {
+    this.#thread = thread;
+    this.#outbox = outbox;
   }
 
   add(receipt: number): void {
@@ -25,9 +37,9 @@ export class AckBatcher {
   /** Called in each commit, before it is prepared. */
   write(): void {
     if (this.#count === 0) return;
-    const { outbox, view } = this.#dispatcher;
+    const { view } = this.#thread;
     const { orchestrator } = view.topology;
-    outbox.postWords(FrameKind.RECEIPTS, orchestrator, 0, this.#words, this.#count * 2);
+    this.#outbox.postWords(FrameKind.RECEIPTS, orchestrator, 0, this.#words, this.#count * 2);
     this.#count = 0;
   }
 }
@@ -37,4 +49,27 @@ export function readReceipts({ words, doubles }: FrameMemory, word: number, to: 
   const from = (word + FRAME_DATA) / 2;
   const end = from + words[word + FRAME_PAYLOAD] / 8;
   for (let at = from; at < end; at++) to.finished(doubles[at]);
+}
+
+/** Flags, shifted to their position in a frame's type word. */
+const RECEIPT = FrameFlag.RECEIPT << 16;
+
+/**
+ * Acknowledges a finished message to main, if it has a receipt. This happens in the cycle that finishes the message, so
+ * the two commit together.
+ */
+export function acknowledge(
+  thread: ThreadContext,
+  hooks: Pick<Hooks, "gateway">,
+  ackBatcher: AckBatcher,
+  slot: number,
+): void {
+  const { view } = thread;
+  const { gateway } = hooks;
+  const { words, doubles } = view.custody;
+  const at = slot + SLOT_FRAME;
+  if ((words[at + FRAME_TYPE] & RECEIPT) === 0) return;
+  const receipt = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+  if (gateway !== undefined) gateway.finished(receipt);
+  else ackBatcher.add(receipt);
 }

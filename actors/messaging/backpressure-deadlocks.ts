@@ -1,5 +1,6 @@
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";
+import type { Hooks } from "../hooks.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 
 /** Maximum number of wait edges to follow. Agents in a longer cycle wait for a deadline. */
@@ -11,12 +12,14 @@ const LONGEST = 256;
  * all. The wait edges are in the registry, where other threads and `why` can read them.
  */
 export class BackpressureDeadlocks {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "turns">;
   /** Agents whose sends have all gone out since the last {@link end}. */
   readonly #free: AgentCell[] = [];
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "turns">) {
+    this.#thread = thread;
+    this.#hooks = hooks;
   }
 
   /**
@@ -24,7 +27,7 @@ export class BackpressureDeadlocks {
    * several.
    */
   readonly note = ({ cell, header }: Pick<WaitingSend, "cell" | "header">): void => {
-    const { waitsOn } = this.#dispatcher.view.registry;
+    const { waitsOn } = this.#thread.view.registry;
     if (cell !== undefined && waitsOn[cell.self] < 0) waitsOn[cell.self] = header.target;
   };
 
@@ -33,7 +36,7 @@ export class BackpressureDeadlocks {
    * of `agent`. Only letting a message through resolves either case.
    */
   isRing(agent: number, target: number): boolean {
-    const { waitsOn } = this.#dispatcher.view.registry;
+    const { waitsOn } = this.#thread.view.registry;
     // Brent's cycle detection: the mark moves ahead at doubling intervals.
     let mark = target;
     let next = waitsOn[target];
@@ -56,13 +59,13 @@ export class BackpressureDeadlocks {
 
   /** Like {@link release}, for a turn that is ending anyway. */
   withdraw(cell: AgentCell, target: number): void {
-    const { waitsOn } = this.#dispatcher.view.registry;
+    const { waitsOn } = this.#thread.view.registry;
     if (waitsOn[cell.self] === target) waitsOn[cell.self] = -1;
     cell.sendsWaiting--;
   }
 
   /** Completes the turns that are no longer blocked; they may send further messages. */
   end(): void {
-    for (const cell of this.#free.splice(0)) this.#dispatcher.turns.onSendsDone(cell);
+    for (const cell of this.#free.splice(0)) this.#hooks.turns.onSendsDone(cell);
   }
 }

@@ -3,14 +3,20 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { DROPPED, type Receipt } from "../../api/actor/receipt.ts";
 import { type Conflict, type ConflictDetail, conflict } from "../../api/actor/result.ts";
 import { addressOf } from "../../coordination/address.ts";
+import type { CapabilityTable } from "../../coordination/capability.ts";
 import { capabilitiesOf, hasCapability, MAX_CAPABILITIES } from "../../coordination/capability.ts";
 import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import { FRAME_SOURCE } from "../../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { MAX_TOKEN_BYTES, type TrustedToken, useFault } from "../../trust/crypto/token-chain.ts";
 import { isForged } from "../../trust/lanes/token-checks.ts";
 import type { AgentCell } from "../cell.ts";
+import type { CellTable } from "../cell-table.ts";
+import type { Hooks } from "../hooks.ts";
+import { AbuseCounter } from "./abuse-counter.ts";
+import type { Outbox } from "./outbox.ts";
+import type { PayloadReader } from "./payload-reader.ts";
 
 const NOTHING: readonly string[] = Object.freeze([]);
 /** Whether a message must be wrapped with its required capabilities or its token. */
@@ -19,6 +25,18 @@ export function isEnclosing(options: SendOptions | undefined): options is SendOp
     options !== undefined &&
     (options.requiresCapabilities !== undefined || options.token !== undefined)
   );
+}
+
+type CapabilityGuardHooks = Pick<Hooks, "conflicts" | "supervisor">;
+
+/** The collaborators of {@link CapabilityGuard}. */
+export interface CapabilityGuardParts {
+  readonly thread: ThreadContext;
+  readonly hooks: CapabilityGuardHooks;
+  readonly cells: CellTable;
+  readonly capabilities: CapabilityTable;
+  readonly payloadReader: PayloadReader;
+  readonly outbox: Outbox;
 }
 
 /**
@@ -31,10 +49,22 @@ export function isEnclosing(options: SendOptions | undefined): options is SendOp
  * and those that an agent sends itself, need no token.
  */
 export class CapabilityGuard {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: CapabilityGuardHooks;
+  readonly #cells: CellTable;
+  readonly #capabilities: CapabilityTable;
+  readonly #payloadReader: PayloadReader;
+  readonly #outbox: Outbox;
+  readonly #abuseCounter: AbuseCounter;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor({ thread, hooks, cells, capabilities, payloadReader, outbox }: CapabilityGuardParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#cells = cells;
+    this.#capabilities = capabilities;
+    this.#payloadReader = payloadReader;
+    this.#outbox = outbox;
+    this.#abuseCounter = new AbuseCounter(thread, hooks, "BYZANTINE_BEHAVIOR");
   }
 
   /** `Outbox.tell` for a message with required capabilities or a token. A refused one is dropped and recorded. */
@@ -48,7 +78,7 @@ export class CapabilityGuard {
   ): Receipt {
     const enclosed = this.enclose(source, target, message, options, "tell");
     if ("type" in enclosed) return DROPPED;
-    return this.#dispatcher.outbox.tell(source, target, enclosed, options, cell, tag);
+    return this.#outbox.tell(source, target, enclosed, options, cell, tag);
   }
 
   /**
@@ -69,9 +99,10 @@ export class CapabilityGuard {
       this.#lacking(target, requires) ??
       (token === undefined ? undefined : this.#unserved(source, target, token, requires));
     if (detail === undefined) return new AuthorizedMessage(requires, token, message);
-    const { ledger, conflicts, view } = this.#dispatcher;
+    const { counters, view } = this.#thread;
+    const { conflicts } = this.#hooks;
     // No shard counts conflicts of main's own sends.
-    if (view.thread !== 0) ledger.counts[Count.CONFLICTS]++;
+    if (view.thread !== 0) counters.counts[Count.CONFLICTS]++;
     conflicts.unsent(target, source, via, message, detail);
     return detail;
   }
@@ -97,12 +128,12 @@ export class CapabilityGuard {
 
   /** The capabilities that the sender of the message in `slot` is granted at this agent. */
   granted(self: number, slot: number): readonly string[] {
-    const { inbox, view, agents, nowMs } = this.#dispatcher;
+    const { view, nowMs } = this.#thread;
     const { words, bytes } = view.custody;
     const source = this.#sourceOf(slot);
-    const message = inbox.decodeWhole(words, bytes, slot + SLOT_FRAME);
+    const message = this.#payloadReader.decodeWhole(words, bytes, slot + SLOT_FRAME);
     if (this.#isTrustedWithAll(source, self)) {
-      const guarded = agents.cellOf(self)?.behavior.guarded;
+      const guarded = this.#cells.cellOf(self)?.behavior.guarded;
       return guardedOf(guarded, AuthorizedMessage.contentOf(message));
     }
     const token = message instanceof AuthorizedMessage ? message.token : undefined;
@@ -114,18 +145,18 @@ export class CapabilityGuard {
   }
 
   #sourceOf(slot: number): number {
-    return this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_SOURCE];
+    return this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_SOURCE];
   }
 
   /** Messages from outside come from the owner of the mesh, and an agent needs no token to send to itself. */
   #isTrustedWithAll(source: number, self: number): boolean {
-    return source < 0 || source === self || source === this.#dispatcher.view.topology.orchestrator;
+    return source < 0 || source === self || source === this.#thread.view.topology.orchestrator;
   }
 
   #lacking(row: number, requires: readonly string[]): ConflictDetail | undefined {
     if (requires.length === 0) return undefined;
-    const { agents, view } = this.#dispatcher;
-    const table = agents.capabilities;
+    const { view } = this.#thread;
+    const table = this.#capabilities;
     const { registry } = view;
     const has = (name: string): boolean => hasCapability(registry, row, table.bitOf(name));
     if (requires.every(has)) return undefined;
@@ -142,21 +173,20 @@ export class CapabilityGuard {
     needs: readonly string[],
   ): ConflictDetail | undefined {
     if (this.#isTrustedWithAll(sender, target)) return undefined;
-    const { nowMs, view } = this.#dispatcher;
+    const { nowMs, view } = this.#thread;
     const found = this.#check(token, sender);
     const fault =
       typeof found === "string" ? found : useFault(found, { sender, target, needs, nowMs });
     if (fault === undefined) return undefined;
     // Forged, or stolen.
-    if (isForged(fault) || fault === "holder")
-      this.#dispatcher.suspicions.note(sender, `a token, ${fault}`);
+    if (isForged(fault) || fault === "holder") this.#abuseCounter.note(sender, `a token, ${fault}`);
     if (typeof found === "string") return withoutToken(needs, found);
     const holder = addressOf(view.topology, found.holderRow);
     return withoutToken(needs, fault === "holder" ? `one that ${holder} holds` : fault);
   }
 
   #check(token: Uint8Array, sender: number): TrustedToken | string {
-    const { trust, nowMs } = this.#dispatcher;
+    const { trust, nowMs } = this.#thread;
     return trust?.tokens.check(token, sender, nowMs) ?? "the mesh verifies none: trust is off";
   }
 }

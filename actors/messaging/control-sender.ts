@@ -1,39 +1,45 @@
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { addressOf } from "../../coordination/address.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { Request } from "../../thread/control-requests.ts";
+import type { Outbox } from "./outbox.ts";
+import type { PendingAsks } from "./pending-asks.ts";
 
 /** Timeout of a control request, ms. */
 export const REQUEST_MS = 10_000;
 
 /** Sends main's control requests to shards. */
 export class ControlSender {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #outbox: Outbox;
+  readonly #asks: PendingAsks;
   readonly #isHalted: () => boolean;
 
-  constructor(dispatcher: Dispatcher, isHalted: () => boolean) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, outbox: Outbox, asks: PendingAsks, isHalted: () => boolean) {
+    this.#thread = thread;
+    this.#outbox = outbox;
+    this.#asks = asks;
     this.#isHalted = isHalted;
   }
 
   /** Sends a request to the shard of `target`; undefined on a timeout. MeshError MESH_REQUEST if the request fails. */
   async ask(target: number, request: Request, timeoutMs: number): Promise<unknown> {
-    const { outbox } = this.#dispatcher;
-    const answer = await this.#send(timeoutMs, (id) => outbox.control(target, id, request));
+    const answer = await this.#send(timeoutMs, (id) => this.#outbox.control(target, id, request));
     if (answer.state !== 1) return undefined;
     const value = (answer.value ?? {}) as { error?: string };
     if (value.error === undefined) return value;
-    const address = addressOf(this.#dispatcher.view.topology, target);
+    const address = addressOf(this.#thread.view.topology, target);
     throw new MeshError("MESH_REQUEST", `${address}: ${value.error}`);
   }
 
   /** Whether the agent is taking turns: a probe goes through its mailbox, and is answered without calling `receive`. */
   async probe(agent: number, timeoutMs: number): Promise<boolean> {
-    const { outbox } = this.#dispatcher;
-    const deadlineMs = this.#dispatcher.ports.clock.nowMs() + timeoutMs;
+    const deadlineMs = this.#thread.ports.clock.nowMs() + timeoutMs;
     try {
-      const { state } = await this.#send(timeoutMs, (id) => outbox.probe(agent, id, deadlineMs));
+      const { state } = await this.#send(timeoutMs, (id) =>
+        this.#outbox.probe(agent, id, deadlineMs),
+      );
       return state === 1;
     } catch {
       // Refused: it has stopped, or is in quarantine.
@@ -43,13 +49,12 @@ export class ControlSender {
 
   #send(timeoutMs: number, send: (id: number) => void): Promise<Answer> {
     if (this.#isHalted()) return Promise.reject(new MeshStoppedError());
-    const dispatcher = this.#dispatcher;
-    dispatcher.nowMs = dispatcher.ports.clock.nowMs();
+    this.#thread.refreshClock();
     return new Promise((resolve, reject) => {
-      const { nowMs, asks } = dispatcher;
-      const id = asks.open(-1, -1, nowMs, nowMs + timeoutMs, resolve, reject);
+      const { nowMs } = this.#thread;
+      const id = this.#asks.open(-1, -1, nowMs, nowMs + timeoutMs, resolve, reject);
       send(id);
-      dispatcher.nudge();
+      this.#thread.nudge();
     });
   }
 }

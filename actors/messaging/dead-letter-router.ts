@@ -17,9 +17,13 @@ import { doubleAt, type Header, writeHeader } from "../../mailbox/header.ts";
 import { type DeadMark, entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { DeadLetterSink, Hooks } from "../hooks.ts";
 import { DeadLetterCode, STORED_LETTER } from "./dead-letter-code.ts";
 import { GATEWAY_IDS } from "./gateway.ts";
+import type { Outbox } from "./outbox.ts";
+import type { PayloadReader } from "./payload-reader.ts";
+import type { ReplyRouter } from "./reply-router.ts";
 
 /** Bytes of stored dead letters that may wait for space on the lane to main; more are listed after the next start. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
@@ -42,43 +46,58 @@ const REFUSALS: Readonly<Record<number, string>> = {
   [DeadLetterCode.UNDECODABLE]: "the message could not be decoded",
 };
 
+type DeadLetterRouterHooks = Pick<Hooks, "cycle" | "journal">;
+
+/** The collaborators of {@link DeadLetterRouter}. */
+export interface DeadLetterRouterParts {
+  readonly thread: ThreadContext;
+  readonly hooks: DeadLetterRouterHooks;
+  readonly payloadReader: PayloadReader;
+  readonly outbox: Outbox;
+  readonly replyRouter: ReplyRouter;
+}
+
 /** Counts undeliverable messages, routes them to main's dead letters and rejects their asks. */
-export class DeadLetterRouter {
-  readonly #dispatcher: Dispatcher;
+export class DeadLetterRouter implements DeadLetterSink {
+  readonly #thread: ThreadContext;
+  readonly #hooks: DeadLetterRouterHooks;
+  readonly #payloadReader: PayloadReader;
+  readonly #outbox: Outbox;
+  readonly #replyRouter: ReplyRouter;
   /** Counts, by reason, of dead letters that could not be sent to main because the lane was full. */
   readonly #unlisted = new Map<number, number>();
   /** Frames of stored dead letters that wait for space on that lane: main must list every one of them. */
   readonly #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor({ thread, hooks, payloadReader, outbox, replyRouter }: DeadLetterRouterParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#payloadReader = payloadReader;
+    this.#outbox = outbox;
+    this.#replyRouter = replyRouter;
   }
 
   /** Dead-letters a message in custody, and rejects it if it is an ask. */
   deadLetter(slot: number, code: number): void {
-    const { view, ledger, trust } = this.#dispatcher;
+    const { view, counters, trust } = this.#thread;
     const { words, doubles, bytes } = view.custody;
     const at = slot + SLOT_FRAME;
     if (code === DeadLetterCode.REVOKED) trust?.refusedRevoked();
     if (frameKind(words[at + FRAME_TYPE]) === FrameKind.ASK) {
       if (code !== DeadLetterCode.EXPIRED)
-        this.#dispatcher.answers.refuse(
-          slot,
-          FrameFlag.REFUSED,
-          REFUSALS[code] ?? "it was refused",
-        );
+        this.#replyRouter.refuse(slot, FrameFlag.REFUSED, REFUSALS[code] ?? "it was refused");
       // An ask from another node: main tracks it until it ends, and no answer will tell it, so request a receipt.
       else if (doubles[(at >>> 1) + FRAME_OPERATION_F64] >= GATEWAY_IDS)
         words[at + FRAME_TYPE] |= FrameFlag.RECEIPT << 16;
     }
-    ledger.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
+    counters.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
     // A durable message that a shutdown cuts off stays in the journal for the next start.
     if (code === DeadLetterCode.MESH_STOPPING) words[at + FRAME_TYPE] &= ~(FrameFlag.DURABLE << 16);
     const mark = this.#markOf(words, doubles, at, code);
     this.#sendDeadLetter(words, doubles, bytes, at, code, mark !== undefined);
-    if (mark !== undefined) this.#dispatcher.journal?.deadIn(slot, mark);
-    this.#dispatcher.finish(slot, false);
+    if (mark !== undefined) this.#hooks.journal?.deadIn(slot, mark);
+    this.#hooks.cycle.finish(slot, false);
   }
 
   /**
@@ -86,21 +105,21 @@ export class DeadLetterRouter {
    * that the journal has the message, or the turn that will send it again.
    */
   deadLetterUnsent(header: Header, length: number, code: number, isJournaled = false): void {
-    const { ledger, codec } = this.#dispatcher;
+    const { counters, codec } = this.#thread;
     const words = new Int32Array(((FRAME_BYTES + length + 11) >>> 2) & ~1);
     const doubles = new Float64Array(words.buffer);
     const bytes = new Uint8Array(words.buffer);
     writeHeader(words, doubles, 0, FRAME_BYTES + length, header);
     if (length > 0) codec.copyTo({ words, bytes }, FRAME_DATA, length);
     // No thread accepted it, so count it as sent and accepted here to keep the totals balanced.
-    ledger.counts[Count.SENT]++;
-    ledger.counts[Count.ACCEPTED]++;
-    ledger.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
+    counters.counts[Count.SENT]++;
+    counters.counts[Count.ACCEPTED]++;
+    counters.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
     const isLeftToNextStart = isJournaled && code === DeadLetterCode.MESH_STOPPING;
     const mark = isLeftToNextStart ? undefined : this.#markOf(words, doubles, 0, code);
-    if (mark !== undefined) this.#dispatcher.journal?.dead(mark, isJournaled ? undefined : bytes);
+    if (mark !== undefined) this.#hooks.journal?.dead(mark, isJournaled ? undefined : bytes);
     this.#sendDeadLetter(words, doubles, bytes, 0, code, mark !== undefined);
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /** Stored dead letters that have not been sent to main yet. */
@@ -110,13 +129,13 @@ export class DeadLetterRouter {
 
   /** Sends those to main while the lane has space. */
   retry(): void {
-    const lane = this.#dispatcher.view.lanes.bulkTo[0];
+    const lane = this.#thread.view.lanes.bulkTo[0];
     let sent = 0;
     for (const frame of this.#waiting) {
       const word = lane?.tryClaim(frame.length) ?? FULL;
       if (word === FULL) break;
       lane?.draft.bytes.set(frame, word * 4);
-      this.#dispatcher.outbox.dirty = true;
+      this.#thread.dirty = true;
       this.#waitingBytes -= frame.length;
       sent++;
     }
@@ -130,7 +149,8 @@ export class DeadLetterRouter {
     at: number,
     code: number,
   ): DeadMark | undefined {
-    const { journal, nowMs } = this.#dispatcher;
+    const { journal } = this.#hooks;
+    const { nowMs } = this.#thread;
     if (journal === undefined || (frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) === 0)
       return undefined;
     const origin = doubles[(at >>> 1) + FRAME_OPERATION_F64];
@@ -150,7 +170,7 @@ export class DeadLetterRouter {
     code: number,
     isStored: boolean,
   ): void {
-    const { view, inbox, ports, outbox } = this.#dispatcher;
+    const { view, ports } = this.#thread;
     const flags = frameFlags(words[at + FRAME_TYPE]);
     const carried = (flags & (CARRIED | FrameFlag.REFERENCE)) !== 0 ? 0 : words[at + FRAME_PAYLOAD];
     const sequence = doubles[(at >>> 1) + 3];
@@ -164,7 +184,7 @@ export class DeadLetterRouter {
       sequence,
       // A stored letter is identified by its origin, which takes this field instead of the creation time.
       createdMs: doubles[(at >>> 1) + (isStored ? FRAME_OPERATION_F64 : 4)],
-      deadlineMs: this.#dispatcher.nowMs,
+      deadlineMs: this.#thread.nowMs,
       release: doubleAt(words, at, 6),
       payload: carried,
       hash: isStored ? STORED_LETTER : 0,
@@ -183,7 +203,7 @@ export class DeadLetterRouter {
     if (lane === undefined) {
       let message: unknown;
       try {
-        message = inbox.decodeAt(words, bytes, at);
+        message = this.#payloadReader.decodeAt(words, bytes, at);
       } catch {
         message = undefined;
       }
@@ -194,11 +214,11 @@ export class DeadLetterRouter {
     const word = isStored && this.#waiting.length > 0 ? FULL : lane.tryClaim(FRAME_BYTES + carried);
     if (word !== FULL) {
       write(lane.draft, word);
-      outbox.dirty = true;
+      this.#thread.dirty = true;
     } else if (isStored && this.#waitingBytes < MAX_WAITING_BYTES) {
       this.#waiting.push(copy().bytes.subarray(0, FRAME_BYTES + carried));
       this.#waitingBytes += FRAME_BYTES + carried;
-      outbox.retrySoon();
+      this.#outbox.retrySoon();
     } else {
       this.#unlisted.set(code, (this.#unlisted.get(code) ?? 0) + 1);
       return;

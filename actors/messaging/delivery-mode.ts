@@ -3,24 +3,33 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { ACCEPTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import type { Header } from "../../mailbox/header.ts";
-import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";
+import type { Hooks, JournalHooks } from "../hooks.ts";
 import type { WaitingSend } from "./send-backlog.ts";
+import type { SendDeduplicator } from "./send-deduplicator.ts";
 import { checkTellOptions } from "./send-options.ts";
 import type { TurnSends } from "./turn-sends.ts";
 
 /** Carries a message's delivery mode, durable or volatile, from its send options through to its receipt. */
 export class DeliveryMode {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
+  readonly #deduplicator: SendDeduplicator;
   /** Flag of the message that is sent next: DURABLE, VOLATILE or neither. */
   #mark = 0;
   /** The turn that sends the prepared message, if that is durable, and its digest. */
   #turn: TurnSends | undefined;
   #digest = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "journal">,
+    deduplicator: SendDeduplicator,
+  ) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#deduplicator = deduplicator;
   }
 
   /** Checks the options and marks the message that is sent next. */
@@ -28,7 +37,7 @@ export class DeliveryMode {
     checkTellOptions(options);
     if (options?.volatile === true) this.#mark = FrameFlag.VOLATILE;
     if (options?.durable !== true) return;
-    const { journal } = this.#dispatcher;
+    const { journal } = this.#hooks;
     if (journal === undefined)
       throw new MeshError(
         "MESH_NO_JOURNAL",
@@ -53,7 +62,7 @@ export class DeliveryMode {
   /** Places a durable message with `place`, after writing it to the journal. False if either has no space. */
   place(header: Header, length: number, place: () => boolean): boolean {
     const journal = this.#journal;
-    if (!journal.accept(header, this.#dispatcher.codec, length)) return false;
+    if (!journal.accept(header, this.#thread.codec, length)) return false;
     if (place()) return true;
     journal.unaccept();
     return false;
@@ -65,15 +74,14 @@ export class DeliveryMode {
    */
   unsendable(header: Header, length: number, cell: AgentCell | undefined): Receipt | undefined {
     if (!isDurable(header)) return undefined;
-    const { sends } = this.#dispatcher;
-    this.#turn = cell === undefined ? undefined : sends.of(cell);
+    this.#turn = cell === undefined ? undefined : this.#deduplicator.of(cell);
     if (this.#turn !== undefined) {
-      this.#digest = sends.digest(header, length);
+      this.#digest = this.#deduplicator.digest(header, length);
       // It was already sent, whatever has happened to the disk since.
-      if (sends.repeats(this.#turn, this.#digest)) return this.#journal.receipt();
+      if (this.#deduplicator.repeats(this.#turn, this.#digest)) return this.#journal.receipt();
       // The key of an operation's turn is negative; a deadline may keep that turn from being repeated.
       const isOfDurableMessage = this.#turn.key !== undefined && this.#turn.key[0] >= 0;
-      if (isOfDurableMessage && this.#dispatcher.plan.hasNodes === true)
+      if (isOfDurableMessage && this.#thread.plan.hasNodes === true)
         header.flags |= FrameFlag.PROVISIONAL;
     }
     const fault = this.#faultFor(this.#turn);
@@ -86,14 +94,14 @@ export class DeliveryMode {
   /** The receipt of the message that was just sent. */
   receipt(header: Header): Receipt {
     if (!isDurable(header)) return ACCEPTED;
-    if (this.#turn !== undefined) this.#dispatcher.sends.note(this.#turn, this.#digest);
+    if (this.#turn !== undefined) this.#deduplicator.note(this.#turn, this.#digest);
     return this.#journal.receipt();
   }
 
   /** The prepared message was stored as a dead letter: a repeated turn must not store it again. */
   buried(header: Header): void {
     if (isDurable(header) && this.#turn !== undefined)
-      this.#dispatcher.sends.note(this.#turn, this.#digest);
+      this.#deduplicator.note(this.#turn, this.#digest);
   }
 
   /** Records the sending turn and digest on the backlog entry of the prepared message. */
@@ -123,7 +131,7 @@ export class DeliveryMode {
     const { header, receipt, slot, turn, digest } = entry;
     if (isDurable(header)) {
       if (state !== "rejected" && turn !== undefined)
-        this.#dispatcher.sends.note(turn, digest as number);
+        this.#deduplicator.note(turn, digest as number);
       // The journal has had it since its turn ended, and must record that it will never be delivered.
       if (state === "rejected" && slot !== 0)
         this.#journal.end({ origin: header.operation, sequence: header.sequence });
@@ -146,8 +154,8 @@ export class DeliveryMode {
   }
 
   /** Defined on any thread that has prepared a durable message. */
-  get #journal(): ThreadJournal {
-    return this.#dispatcher.journal as ThreadJournal;
+  get #journal(): JournalHooks {
+    return this.#hooks.journal as JournalHooks;
   }
 }
 

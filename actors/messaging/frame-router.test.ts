@@ -8,8 +8,9 @@ import { FrameRouter } from "./frame-router.ts";
 
 test("what another node is to read as it stands carries its keys, and only what was said", async () => {
   const { shard } = await twoThreads({});
-  const { codec, plan, view } = shard;
-  const frames = new FrameRouter(shard);
+  const { codec } = shard.thread;
+  const { plan, view } = shard;
+  const frames = new FrameRouter(shard.thread, shard.hooks);
   const header = { ...emptyHeader(), target: 0 };
   const encode = (message: unknown, isDurable?: boolean): Buffer => {
     const length = frames.encode(header, message, isDurable);

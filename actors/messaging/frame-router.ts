@@ -14,7 +14,8 @@ import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { bytesOfFirstName, type OriginId } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { bytesOfSends } from "../../mailbox/sent-digests.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { Hooks } from "../hooks.ts";
 
 /** By kind of frame: what errors and warnings call its value. */
 const ROOTS: string[] = new Array(MAX_FRAME_KIND + 1).fill("message");
@@ -33,10 +34,12 @@ export interface FrameBody {
 
 /** Writes frames where they will be read: into this thread's custody, or into the lane to the target's thread. */
 export class FrameRouter {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "inbox">;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "inbox">) {
+    this.#thread = thread;
+    this.#hooks = hooks;
   }
 
   /**
@@ -51,12 +54,12 @@ export class FrameRouter {
       return 0;
     }
     // A frame for a spawned child needs `release` for the child's tag.
-    if (typeof message === "number" && header.target < this.#dispatcher.view.topology.spawnBase) {
+    if (typeof message === "number" && header.target < this.#thread.view.topology.spawnBase) {
       header.flags = FrameFlag.NUMBER;
       header.release = message;
       return 0;
     }
-    const { codec, plan } = this.#dispatcher;
+    const { codec, plan } = this.#thread;
     const { maxPayloadBytes } = plan;
     header.flags = 0;
     const isEnclosed = message instanceof AuthorizedMessage;
@@ -84,7 +87,7 @@ export class FrameRouter {
    */
   name(header: Header, length: number, name: OriginId, sent: readonly number[] = []): number {
     header.flags |= FrameFlag.NAMED;
-    const { codec, plan } = this.#dispatcher;
+    const { codec, plan } = this.#thread;
     const room = plan.maxPayloadBytes - length;
     const whole = sent.length === 0 ? length : codec.append(length, bytesOfSends(sent, room));
     return codec.append(whole, bytesOfFirstName(name));
@@ -92,13 +95,13 @@ export class FrameRouter {
 
   /** Whether an agent runs on another node. To this node's threads, such agents are placed on main. */
   #isAway(target: number): boolean {
-    const { placement, topology } = this.#dispatcher.view;
+    const { placement, topology } = this.#thread.view;
     return placement[target] === 0 && sectorOf(topology, target) >= 0;
   }
 
   /** Writes the header and `length` bytes of the body. False when there is no space. */
-  place(header: Header, length: number, body: FrameBody = this.#dispatcher.codec): boolean {
-    const { view, ledger } = this.#dispatcher;
+  place(header: Header, length: number, body: FrameBody = this.#thread.codec): boolean {
+    const { view, counters } = this.#thread;
     const thread = view.placement[header.target];
     if (thread === view.thread) {
       const slot = view.custody.allocate(FRAME_BYTES + length, header.priority === 3);
@@ -107,8 +110,8 @@ export class FrameRouter {
       writeHeader(words, doubles, slot + SLOT_FRAME, FRAME_BYTES + length, header);
       if (length > 0) body.copyTo(view.custody, slot + SLOT_FRAME + FRAME_DATA, length);
       view.custody.describe(slot, header.target, -1, 0);
-      ledger.counts[Count.SENT]++;
-      this.#dispatcher.inbox.acceptLocal(slot);
+      counters.counts[Count.SENT]++;
+      this.#hooks.inbox.acceptLocal(slot);
       return true;
     }
     const lane = ((header.priority & 3) === 3 ? view.lanes.urgentTo : view.lanes.bulkTo)[thread];
@@ -121,14 +124,14 @@ export class FrameRouter {
     const { words, doubles } = lane.draft;
     writeHeader(words, doubles, word, FRAME_BYTES + length, header);
     if (length > 0) body.copyTo(lane.draft, word + FRAME_DATA, length);
-    if (isMessage(header.kind)) ledger.counts[Count.SENT]++;
-    this.#dispatcher.outbox.dirty = true;
+    if (isMessage(header.kind)) counters.counts[Count.SENT]++;
+    this.#thread.dirty = true;
     return true;
   }
 
   /** Writes the header and these words directly into main's lane; false when there is no space. */
   placeWords(header: Header, words: Int32Array, length: number): boolean {
-    const { lanes } = this.#dispatcher.view;
+    const { lanes } = this.#thread.view;
     const lane = lanes.bulkTo[0];
     const word = lane?.tryClaim(FRAME_BYTES + length * 4) ?? FULL;
     if (lane === undefined || word === FULL) {
@@ -138,7 +141,7 @@ export class FrameRouter {
     const { draft } = lane;
     writeHeader(draft.words, draft.doubles, word, FRAME_BYTES + length * 4, header);
     draft.words.set(words.subarray(0, length), word + FRAME_DATA);
-    this.#dispatcher.outbox.dirty = true;
+    this.#thread.dirty = true;
     return true;
   }
 }

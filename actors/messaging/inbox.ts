@@ -1,33 +1,34 @@
 import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/agent-state.ts";
 import { observeHop } from "../../coordination/profile.ts";
-import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import {
   FRAME_CREATED_F64,
-  FRAME_DATA,
   FRAME_LENGTH,
   FRAME_OPERATION_F64,
-  FRAME_PAYLOAD,
-  FRAME_RELEASE_F64,
   FRAME_SOURCE,
   FRAME_TARGET,
   FRAME_TYPE,
-  FrameFlag,
   FrameKind,
-  frameFlags,
   frameKind,
   framePriority,
 } from "../../mailbox/frame.ts";
-import { doubleAt } from "../../mailbox/header.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { hasRoom } from "../../mailbox/overflow.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { ThreadView } from "../../thread/memory.ts";
+import type { CellTable } from "../cell-table.ts";
+import type { Checkpoints } from "../checkpoints.ts";
+import type { Hooks, LocalDelivery } from "../hooks.ts";
+import type { Aborts } from "./aborts.ts";
 import { childStampAt } from "./child-stamp.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
-import { type DepartureQueue, sendOn } from "./gateway.ts";
+import type { DeadLetterRouter } from "./dead-letter-router.ts";
+import { sendOn } from "./forward.ts";
+import type { DepartureQueue } from "./gateway.ts";
+import type { Outbox } from "./outbox.ts";
+import type { SendDeduplicator } from "./send-deduplicator.ts";
 
 /** How long an ask that was withdrawn before it arrived is remembered, ms. */
 const ON_LANE_MS = 10_000;
@@ -41,21 +42,58 @@ const ROOM_MS = 1;
 const MOST_BY_MAIN = 5 / 8;
 const MOST_BY_OTHERS = 6 / 8;
 
+type InboxHooks = Pick<Hooks, "cycle" | "gateway" | "lifecycle" | "operations">;
+
+/** The collaborators of {@link Inbox}. */
+export interface InboxParts {
+  readonly thread: ThreadContext;
+  readonly hooks: InboxHooks;
+  readonly cells: CellTable;
+  readonly deduplicator: SendDeduplicator;
+  readonly checkpoints: Checkpoints;
+  readonly outbox: Outbox;
+  readonly deadLetterRouter: DeadLetterRouter;
+  readonly aborts: Aborts;
+}
+
 /** Receives messages from lanes and from agents of this thread, into custody and then a mailbox. */
-export class Inbox {
-  readonly #dispatcher: Dispatcher;
+export class Inbox implements LocalDelivery {
+  readonly #thread: ThreadContext;
+  readonly #hooks: InboxHooks;
+  readonly #cells: CellTable;
+  readonly #deduplicator: SendDeduplicator;
+  readonly #checkpoints: Checkpoints;
+  readonly #outbox: Outbox;
+  readonly #deadLetterRouter: DeadLetterRouter;
+  readonly #aborts: Aborts;
   /** Withdrawn asks from outside that may still be on their lane. */
   readonly #withdrawn = new Set<number>();
   /** Messages for agents that have moved, waiting for space on the lane. */
   #leaving: number[] = [];
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor({
+    thread,
+    hooks,
+    cells,
+    deduplicator,
+    checkpoints,
+    outbox,
+    deadLetterRouter,
+    aborts,
+  }: InboxParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#cells = cells;
+    this.#deduplicator = deduplicator;
+    this.#checkpoints = checkpoints;
+    this.#outbox = outbox;
+    this.#deadLetterRouter = deadLetterRouter;
+    this.#aborts = aborts;
   }
 
   /** Takes a message over from a lane. False leaves it there: custody is full. */
   accept(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
-    const departures = this.#dispatcher.gateway?.departures;
+    const departures = this.#hooks.gateway?.departures;
     if (departures?.holdsBack(lane.urgent) !== true && this.#take(ring, word, end, lane))
       return true;
     return departures !== undefined && this.#keep(departures, ring, word, end, lane);
@@ -73,20 +111,21 @@ export class Inbox {
   }
 
   #take(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
-    const { view, ledger, operations, ports, nowMs } = this.#dispatcher;
+    const { view, counters, ports, nowMs } = this.#thread;
+    const { operations } = this.#hooks;
     const { words } = ring;
     const target = words[word + FRAME_TARGET];
     const isOperation = frameKind(words[word + FRAME_TYPE]) === FrameKind.OPERATION;
     if (!isOperation && !lane.urgent && !this.#hasRoomFor(lane)) return false;
     const slot = isOperation
       ? operations.slots.take(ring, word, end, lane)
-      : this.#dispatcher.takeIntoCustody(words, word, target, lane.id, end, lane.urgent);
+      : this.#thread.takeIntoCustody(words, word, target, lane.id, end, lane.urgent);
     if (slot === FULL) return false;
     view.custody.stamp(slot, SlotState.QUEUED, 0);
     ports.failpoint?.("frame-taken");
-    ledger.counts[Count.ACCEPTED]++;
-    ledger.counts[Count.IN_FLIGHT]++;
-    this.#dispatcher.touch();
+    counters.counts[Count.ACCEPTED]++;
+    counters.counts[Count.IN_FLIGHT]++;
+    this.#thread.touch();
     if (isOperation) {
       operations.begin(slot);
     } else {
@@ -101,70 +140,76 @@ export class Inbox {
    * memory is freed. So work in progress has precedence over new messages.
    */
   #hasRoomFor({ id }: InLane): boolean {
-    const { view, agents, outbox } = this.#dispatcher;
+    const { view } = this.#thread;
     // Main buffers what does not fit in its custody: see `outbound-overflow.ts`.
     if (view.thread === 0) return true;
     const share = id >>> 1 === 0 ? MOST_BY_MAIN : MOST_BY_OTHERS;
-    return view.custody.hasShareLeft(share, agents.checkpoints.words, outbox.holdingBytes >>> 2);
+    return view.custody.hasShareLeft(
+      share,
+      this.#checkpoints.words,
+      this.#outbox.holdingBytes >>> 2,
+    );
   }
 
   /** Takes a message from an untrusted sender and dead-letters it. False leaves it on the lane: custody is full. */
   refuse(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
-    const { view, ledger, deadLetterRouter } = this.#dispatcher;
+    const { view, counters } = this.#thread;
     const { words } = ring;
     const target = words[word + FRAME_TARGET];
     // Allocated as urgent: it is held for this cycle only, and must not block the messages behind it.
-    const slot = this.#dispatcher.takeIntoCustody(words, word, target, lane.id, end, true);
+    const slot = this.#thread.takeIntoCustody(words, word, target, lane.id, end, true);
     if (slot === FULL) return false;
     view.custody.stamp(slot, SlotState.QUEUED, 0);
-    ledger.counts[Count.ACCEPTED]++;
-    ledger.counts[Count.IN_FLIGHT]++;
-    deadLetterRouter.deadLetter(slot, DeadLetterCode.UNTRUSTED);
+    counters.counts[Count.ACCEPTED]++;
+    counters.counts[Count.IN_FLIGHT]++;
+    this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNTRUSTED);
     return true;
   }
 
   /** Counts and delivers a message that an agent of this thread has just put into custody. */
   acceptLocal(slot: number): void {
-    const { view, ledger } = this.#dispatcher;
-    view.custody.stamp(slot, SlotState.QUEUED, ledger.cycle);
-    ledger.counts[Count.ACCEPTED]++;
-    ledger.counts[Count.IN_FLIGHT]++;
-    this.#dispatcher.touch();
+    const { view, counters } = this.#thread;
+    view.custody.stamp(slot, SlotState.QUEUED, counters.cycle);
+    counters.counts[Count.ACCEPTED]++;
+    counters.counts[Count.IN_FLIGHT]++;
+    this.#thread.touch();
     this.deliver(slot);
   }
 
   /** Puts a message in custody into its agent's mailbox, or dead-letters or forwards it as state and limits demand. */
   deliver(slot: number): void {
-    const { view, mailboxes, runQueue, plan, deadLetterRouter, agents, aborts } = this.#dispatcher;
+    const { view, mailboxes, runQueue, plan } = this.#thread;
+    const { lifecycle } = this.#hooks;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
     const agent = words[at + FRAME_TARGET];
-    const cell = agents.cellOf(agent);
+    const cell = this.#cells.cellOf(agent);
     const bytes = words[at + FRAME_LENGTH];
     const priority = framePriority(words[at + FRAME_TYPE]);
-    const { gateway } = this.#dispatcher;
+    const { gateway } = this.#hooks;
     if (gateway !== undefined) {
-      if (!gateway.take(slot)) deadLetterRouter.deadLetter(slot, DeadLetterCode.UNKNOWN_ACTOR);
+      if (!gateway.take(slot))
+        this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNKNOWN_ACTOR);
       return;
     }
     const state = view.registry.state[agent];
     if (
       (this.#withdrawn.size > 0 && this.#withdrawn.delete(outsideAsk(view, slot))) ||
-      (aborts.isExpecting && aborts.drops(slot))
+      (this.#aborts.isExpecting && this.#aborts.drops(slot))
     ) {
-      deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+      this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
       return;
     }
     if (agent >= view.topology.spawnBase && isForEarlierChild(view, slot)) {
-      deadLetterRouter.deadLetter(slot, agents.stoppedCode);
+      this.#deadLetterRouter.deadLetter(slot, lifecycle.stoppedCode);
       return;
     }
     if (state === QUARANTINED) {
-      deadLetterRouter.deadLetter(slot, DeadLetterCode.QUARANTINED);
+      this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.QUARANTINED);
       return;
     }
     if (state === STOPPED) {
-      deadLetterRouter.deadLetter(slot, agents.stoppedCode);
+      this.#deadLetterRouter.deadLetter(slot, lifecycle.stoppedCode);
       return;
     }
     // A vacant place has no cell either. A topology agent that is about to start already has a mailbox.
@@ -172,7 +217,7 @@ export class Inbox {
     const starts = isHere && state === NOT_STARTED && agent < view.topology.agents;
     if (cell === undefined && !starts) {
       // An agent that has moved is reached through main.
-      if (isHere) deadLetterRouter.deadLetter(slot, DeadLetterCode.UNKNOWN_ACTOR);
+      if (isHere) this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNKNOWN_ACTOR);
       else this.passOn(slot);
       return;
     }
@@ -182,32 +227,33 @@ export class Inbox {
     ) {
       const policy = plan.bounds.overflow[priority];
       if (policy === "drop-newest") {
-        deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
+        this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
         return;
       }
       if (policy === "drop-oldest") {
         const oldest = this.#oldestDroppable(agent, priority);
         if (oldest === EMPTY) {
-          deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
+          this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
           return;
         }
-        deadLetterRouter.deadLetter(oldest, DeadLetterCode.DROPPED_OLDEST);
+        this.#deadLetterRouter.deadLetter(oldest, DeadLetterCode.DROPPED_OLDEST);
       }
       // "block" and "reject" are decided at the sender, which sees this mailbox's depth in the registry. Messages that
       // were already in transit are accepted: at most a lane's worth.
     }
     // A message whose turn was open goes first, so that the repeated turn sees the same state.
-    if (this.#dispatcher.sends.isOpen(agent, slot)) mailboxes.pushFront(agent, 3, slot, bytes);
+    if (this.#deduplicator.isOpen(agent, slot)) mailboxes.pushFront(agent, 3, slot, bytes);
     else mailboxes.push(agent, priority, slot, bytes);
     if (cell !== undefined && !cell.busy && cell.alive) runQueue.push(agent);
   }
 
   /** Forwards a message to its agent's current host, behind those that already wait for space. */
   passOn(slot: number): void {
-    if (this.#leaving.length === 0 && sendOn(this.#dispatcher, slot)) return;
+    if (this.#leaving.length === 0 && sendOn(this.#thread, this.#hooks, this.#deduplicator, slot))
+      return;
     this.#leaving.push(slot);
     if (this.#leaving.length > 1) return;
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     wheel.schedule(nowMs + ROOM_MS, { onTimer: () => this.#passOnAgain() }, 0);
   }
 
@@ -223,7 +269,7 @@ export class Inbox {
    * an ask that is not found may still be on its lane, and expires when it arrives.
    */
   withdraw(agent: number, asks: ReadonlySet<number>): void {
-    const { mailboxes, view, deadLetterRouter, wheel, nowMs } = this.#dispatcher;
+    const { mailboxes, view, wheel, nowMs } = this.#thread;
     const { words } = view.custody;
     const missing = new Set(asks);
     for (let priority = 0; priority < 4; priority++) {
@@ -232,7 +278,7 @@ export class Inbox {
         const slot = mailboxes.popOldest(agent, priority);
         if (slot === EMPTY) break;
         if (missing.delete(outsideAsk(view, slot)))
-          deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+          this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
         else kept.push(slot);
       }
       for (const slot of kept) {
@@ -251,7 +297,7 @@ export class Inbox {
 
   /** The oldest message of the lowest priority not above `priority`; never an operation, which agents share. */
   #oldestDroppable(agent: number, priority: number): number {
-    const { mailboxes, view } = this.#dispatcher;
+    const { mailboxes, view } = this.#thread;
     for (let p = 0; p <= priority; p++) {
       const slot = mailboxes.popOldest(agent, p);
       if (slot === EMPTY) continue;
@@ -260,32 +306,6 @@ export class Inbox {
       mailboxes.pushFront(agent, p, slot, 0);
     }
     return EMPTY;
-  }
-
-  /** Decodes the message of a slot in this thread's custody. Throws if the bytes are not valid msgpack. */
-  decodeSlot(slot: number): unknown {
-    const { custody } = this.#dispatcher.view;
-    return this.decodeAt(custody.words, custody.bytes, slot + SLOT_FRAME);
-  }
-
-  /** Decodes the message of the frame at `word`, without any capability wrapper. */
-  decodeAt(words: Int32Array, bytes: Uint8Array, word: number): unknown {
-    return AuthorizedMessage.contentOf(this.decodeWhole(words, bytes, word));
-  }
-
-  /** Like {@link decodeAt}, but keeps an {@link AuthorizedMessage} wrapper with its capabilities and token. */
-  decodeWhole(words: Int32Array, bytes: Uint8Array, word: number): unknown {
-    const flags = frameFlags(words[word + FRAME_TYPE]);
-    if ((flags & FrameFlag.NOTHING) !== 0) return undefined;
-    if ((flags & FrameFlag.NUMBER) !== 0) return doubleAt(words, word, FRAME_RELEASE_F64);
-    if ((flags & FrameFlag.REFERENCE) !== 0)
-      return this.#dispatcher.payloads.messageAt(words, word);
-    return this.#dispatcher.codec.decode(
-      words,
-      bytes,
-      word + FRAME_DATA,
-      words[word + FRAME_PAYLOAD],
-    );
   }
 }
 

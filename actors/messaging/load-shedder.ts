@@ -5,7 +5,9 @@ import { UrgentShare } from "../../coordination/urgent-share.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { boundsAcrossNodes, type MailboxBounds } from "../../mailbox/overflow.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { CellTable } from "../cell-table.ts";
+import type { Hooks } from "../hooks.ts";
 import { AbuseCounter } from "./abuse-counter.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 
@@ -17,20 +19,22 @@ const URGENT_ROOM = 2;
 
 /** Load shedding at the sender: refuses the excess of a flood, and background messages in degraded modes. */
 export class LoadShedder {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #cells: CellTable;
   readonly #gate: FloodGate;
   readonly #urgent: UrgentShare;
   /** Mailbox limits for other nodes' agents. */
   readonly #boundsOnMain: MailboxBounds;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    const { rows, clusters, agentsPerCluster } = dispatcher.view.topology;
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "supervisor">, cells: CellTable) {
+    this.#thread = thread;
+    this.#cells = cells;
+    const { rows, clusters, agentsPerCluster } = thread.view.topology;
     this.#gate = new FloodGate(rows, clusters, agentsPerCluster);
     this.#urgent = new UrgentShare(rows);
-    this.#boundsOnMain = boundsAcrossNodes(dispatcher.plan.bounds);
+    this.#boundsOnMain = boundsAcrossNodes(thread.plan.bounds);
     // The sender is only reported. Refusing its excess contains the flood, whose cause may be a busy worker.
-    const floods = new AbuseCounter(dispatcher, undefined);
+    const floods = new AbuseCounter(thread, hooks, undefined);
     this.#gate.onCutOff = (sender) =>
       floods.note(sender, "its sender exceeded its share during a message flood");
   }
@@ -41,7 +45,7 @@ export class LoadShedder {
    */
   priorityOf(source: number, target: number, priority: Priority): Priority {
     if (priority !== 3) return priority;
-    const { nowMs, plan, view } = this.#dispatcher;
+    const { nowMs, plan, view } = this.#thread;
     const { registry, routes, topology } = view;
     if (source < 0 || source === topology.orchestrator) return 3;
     const { maxMessages, maxBytes } =
@@ -55,26 +59,26 @@ export class LoadShedder {
   /** Whether to admit a send; refused ones are counted. `fill` is how full the send backlog is, 0 to 1. */
   takes(source: number, target: number, priority: number, fill: number): boolean {
     if (priority >= 3) return true;
-    const { nowMs, view, ledger } = this.#dispatcher;
+    const { nowMs, view, counters } = this.#thread;
     const sender = source === view.topology.orchestrator ? -1 : source;
     const isOff = priority === 0 && view.routes.mode > 0;
     if (!isOff && this.#gate.admits(sender, target, priority, nowMs, fill)) return true;
-    ledger.counts[Count.SHED + priority]++;
-    this.#dispatcher.touch();
+    counters.counts[Count.SHED + priority]++;
+    this.#thread.touch();
     return false;
   }
 
   /** Whether the keys that identify a sender on this thread are revoked. */
   isRevoked(source: number): boolean {
-    const { view, agents } = this.#dispatcher;
+    const { view } = this.#thread;
     const isChild = source >= view.topology.spawnBase;
-    const identity = isChild ? (agents.cellOf(source)?.identity ?? source) : source;
+    const identity = isChild ? (this.#cells.cellOf(source)?.identity ?? source) : source;
     return identity >= 0 && (view.routes.marks[identity] & REVOKED) !== 0;
   }
 
   /** The {@link DeadLetterCode} that blocks messages from `source` to `target` now; −1 if none does. */
   bars(kind: number, source: number, target: number, priority: number): number {
-    const { view, trust } = this.#dispatcher;
+    const { view, trust } = this.#thread;
     const { routes, topology } = view;
     // Fast path: a single word that is 0 if no route was ever restricted.
     if (routes.isClear || kind === FrameKind.SIGNAL) return -1;
@@ -90,7 +94,7 @@ export class LoadShedder {
 
   /** The reason for refusing an ask, for the caller's error message. */
   refusalOf(source: number, target: number): string {
-    const { routes, topology } = this.#dispatcher.view;
+    const { routes, topology } = this.#thread.view;
     if (this.isRevoked(source)) return "its sender is not trusted";
     if ((routes.marks[routes.homeOf(target)] & CIRCUIT_MARKS) !== 0) return "its circuit is open";
     if (isSealed(routes, topology, source, target)) return "its sender is isolated";

@@ -121,8 +121,8 @@ test("a backlog that takes long to go through leaves half of the time to turns",
   }
   expect(main.outbox.waiting).toBe(1000);
   let triedMs = 0;
-  const adopt = main.codec.adopt.bind(main.codec);
-  main.codec.adopt = (...given) => {
+  const adopt = main.thread.codec.adopt.bind(main.thread.codec);
+  main.thread.codec.adopt = (...given) => {
     triedMs += 10;
     clock.nowMs += 10;
     return adopt(...given);
@@ -135,15 +135,15 @@ test("a backlog that takes long to go through leaves half of the time to turns",
 
 test("what is sent between cycles is committed in whole batches, counted from the last commit of any kind", () => {
   const { main } = twoThreads();
-  const batch = framesPerCommit(main.trust);
+  const batch = framesPerCommit(main.thread.trust);
   const tell = (count: number): void => {
     for (let i = 0; i < count; i++) main.outbox.tell(0, 1, i, undefined, undefined);
   };
   tell(batch / 2);
   main.commit();
-  const { cycle } = main.ledger;
+  const { cycle } = main.thread.counters;
   tell(batch - 1);
-  expect(main.ledger.cycle).toBe(cycle);
+  expect(main.thread.counters.cycle).toBe(cycle);
   tell(1);
-  expect(main.ledger.cycle).toBe(cycle + 1);
+  expect(main.thread.counters.cycle).toBe(cycle + 1);
 });

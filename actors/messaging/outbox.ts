@@ -5,10 +5,12 @@ import { addressOf } from "../../coordination/address.ts";
 import { answerPriority, FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { framesPerCommit } from "../../thread/commit-size.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import type { AgentCell } from "../cell.ts";
+import type { CellTable } from "../cell-table.ts";
+import type { Hooks } from "../hooks.ts";
 import { BackpressureDeadlocks } from "./backpressure-deadlocks.ts";
 import { CapacityCache } from "./capacity-cache.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
@@ -17,8 +19,10 @@ import { DeliveryMode, isDurable } from "./delivery-mode.ts";
 import { FrameRouter } from "./frame-router.ts";
 import { LoadShedder } from "./load-shedder.ts";
 import { MAX_WAITING, MAX_WAITING_BYTES, SendBacklog, type WaitingSend } from "./send-backlog.ts";
+import type { SendDeduplicator } from "./send-deduplicator.ts";
 import { deadlineAfter, SEQUENCES_AN_EPOCH, ttlPausesWhenFrozen } from "./send-options.ts";
 import { traceSend } from "./send-trace.ts";
+import type { Spans } from "./spans.ts";
 import { isLastWord, StagedSends } from "./staged-sends.ts";
 import type { TurnSends } from "./turn-sends.ts";
 import type { WriteAhead } from "./write-ahead.ts";
@@ -34,17 +38,31 @@ const NO_ROOM_TO_ANSWER =
 /** A backlog of up to this many sends is retried in every cycle. */
 const RETRY_EACH_CYCLE = 64;
 
+type OutboxHooks = Pick<
+  Hooks,
+  "asks" | "cycle" | "deadLetters" | "inbox" | "journal" | "supervisor" | "turns"
+>;
+
+/** The collaborators of {@link Outbox}. */
+export interface OutboxParts {
+  readonly thread: ThreadContext;
+  readonly hooks: OutboxHooks;
+  readonly cells: CellTable;
+  readonly spans: Spans;
+  readonly deduplicator: SendDeduplicator;
+}
+
 /**
  * Sends messages: each is encoded once, straight into the target's lane or, on the same thread, into custody. Nothing
  * is visible before the cycle's commit. A message that does not fit waits in an ordered, bounded backlog, and its turn
  * does not complete until it is sent: that is the backpressure.
  */
 export class Outbox implements TimerTarget {
-  /** Something was claimed on a lane that the cycle must publish. */
-  dirty = false;
   /** Sends since the last commit. */
   unseen = 0;
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: OutboxHooks;
+  readonly #spans: Spans;
   readonly #backlog: SendBacklog;
   /**
    * Waiting answers, reports, incidents and requests. They have no receipt, so they are never refused; each results
@@ -72,16 +90,18 @@ export class Outbox implements TimerTarget {
   /** Flags of the message being sent, besides those of its payload. */
   #flags = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.#sequence = dispatcher.epoch * SEQUENCES_AN_EPOCH;
-    const { placement } = dispatcher.view;
-    this.#admission = new LoadShedder(dispatcher);
-    this.#marks = new DeliveryMode(dispatcher);
-    this.#frames = new FrameRouter(dispatcher);
-    this.#staged = new StagedSends(dispatcher);
-    this.#heldTurns = new BackpressureDeadlocks(dispatcher);
-    this.#room = new CapacityCache(dispatcher.plan.bounds, dispatcher.view);
+  constructor({ thread, hooks, cells, spans, deduplicator }: OutboxParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#spans = spans;
+    this.#sequence = thread.epoch * SEQUENCES_AN_EPOCH;
+    const { placement } = thread.view;
+    this.#admission = new LoadShedder(thread, hooks, cells);
+    this.#marks = new DeliveryMode(thread, hooks, deduplicator);
+    this.#frames = new FrameRouter(thread, hooks);
+    this.#staged = new StagedSends(thread, hooks);
+    this.#heldTurns = new BackpressureDeadlocks(thread, hooks);
+    this.#room = new CapacityCache(thread.plan.bounds, thread.view);
     this.#backlog = new SendBacklog({
       maxMessages: MAX_WAITING,
       maxBytes: MAX_WAITING_BYTES,
@@ -103,7 +123,7 @@ export class Outbox implements TimerTarget {
     cell: AgentCell | undefined,
     tag?: number,
   ): Receipt {
-    const deadlineMs = deadlineAfter(this.#dispatcher.nowMs, options?.ttlMs);
+    const deadlineMs = deadlineAfter(this.#thread.nowMs, options?.ttlMs);
     this.#marks.mark(options);
     return this.#dispatch(
       FrameKind.TELL,
@@ -149,7 +169,7 @@ export class Outbox implements TimerTarget {
 
   /** Sends a liveness probe through an agent's mailbox; the answer settles this thread's ask `id`. */
   probe(target: number, id: number, deadlineMs: number): void {
-    const { orchestrator } = this.#dispatcher.view.topology;
+    const { orchestrator } = this.#thread.view.topology;
     this.#flags = FrameFlag.PROBE;
     try {
       this.ask(orchestrator, target, undefined, 3, id, deadlineMs, undefined, -1);
@@ -166,7 +186,8 @@ export class Outbox implements TimerTarget {
   }
 
   #refuseAsk(id: number, source: number, target: number): void {
-    const { view, asks } = this.#dispatcher;
+    const { view } = this.#thread;
+    const { asks } = this.#hooks;
     const why = this.#admission.refusalOf(source, target);
     asks.reject(id, new UndeliverableError(addressOf(view.topology, target), why));
   }
@@ -192,18 +213,17 @@ export class Outbox implements TimerTarget {
     tag: number | undefined,
   ): Receipt {
     if (!this.#admission.takes(source, target, priority, this.#backlog.fill)) return REJECTED;
-    const { spans } = this.#dispatcher;
     const bare = this.#prepare(kind, source, target, message, priority, operation, deadlineMs);
-    const { topology, registry } = this.#dispatcher.view;
+    const { topology, registry } = this.#thread.view;
     if (target >= topology.spawnBase) this.#header.release = 1 + (tag ?? registry.childTag[target]);
     const receipt = this.#marks.unsendable(this.#header, bare, cell);
     if (receipt !== undefined) return receipt;
-    const length = spans.enclose(this.#header, bare, cell);
+    const length = this.#spans.enclose(this.#header, bare, cell);
     const barred = this.#admission.bars(kind, source, target, priority);
     if (cell?.extras?.sends !== undefined && this.#defers(cell, cell.extras.sends))
       return this.#defer(length, cell, cell.extras.sends, barred);
     if (barred >= 0) return this.#drop(length, barred, cell);
-    traceSend(this.#dispatcher, this.#header, cell?.slot ?? 0);
+    traceSend(this.#thread, this.#header, cell?.slot ?? 0);
     const waits = this.#held || this.#backlog.holdsBack(this.#header);
     const isAhead = isDurable(this.#header) && this.#writeAhead !== undefined;
     const sent = waits
@@ -215,8 +235,8 @@ export class Outbox implements TimerTarget {
       case "sent": {
         // Before any commit: the record of the send must commit together with the message.
         const sentReceipt = this.#marks.receipt(this.#header);
-        if (++this.unseen >= framesPerCommit(this.#dispatcher.trust))
-          this.#dispatcher.commitBetweenCycles();
+        if (++this.unseen >= framesPerCommit(this.#thread.trust))
+          this.#hooks.cycle.commitBetweenCycles();
         return sentReceipt;
       }
       case "dropped":
@@ -240,7 +260,7 @@ export class Outbox implements TimerTarget {
    */
   #defer(length: number, cell: AgentCell, turn: TurnSends, bar: number): Receipt {
     const header = { ...this.#header };
-    if (bar < 0) traceSend(this.#dispatcher, header, cell.slot);
+    if (bar < 0) traceSend(this.#thread, header, cell.slot);
     const waits = this.#held || this.#backlog.holdsBack(header);
     const ahead = this.#deferred.loadOf(header.target);
     const overflow =
@@ -252,7 +272,7 @@ export class Outbox implements TimerTarget {
     const receipt = overflow === "dropped" ? undefined : new WaitingReceipt();
     const entry: WaitingSend = {
       header,
-      bytes: this.#dispatcher.codec.bytes.slice(0, length),
+      bytes: this.#thread.codec.bytes.slice(0, length),
       length,
       receipt,
       cell: cell.self === header.target ? undefined : cell,
@@ -273,7 +293,7 @@ export class Outbox implements TimerTarget {
    * followed the send has reached its turn, through however many async functions.
    */
   #scheduleFlush(): void {
-    const { afterMicrotasks } = this.#dispatcher.ports;
+    const { afterMicrotasks } = this.#thread.ports;
     if (afterMicrotasks === undefined) this.retrySoon();
     if (afterMicrotasks === undefined || this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
@@ -281,7 +301,7 @@ export class Outbox implements TimerTarget {
       this.#isFlushScheduled = false;
       if (this.#deferred.length === 0) return;
       this.#flushSuspended();
-      this.#dispatcher.nudge();
+      this.#thread.nudge();
     });
   }
 
@@ -298,7 +318,7 @@ export class Outbox implements TimerTarget {
     if (entry.sender !== undefined) entry.sender.sendsLoose++;
     if (!this.#held && !this.#backlog.holdsBack(entry.header) && this.#retryOne(entry)) {
       this.#release(entry);
-      this.#dispatcher.touch();
+      this.#thread.touch();
       return;
     }
     entry.isAdmitted = false;
@@ -325,12 +345,12 @@ export class Outbox implements TimerTarget {
 
   /** Dead-letters the prepared message. A durable one may first have to wait for space in the journal. */
   #drop(length: number, code: number, cell: AgentCell | undefined): Receipt {
-    const { deadLetterRouter, journal } = this.#dispatcher;
+    const { deadLetters, journal } = this.#hooks;
     // A replay that meets the same obstacle: the stored letter stays, and there must not be two.
     if (this.#writeAhead?.replacing !== undefined) return DROPPED;
     if (isDurable(this.#header) && journal?.hasRoomForDead(length) === false)
       return this.#wait(length, cell, code);
-    deadLetterRouter.deadLetterUnsent(this.#header, length, code);
+    deadLetters.deadLetterUnsent(this.#header, length, code);
     this.#marks.buried(this.#header);
     return DROPPED;
   }
@@ -353,7 +373,7 @@ export class Outbox implements TimerTarget {
     header.source = source;
     header.operation = operation;
     header.sequence = ++this.#sequence;
-    header.createdMs = this.#dispatcher.nowMs;
+    header.createdMs = this.#thread.nowMs;
     header.deadlineMs = deadlineMs;
     header.hash = kind === FrameKind.ASK ? this.#askEdge + 1 : 0;
     const mark = this.#marks.take();
@@ -377,11 +397,11 @@ export class Outbox implements TimerTarget {
     ahead?: Readonly<DeferredLoad>,
   ): Sent | undefined {
     if (kind === FrameKind.SIGNAL || priority >= 3) return undefined;
-    const { plan, ledger } = this.#dispatcher;
+    const { plan, counters } = this.#thread;
     const bytes = FRAME_BYTES + length;
     if (
       ahead === undefined
-        ? this.#room.has(target, bytes, ledger.cycle)
+        ? this.#room.has(target, bytes, counters.cycle)
         : this.#room.hasBehind(target, bytes, ahead)
     )
       return undefined;
@@ -407,7 +427,7 @@ export class Outbox implements TimerTarget {
   }
 
   #postLater(length: number): void {
-    const { bytes } = this.#dispatcher.codec;
+    const { bytes } = this.#thread.codec;
     this.retrySoon();
     const entry = this.#posts.add(this.#header, bytes, length, undefined, undefined);
     if (isLastWord(this.#header.kind)) this.#staged.keep(entry);
@@ -418,7 +438,7 @@ export class Outbox implements TimerTarget {
     // Never block a turn on the agent's own mailbox, which can only drain once that turn ends.
     const held = cell?.self === this.#header.target ? undefined : cell;
     if (this.#backlog.isFull(length)) return REJECTED;
-    const { codec } = this.#dispatcher;
+    const { codec } = this.#thread;
     const entry = this.#backlog.add(this.#header, codec.bytes, length, receipt, held, cell);
     this.#marks.waits(entry);
     if (entry.header.kind === FrameKind.ASK) this.#waitingAsks.set(entry.header.sequence, entry);
@@ -432,7 +452,7 @@ export class Outbox implements TimerTarget {
   }
 
   get #writeAhead(): WriteAhead | undefined {
-    return this.#dispatcher.journal?.writeAhead;
+    return this.#hooks.journal?.writeAhead;
   }
 
   /** Hands a durable message from outside to the journal if its mailbox has capacity; false if it has to wait. */
@@ -444,12 +464,12 @@ export class Outbox implements TimerTarget {
   /** Mailboxes do not signal free capacity, so the backlog is polled, by default after 1 ms. */
   retrySoon(afterMs = 1): void {
     if (this.#retryTimer !== 0 || this.#held) return;
-    this.#retryTimer = this.#dispatcher.wheel.schedule(this.#dispatcher.nowMs + afterMs, this, 0);
+    this.#retryTimer = this.#thread.wheel.schedule(this.#thread.nowMs + afterMs, this, 0);
   }
 
   /** A long backlog takes over 1 ms to scan, so back off to leave time for the turns that free capacity. */
   onTimer(): void {
-    const { clock } = this.#dispatcher.ports;
+    const { clock } = this.#thread.ports;
     const beganMs = clock.nowMs();
     this.#retry();
     this.#retryTimer = 0;
@@ -467,16 +487,17 @@ export class Outbox implements TimerTarget {
   }
 
   #retry(): void {
-    if (this.#dispatcher.ports.afterMicrotasks === undefined) this.#flushSuspended();
+    if (this.#thread.ports.afterMicrotasks === undefined) this.#flushSuspended();
     this.#posts.retry((entry) => {
       this.#takeUp(entry);
       if (!this.#place(entry.length)) return false;
       this.#staged.release(entry);
       return true;
     });
-    const { view, deadLetterRouter } = this.#dispatcher;
+    const { view } = this.#thread;
+    const { deadLetters } = this.#hooks;
     const writeAhead = this.#writeAhead;
-    if (deadLetterRouter.waiting > 0) deadLetterRouter.retry();
+    if (deadLetters.waiting > 0) deadLetters.retry();
     if (writeAhead !== undefined) writeAhead.hasNews = false;
     if (this.#held) return;
     // Targets with a message that could not be handed to the journal: later ones must not get there first.
@@ -516,7 +537,7 @@ export class Outbox implements TimerTarget {
     // It was never sent, and its sender knows.
     if (this.#marks.refuse(entry)) return true;
     if (entry.barred !== undefined) return this.#dropWaiting(entry, entry.barred);
-    if (header.deadlineMs !== 0 && header.deadlineMs <= this.#dispatcher.nowMs)
+    if (header.deadlineMs !== 0 && header.deadlineMs <= this.#thread.nowMs)
       return this.#dropWaiting(entry, DeadLetterCode.EXPIRED);
     const state = ahead === undefined ? this.#offerAgain(entry) : this.#overflow(header, length);
     if (state === undefined) this.#writeAhead?.write(entry);
@@ -530,12 +551,12 @@ export class Outbox implements TimerTarget {
 
   /** Dead-letters a waiting message after `#takeUp`; false if the journal has no space for it yet. */
   #dropWaiting(entry: WaitingSend, code: number): boolean {
-    const { deadLetterRouter, journal } = this.#dispatcher;
+    const { deadLetters, journal } = this.#hooks;
     const { header, length, slot, replaces } = entry;
     if (replaces === undefined) {
       if (isDurable(header) && journal?.hasRoomForDead(slot === 0 ? length : 0) === false)
         return false;
-      deadLetterRouter.deadLetterUnsent(this.#header, length, code, slot !== 0);
+      deadLetters.deadLetterUnsent(this.#header, length, code, slot !== 0);
     }
     this.#marks.settle(entry, "dropped");
     return true;
@@ -562,7 +583,7 @@ export class Outbox implements TimerTarget {
   /** Makes a waiting send the prepared one again. */
   #takeUp(entry: WaitingSend): void {
     Object.assign(this.#header, entry.header);
-    this.#dispatcher.codec.adopt(entry.bytes, entry.length);
+    this.#thread.codec.adopt(entry.bytes, entry.length);
   }
 
   /**
@@ -594,13 +615,13 @@ export class Outbox implements TimerTarget {
 
   /** Reports incidents to main. They wait in the backlog if the lane is full. */
   incidents(incidents: readonly unknown[]): void {
-    const main = this.#dispatcher.view.topology.orchestrator;
+    const main = this.#thread.view.topology.orchestrator;
     this.#post(this.#prepare(FrameKind.INCIDENT, main, main, incidents, 0, 0, 0, true));
   }
 
   /** Sends a control request (see `control-handler.ts`) to the thread of `target`, from main or from a local agent. */
   control(target: number, id: number, request: unknown, asker?: number): void {
-    const source = asker ?? this.#dispatcher.view.topology.orchestrator;
+    const source = asker ?? this.#thread.view.topology.orchestrator;
     this.#post(this.#prepare(FrameKind.CONTROL, source, target, request, 3, id, 0, true));
   }
 
@@ -612,7 +633,7 @@ export class Outbox implements TimerTarget {
 
   /** Sends main an agent's answer to an operation. Throws if it cannot be encoded or is too long. */
   respond(agent: number, operation: number, trinary: number, value: unknown): void {
-    const main = this.#dispatcher.view.topology.orchestrator;
+    const main = this.#thread.view.topology.orchestrator;
     const priority = answerPriority(1, trinary);
     const length = this.#prepare(FrameKind.RESPONSE, agent, main, value, priority, operation, 0);
     if (this.#tryPost(length)) return;
@@ -622,7 +643,7 @@ export class Outbox implements TimerTarget {
 
   /** Reports a CONFLICT turn to main. False if the backlog is full; throws as {@link respond} does. */
   conflict(agent: number, news: unknown): boolean {
-    const main = this.#dispatcher.view.topology.orchestrator;
+    const main = this.#thread.view.topology.orchestrator;
     const length = this.#prepare(FrameKind.CONFLICT, agent, main, news, 1, 0, 0);
     if (this.#tryPost(length)) return true;
     // A flood of conflicts must leave three quarters of the backlog to answers.
@@ -639,7 +660,7 @@ export class Outbox implements TimerTarget {
     words: Int32Array,
     length: number,
   ): void {
-    const { codec, view } = this.#dispatcher;
+    const { codec, view } = this.#thread;
     this.#prepare(kind, source, view.topology.orchestrator, undefined, 1, operation, 0);
     this.#header.flags = 0;
     this.#header.payload = length * 4;
@@ -660,7 +681,7 @@ export class Outbox implements TimerTarget {
   /** Releases the held messages in order, with their deadlines extended by `stoodMs`. */
   letGo(stoodMs: number): void {
     this.#held = false;
-    const outside = this.#dispatcher.view.topology.orchestrator;
+    const outside = this.#thread.view.topology.orchestrator;
     for (const { header } of this.#backlog.entries) {
       if (header.deadlineMs !== 0 && ttlPausesWhenFrozen(header.kind, header.source, outside))
         header.deadlineMs += stoodMs;
@@ -674,22 +695,20 @@ export class Outbox implements TimerTarget {
 
   /** Sends that wait for capacity, or for the outcome of their turn. */
   get waiting(): number {
-    const { deadLetterRouter } = this.#dispatcher;
-    return (
-      this.#backlog.length + this.#posts.length + this.#deferred.length + deadLetterRouter.waiting
-    );
+    const { deadLetters } = this.#hooks;
+    return this.#backlog.length + this.#posts.length + this.#deferred.length + deadLetters.waiting;
   }
 
   /** At shutdown: dead-letters the messages that are still waiting. */
   abandon(): void {
-    const { deadLetterRouter } = this.#dispatcher;
+    const { deadLetters } = this.#hooks;
     this.#backlog.retry((entry) => {
       const { ahead, slot, turn, replaces, length } = entry;
       const isAhead = ahead === "writing" || ahead === "written";
       const isRepeated = turn?.key !== undefined && !turn.isOver;
       this.#takeUp(entry);
       if (ahead !== "rejected" && replaces === undefined)
-        deadLetterRouter.deadLetterUnsent(
+        deadLetters.deadLetterUnsent(
           this.#header,
           length,
           DeadLetterCode.MESH_STOPPING,

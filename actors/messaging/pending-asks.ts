@@ -1,6 +1,7 @@
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { TimerId, TimerTarget, TimerWheel } from "../../thread/timer-wheel.ts";
+import type { AskTable } from "../hooks.ts";
 
 const SLOTS = 1 << 20;
 /** A slot's generation counts from 1 to this, and then wraps to 1. */
@@ -20,7 +21,7 @@ export interface AskEnd {
  * The table of a thread's pending asks. Ids include the thread's epoch, so that an answer to an ask of a dead thread is
  * recognised and ignored.
  */
-export class PendingAsks implements TimerTarget {
+export class PendingAsks implements AskTable, TimerTarget {
   readonly #wheel: TimerWheel;
   readonly #end: AskEnd;
   readonly #epochBase: number;

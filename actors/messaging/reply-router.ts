@@ -16,36 +16,63 @@ import {
 } from "../../mailbox/frame.ts";
 import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { extendedDeadline } from "../../thread/debugger-pauses.ts";
+import type { Hooks, JournalHooks } from "../hooks.ts";
 import { failureError } from "./failure-text.ts";
+import type { Outbox } from "./outbox.ts";
+import type { PayloadReader } from "./payload-reader.ts";
 import type { AskEnd } from "./pending-asks.ts";
+import { PendingAsks } from "./pending-asks.ts";
 import { isSilent, isTooLong } from "./silent-agents.ts";
+import type { Spans } from "./spans.ts";
+
+type ReplyRouterHooks = Pick<Hooks, "freezeGate" | "gateway" | "journal" | "supervisor">;
+
+/** The collaborators of {@link ReplyRouter}. */
+export interface ReplyRouterParts {
+  readonly thread: ThreadContext;
+  readonly hooks: ReplyRouterHooks;
+  readonly payloadReader: PayloadReader;
+  readonly spans: Spans;
+  readonly outbox: Outbox;
+}
 
 /** Routes the answers of finished turns to their askers, on this thread or another. */
 export class ReplyRouter implements AskEnd {
-  readonly #dispatcher: Dispatcher;
+  /** This thread's asks that wait for an answer. */
+  readonly asks: PendingAsks;
+  readonly #thread: ThreadContext;
+  readonly #hooks: ReplyRouterHooks;
+  readonly #payloadReader: PayloadReader;
+  readonly #spans: Spans;
+  readonly #outbox: Outbox;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor({ thread, hooks, payloadReader, spans, outbox }: ReplyRouterParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#payloadReader = payloadReader;
+    this.#spans = spans;
+    this.#outbox = outbox;
+    this.asks = new PendingAsks(thread.wheel, thread.epoch, this);
   }
 
   extendedDeadline(sinceMs: number, deadlineMs: number): number {
-    return extendedDeadline(this.#dispatcher.view.threadDoubles[0], sinceMs, deadlineMs);
+    return extendedDeadline(this.#thread.view.threadDoubles[0], sinceMs, deadlineMs);
   }
 
   /** An ask from this thread timed out; reports the target to failure detection if it may be at fault. */
   onAskTimeout(target: number, waitedMs: number): void {
-    const { view, agents, ports } = this.#dispatcher;
+    const { view, ports } = this.#thread;
+    const { supervisor } = this.#hooks;
     // Only the agent's own node can tell whether it was at fault, so main forwards the suspicion.
     const isSuspect =
       view.thread === 0 && view.placement[target] === 0
         ? isTooLong(view.registry, target, waitedMs)
-        : isSilent(this.#dispatcher, target, waitedMs);
+        : isSilent(this.#thread, target, waitedMs);
     if (!isSuspect) return;
     if (view.thread === 0) ports.sink?.onSilence?.(target, waitedMs);
-    else agents.failures.silent(target);
+    else supervisor.silent(target);
   }
 
   /**
@@ -54,14 +81,14 @@ export class ReplyRouter implements AskEnd {
    */
   answer(slot: number, result: Result, durably: boolean): void {
     const value = result.state === 1 ? result.value : result.conflict;
-    const { journal } = this.#dispatcher;
+    const { journal } = this.#hooks;
     if (!durably || journal === undefined) this.#answer(slot, result.state, 0, value);
     else this.#answerLater(slot, result.state, 0, this.copyOf(value), journal);
   }
 
   /** Answers the ASK in `slot` with its handler's refusal: a FAILED answer whose payload is the reason, not text. */
   answerRefusal(slot: number, reason: RefusalReason, durably: boolean): void {
-    const { journal } = this.#dispatcher;
+    const { journal } = this.#hooks;
     if (!durably || journal === undefined) this.#answer(slot, 0, FrameFlag.FAILED, reason);
     else this.#answerLater(slot, 0, FrameFlag.FAILED, this.copyOf(reason), journal);
   }
@@ -71,9 +98,9 @@ export class ReplyRouter implements AskEnd {
     trinary: number,
     flag: number,
     value: unknown,
-    journal: ThreadJournal,
+    journal: JournalHooks,
   ): void {
-    const { words, doubles } = this.#dispatcher.view.custody;
+    const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const asker = words[at + FRAME_SOURCE];
     const agent = words[at + FRAME_TARGET];
@@ -81,7 +108,7 @@ export class ReplyRouter implements AskEnd {
     const edge = words[at + FRAME_HASH] - 1;
     const urgency = framePriority(words[at + FRAME_TYPE]) === 3 ? 3 : 0;
     // Read it now: by the time of the write, the slot holds another message.
-    const beganMs = this.#dispatcher.spans.beganMs(slot);
+    const beganMs = this.#spans.beganMs(slot);
     journal.onDisk(() =>
       this.#send(agent, asker, id, edge, urgency, trinary, flag, value, beganMs),
     );
@@ -98,7 +125,7 @@ export class ReplyRouter implements AskEnd {
   }
 
   #answer(slot: number, trinary: number, flag: number, value: unknown): void {
-    const { words, doubles } = this.#dispatcher.view.custody;
+    const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
     const edge = words[at + FRAME_HASH] - 1;
@@ -112,7 +139,7 @@ export class ReplyRouter implements AskEnd {
       trinary,
       flag,
       value,
-      this.#dispatcher.spans.beganMs(slot),
+      this.#spans.beganMs(slot),
     );
   }
 
@@ -127,17 +154,17 @@ export class ReplyRouter implements AskEnd {
     value: unknown,
     beganMs: number,
   ): void {
-    const { view, asks } = this.#dispatcher;
+    const { view } = this.#thread;
     if (asker < 0) return;
     // Remove the wait edge now, so that cycle detection does not find it while the answer is in transit.
     if (asker !== view.topology.orchestrator) view.waits.settle(asker, agent, edge);
     if (view.placement[asker] === view.thread) {
-      if (flag !== 0) asks.reject(id, this.#refusal(agent, flag, value));
+      if (flag !== 0) this.asks.reject(id, this.#refusal(agent, flag, value));
       else this.#settle(id, trinary, this.copyOf(value));
       return;
     }
     const priority = answerPriority(urgency, trinary);
-    this.#dispatcher.outbox.sendAnswer(agent, asker, id, value, priority, flag, beganMs);
+    this.#outbox.sendAnswer(agent, asker, id, value, priority, flag, beganMs);
   }
 
   /**
@@ -152,7 +179,7 @@ export class ReplyRouter implements AskEnd {
       typeof value === "boolean"
     )
       return value;
-    const { codec, plan } = this.#dispatcher;
+    const { codec, plan } = this.#thread;
     const length = codec.encode(value, root);
     if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
     return typeof value === "string" ? value : codec.decodeOwn(length);
@@ -165,45 +192,44 @@ export class ReplyRouter implements AskEnd {
 
   /** An ANSWER frame has arrived. */
   onAnswer(ring: FrameMemory, word: number): void {
-    if (this.#dispatcher.gateway?.answered(ring, word) === true) return;
+    if (this.#hooks.gateway?.answered(ring, word) === true) return;
     const type = ring.words[word + FRAME_TYPE];
     const id = ring.doubles[(word >>> 1) + FRAME_OPERATION_F64];
-    const { asks, inbox, spans } = this.#dispatcher;
-    spans.answered(ring, word);
+    this.#spans.answered(ring, word);
     let value: unknown;
     try {
-      value = inbox.decodeAt(ring.words, ring.bytes, word);
+      value = this.#payloadReader.decodeAt(ring.words, ring.bytes, word);
     } catch (error) {
-      asks.reject(id, error);
+      this.asks.reject(id, error);
       return;
     }
     const agent = ring.words[word + FRAME_SOURCE];
-    const { freezeBarrier } = this.#dispatcher;
-    if (freezeBarrier.stands) freezeBarrier.whenGoing(() => this.#arrived(agent, id, type, value));
+    const { freezeGate } = this.#hooks;
+    if (freezeGate.stands) freezeGate.whenGoing(() => this.#arrived(agent, id, type, value));
     else this.#arrived(agent, id, type, value);
   }
 
   #arrived(agent: number, id: number, type: number, value: unknown): void {
     const flags = frameFlags(type);
     if ((flags & (FrameFlag.FAILED | FrameFlag.REFUSED)) !== 0)
-      this.#dispatcher.asks.reject(id, this.#refusal(agent, flags, value));
+      this.asks.reject(id, this.#refusal(agent, flags, value));
     else this.#settle(id, frameTrinary(type), value);
   }
 
   #settle(id: number, trinary: number, value: unknown): void {
-    const { asks, view, nowMs } = this.#dispatcher;
-    view.control[CONTROL_RESUMED] = asks.askerOf(id) + 1;
+    const { view, nowMs } = this.#thread;
+    view.control[CONTROL_RESUMED] = this.asks.askerOf(id) + 1;
     if (trinary === 0) {
-      asks.expire(id, nowMs);
+      this.asks.expire(id, nowMs);
       return;
     }
     const answer: Answer =
       trinary === -1 ? { state: -1, conflict: value as ConflictDetail } : { state: 1, value };
-    asks.resolve(id, answer);
+    this.asks.resolve(id, answer);
   }
 
   #refusal(agent: number, flag: number, reason: unknown): Error {
-    const address = addressOf(this.#dispatcher.view.topology, agent);
+    const address = addressOf(this.#thread.view.topology, agent);
     if ((flag & FrameFlag.FAILED) === 0) return new UndeliverableError(address, String(reason));
     if (typeof reason !== "object" || reason === null) return failureError(address, String(reason));
     const { code, message } = reason as RefusalReason;
@@ -211,7 +237,7 @@ export class ReplyRouter implements AskEnd {
   }
 
   onAskEnd(asker: number, edge: number): void {
-    if (edge >= 0) this.#dispatcher.view.waits.remove(asker, edge);
-    if (asker >= 0) this.#dispatcher.view.registry.waitsOn[asker] = -1;
+    if (edge >= 0) this.#thread.view.waits.remove(asker, edge);
+    if (asker >= 0) this.#thread.view.registry.waitsOn[asker] = -1;
   }
 }

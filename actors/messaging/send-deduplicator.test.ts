@@ -200,7 +200,7 @@ describe("what a turn has sent durably before it awaited", () => {
     await process.settle();
     await process.go();
     const custody = (): number =>
-      process.shard.view.custody.survey(process.shard.ledger.committed).belongings.length;
+      process.shard.view.custody.survey(process.shard.thread.counters.committed).belongings.length;
     expect([process.found().live.sends.size, custody()]).toEqual([1, 2]);
     await process.go();
     await process.go();
@@ -223,7 +223,7 @@ describe("a turn whose durable sends wait for room", () => {
 
   test("ends at once, and the journal has its end and all of them", async () => {
     const process = await waiting();
-    expect(process.shard.ledger.counts[Count.HANDLED]).toBe(1);
+    expect(process.shard.thread.counters.counts[Count.HANDLED]).toBe(1);
     expect(process.shard.outbox.waiting).toBe(3);
     const messages = [...process.found().live.messages.values()].flatMap((of) => [...of.values()]);
     expect(messages.map(({ value }) => (value as { sender: number }).sender)).toEqual(

@@ -16,8 +16,9 @@ import { turnKeyOf } from "../../mailbox/journal-entry.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";
+import type { Hooks } from "../hooks.ts";
 import type { TurnSends } from "./turn-sends.ts";
 
 /** Bytes of the digest that are kept, so that it fits in a double. */
@@ -29,6 +30,8 @@ interface Left {
   readonly note: SentResource;
 }
 
+type SendDeduplicatorHooks = Pick<Hooks, "journal" | "operations">;
+
 /**
  * Deduplicates the durable sends of repeated turns. A turn that awaits or waits for capacity is still open when its
  * cycle commits, so its durable messages are on disk and in transit before it ends. If the worker or process dies then,
@@ -37,13 +40,15 @@ interface Left {
  * the message over, the records travel with it: `sent-digests.ts`.
  */
 export class SendDeduplicator {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: SendDeduplicatorHooks;
   readonly #fresh = new Set<TurnSends>();
   /** By agent. */
   readonly #left = new Map<number, Left[]>();
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, hooks: SendDeduplicatorHooks) {
+    this.#thread = thread;
+    this.#hooks = hooks;
   }
 
   /** Digest of the prepared message, of which `length` bytes are the payload. */
@@ -52,7 +57,7 @@ export class SendDeduplicator {
     // Treat priority 3 as 2: the rate limit may lower it in one try and not in the next.
     const said = Math.min(priority, 2);
     const hash = createHash("sha256").update(Float64Array.of(target, said, shape, release));
-    if (length > 0) hash.update(this.#dispatcher.codec.bytes.subarray(0, length));
+    if (length > 0) hash.update(this.#thread.codec.bytes.subarray(0, length));
     return hash.digest().readUIntBE(0, DIGEST_BYTES);
   }
 
@@ -82,7 +87,7 @@ export class SendDeduplicator {
     if (turn.isOver) return;
     turn.fresh.push(digest);
     this.#fresh.add(turn);
-    this.#dispatcher.journal?.expectSent();
+    this.#hooks.journal?.expectSent();
   }
 
   /** Before the commit: saves the send records of turns that are still open. */
@@ -105,7 +110,7 @@ export class SendDeduplicator {
   leave(cell: AgentCell): void {
     this.write();
     if (cell.extras?.sends === undefined && this.#left.size === 0) return;
-    const { custody } = this.#dispatcher.view;
+    const { custody } = this.#thread.view;
     const turn = this.of(cell);
     if (turn !== undefined) turn.isCutOff = true;
     for (const slot of turn?.slots.splice(0) ?? [])
@@ -115,7 +120,7 @@ export class SendDeduplicator {
   /** Digests of what the turn for the message in this slot had sent, if this thread sent any of it. */
   notedOf(slot: number): readonly number[] {
     if (this.#left.size === 0) return [];
-    const { custody } = this.#dispatcher.view;
+    const { custody } = this.#thread.view;
     const at = slot + SLOT_FRAME;
     const agent = custody.words[at + FRAME_TARGET];
     const name = nameOf(agent, this.#nameIn(slot));
@@ -130,8 +135,8 @@ export class SendDeduplicator {
   /** Takes over a record that was found in custody, or put there from a cut. */
   adopt(slot: number, note: SentResource): void {
     // It comes from another mesh's cut; a mesh without a journal sends nothing durable.
-    if (this.#dispatcher.journal === undefined) {
-      this.#dispatcher.giveBack(slot);
+    if (this.#hooks.journal === undefined) {
+      this.#thread.giveBack(slot);
       return;
     }
     const others = this.#left.get(note.agent);
@@ -142,7 +147,7 @@ export class SendDeduplicator {
   /** Keeps only the adopted records of these messages, and those of operations, which main may resume. */
   keep(messages: readonly number[]): void {
     if (this.#left.size === 0) return;
-    const { words } = this.#dispatcher.view.custody;
+    const { words } = this.#thread.view.custody;
     const names = new Set(
       messages.map((slot) => nameOf(words[slot + SLOT_FRAME + FRAME_TARGET], this.#nameIn(slot))),
     );
@@ -151,7 +156,7 @@ export class SendDeduplicator {
 
   /** Whether the turn for the message in this slot was open, and had sent something, on its previous thread or node. */
   isOpen(agent: number, slot: number): boolean {
-    if (broughtSendsAt(this.#dispatcher.view.custody, slot + SLOT_FRAME).length > 0) return true;
+    if (broughtSendsAt(this.#thread.view.custody, slot + SLOT_FRAME).length > 0) return true;
     if (this.#left.size === 0) return false;
     const name = nameOf(agent, this.#nameIn(slot));
     return this.#left.get(agent)?.some(({ note }) => nameOf(agent, note) === name) === true;
@@ -160,7 +165,7 @@ export class SendDeduplicator {
   /** Drops the records of a message that has ended, whether or not its turn was repeated. */
   forget(slot: number): void {
     if (this.#left.size === 0) return;
-    const target = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TARGET];
+    const target = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TARGET];
     const name = nameOf(target, this.#nameIn(slot));
     this.#drop(({ note }) => nameOf(note.agent, note) === name);
   }
@@ -177,7 +182,7 @@ export class SendDeduplicator {
     const isOf = ({ note }: Left): boolean =>
       note.sequence === name.sequence && note.createdMs === name.createdMs;
     const notes = (this.#left.get(agent) ?? []).filter(isOf);
-    const brought = broughtSendsAt(this.#dispatcher.view.custody, cell.slot + SLOT_FRAME);
+    const brought = broughtSendsAt(this.#thread.view.custody, cell.slot + SLOT_FRAME);
     const left = new Map<number, number>();
     for (const digest of [...brought, ...notes.map(({ note }) => note.digest)])
       left.set(digest, (left.get(digest) ?? 0) + 1);
@@ -198,7 +203,8 @@ export class SendDeduplicator {
   }
 
   #nameOf(cell: AgentCell): Pick<TurnSends, "sequence" | "createdMs" | "key"> {
-    const { view, operations } = this.#dispatcher;
+    const { view } = this.#thread;
+    const { operations } = this.#hooks;
     const { words, doubles } = view.custody;
     const at = cell.slot + SLOT_FRAME;
     const type = words[at + FRAME_TYPE];
@@ -218,7 +224,7 @@ export class SendDeduplicator {
   }
 
   #nameIn(slot: number): Pick<TurnSends, "sequence" | "createdMs"> {
-    const { doubles } = this.#dispatcher.view.custody;
+    const { doubles } = this.#thread.view.custody;
     const at = (slot + SLOT_FRAME) >>> 1;
     return {
       sequence: doubles[at + FRAME_SEQUENCE_F64],
@@ -227,12 +233,13 @@ export class SendDeduplicator {
   }
 
   #write(turn: TurnSends): void {
-    const { view, ledger, journal, ports } = this.#dispatcher;
+    const { view, counters, ports } = this.#thread;
+    const { journal } = this.#hooks;
     const { agent, sequence, createdMs, key } = turn;
     for (const digest of turn.fresh) {
       const place = turn.place++;
       const note = { kind: "sent", agent, place, sequence, createdMs, digest } as const;
-      const slot = keepResource(view.custody, note, ledger.cycle);
+      const slot = keepResource(view.custody, note, counters.cycle);
       if (slot === FULL)
         ports.log.warn(
           { agent },
@@ -254,7 +261,7 @@ export class SendDeduplicator {
   }
 
   #giveBack(slots: readonly number[]): void {
-    for (const slot of slots) this.#dispatcher.giveBack(slot);
+    for (const slot of slots) this.#thread.giveBack(slot);
   }
 }
 

@@ -1,13 +1,13 @@
 import { FRAME_SEQUENCE_F64, FRAME_SOURCE, NOBODY } from "../../mailbox/frame.ts";
 import type { Header } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 
 /** Records a send in the causal trace, with its cause: the message in `slot` (0: none) whose turn sends it. */
-export function traceSend(dispatcher: Dispatcher, header: Header, slot: number): void {
-  const { view } = dispatcher;
+export function traceSend(thread: ThreadContext, header: Header, slot: number): void {
+  const { view } = thread;
   const { sequence, source, target, createdMs } = header;
-  const lamport = ++dispatcher.lamport;
+  const lamport = ++thread.lamport;
   if (slot === 0) {
     view.traces.note(sequence, source, target, lamport, createdMs, 0, NOBODY, 0);
     return;

@@ -6,7 +6,7 @@ import type { Trinary } from "../../api/actor/result.ts";
 import { FRAME_DATA, FRAME_HASH, FRAME_PAYLOAD, FRAME_SOURCE } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { DIGEST_WORDS, OPERATION_DIGEST } from "../../mailbox/operation-frame.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 
 /** An operation's metadata, sent with its payload; the same for all its agents. */
 export interface OperationFacts {
@@ -54,19 +54,19 @@ interface Kept {
  * of the thread share them. A payload's hash is checked when it is decoded, once per thread.
  */
 export class SharedPayloads {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
   /** By slot: only main holds payloads. */
   readonly #kept = new Map<number, Kept>();
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext) {
+    this.#thread = thread;
   }
 
   /** The message of the OPERATION frame at `word`. Throws HashMismatchError, or when the payload is gone. */
   messageAt(words: Int32Array, word: number): unknown {
     const { message, encoded } = this.#read(words, word);
     if (encoded === undefined) return message;
-    return (this.#dispatcher.codec.decodeBytes(encoded) as unknown[])[0];
+    return (this.#thread.codec.decodeBytes(encoded) as unknown[])[0];
   }
 
   /** The operation's metadata; throws as {@link messageAt} does. */
@@ -93,7 +93,7 @@ export class SharedPayloads {
   }
 
   #decode(words: Int32Array, word: number, slot: number): Kept {
-    const { view, codec } = this.#dispatcher;
+    const { view, codec } = this.#thread;
     const thread = view.placement[words[word + FRAME_SOURCE]];
     const hash = words[word + FRAME_HASH];
     const held = view.custodyWords[thread];

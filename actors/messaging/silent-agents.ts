@@ -3,7 +3,7 @@ import { RouteMark } from "../../coordination/routes.ts";
 import { isPerson } from "../../coordination/timing-class.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_SINCE_F64 } from "../../mailbox/layout.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { stalledMs } from "../../thread/stalls.ts";
 
 /**
@@ -11,15 +11,15 @@ import { stalledMs } from "../../thread/stalls.ts";
  * much longer than the agent needs. A message that only waited for the worker is no evidence, and neither is a turn
  * that waits for another agent. False for an agent of another node. Reads shared memory only, from any thread.
  */
-export function isSilent(dispatcher: Dispatcher, agent: number, waitedMs: number): boolean {
-  const { registry, routes, placement } = dispatcher.view;
+export function isSilent(thread: ThreadContext, agent: number, waitedMs: number): boolean {
+  const { registry, routes, placement } = thread.view;
   if (placement[agent] === 0 || registry.waitsOn[agent] >= 0) return false;
   if ((routes.marks[agent] & RouteMark.FROZEN) !== 0) return false;
-  return isTooLong(registry, agent, Math.min(waitedMs, ownTurnMs(dispatcher, agent, waitedMs)));
+  return isTooLong(registry, agent, Math.min(waitedMs, ownTurnMs(thread, agent, waitedMs)));
 }
 
 /** How long the agent's open turn, or one that it abandoned within `withinMs`, has run, excluding stalls, ms. */
-function ownTurnMs({ view, plan, ports }: Dispatcher, agent: number, withinMs: number): number {
+function ownTurnMs({ view, plan, ports }: ThreadContext, agent: number, withinMs: number): number {
   const { registry, placement, threadDoubles } = view;
   const nowMs = ports.clock.nowMs();
   const worker = threadDoubles[placement[agent]];

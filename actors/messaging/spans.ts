@@ -21,8 +21,9 @@ import {
   type SpanStart,
   type Telemetry,
 } from "../../platform/telemetry.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";
+import type { SharedPayloads } from "./shared-payloads.ts";
 
 /** The flag of a message that was sent in a span, shifted to its position in a frame's type word. */
 const TRACED = FrameFlag.TRACED << 16;
@@ -39,14 +40,16 @@ const MAX_ASKED = 10_000;
 export class Spans {
   /** Set when an SDK was found registered in this thread. */
   telemetry: Telemetry | undefined;
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #payloads: SharedPayloads;
   /** Start times of ask turns, by slot. They are sent with the answer, so that the asker can create the span. */
   readonly #began = new Map<number, number>();
   /** Contexts in which asks were sent, by their ids. */
   readonly #asked = new Map<number, Context>();
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, payloads: SharedPayloads) {
+    this.#thread = thread;
+    this.#payloads = payloads;
   }
 
   /** Runs `task` in a new span that ends when it settles; `told` records the result on the span. */
@@ -80,7 +83,7 @@ export class Spans {
   /** Wraps an ask from outside in a span, if there is an active parent span. */
   asking<T>(target: number, ask: () => Promise<T>): Promise<T> {
     if (this.telemetry?.active() === undefined) return ask();
-    const attributes = { "mesh.agent": addressOf(this.#dispatcher.view.topology, target) };
+    const attributes = { "mesh.agent": addressOf(this.#thread.view.topology, target) };
     return this.run({ name: "mesh ask", role: "client", attributes }, ask);
   }
 
@@ -88,7 +91,7 @@ export class Spans {
   telling<T>(target: number, send: () => T): T {
     const { telemetry } = this;
     if (telemetry?.active() === undefined) return send();
-    const attributes = { "mesh.agent": addressOf(this.#dispatcher.view.topology, target) };
+    const attributes = { "mesh.agent": addressOf(this.#thread.view.topology, target) };
     const span = telemetry.begin({ name: "mesh tell", role: "producer", attributes });
     try {
       return telemetry.within(telemetry.contextWith(span), send);
@@ -108,7 +111,7 @@ export class Spans {
     if (header.kind === FrameKind.ASK && telemetry !== undefined)
       this.#remember(header.operation, telemetry.active());
     header.flags |= FrameFlag.TRACED;
-    return this.#dispatcher.codec.append(length, bytes);
+    return this.#thread.codec.append(length, bytes);
   }
 
   /** Runs a turn whose message was sent in a span. */
@@ -117,7 +120,7 @@ export class Spans {
     const type = this.#typeOf(slot);
     const kind = frameKind(type);
     if (telemetry === undefined) {
-      if (kind === FrameKind.ASK) this.#began.set(slot, this.#dispatcher.nowMs);
+      if (kind === FrameKind.ASK) this.#began.set(slot, this.#thread.nowMs);
       return handle();
     }
     const bytes = this.#bytesAt(slot);
@@ -141,7 +144,7 @@ export class Spans {
     cell: AgentCell,
     handle: () => unknown,
   ): unknown {
-    const attributes = { "mesh.agent": cell.address, "mesh.worker": this.#dispatcher.view.thread };
+    const attributes = { "mesh.agent": cell.address, "mesh.worker": this.#thread.view.thread };
     const span = telemetry.begin({ name: "mesh receive", role, attributes }, parent);
     let result: unknown;
     try {
@@ -184,7 +187,7 @@ export class Spans {
     this.#asked.delete(id);
     const startMs = doubles[double + FRAME_DEADLINE_F64];
     if (startMs === 0) return;
-    const { placement, topology } = this.#dispatcher.view;
+    const { placement, topology } = this.#thread.view;
     const agent = words[word + FRAME_SOURCE];
     const attributes = {
       "mesh.agent": addressOf(topology, agent),
@@ -210,7 +213,7 @@ export class Spans {
   }
 
   #bytesAt(slot: number): Uint8Array | undefined {
-    const { view, payloads } = this.#dispatcher;
+    const { view } = this.#thread;
     const { words, bytes } = view.custody;
     const at = slot + SLOT_FRAME;
     if (frameKind(words[at + FRAME_TYPE]) !== FrameKind.OPERATION) {
@@ -218,7 +221,7 @@ export class Spans {
       return bytes.slice(end - CONTEXT_BYTES, end);
     }
     try {
-      return payloads.factsAt(words, at).context;
+      return this.#payloads.factsAt(words, at).context;
     } catch {
       // The payload is gone, so the operation is over and there is no trace to join.
       return undefined;
@@ -226,7 +229,7 @@ export class Spans {
   }
 
   #typeOf(slot: number): number {
-    return this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    return this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
   }
 }
 

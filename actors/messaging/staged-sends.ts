@@ -18,8 +18,9 @@ import {
 import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";
+import type { Hooks } from "../hooks.ts";
 import { isDurable } from "./delivery-mode.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 
@@ -42,14 +43,16 @@ export function isLastWord(kind: number): boolean {
  * the turn had already sent is not sent again.
  */
 export class StagedSends {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
   readonly #mostBytes: number;
   /** Bytes staged in custody now. */
   #bytes = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.#mostBytes = dispatcher.view.custody.bytes.length * MOST_OF_CUSTODY;
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal">) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#mostBytes = thread.view.custody.bytes.length * MOST_OF_CUSTODY;
   }
 
   /**
@@ -66,14 +69,14 @@ export class StagedSends {
       staged.push(entry);
     }
     const durable = staged.filter(({ header }) => isDurable(header)).map(({ length }) => length);
-    const { journal } = this.#dispatcher;
+    const { journal } = this.#hooks;
     if (durable.length > 0 && (journal?.fault !== undefined || !journal?.hasRoomFor(durable)))
       return this.#unstage(staged);
     for (const entry of staged.toReversed()) this.#write(entry);
     cell.sendsLoose = 0;
     // Count them as sent, so that code that waits until everything sent is accepted waits for them too.
-    this.#dispatcher.ledger.counts[Count.SENT] += staged.length;
-    this.#dispatcher.touch();
+    this.#thread.counters.counts[Count.SENT] += staged.length;
+    this.#thread.touch();
     return true;
   }
 
@@ -81,12 +84,12 @@ export class StagedSends {
   keep(entry: WaitingSend): void {
     if (!this.#allocate(entry, MOST_OF_WORDS)) return;
     this.#write(entry);
-    this.#dispatcher.ledger.counts[Count.SENT]++;
+    this.#thread.counters.counts[Count.SENT]++;
   }
 
   #allocate(entry: WaitingSend, share = 1): boolean {
     const bytes = FRAME_BYTES + entry.length;
-    const { custody } = this.#dispatcher.view;
+    const { custody } = this.#thread.view;
     const isOver = this.#bytes + bytes > this.#mostBytes * share;
     const slot = isOver ? FULL : custody.allocate(bytes, true);
     if (slot === FULL) return false;
@@ -98,7 +101,7 @@ export class StagedSends {
   /** Frees slots that were never stamped, so no other thread has seen them. */
   #unstage(staged: readonly WaitingSend[]): false {
     for (const entry of staged) {
-      this.#dispatcher.view.custody.free(entry.slot);
+      this.#thread.view.custody.free(entry.slot);
       this.#bytes -= FRAME_BYTES + entry.length;
       entry.slot = 0;
     }
@@ -106,7 +109,8 @@ export class StagedSends {
   }
 
   #write({ header, bytes, length, slot }: WaitingSend): void {
-    const { view, ledger, codec, journal } = this.#dispatcher;
+    const { view, counters, codec } = this.#thread;
+    const { journal } = this.#hooks;
     const { custody } = view;
     if (isDurable(header)) {
       codec.adopt(bytes, length);
@@ -117,7 +121,7 @@ export class StagedSends {
     writeHeader(custody.words, custody.doubles, at, FRAME_BYTES + length, header);
     custody.bytes.set(bytes.subarray(0, length), (at + FRAME_DATA) * 4);
     custody.describe(slot, header.target, -1, 0);
-    custody.stamp(slot, SlotState.OUTGOING, ledger.cycle);
+    custody.stamp(slot, SlotState.OUTGOING, counters.cycle);
   }
 
   /** Releases a send that has left the backlog, whether or not it was sent. */
@@ -128,16 +132,16 @@ export class StagedSends {
       return;
     }
     this.#bytes -= FRAME_BYTES + length;
-    const { view, ledger } = this.#dispatcher;
+    const { view, counters } = this.#thread;
     // Undo the count from staging: a send that went out was counted again.
-    ledger.counts[Count.SENT]--;
-    view.custody.endOutgoing(slot, ledger.cycle);
-    this.#dispatcher.giveBack(slot);
+    counters.counts[Count.SENT]--;
+    view.custody.endOutgoing(slot, counters.cycle);
+    this.#thread.giveBack(slot);
   }
 
   /** Takes over a dead thread's staged send. Its asker died with that thread, so there is no wait edge to settle. */
   adopt(slot: number): { readonly header: Header; readonly bytes: Uint8Array } {
-    const { words, doubles, bytes } = this.#dispatcher.view.custody;
+    const { words, doubles, bytes } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const double = (field: number): number => doubles[(at >>> 1) + field];
     const type = words[at + FRAME_TYPE];

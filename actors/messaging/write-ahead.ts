@@ -1,8 +1,8 @@
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { MessageName } from "../../mailbox/journal-entry.ts";
-import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { JournalHooks } from "../hooks.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 
 /**
@@ -30,17 +30,17 @@ export class WriteAhead {
   hasNews = false;
   /** Set while a stored dead letter is sent again. */
   replacing: Replaced | undefined;
-  readonly #dispatcher: Dispatcher;
-  readonly #journal: ThreadJournal;
+  readonly #thread: ThreadContext;
+  readonly #journal: JournalHooks;
   /** By target: messages that are not in the journal yet. Later ones must not get there first. */
   readonly #unwritten = new Map<number, number>();
   /** By thread: bytes of the messages that are in the journal and still wait here. */
   readonly #undelivered: number[];
 
-  constructor(dispatcher: Dispatcher, journal: ThreadJournal) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, journal: JournalHooks) {
+    this.#thread = thread;
     this.#journal = journal;
-    this.#undelivered = new Array(dispatcher.plan.threads).fill(0);
+    this.#undelivered = new Array(thread.plan.threads).fill(0);
   }
 
   /** Takes charge of a new entry of the backlog; true when no earlier one for its target is still unwritten. */
@@ -56,7 +56,7 @@ export class WriteAhead {
   /** Hands an unwritten entry to the journal; false if there is no space. Overwrites the codec's scratch buffer. */
   write(entry: WaitingSend): boolean {
     const { header, bytes, length, replaces } = entry;
-    const { codec, view } = this.#dispatcher;
+    const { codec, view } = this.#thread;
     const thread = view.placement[header.target];
     if (this.#undelivered[thread] >= MAX_UNDELIVERED_BYTES) return false;
     codec.adopt(bytes, length);

@@ -4,7 +4,7 @@ import type {
   OperatorAct,
   OperatorRule,
   OperatorSign,
-} from "../../trust/crypto/operator-watch.ts";
+} from "./trust-types.ts";
 
 export type { ActKind } from "./trust-types.ts";
 export type { Enrolment, Operator, OperatorAct, OperatorRule, OperatorSign };

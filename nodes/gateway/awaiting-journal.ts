@@ -1,6 +1,6 @@
+import type { JournalHooks } from "../../actors/hooks.ts";
 import type { Ring } from "../../mailbox/ring.ts";
-import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { journalRing } from "../../thread/journal-memory.ts";
 import type { JournalPlan } from "../../thread/memory.ts";
 
@@ -15,8 +15,8 @@ const UNCOPIED_LOOK_MS = 10;
  * the same agent queue behind. Acknowledgements of other nodes' durable messages also wait for the copy.
  */
 export class AwaitingJournal {
-  readonly #dispatcher: Dispatcher;
-  readonly #journal: ThreadJournal;
+  readonly #thread: ThreadContext;
+  readonly #journal: JournalHooks;
   readonly #rings: readonly Ring[];
   readonly #go: (id: number) => void;
   readonly #isCopied: () => boolean;
@@ -31,14 +31,14 @@ export class AwaitingJournal {
 
   /** `isCopied`: whether the server has all that is on disk. `go` releases the message with this id. */
   constructor(
-    dispatcher: Dispatcher,
-    journal: ThreadJournal,
+    thread: ThreadContext,
+    journal: JournalHooks,
     isCopied: () => boolean,
     go: (id: number) => void,
   ) {
     this.#isCopied = isCopied;
-    const { plan } = dispatcher;
-    this.#dispatcher = dispatcher;
+    const { plan } = thread;
+    this.#thread = thread;
     this.#journal = journal;
     this.#go = go;
     this.#rings = Array.from({ length: plan.threads - 1 }, (_, worker) =>
@@ -102,7 +102,7 @@ export class AwaitingJournal {
   }
 
   #lookLater(ms = LOOK_MS): void {
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     wheel.schedule(nowMs + ms, this.#timer, 0);
   }
 }

@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
+import type { ConflictReporter } from "../../conflicts/conflict-reporter.ts";
 import { clusterOf, leadOf } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { SavedState } from "../../thread/control-requests.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 
@@ -11,12 +12,14 @@ import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
  * state here, and a difference is recorded as a conflict. Neither state is overwritten.
  */
 export class Divergences {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #conflictReporter: ConflictReporter;
   readonly #requests: ControlSender;
   readonly #codec = PayloadCodec.forwarding();
 
-  constructor(dispatcher: Dispatcher, requests: ControlSender) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, conflictReporter: ConflictReporter, requests: ControlSender) {
+    this.#thread = thread;
+    this.#conflictReporter = conflictReporter;
     this.#requests = requests;
   }
 
@@ -29,7 +32,7 @@ export class Divergences {
   /** Compares another node's encoded state of a local agent with the current one. */
   async compare(agent: number, state: Uint8Array): Promise<void> {
     const received = this.#codec.decodeBytes(state);
-    const { view, conflicts, ports } = this.#dispatcher;
+    const { view, ports } = this.#thread;
     const lead = leadOf(view.topology, clusterOf(view.topology, agent));
     const request = { verb: "states", from: agent, to: agent + 1, isLast: false } as const;
     const answer = await this.#requests.ask(lead, request, REQUEST_MS).catch(() => undefined);
@@ -40,6 +43,6 @@ export class Divergences {
     }
     const expected = states[0]?.[1];
     if (isDeepStrictEqual(expected, received)) return;
-    conflicts.found(agent, { type: "CONTEXT_DIVERGENCE", expected, received });
+    this.#conflictReporter.found(agent, { type: "CONTEXT_DIVERGENCE", expected, received });
   }
 }

@@ -1,3 +1,4 @@
+import type { Hooks, JournalHooks } from "../../actors/hooks.ts";
 import { FrameRouter } from "../../actors/messaging/frame-router.ts";
 import type { CutMessage } from "../../api/mesh/cut.ts";
 import { sectorOf } from "../../coordination/topology.ts";
@@ -19,8 +20,7 @@ import { AcceptedMessages } from "../../persistence/journal/accepted-messages.ts
 import { FINISHED_KEPT, type MessageNames } from "../../persistence/journal/finished-messages.ts";
 import { NameMap } from "../../persistence/journal/name-map.ts";
 import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
-import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { MessageBlock } from "../transport/message-block.ts";
 import type { LaneQueue } from "./lane-queue.ts";
 
@@ -52,24 +52,25 @@ export class InboundDurable {
   /** Earlier messages of this node that a successor finishes. */
   #disowned = new NameMap<true>();
   readonly #superseded: (name: DurableName) => void;
-  readonly #dispatcher: Dispatcher;
-  readonly #journal: ThreadJournal;
+  readonly #thread: ThreadContext;
+  readonly #journal: JournalHooks;
   readonly #lanes: LaneQueue;
   readonly #frames: FrameRouter;
   readonly #header: Header = emptyHeader();
 
   /** `superseded` is called when a copy arrives that replaces any copy main holds for another node. */
   constructor(
-    dispatcher: Dispatcher,
-    journal: ThreadJournal,
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "inbox">,
+    journal: JournalHooks,
     lanes: LaneQueue,
     superseded: (name: DurableName) => void,
   ) {
     this.#superseded = superseded;
-    this.#dispatcher = dispatcher;
+    this.#thread = thread;
     this.#journal = journal;
     this.#lanes = lanes;
-    this.#frames = new FrameRouter(dispatcher);
+    this.#frames = new FrameRouter(thread, hooks);
   }
 
   /** Whether the journal has failed, so that no durable message can be accepted. */
@@ -107,7 +108,7 @@ export class InboundDurable {
 
   /** Records that the message is on its way to this agent's thread. */
   given([origin, sequence]: DurableName, agent: number): void {
-    this.#accepted.add(origin, sequence, sectorOf(this.#dispatcher.view.topology, agent));
+    this.#accepted.add(origin, sequence, sectorOf(this.#thread.view.topology, agent));
   }
 
   /**
@@ -126,7 +127,7 @@ export class InboundDurable {
   /** Sets the finished messages of a sector that is about to start here. Resolves when that is in the journal. */
   async learn(sector: number, finished: MessageNames): Promise<void> {
     const journal = this.#journal;
-    const agent = sector * this.#dispatcher.view.topology.agentsPerSector;
+    const agent = sector * this.#thread.view.topology.agentsPerSector;
     this.forget(sector);
     for (let at = 0; at < finished.length; at += 2)
       this.#brought.add(finished[at], finished[at + 1], sector);
@@ -146,7 +147,7 @@ export class InboundDurable {
     const sent = broughtSendsAt(block, word);
     this.#place(name, block.words[word + FRAME_TARGET], sent, then, (header) => {
       const body = block.bodyAt(word);
-      this.#dispatcher.codec.adopt(body, body.length);
+      this.#thread.codec.adopt(body, body.length);
       block.describe(word, offsetMs, header);
       header.flags |= FrameFlag.PROVISIONAL;
       return body.length;
@@ -159,7 +160,7 @@ export class InboundDurable {
    */
   promise(slot: number): boolean {
     const journal = this.#journal;
-    const { custody } = this.#dispatcher.view;
+    const { custody } = this.#thread.view;
     const at = slot + SLOT_FRAME;
     const name = durableNameAt(custody, at);
     const shared = FrameFlag.SHARED << 16;
@@ -185,7 +186,7 @@ export class InboundDurable {
         );
         return true;
       });
-      this.#dispatcher.nudge();
+      this.#thread.nudge();
     });
   }
 
@@ -217,7 +218,7 @@ export class InboundDurable {
     const journal = this.#journal;
     const [origin, sequence] = name;
     this.#lanes.place(() => {
-      const isHere = this.#dispatcher.view.placement[target] !== 0;
+      const isHere = this.#thread.view.placement[target] !== 0;
       this.#disowned.take(origin, sequence);
       if (!isHere || !this.isKnown(name)) {
         const header = this.#header;
@@ -229,7 +230,7 @@ export class InboundDurable {
         header.hash = 0;
         // Also needs room for one entry per send, each no larger than an empty message.
         if (sent.length > 0 && !journal.hasRoomFor([length, ...sent.map(() => 0)])) return false;
-        if (!journal.accept(header, this.#dispatcher.codec, length)) return false;
+        if (!journal.accept(header, this.#thread.codec, length)) return false;
         if (!this.#frames.place(header, length)) {
           journal.unaccept();
           return false;

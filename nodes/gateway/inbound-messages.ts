@@ -1,5 +1,8 @@
+import type { Hooks } from "../../actors/hooks.ts";
 import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import type { DeadLetterRouter } from "../../actors/messaging/dead-letter-router.ts";
 import { FrameRouter } from "../../actors/messaging/frame-router.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import {
   FRAME_BYTES,
@@ -13,7 +16,7 @@ import {
   FrameKind,
 } from "../../mailbox/frame.ts";
 import { emptyHeader, type Header } from "../../mailbox/header.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { MessageBlock } from "../transport/message-block.ts";
 import { nameOf } from "../transport/node-message.ts";
 import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
@@ -22,7 +25,10 @@ import type { PendingAcks } from "./pending-acks.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 interface ArrivalPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "inbox">;
+  readonly outbox: Outbox;
+  readonly deadLetterRouter: DeadLetterRouter;
   readonly map: SectorMap;
   readonly lanes: LaneQueue;
   /** Undefined without a journal. */
@@ -59,7 +65,7 @@ export class InboundMessages {
 
   constructor(ports: ArrivalPorts) {
     this.#ports = ports;
-    this.#frames = new FrameRouter(ports.dispatcher);
+    this.#frames = new FrameRouter(ports.thread, ports.hooks);
   }
 
   /** The name of the source node with this number in a trace. */
@@ -75,14 +81,14 @@ export class InboundMessages {
 
   /** Accepts a block of messages. `offsetMs` is the sender's clock minus ours. */
   take(node: string, messages: Uint8Array, offsetMs: number): void {
-    const { dispatcher, lanes } = this.#ports;
+    const { thread, lanes } = this.#ports;
     const block = this.#block;
     block.read(messages);
-    const { rows } = dispatcher.view.topology;
+    const { rows } = thread.view.topology;
     for (let word = block.first; word !== undefined; word = block.next(word)) {
       const fault = block.faultAt(word, rows);
       if (fault !== undefined) {
-        dispatcher.ports.log.error({ node, fault }, "messages of a node that make no sense");
+        thread.ports.log.error({ node, fault }, "messages of a node that make no sense");
         break;
       }
       this.#take(node, block, word, offsetMs);
@@ -100,12 +106,12 @@ export class InboundMessages {
   }
 
   #take(node: string, block: MessageBlock, word: number, offsetMs: number): void {
-    const { dispatcher, map, lanes, durable, owed, back } = this.#ports;
-    if (block.words[word + FRAME_PAYLOAD] > dispatcher.plan.maxPayloadBytes) {
+    const { thread, map, lanes, durable, owed, back } = this.#ports;
+    if (block.words[word + FRAME_PAYLOAD] > thread.plan.maxPayloadBytes) {
       this.#takeLong(node, block, word, offsetMs);
       return;
     }
-    const sector = sectorOf(dispatcher.view.topology, block.words[word + FRAME_TARGET]);
+    const sector = sectorOf(thread.view.topology, block.words[word + FRAME_TARGET]);
     // A higher epoch means that the sector has moved, and this node has not heard yet.
     const isOurs =
       sector >= 0 && map.isHere(sector) && block.epochAt(word) <= map.hostOf(sector).epoch;
@@ -157,8 +163,8 @@ export class InboundMessages {
    * had it, it fits unless this node's shape table is full. In that case it becomes a dead letter here.
    */
   #takeLong(node: string, block: MessageBlock, word: number, offsetMs: number): void {
-    const { dispatcher, owed } = this.#ports;
-    const { codec, plan, deadLetterRouter } = dispatcher;
+    const { thread, deadLetterRouter, owed } = this.#ports;
+    const { codec, plan } = thread;
     const body = block.bodyAt(word);
     const keyed = block.words[word + FRAME_PAYLOAD];
     const length = codec.encode(codec.decodeBytes(body.subarray(0, keyed)));
@@ -191,13 +197,13 @@ export class InboundMessages {
 
   /** Fills the header for the agent's thread. Returns true if the message needs no answer. */
   #read(block: MessageBlock, word: number, offsetMs: number): boolean {
-    const { dispatcher, owed } = this.#ports;
+    const { outbox, owed } = this.#ports;
     const header = this.#header;
     block.describe(word, offsetMs, header);
     const isTell = header.kind === FrameKind.TELL || header.kind === FrameKind.SIGNAL;
     if (isTell) header.flags |= FrameFlag.RECEIPT;
     header.operation = owed.next;
-    header.sequence = dispatcher.outbox.nextSequence();
+    header.sequence = outbox.nextSequence();
     return isTell;
   }
 
@@ -208,9 +214,9 @@ export class InboundMessages {
       place = -1 - this.#places.size;
       this.#places.set(node, place);
     }
-    const { dispatcher } = this.#ports;
+    const { thread } = this.#ports;
     const { sequence, source, target, createdMs } = this.#header;
-    const lamport = ++dispatcher.lamport;
-    dispatcher.view.traces.note(sequence, source, target, lamport, createdMs, cause, source, place);
+    const lamport = ++thread.lamport;
+    thread.view.traces.note(sequence, source, target, lamport, createdMs, cause, source, place);
   }
 }

@@ -6,7 +6,7 @@ import type { FrameMemory } from "../../mailbox/ring.ts";
 import { type Gather, type GatherPlan, SectorShare } from "../../operations/orchestrator/gather.ts";
 import { laterClasses } from "../../operations/orchestrator/priority-cascade.ts";
 import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { GateState } from "../../thread/wave-gate.ts";
 import {
   MOST_BYTES,
@@ -25,7 +25,7 @@ const LOOK_MS = 2;
 const MAX_ROOTS = 256;
 
 interface TakenPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
   readonly gathers: ScatterGather;
   readonly map: SectorMap;
   readonly say: (node: string, message: NodeMessage) => void;
@@ -75,7 +75,7 @@ export class InboundOperations {
     payload: Uint8Array,
     tuples: readonly ShareTuple[],
   ): void {
-    const { view, ports, nowMs } = this.#ports.dispatcher;
+    const { view, ports, nowMs } = this.#ports.thread;
     if (plan.deadlineMs <= nowMs) return;
     const record = this.records.keep(node, operation, plan, payload);
     const shares = new Map<number, SectorShare>();
@@ -153,7 +153,7 @@ export class InboundOperations {
   }
 
   #watchConfirmations(record: OperationRecord, gather: Gather, confirmed: Set<number>): void {
-    const { wheel, nowMs, view } = this.#ports.dispatcher;
+    const { wheel, nowMs, view } = this.#ports.thread;
     if (this.#ports.gathers.gatherOf(gather.operation) !== gather) return;
     const news: number[] = [];
     for (const sector of gather.shares.keys()) {
@@ -183,7 +183,7 @@ export class InboundOperations {
   }
 
   #setGate(gather: Gather, state: number): void {
-    const { view, nowMs } = this.#ports.dispatcher;
+    const { view, nowMs } = this.#ports.thread;
     if (state === GateState.CANCELLED) this.#ports.gathers.end(gather, "aborted");
     else if (state === GateState.FAILED) this.#ports.gathers.failGate(gather);
     else if (view.gates.open(gather.gate, nowMs)) view.lanes.wakeAll();

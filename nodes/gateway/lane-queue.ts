@@ -1,4 +1,4 @@
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 
 /** Retry delay when there is no room, ms. */
 const RETRY_MS = 1;
@@ -8,12 +8,12 @@ const RETRY_MS = 1;
  * once if there is room, and otherwise waits in order.
  */
 export class LaneQueue {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
   readonly #stuck: (() => boolean)[] = [];
   #timer = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext) {
+    this.#thread = thread;
   }
 
   get isEmpty(): boolean {
@@ -33,7 +33,7 @@ export class LaneQueue {
 
   #retrySoon(): void {
     if (this.#timer !== 0) return;
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     this.#timer = wheel.schedule(nowMs + RETRY_MS, { onTimer: () => this.#retry() }, 0);
   }
 

@@ -1,4 +1,7 @@
+import type { Hooks } from "../../actors/hooks.ts";
 import { FrameRouter } from "../../actors/messaging/frame-router.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DEADLINE_F64,
@@ -18,7 +21,7 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
 
 /** Flags of a message whose completion must be reported. */
@@ -31,22 +34,32 @@ export type Returned = "home" | "known" | "full" | "unreadable";
 
 /** Delivers messages in main's custody to agents that have moved from another node to this one. */
 export class MessageReturns {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #payloadReader: PayloadReader;
+  readonly #outbox: Outbox;
   /** Undefined without a journal. */
   readonly #durable: InboundDurable | undefined;
   readonly #frames: FrameRouter;
   readonly #header: Header = emptyHeader();
 
-  constructor(dispatcher: Dispatcher, durable: InboundDurable | undefined) {
-    this.#dispatcher = dispatcher;
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "inbox">,
+    payloadReader: PayloadReader,
+    outbox: Outbox,
+    durable: InboundDurable | undefined,
+  ) {
+    this.#thread = thread;
+    this.#payloadReader = payloadReader;
+    this.#outbox = outbox;
     this.#durable = durable;
-    this.#frames = new FrameRouter(dispatcher);
+    this.#frames = new FrameRouter(thread, hooks);
   }
 
   /** Sends the message in a slot to its agent's thread, as if from main. */
   place(slot: number): Returned {
     if (this.#durable?.promise(slot) === false) return "full";
-    const { inbox, view } = this.#dispatcher;
+    const { view } = this.#thread;
     const { custody } = view;
     const at = slot + SLOT_FRAME;
     const name = durableNameAt(custody, at);
@@ -54,7 +67,10 @@ export class MessageReturns {
     const header = this.#headerAt(custody, at);
     let length: number;
     try {
-      length = this.#frames.encode(header, inbox.decodeAt(custody.words, custody.bytes, at));
+      length = this.#frames.encode(
+        header,
+        this.#payloadReader.decodeAt(custody.words, custody.bytes, at),
+      );
     } catch {
       return "unreadable";
     }
@@ -82,7 +98,7 @@ export class MessageReturns {
     // A durable message keeps its sequence number, which identifies it in the journal.
     header.sequence =
       (frameFlags(type) & FrameFlag.DURABLE) === 0
-        ? this.#dispatcher.outbox.nextSequence()
+        ? this.#outbox.nextSequence()
         : doubles[at + FRAME_SEQUENCE_F64];
     header.createdMs = doubles[at + FRAME_CREATED_F64];
     header.deadlineMs = doubles[at + FRAME_DEADLINE_F64];

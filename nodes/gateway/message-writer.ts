@@ -1,4 +1,5 @@
 import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DATA,
@@ -21,7 +22,7 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { bytesOfOwnName } from "../../mailbox/origin-id.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { MessageBlock } from "../transport/message-block.ts";
 import { CARRIED, MOST_BYTES } from "../transport/node-message.ts";
 
@@ -30,11 +31,13 @@ const EMPTY = FrameFlag.NOTHING | FrameFlag.NUMBER;
 
 /** Encodes messages in main's custody so that any node can read them. */
 export class MessageWriter {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #payloadReader: PayloadReader;
   readonly #wire = PayloadCodec.forwarding();
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, payloadReader: PayloadReader) {
+    this.#thread = thread;
+    this.#payloadReader = payloadReader;
   }
 
   /**
@@ -42,7 +45,7 @@ export class MessageWriter {
    * success, or the {@link DeadLetterCode} that says why it cannot be sent.
    */
   write(block: MessageBlock, id: number, slot: number, epoch: number): number | undefined {
-    const { nowMs, view } = this.#dispatcher;
+    const { nowMs, view } = this.#thread;
     const { custody } = view;
     const at = slot + SLOT_FRAME;
     const { words, doubles } = custody;
@@ -55,7 +58,7 @@ export class MessageWriter {
     try {
       if (isKeyed) payload = words[at + FRAME_PAYLOAD];
       else if ((flags & EMPTY) === 0)
-        payload = this.#wire.encode(this.#dispatcher.inbox.decodeAt(words, custody.bytes, at));
+        payload = this.#wire.encode(this.#payloadReader.decodeAt(words, custody.bytes, at));
     } catch {
       return DeadLetterCode.UNDECODABLE;
     }

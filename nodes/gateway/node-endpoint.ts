@@ -1,5 +1,12 @@
+import type { Hooks } from "../../actors/hooks.ts";
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
+import type { DeadLetterRouter } from "../../actors/messaging/dead-letter-router.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
+import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
+import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import type { Cut, CutMessage } from "../../api/mesh/cut.ts";
+import type { ConflictReporter } from "../../conflicts/conflict-reporter.ts";
 import { indexOfAddress } from "../../coordination/address.ts";
 import { sectorOf, type Topology } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
@@ -8,7 +15,7 @@ import type { ScatterGather } from "../../operations/orchestrator/scatter-gather
 import type { RunningJournal } from "../../persistence/journal/journal.ts";
 import type { LeftMessage, OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { SavedState } from "../../thread/control-requests.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
@@ -22,7 +29,14 @@ import { type SectorListener, SectorMigration, type StateChunk } from "./sector-
 
 /** Dependencies of {@link NodeEndpoint}. */
 export interface NodeSidePorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "cycle" | "gateway" | "inbox" | "journal">;
+  readonly payloadReader: PayloadReader;
+  readonly outbox: Outbox;
+  readonly replyRouter: ReplyRouter;
+  readonly asks: PendingAsks;
+  readonly deadLetterRouter: DeadLetterRouter;
+  readonly conflictReporter: ConflictReporter;
   readonly gathers: ScatterGather;
   readonly requests: ControlSender;
   readonly later: Scheduler;
@@ -51,7 +65,7 @@ export class NodeEndpoint {
   readonly questions: NodeRpc;
   readonly topology: Topology;
   readonly operations: RelayedOperations;
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
   readonly #map: SectorMap;
   readonly #rows: RemoteRows;
   readonly gateway: NodeGateway;
@@ -63,34 +77,49 @@ export class NodeEndpoint {
 
   /** Marks every sector as remote, before any thread looks for its agents. */
   constructor(ports: NodeSidePorts) {
-    const { dispatcher, gathers, journal } = ports;
+    const {
+      thread,
+      hooks,
+      payloadReader,
+      outbox,
+      replyRouter,
+      asks,
+      deadLetterRouter,
+      conflictReporter,
+      gathers,
+      journal,
+    } = ports;
     this.#journal = journal;
-    const { plan, view } = dispatcher;
+    const { plan, view } = thread;
     this.topology = view.topology;
-    this.#dispatcher = dispatcher;
+    this.#thread = thread;
     const map = new SectorMap(view, plan.threads);
     const rows = new RemoteRows(plan, view, map, ports.onPopulation);
     this.#map = map;
     this.#rows = rows;
     const passes = (target: number): boolean =>
-      map.passes(sectorOf(this.topology, target), dispatcher.nowMs);
-    for (const guard of dispatcher.trust?.guards ?? [])
-      if (guard !== undefined) guard.passes = passes;
+      map.passes(sectorOf(this.topology, target), thread.nowMs);
+    for (const guard of thread.trust?.guards ?? []) if (guard !== undefined) guard.passes = passes;
     for (let sector = 0; sector < this.topology.sectors; sector++) {
-      if (ports.from !== undefined) map.letPass(sector, dispatcher.ports.clock.nowMs());
+      if (ports.from !== undefined) map.letPass(sector, thread.ports.clock.nowMs());
       map.place(sector, false);
       map.placeLeads(sector, false);
     }
-    const gateway = new NodeGateway(dispatcher, map, rows, {
-      wanted: (node) => this.wanted(node),
-      owes: (node) => this.owes(node),
-      isCopied: () => this.isCopied(),
-    });
+    const gateway = new NodeGateway(
+      { thread, hooks, payloadReader, outbox, replyRouter, asks, deadLetterRouter },
+      map,
+      rows,
+      {
+        wanted: (node) => this.wanted(node),
+        owes: (node) => this.owes(node),
+        isCopied: () => this.isCopied(),
+      },
+    );
     this.gateway = gateway;
     const say = (node: string, message: NodeMessage): void => gateway.say(node, message);
     this.questions = new NodeRpc({ later: ports.later, say });
-    this.operations = new RelayedOperations(dispatcher, gathers, gateway, map);
-    this.#divergences = new Divergences(dispatcher, ports.requests);
+    this.operations = new RelayedOperations(thread, gathers, gateway, map);
+    this.#divergences = new Divergences(thread, conflictReporter, ports.requests);
     this.#moves = new SectorMigration({
       ...ports,
       map,
@@ -98,7 +127,7 @@ export class NodeEndpoint {
       gateway,
       listener: () => this.listener,
     });
-    dispatcher.gateway = gateway;
+    hooks.gateway = gateway;
     gathers.relay = this.operations;
   }
 
@@ -113,7 +142,7 @@ export class NodeEndpoint {
 
   /** Whether no message is in transit through this node. */
   get isSettled(): boolean {
-    return this.#dispatcher.view.lanes.empty && this.gateway.isSettled;
+    return this.#thread.view.lanes.empty && this.gateway.isSettled;
   }
 
   /** The host of a remote sector. */
@@ -195,7 +224,7 @@ export class NodeEndpoint {
       if (isHere) this.receive("", [word], 0);
       else this.gateway.say(node as string, word);
     }
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
     return true;
   }
 
@@ -203,21 +232,21 @@ export class NodeEndpoint {
   disown(messages: readonly LeftMessage[]): void {
     this.#now();
     this.gateway.disown(messages);
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
   }
 
   /** See {@link NodeGateway.withhold}. */
   withhold(): void {
     this.#now();
     this.gateway.withhold();
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
   }
 
   /** See {@link NodeGateway.discard}. */
   discard(messages: readonly CutMessage[]): void {
     this.#now();
     this.gateway.discard(messages);
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
   }
 
   /** See {@link SectorMigration.giveUp}. */
@@ -243,14 +272,14 @@ export class NodeEndpoint {
     this.#now();
     this.#moves.moved(sector, host);
     this.operations.moved(sector);
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
   }
 
   /** The next messages for a node: at most `most`, of about `bytes` in total. */
   next(node: string, most: number, bytes: number): NodeMessage[] {
     this.#now();
     const messages = this.gateway.next(node, most, bytes);
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
     return messages;
   }
 
@@ -308,10 +337,10 @@ export class NodeEndpoint {
           this.questions.onTold(message[1], message[2], message[3]);
           break;
         default:
-          this.#dispatcher.ports.log.warn({ node, kind: message[0] }, "a message of no known kind");
+          this.#thread.ports.log.warn({ node, kind: message[0] }, "a message of no known kind");
       }
     }
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
   }
 
   /** Unreadable gossip, for example from another version, must not block the messages after it. */
@@ -319,13 +348,13 @@ export class NodeEndpoint {
     try {
       this.news?.read(node, news, offsetMs);
     } catch (error) {
-      this.#dispatcher.ports.log.warn({ node, error: String(error) }, "news that make no sense");
+      this.#thread.ports.log.warn({ node, error: String(error) }, "news that make no sense");
     }
   }
 
   /** The rows to gossip for a local sector. */
   rowsOf(sector: number): SectorRows {
-    return readRows(this.#dispatcher.view, sector);
+    return readRows(this.#thread.view, sector);
   }
 
   /** Applies the gossiped rows of a sector whose host is `latencyMs` away. See {@link RemoteRows.adopt}. */
@@ -339,7 +368,7 @@ export class NodeEndpoint {
   }
 
   #now(): number {
-    this.#dispatcher.nowMs = this.#dispatcher.ports.clock.nowMs();
-    return this.#dispatcher.nowMs;
+    this.#thread.refreshClock();
+    return this.#thread.nowMs;
   }
 }

@@ -22,11 +22,24 @@ async function node(behavior: Partial<Behavior>, other?: string) {
   const map = new SectorMap(main.view, main.plan.threads);
   const rows = new RemoteRows(main.plan, main.view, map, () => {});
   const said: string[] = [];
-  const gateway = new NodeGateway(main, map, rows, {
-    wanted: () => said.push("at once"),
-    owes: () => said.push("soon"),
-  });
-  main.gateway = gateway;
+  const gateway = new NodeGateway(
+    {
+      thread: main.thread,
+      hooks: main.hooks,
+      payloadReader: main.payloadReader,
+      outbox: main.outbox,
+      replyRouter: main.replyRouter,
+      asks: main.asks,
+      deadLetterRouter: main.deadLetterRouter,
+    },
+    map,
+    rows,
+    {
+      wanted: () => said.push("at once"),
+      owes: () => said.push("soon"),
+    },
+  );
+  main.hooks.gateway = gateway;
   map.place(SECTOR, other === undefined);
   map.setHost(SECTOR, { node: other, epoch: 1 });
   const next = (to: string): readonly NodeMessage[] =>
@@ -67,7 +80,7 @@ test("an ask whose time is over before its turn is not owed to its node for ever
   const two = await node({ receive: () => takesLong });
   const { main } = one;
   main.outbox.tell(0, AGENT, "first", undefined, undefined);
-  const deadlineMs = main.nowMs + 100;
+  const deadlineMs = main.thread.nowMs + 100;
   main.outbox.ask(0, AGENT, "second", 1, 1, deadlineMs, undefined, -1);
   one.settle();
   two.receive("node.one 1", one.next("node.two 1"));

@@ -1,5 +1,11 @@
+import type { Hooks } from "../../actors/hooks.ts";
 import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import type { DeadLetterRouter } from "../../actors/messaging/dead-letter-router.ts";
 import type { Gateway } from "../../actors/messaging/gateway.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
+import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
+import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import type { CutMessage } from "../../api/mesh/cut.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import {
@@ -20,7 +26,7 @@ import type { FrameMemory } from "../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import { NameMap } from "../../persistence/journal/name-map.ts";
 import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { MessageBlock } from "../transport/message-block.ts";
 import { NodeKind, type NodeMessage, sizeOf } from "../transport/node-message.ts";
 import { AwaitingJournal } from "./awaiting-journal.ts";
@@ -73,7 +79,7 @@ function nothingHeld(): Held {
   };
 }
 
-/** Dependencies of {@link NodeGateway}, in addition to the dispatcher. */
+/** Dependencies of {@link NodeGateway}, in addition to main's parts. */
 export interface GatewayPorts {
   /** Called when there is something to send to a node. */
   readonly wanted: (node: string) => void;
@@ -83,13 +89,28 @@ export interface GatewayPorts {
   readonly isCopied: () => boolean;
 }
 
+type NodeGatewayHooks = Pick<Hooks, "cycle" | "inbox" | "journal">;
+
+/** The collaborators of {@link NodeGateway}. */
+export interface NodeGatewayParts {
+  readonly thread: ThreadContext;
+  readonly hooks: NodeGatewayHooks;
+  readonly payloadReader: PayloadReader;
+  readonly outbox: Outbox;
+  readonly replyRouter: ReplyRouter;
+  readonly asks: PendingAsks;
+  readonly deadLetterRouter: DeadLetterRouter;
+}
+
 /**
  * Main's gateway to other nodes. A message for a remote agent stays in main's custody until that node reports it
  * finished. If the node dies first, the message is resent to the sector's next holder. An inbound message goes to its
  * agent's thread as if from main.
  */
 export class NodeGateway implements Gateway {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: NodeGatewayHooks;
+  readonly #deadLetterRouter: DeadLetterRouter;
   readonly #map: SectorMap;
   readonly #rows: RemoteRows;
   readonly #ports: GatewayPorts;
@@ -113,35 +134,47 @@ export class NodeGateway implements Gateway {
   /** Undefined without a journal. */
   readonly durable: InboundDurable | undefined;
 
-  constructor(dispatcher: Dispatcher, map: SectorMap, rows: RemoteRows, ports: GatewayPorts) {
-    this.#dispatcher = dispatcher;
+  constructor(
+    { thread, hooks, payloadReader, outbox, replyRouter, asks, deadLetterRouter }: NodeGatewayParts,
+    map: SectorMap,
+    rows: RemoteRows,
+    ports: GatewayPorts,
+  ) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#deadLetterRouter = deadLetterRouter;
     this.#map = map;
     this.#rows = rows;
     this.#ports = ports;
-    this.#writer = new MessageWriter(dispatcher);
+    this.#writer = new MessageWriter(thread, payloadReader);
     // While sectors are leaving, send completions at once. A sender that hears of the move first would resend finished
     // messages to the next holder.
     this.#owed = new PendingAcks((node) => (rows.areLeaving ? ports.wanted : ports.owes)(node));
-    this.#lanes = new LaneQueue(dispatcher);
-    this.departures = new OutboundOverflow(dispatcher, rows);
-    const { journal } = dispatcher;
+    this.#lanes = new LaneQueue(thread);
+    this.departures = new OutboundOverflow(thread, rows);
+    const { journal } = hooks;
     const lanes = this.#lanes;
     const superseded = (name: DurableName): void => {
       const held = this.#named.get(...name);
       if (held !== undefined) this.#drop(held.id, held.slot);
     };
-    this.#answers = new RemoteReplies(dispatcher, map, this.#owed, (...words) =>
-      this.say(...words),
+    this.#answers = new RemoteReplies(
+      { thread, payloadReader, outbox, replyRouter, asks },
+      map,
+      this.#owed,
+      (...words) => this.say(...words),
     );
-    this.durable = journal && new InboundDurable(dispatcher, journal, lanes, superseded);
+    this.durable = journal && new InboundDurable(thread, hooks, journal, lanes, superseded);
     this.#unwritten =
-      journal &&
-      new AwaitingJournal(dispatcher, journal, ports.isCopied, (id) => this.#written(id));
+      journal && new AwaitingJournal(thread, journal, ports.isCopied, (id) => this.#written(id));
     const { durable } = this;
-    this.#returns = new MessageReturns(dispatcher, durable);
+    this.#returns = new MessageReturns(thread, hooks, payloadReader, outbox, durable);
     const back = (node: string, id: number): void => this.say(node, [NodeKind.BACK, [id]]);
     this.arrivals = new InboundMessages({
-      dispatcher,
+      thread,
+      hooks,
+      outbox,
+      deadLetterRouter,
       map,
       lanes,
       durable,
@@ -168,7 +201,7 @@ export class NodeGateway implements Gateway {
   }
 
   take(slot: number): boolean {
-    const { view } = this.#dispatcher;
+    const { view } = this.#thread;
     const { words } = view.custody;
     const target = words[slot + SLOT_FRAME + FRAME_TARGET];
     const sector = sectorOf(view.topology, target);
@@ -195,7 +228,7 @@ export class NodeGateway implements Gateway {
   /** Whether a durable message could still be rolled back, or names sends that could (`nodes/replication/fenced-turns.ts`). */
   #dependsOnCopy([origin]: DurableName, slot: number, isTaken: boolean): boolean {
     if (!isTaken && !isOfMain(origin)) return true;
-    const { custody } = this.#dispatcher.view;
+    const { custody } = this.#thread.view;
     const at = slot + SLOT_FRAME;
     const isProvisional =
       (frameFlags(custody.words[at + FRAME_TYPE]) & FrameFlag.PROVISIONAL) !== 0;
@@ -210,7 +243,7 @@ export class NodeGateway implements Gateway {
       if (isDisowned) this.#end(0, slot);
       return !isDisowned;
     }
-    const { custody } = this.#dispatcher.view;
+    const { custody } = this.#thread.view;
     const sends = (at: number): number => broughtSendsAt(custody, at + SLOT_FRAME).length;
     const isBetter = sends(slot) > sends(other.slot);
     other.isTaken = isTaken;
@@ -235,7 +268,7 @@ export class NodeGateway implements Gateway {
    * host and gets the reply. Messages that the source has released (durable or volatile) are forwarded from here.
    */
   #handBack(slot: number): boolean {
-    const { words, doubles } = this.#dispatcher.view.custody;
+    const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const letGo = FrameFlag.DURABLE | FrameFlag.VOLATILE;
     if ((frameFlags(words[at + FRAME_TYPE]) & letGo) !== 0) return false;
@@ -258,7 +291,7 @@ export class NodeGateway implements Gateway {
     const { node } = this.#map.hostOf(held.sector);
     held.node = node;
     if (node === undefined) return;
-    const { words } = this.#dispatcher.view.custody;
+    const { words } = this.#thread.view.custody;
     const type = words[held.slot + SLOT_FRAME + FRAME_TYPE];
     if ((frameFlags(type) & FrameFlag.SHARED) !== 0) {
       // That node has it from the shared cut and is responsible for it. The local journal has no entry for it.
@@ -294,7 +327,7 @@ export class NodeGateway implements Gateway {
    * has or is about to get waits for that node's report, because it may have been handled there.
    */
   moved(sector: number): void {
-    const { words } = this.#dispatcher.view.custody;
+    const { words } = this.#thread.view.custody;
     for (const [, held] of this.#held) {
       if (held.sector !== sector) continue;
       const at = held.slot + SLOT_FRAME;
@@ -358,7 +391,7 @@ export class NodeGateway implements Gateway {
 
   /** The ids by which other nodes know these asks from main. */
   idsOf(asks: readonly number[]): number[] {
-    const { custody, topology } = this.#dispatcher.view;
+    const { custody, topology } = this.#thread.view;
     const { words, doubles } = custody;
     return [...this.#held].flatMap(([id, { slot }]) => {
       const at = slot + SLOT_FRAME;
@@ -385,7 +418,7 @@ export class NodeGateway implements Gateway {
       this.#deadLetter(id, slot, fault);
       return false;
     }
-    const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
     // Volatile messages are delivered at most once, so nothing tracks them after this.
     if ((frameFlags(type) & FrameFlag.VOLATILE) !== 0 && frameKind(type) !== FrameKind.ASK)
       this.#end(id, slot);
@@ -402,7 +435,7 @@ export class NodeGateway implements Gateway {
 
   /** This node was declared dead. Others may have finished its durable messages, so these wait for replication. */
   withhold(): void {
-    const { words } = this.#dispatcher.view.custody;
+    const { words } = this.#thread.view.custody;
     for (const [id, held] of this.#held) {
       if (held.name === null || held.isUnwritten) continue;
       const sender = words[held.slot + SLOT_FRAME + FRAME_SOURCE];
@@ -458,7 +491,7 @@ export class NodeGateway implements Gateway {
 
   /** Handles BACK from another node. The messages are rerouted after a delay, when their sectors may be located. */
   back(node: string, ids: readonly number[]): void {
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     const again = ids.filter((id) => this.#held.get(id)?.node === node);
     const retry = (): void => {
       for (const id of again) {
@@ -487,7 +520,7 @@ export class NodeGateway implements Gateway {
 
   /** Dead-letters the asks whose deadline has passed. */
   sweep(nowMs: number): void {
-    const { words, doubles } = this.#dispatcher.view.custody;
+    const { words, doubles } = this.#thread.view.custody;
     for (const [id, { slot }] of this.#held) {
       const at = slot + SLOT_FRAME;
       const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64];
@@ -499,20 +532,20 @@ export class NodeGateway implements Gateway {
 
   #deadLetter(id: number, slot: number, code: number): void {
     this.#forget(id, slot);
-    this.#dispatcher.deadLetterRouter.deadLetter(slot, code);
+    this.#deadLetterRouter.deadLetter(slot, code);
   }
 
   /** Finishes a held message that was handed on or completed remotely. */
   #end(id: number, slot: number): void {
     this.#forget(id, slot);
-    this.#dispatcher.ledger.counts[Count.HANDLED]++;
-    this.#dispatcher.finish(slot, true);
+    this.#thread.counters.counts[Count.HANDLED]++;
+    this.#hooks.cycle.finish(slot, true);
   }
 
   /** Drops a duplicate. This node has another copy, which stays open in the journal. */
   #drop(id: number, slot: number): void {
     this.#forget(id, slot);
-    this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE] &= ~(PROMISED << 16);
+    this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE] &= ~(PROMISED << 16);
     this.#end(0, slot);
   }
 
@@ -525,7 +558,7 @@ export class NodeGateway implements Gateway {
   }
 
   #uncount(slot: number): void {
-    const { words } = this.#dispatcher.view.custody;
+    const { words } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     this.#rows.count(words[at + FRAME_TARGET], words[at + FRAME_LENGTH], -1);
   }

@@ -3,7 +3,7 @@ import { MAX_WAITING_BYTES } from "../../actors/messaging/send-backlog.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import { FRAME_LENGTH, FRAME_TARGET } from "../../mailbox/frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { LaneQueue } from "./lane-queue.ts";
 import type { RemoteRows } from "./remote-rows.ts";
 
@@ -26,7 +26,7 @@ const PATIENCE_MS = 100;
  */
 export class OutboundOverflow implements DepartureQueue {
   readonly #rows: RemoteRows;
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
   readonly #bulk: LaneQueue;
   readonly #urgent: LaneQueue;
   readonly #mostBytes: number;
@@ -42,12 +42,12 @@ export class OutboundOverflow implements DepartureQueue {
   #isStuck = false;
   #looks = false;
 
-  constructor(dispatcher: Dispatcher, rows: RemoteRows) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, rows: RemoteRows) {
+    this.#thread = thread;
     this.#rows = rows;
-    this.#bulk = new LaneQueue(dispatcher);
-    this.#urgent = new LaneQueue(dispatcher);
-    const { threads, lanes } = dispatcher.plan;
+    this.#bulk = new LaneQueue(thread);
+    this.#urgent = new LaneQueue(thread);
+    const { threads, lanes } = thread.plan;
     this.#mostBytes = (threads - 1) * MAX_WAITING_BYTES;
     const memory = new ArrayBuffer(lanes.bulkBytes);
     this.#frame = {
@@ -77,7 +77,7 @@ export class OutboundOverflow implements DepartureQueue {
     const target = words[word + FRAME_TARGET];
     const frame = bytes.slice(word * 4, word * 4 + length);
     const isCounted =
-      sectorOf(this.#dispatcher.view.topology, target) >= 0 && this.#rows.count(target, length, 1);
+      sectorOf(this.#thread.view.topology, target) >= 0 && this.#rows.count(target, length, 1);
     this.#bytes += length + ENTRY_BYTES;
     (urgent ? this.#urgent : this.#bulk).place(() => {
       this.#frame.bytes.set(frame);
@@ -119,7 +119,7 @@ export class OutboundOverflow implements DepartureQueue {
   #lookLater(): void {
     this.#looks = true;
     this.#hasEnded = false;
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     wheel.schedule(nowMs + PATIENCE_MS, { onTimer: () => this.#look() }, 0);
   }
 

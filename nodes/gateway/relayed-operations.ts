@@ -12,7 +12,7 @@ import type {
   GatherRelay,
   ScatterGather,
 } from "../../operations/orchestrator/scatter-gather.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { GateState } from "../../thread/wave-gate.ts";
 import {
   MOST_BYTES,
@@ -82,7 +82,7 @@ export interface AdoptedOperation {
  * twice.
  */
 export class RelayedOperations implements GatherRelay {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
   readonly #gathers: ScatterGather;
   readonly #gateway: NodeGateway;
   readonly #map: SectorMap;
@@ -98,18 +98,13 @@ export class RelayedOperations implements GatherRelay {
   /** Messages from this node to itself. */
   #own: NodeMessage[] = [];
 
-  constructor(
-    dispatcher: Dispatcher,
-    gathers: ScatterGather,
-    gateway: NodeGateway,
-    map: SectorMap,
-  ) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, gathers: ScatterGather, gateway: NodeGateway, map: SectorMap) {
+    this.#thread = thread;
     this.#gathers = gathers;
     this.#gateway = gateway;
     this.#map = map;
     const say = (node: string, message: NodeMessage): void => this.#say(node, message);
-    this.taken = new InboundOperations({ dispatcher, gathers, map, say });
+    this.taken = new InboundOperations({ thread, gathers, map, say });
   }
 
   began(gather: Gather, about: GatherAbout | undefined): void {
@@ -166,7 +161,7 @@ export class RelayedOperations implements GatherRelay {
   }
 
   #soon(act: () => void): void {
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     wheel.schedule(nowMs, { onTimer: act }, 0);
   }
 
@@ -209,7 +204,7 @@ export class RelayedOperations implements GatherRelay {
   #payloadOf(sent: Sent): Uint8Array {
     if (sent.payload !== undefined) return sent.payload;
     const { payload, facts } = sent.gather.plan;
-    const { codec } = this.#dispatcher;
+    const { codec } = this.#thread;
     const length = codec.encodeKeyed([payload, facts]);
     sent.payload = codec.bytes.slice(0, length);
     return sent.payload;
@@ -220,7 +215,7 @@ export class RelayedOperations implements GatherRelay {
     const { plan, operation } = gather;
     const payload = this.#payloadOf(sent);
     if (payload.length > MOST_BYTES) {
-      const { log } = this.#dispatcher.ports;
+      const { log } = this.#thread.ports;
       log.error({ operation, bytes: payload.length }, "an operation is too long for other nodes");
       return;
     }
@@ -281,12 +276,12 @@ export class RelayedOperations implements GatherRelay {
   }
 
   #gateOf({ gate, operation }: Gather): number {
-    return this.#dispatcher.view.gates.state(gate, operation);
+    return this.#thread.view.gates.state(gate, operation);
   }
 
   /** Notifies the nodes when the gate leaves the waiting state. */
   #watchGate(sent: Sent): void {
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     const { operation } = sent.gather;
     if (this.#sent.get(operation) !== sent || sent.told !== GateState.WAITING) return;
     const state = this.#gateOf(sent.gather);
@@ -362,7 +357,7 @@ export class RelayedOperations implements GatherRelay {
   }
 
   #untaken(node: string, operation: number, sectors: readonly number[]): void {
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     const again = (): void => {
       const sent = this.#sent.get(operation);
       for (const sector of sectors) {
@@ -378,7 +373,7 @@ export class RelayedOperations implements GatherRelay {
   #confirmed(node: string, operation: number, sectors: readonly number[]): void {
     const sent = this.#sent.get(operation);
     if (sent === undefined) return;
-    const { view, nowMs } = this.#dispatcher;
+    const { view, nowMs } = this.#thread;
     for (const sector of sectors) {
       if (sent.nodeOf.get(sector) !== node) continue;
       if (view.gates.confirm(sent.gather.gate, operation, sector, nowMs)) view.lanes.wakeAll();

@@ -1,4 +1,8 @@
 import { GATEWAY_IDS } from "../../actors/messaging/gateway.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
+import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
+import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import {
   FRAME_LENGTH,
@@ -15,26 +19,43 @@ import {
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { MOST_BYTES, NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import type { PendingAcks } from "./pending-acks.ts";
 import type { SectorMap } from "./sector-map.ts";
 
+/** The collaborators of {@link RemoteReplies}. */
+export interface RemoteRepliesParts {
+  readonly thread: ThreadContext;
+  readonly payloadReader: PayloadReader;
+  readonly outbox: Outbox;
+  readonly replyRouter: ReplyRouter;
+  readonly asks: PendingAsks;
+}
+
 /** Routes replies between local and remote agents, in both directions. */
 export class RemoteReplies {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #payloadReader: PayloadReader;
+  readonly #outbox: Outbox;
+  readonly #replyRouter: ReplyRouter;
+  readonly #asks: PendingAsks;
   readonly #map: SectorMap;
   readonly #owed: PendingAcks;
   readonly #say: (node: string, message: NodeMessage) => void;
   readonly #wire = PayloadCodec.forwarding();
 
   constructor(
-    dispatcher: Dispatcher,
+    { thread, payloadReader, outbox, replyRouter, asks }: RemoteRepliesParts,
     map: SectorMap,
     owed: PendingAcks,
     say: (node: string, message: NodeMessage) => void,
   ) {
-    this.#dispatcher = dispatcher;
+    this.#thread = thread;
+    this.#payloadReader = payloadReader;
+    this.#outbox = outbox;
+    this.#replyRouter = replyRouter;
+    this.#asks = asks;
     this.#map = map;
     this.#owed = owed;
     this.#say = say;
@@ -43,30 +64,29 @@ export class RemoteReplies {
   /** Delivers a remote reply to the sender of the ask in a slot of main's custody. */
   take(slot: number, trinary: number, flags: number, bytes: Uint8Array): void {
     const value = this.#wire.decodeBytes(bytes);
-    const type = this.#dispatcher.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
     if (frameKind(type) === FrameKind.ASK) this.#relay(slot, trinary, flags, value);
     else this.#replyControl(slot, value);
   }
 
   #relay(slot: number, trinary: number, flags: number, value: unknown): void {
-    const { answers } = this.#dispatcher;
     try {
-      answers.relay(slot, trinary, flags, value);
+      this.#replyRouter.relay(slot, trinary, flags, value);
     } catch (error) {
       // The reply can be too long here if the shape table is full. Fail only this ask, not the messages after it.
-      answers.refuse(slot, FrameFlag.FAILED, String(error));
+      this.#replyRouter.refuse(slot, FrameFlag.FAILED, String(error));
     }
   }
 
   #replyControl(slot: number, value: unknown): void {
-    const { view, outbox, asks } = this.#dispatcher;
+    const { view } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     const asker = words[at + FRAME_SOURCE];
     const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
     if (id === 0) return;
-    if (asker === view.topology.orchestrator) asks.resolve(id, { state: 1, value });
-    else outbox.replyControl(words[at + FRAME_TARGET], asker, id, value);
+    if (asker === view.topology.orchestrator) this.#asks.resolve(id, { state: 1, value });
+    else this.#outbox.replyControl(words[at + FRAME_TARGET], asker, id, value);
   }
 
   /** Handles a reply on one of main's lanes. False if it is for neither a remote agent nor a departing one. */
@@ -80,7 +100,7 @@ export class RemoteReplies {
       let length: number;
       let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
       try {
-        length = this.#wire.encode(this.#dispatcher.inbox.decodeAt(words, ring.bytes, word));
+        length = this.#wire.encode(this.#payloadReader.decodeAt(words, ring.bytes, word));
         if (length > MOST_BYTES)
           throw new RangeError(`an answer of ${length} bytes is too long for another node`);
       } catch (error) {
@@ -95,7 +115,7 @@ export class RemoteReplies {
 
   /** Forwards a reply to an agent whose sector is leaving. Main treats it as remote, but it still waits here. */
   #passOn(ring: FrameMemory, word: number): boolean {
-    const { view } = this.#dispatcher;
+    const { view } = this.#thread;
     const target = ring.words[word + FRAME_TARGET];
     const sector = sectorOf(view.topology, target);
     if (sector < 0) return false;
@@ -107,7 +127,7 @@ export class RemoteReplies {
     if (lane === undefined || to === FULL) return true;
     const from = word * 4;
     lane.draft.bytes.set(ring.bytes.subarray(from, from + length), to * 4);
-    this.#dispatcher.outbox.dirty = true;
+    this.#thread.dirty = true;
     return true;
   }
 }

@@ -21,7 +21,20 @@ async function takeOver(
   const map = new SectorMap(main.view, main.plan.threads);
   map.place(SECTOR, false);
   const rows = new RemoteRows(main.plan, main.view, map, () => {});
-  const gateway = new NodeGateway(main, map, rows, { wanted() {}, owes() {} });
+  const gateway = new NodeGateway(
+    {
+      thread: main.thread,
+      hooks: main.hooks,
+      payloadReader: main.payloadReader,
+      outbox: main.outbox,
+      replyRouter: main.replyRouter,
+      asks: main.asks,
+      deadLetterRouter: main.deadLetterRouter,
+    },
+    map,
+    rows,
+    { wanted() {}, owes() {} },
+  );
   const orders: string[] = [];
   const ask = async (_lead: number, { verb }: Request): Promise<unknown> => {
     orders.push(verb);
@@ -29,7 +42,7 @@ async function takeOver(
   };
   const requests = { ask } as unknown as ControlSender;
   const later = (): never => assert.fail("nothing is to be waited for");
-  const moves = new SectorMigration({ dispatcher: main, requests, later, map, rows, gateway });
+  const moves = new SectorMigration({ thread: main.thread, requests, later, map, rows, gateway });
   const tenure = { holds: () => holds(orders.length), settle: async () => true };
   await moves.takeOver(SECTOR, 1, STATES, tenure);
   return { orders, isHere: map.isHere(SECTOR) };
@@ -60,7 +73,20 @@ test("what waits at who is frozen by itself does not hold up the others of their
   const { main } = await twoThreads({});
   const map = new SectorMap(main.view, main.plan.threads);
   const rows = new RemoteRows(main.plan, main.view, map, () => {});
-  const gateway = new NodeGateway(main, map, rows, { wanted() {}, owes() {} });
+  const gateway = new NodeGateway(
+    {
+      thread: main.thread,
+      hooks: main.hooks,
+      payloadReader: main.payloadReader,
+      outbox: main.outbox,
+      replyRouter: main.replyRouter,
+      asks: main.asks,
+      deadLetterRouter: main.deadLetterRouter,
+    },
+    map,
+    rows,
+    { wanted() {}, owes() {} },
+  );
   const requests = { ask: async () => ({}) } as unknown as ControlSender;
   let looks = 0;
   const later = (_ms: number, act: () => void): (() => void) => {
@@ -68,7 +94,7 @@ test("what waits at who is frozen by itself does not hold up the others of their
     act();
     return () => {};
   };
-  const moves = new SectorMigration({ dispatcher: main, requests, later, map, rows, gateway });
+  const moves = new SectorMigration({ thread: main.thread, requests, later, map, rows, gateway });
   map.place(SECTOR, true);
   main.view.registry.queueDepth[4] = 1;
   main.view.routes.marks[4] = RouteMark.FROZEN;

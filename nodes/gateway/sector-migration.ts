@@ -5,7 +5,7 @@ import { leadOf } from "../../coordination/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { SavedState } from "../../thread/control-requests.ts";
 import { type DurablePast, NO_PAST } from "./inbound-durable.ts";
 import type { NodeGateway } from "./node-gateway.ts";
@@ -55,7 +55,7 @@ export interface SectorListener {
 
 /** Dependencies of {@link SectorMigration}. */
 export interface MovePorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
   readonly requests: ControlSender;
   readonly later: Scheduler;
   readonly map: SectorMap;
@@ -87,7 +87,7 @@ export class SectorMigration {
     tenure: Tenure,
     past: DurablePast = NO_PAST,
   ): Promise<void> {
-    const { map, rows, gateway, dispatcher } = this.#ports;
+    const { map, rows, gateway, thread } = this.#ports;
     map.setHost(sector, { node: undefined, epoch });
     map.placeLeads(sector, true);
     const learned = gateway.durable?.learn(sector, past.finished);
@@ -108,15 +108,15 @@ export class SectorMigration {
     // Adopt these first. They are the oldest, and other nodes' copies do not record what their turns already sent.
     for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
     gateway.moved(sector);
-    dispatcher.nudge();
+    thread.nudge();
     await started;
   }
 
   /** Journals the cut's durable messages before the lease points other nodes at this node's journal. */
   async #promise(sector: number, tenure: Tenure): Promise<void> {
-    const { gateway, dispatcher } = this.#ports;
+    const { gateway, thread } = this.#ports;
     while (tenure.holds() && !gateway.promise(sector)) {
-      dispatcher.nudge();
+      thread.nudge();
       await this.#wait(LOOK_MS);
     }
     await gateway.durable?.written();
@@ -154,7 +154,7 @@ export class SectorMigration {
     await this.#quiet(sector, drainMs);
     const states = await this.lastStates(sector);
     await keep?.(states);
-    map.letPass(sector, this.#ports.dispatcher.ports.clock.nowMs());
+    map.letPass(sector, this.#ports.thread.ports.clock.nowMs());
     await this.#orderAll(sector, "move-out", "none");
     rows.setLeaving(sector, false);
     // The sector has come back in the meantime.
@@ -176,7 +176,7 @@ export class SectorMigration {
   }
 
   async #states(sector: number, isLast: boolean): Promise<readonly StateChunk[]> {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     const { clustersPerSector, agentsPerCluster } = topology;
     const first = sector * clustersPerSector;
     const chunks = Array.from({ length: clustersPerSector }, async (_, i) => {
@@ -190,8 +190,8 @@ export class SectorMigration {
 
   /** Splits the range in halves if it is too large for one message. Omits a final state that is too large alone. */
   async #statesOf(from: number, to: number, isLast: boolean): Promise<StateChunk[]> {
-    const { dispatcher, requests } = this.#ports;
-    const { topology } = dispatcher.view;
+    const { thread, requests } = this.#ports;
+    const { topology } = thread.view;
     const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
     try {
       const request = { verb: "states", from, to, isLast } as const;
@@ -208,7 +208,7 @@ export class SectorMigration {
         return [...first, ...(await this.#statesOf(middle, to, isLast))];
       }
       if (!isLast) throw error;
-      dispatcher.ports.log.warn({ agent: from, error: String(error) }, "a state does not move");
+      thread.ports.log.warn({ agent: from, error: String(error) }, "a state does not move");
       return [];
     }
   }
@@ -220,9 +220,9 @@ export class SectorMigration {
   }
 
   async #adoptOne(chunk: StateChunk, tenure: Tenure): Promise<boolean> {
-    const { dispatcher, requests } = this.#ports;
-    const { log } = dispatcher.ports;
-    const { topology } = dispatcher.view;
+    const { thread, requests } = this.#ports;
+    const { log } = thread.ports;
+    const { topology } = thread.view;
     const { from, to, states } = chunk;
     const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
     // Double the timeout each time, because unread requests stay in the worker's lane.
@@ -247,8 +247,8 @@ export class SectorMigration {
   }
 
   async #quiet(sector: number, drainMs: number): Promise<void> {
-    const { dispatcher } = this.#ports;
-    const { clock } = dispatcher.ports;
+    const { thread } = this.#ports;
+    const { clock } = thread.ports;
     const endMs = clock.nowMs() + drainMs;
     for (let looks = 0; looks < LOOKS && clock.nowMs() < endMs; ) {
       looks = this.#isIdle(sector) ? looks + 1 : 0;
@@ -257,8 +257,8 @@ export class SectorMigration {
   }
 
   #isIdle(sector: number): boolean {
-    const { dispatcher, map } = this.#ports;
-    const { view, plan } = dispatcher;
+    const { thread, map } = this.#ports;
+    const { view, plan } = thread;
     const { queueDepth, currentSinceMs } = view.registry;
     const { marks } = view.routes;
     const { agentsPerSector } = view.topology;
@@ -280,8 +280,8 @@ export class SectorMigration {
     order: "move-in" | "move-out",
     states: "own" | "cut" | "given" | "none",
   ): Promise<void> {
-    const { dispatcher, requests } = this.#ports;
-    const { topology } = dispatcher.view;
+    const { thread, requests } = this.#ports;
+    const { topology } = thread.view;
     const { clustersPerSector, agentsPerCluster } = topology;
     const first = sector * clustersPerSector;
     const move = async (cluster: number): Promise<void> => {

@@ -1,9 +1,9 @@
+import type { Hooks, JournalHooks } from "../../actors/hooks.ts";
 import { PayloadTooLargeError } from "../../api/actor/errors.ts";
 import type { CutClasses } from "../../api/mesh/cut.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { OperationPlan } from "./operation-plan.ts";
 
 /** The journal record of an operation: what is needed to resume it after a crash of the process. */
@@ -59,12 +59,14 @@ type Encoded = Omit<JournaledOperation, "agents"> & { readonly map: Uint8Array }
  * agents' effects are on disk, and resumed if the process died in between.
  */
 export class OperationJournal {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
   readonly #mesh: OperationRecovery;
   readonly #codec = PayloadCodec.forwarding();
 
-  constructor(dispatcher: Dispatcher, mesh: OperationRecovery) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal">, mesh: OperationRecovery) {
+    this.#thread = thread;
+    this.#hooks = hooks;
     this.#mesh = mesh;
   }
 
@@ -73,20 +75,20 @@ export class OperationJournal {
    * payload is too large.
    */
   open(operation: JournaledOperation): boolean {
-    const { fault } = this.#thread;
+    const { fault } = this.#journal;
     if (fault !== undefined) throw fault;
     const { agents, ...rest } = operation;
-    const map = new Uint8Array(Math.ceil(this.#dispatcher.view.topology.agents / 8));
+    const map = new Uint8Array(Math.ceil(this.#thread.view.topology.agents / 8));
     for (const agent of agents) map[agent >>> 3] |= 1 << (agent & 7);
     // Store the payload as its agents get it, whichever value mode the next process has.
-    const { codec } = this.#dispatcher;
+    const { codec } = this.#thread;
     const payload = codec.decodeOwn(codec.encodeKeyed(rest.plan.payload, "payload"));
     const plan = { ...rest.plan, payload };
     const length = this.#codec.encode({ ...rest, plan, map } satisfies Encoded);
-    if (this.#thread.opened(operation.operation, this.#codec.bytes.subarray(0, length)))
+    if (this.#journal.opened(operation.operation, this.#codec.bytes.subarray(0, length)))
       return true;
     // An oversized payload may never fit, so fail instead of letting the caller retry.
-    const { maxPayloadBytes } = this.#dispatcher.plan;
+    const { maxPayloadBytes } = this.#thread.plan;
     const bytes = this.#codec.encode(payload);
     if (bytes > maxPayloadBytes) throw new PayloadTooLargeError(bytes, maxPayloadBytes);
     return false;
@@ -94,8 +96,8 @@ export class OperationJournal {
 
   /** Closes an operation without a flush: it did not begin, or is no longer needed. */
   forget(operation: number): void {
-    this.#thread.closed(operation);
-    this.#dispatcher.nudge();
+    this.#journal.closed(operation);
+    this.#thread.nudge();
   }
 
   /** Resolves when all outcomes of operations so far are on disk; rejects if the write fails. */
@@ -114,7 +116,7 @@ export class OperationJournal {
    * further phases remain.
    */
   goOn(nowMs: number, run: (operation: UnfinishedOperation) => Promise<unknown>): void {
-    const { log } = this.#dispatcher.ports;
+    const { log } = this.#thread.ports;
     const unfinished = this.#unfinished(nowMs);
     this.#mesh.resumed(unfinished.length);
     for (const operation of unfinished) {
@@ -154,7 +156,7 @@ export class OperationJournal {
   }
 
   /** Main's own part of the journal. */
-  get #thread(): ThreadJournal {
-    return this.#dispatcher.journal as ThreadJournal;
+  get #journal(): JournalHooks {
+    return this.#hooks.journal as JournalHooks;
   }
 }

@@ -1,3 +1,4 @@
+import type { Spans } from "../../actors/messaging/spans.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Random } from "../../api/actor/ports.ts";
 import type { CutClasses, CutGather } from "../../api/mesh/cut.ts";
@@ -77,6 +78,7 @@ const PARALLEL_QUORUM = 0.9;
 
 /** Dependencies of {@link Orchestrator}. */
 export interface OrchestratorPorts extends TurnPorts {
+  readonly spans: Spans;
   readonly forecasts: Forecasts;
   readonly random: Random;
   /** Bits of these capabilities, low and high word. */
@@ -116,7 +118,7 @@ export class Orchestrator {
 
   /** Sends to every selected agent as soon as possible, and counts the outcomes. */
   broadcast(message: unknown, options: BroadcastOptions = {}): Promise<BroadcastResult> {
-    const { gathers, dispatcher, selector } = this.#ports;
+    const { gathers, thread, selector } = this.#ports;
     return new Promise((resolve, reject) => {
       const nowMs = this.#now();
       options.signal?.throwIfAborted();
@@ -131,15 +133,15 @@ export class Orchestrator {
         const { ready, conflict } = ended.counts;
         const { addressed } = ended;
         const skipped = ended.leftOut + ended.counts.skipped;
-        const elapsedMs = dispatcher.ports.clock.nowMs() - nowMs;
+        const elapsedMs = thread.ports.clock.nowMs() - nowMs;
         const transit = addressed - ready - conflict;
         if (end !== "mesh-stopped") {
           this.#ports.ended(ended);
           this.#ports.scoreAnswers("broadcast", { addressed, ready, conflict, skipped }, elapsedMs);
         }
         const selected = addressed + skipped;
-        const skippedBy = skippedByOf(ended, skippedBySectors(dispatcher.view, ended));
-        const refusals = refusalsOf([ended], dispatcher.view.topology);
+        const skippedBy = skippedByOf(ended, skippedBySectors(thread.view, ended));
+        const refusals = refusalsOf([ended], thread.view.topology);
         const counts = { selected, addressed, ready, conflict, transit, skipped, skippedBy };
         resolve({ ...counts, refused: refusals.length, refusals, elapsedMs });
       };
@@ -193,7 +195,7 @@ export class Orchestrator {
   }
 
   async #cascadeByPriority(asked: Attempt, peopleMs: number | undefined): Promise<CascadeResult> {
-    const { registry, routes } = this.#ports.dispatcher.view;
+    const { registry, routes } = this.#ports.thread.view;
     const whole = { ...asked, turn: { expiresMs: this.#now() + asked.plan.ttlMs } };
     const people = askPeople(whole, peopleMs, registry, this.#attempted);
     const turns = new PriorityPhases(this.#ports, this.#attempted, whole, routes.mode);
@@ -215,8 +217,8 @@ export class Orchestrator {
       conclude(ended);
       return;
     }
-    const { selector, dispatcher } = this.#ports;
-    const { registry } = dispatcher.view;
+    const { selector, thread } = this.#ports;
+    const { registry } = thread.view;
     const whole = wholeAfter(attempt, next, selector);
     const turns = new PriorityPhases(this.#ports, this.#attempted, whole, FULL, last);
     const all = await turns.all((take) => cascadeByClass(whole, registry, take, next.from, ended));
@@ -235,16 +237,15 @@ export class Orchestrator {
       ended,
       phases,
       people,
-      this.#ports.dispatcher.view.topology,
+      this.#ports.thread.view.topology,
       unphased,
     );
   }
 
   #now(): number {
-    const { dispatcher, isRunning } = this.#ports;
+    const { thread, isRunning } = this.#ports;
     if (!isRunning()) throw new MeshStoppedError();
-    const nowMs = dispatcher.ports.clock.nowMs();
-    dispatcher.nowMs = nowMs;
+    const nowMs = thread.refreshClock();
     return nowMs;
   }
 
@@ -279,10 +280,10 @@ export class Orchestrator {
     shiftMs: number,
   ): Promise<GatherResult> {
     this.#now();
-    const { dispatcher, capabilityBits, journal } = this.#ports;
+    const { thread, capabilityBits, journal } = this.#ports;
     const { attempt, plan } = readCarried(carried, shares, {
-      codec: dispatcher.codec,
-      agentsPerSector: dispatcher.view.topology.agentsPerSector,
+      codec: thread.codec,
+      agentsPerSector: thread.view.topology.agentsPerSector,
       capabilityBits,
       shiftMs,
     });
@@ -347,10 +348,10 @@ export class Orchestrator {
     gatherPlan: GatherPlan,
     shares: ReadonlyMap<number, SectorShare>,
   ): Promise<Ended> {
-    const { gathers, dispatcher, later } = this.#ports;
+    const { gathers, thread, later } = this.#ports;
     const { settings } = attempt;
     const startedMs = gatherPlan.createdMs;
-    const { view } = dispatcher;
+    const { view } = thread;
     const leftOut = this.#leftOut(attempt);
     return new Promise<Ended>((resolve, reject) => {
       let quorumMs: number | undefined;
@@ -378,7 +379,7 @@ export class Orchestrator {
         look();
         const isNobody = end !== "gate-failed" && ended.addressed === 0;
         if (end !== "gate-failed" && !isNobody) this.#heard(attempt, ended);
-        const endedMs = dispatcher.ports.clock.nowMs();
+        const endedMs = thread.ports.clock.nowMs();
         const { confirmed, openedMs } = gathers.gateOf(ended);
         const resume: Ended["resume"] = (options, isLater) =>
           this.#resume(attempt, ended, options, isLater);
@@ -409,7 +410,7 @@ export class Orchestrator {
       settings.signal?.addEventListener("abort", abort, { once: true });
       // An event loop timer is enough here, rather than the wheel: the timeout concerns only this thread.
       const fail = (): unknown => gathers.failGate(gather);
-      if (attempt.isWave) callOffTier = limitSectorTier(dispatcher.plan, later, fail);
+      if (attempt.isWave) callOffTier = limitSectorTier(thread.plan, later, fail);
     });
   }
 
@@ -436,7 +437,7 @@ export class Orchestrator {
   #quorumSince(gather: Gather, settings: GatherSettings, startedMs: number): number | undefined {
     const { ready, conflict } = gather.counts;
     const { addressed, plan } = gather;
-    const nowMs = this.#ports.dispatcher.nowMs;
+    const nowMs = this.#ports.thread.nowMs;
     const { requiredReadyRate, maxConflictRate } = settings.thresholds;
     if (nowMs < plan.arrivalMs || addressed === 0) return undefined;
     if (ready < requiredReadyRate * addressed || conflict > maxConflictRate * addressed)
@@ -455,7 +456,7 @@ export class Orchestrator {
     const messageId =
       attempt.root?.messageId ?? `${Math.floor(nowMs).toString(36)}-${this.#tag}-${operation}`;
     const ttlMs = deadlineMs - nowMs;
-    const context = this.#ports.dispatcher.spans.telemetry?.activeBytes();
+    const context = this.#ports.spans.telemetry?.activeBytes();
     const [requiresLow, requiresHigh] = this.#ports.capabilityBits(plan.requiresCapabilities);
     return {
       payload: plan.payload,
@@ -478,7 +479,7 @@ export class Orchestrator {
 
   /** The reasons are read once: routes may change while an attempt waits for the journal. */
   #leftOut(attempt: Attempt): readonly Skip[] {
-    const skips = this.#skips.get(attempt) ?? unroutable(this.#ports.dispatcher.view, attempt.shut);
+    const skips = this.#skips.get(attempt) ?? unroutable(this.#ports.thread.view, attempt.shut);
     this.#skips.set(attempt, skips);
     return skips;
   }
@@ -503,7 +504,7 @@ export class Orchestrator {
 
   /** The error for an attempt that was sent to no agent. */
   #nobody(attempt: Attempt, { plan }: Gather, skippedBy: SkipCounts): MeshError {
-    const nowMs = this.#ports.dispatcher.ports.clock.nowMs();
+    const nowMs = this.#ports.thread.ports.clock.nowMs();
     const { refusal } = attempt.turn ?? {};
     if (refusal !== undefined) return refusal;
     const isTooLate = (skippedBy.insufficient_lead_time ?? skippedBy.expired) !== undefined;
@@ -522,8 +523,8 @@ export class Orchestrator {
     options: ResumeOptions = {},
     isLater = false,
   ): Promise<Ended> {
-    const { dispatcher, selector, admit } = this.#ports;
-    const { spans, view } = dispatcher;
+    const { thread, spans, selector, admit } = this.#ports;
+    const { view } = thread;
     const { settings, plan } = attempt;
     const bits = selector.bitsFor(settings.select, plan.requiresCapabilities);
     const isRoutable = (agent: number): boolean => selector.isRoutable(agent, bits);

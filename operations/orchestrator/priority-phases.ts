@@ -1,6 +1,6 @@
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { Ended } from "./ended.ts";
 import type { Attempt, AttemptRequest } from "./operation-attempt.ts";
 import type { OperationJournal } from "./operation-journal.ts";
@@ -16,7 +16,7 @@ export type Run = (attempt: Attempt) => Promise<Ended>;
 
 /** Dependencies of {@link PriorityPhases}. */
 export interface TurnPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
   readonly gathers: ScatterGather;
   readonly selector: Selector;
   readonly later: Scheduler;
@@ -68,8 +68,8 @@ export class PriorityPhases {
   }
 
   async #take(attempt: Attempt): Promise<Ended> {
-    const { dispatcher, standsStill, later } = this.#ports;
-    const { routes } = dispatcher.view;
+    const { thread, standsStill, later } = this.#ports;
+    const { routes } = thread.view;
     while (standsStill() || routes.mode !== this.#mode) {
       attempt.settings.signal?.throwIfAborted();
       if (standsStill()) await new Promise<void>((resolve) => void later(LOOK_MS, resolve));
@@ -87,9 +87,9 @@ export class PriorityPhases {
 
   /** Requests admission again after a mode change. The new mode may delay the phase or require approval. */
   async #ask(): Promise<void> {
-    const { dispatcher, admit } = this.#ports;
+    const { thread, admit } = this.#ports;
     const { agents, plan, settings } = this.#whole;
-    const { routes } = dispatcher.view;
+    const { routes } = thread.view;
     const { signal } = settings;
     const { priority } = plan;
     const wish = { operation: "cascade", agents: () => agents.length, priority, signal } as const;
@@ -108,8 +108,8 @@ export class PriorityPhases {
 
   /** Splits the agents by the current routes: a breaker may have opened or closed since the cascade began. */
   #routed({ agents, shut, plan, settings }: Attempt): Pick<Attempt, "agents" | "shut"> {
-    const { selector, dispatcher } = this.#ports;
-    if (dispatcher.view.routes.isClear) return { agents, shut };
+    const { selector, thread } = this.#ports;
+    if (thread.view.routes.isClear) return { agents, shut };
     const all = new Int32Array(agents.length + shut.length);
     all.set(agents);
     all.set(shut, agents.length);
@@ -127,7 +127,7 @@ export class PriorityPhases {
   ): MeshError | undefined {
     if (agents.length === 0)
       return new MeshError("MESH_NOBODY", `traffic is blocked to all ${shut.length} agents`);
-    if (this.#ports.dispatcher.ports.clock.nowMs() < expiresMs) return undefined;
+    if (this.#ports.thread.ports.clock.nowMs() < expiresMs) return undefined;
     return new MeshError("MESH_NOBODY_IN_TIME", "ttlMs: it expired before their turn");
   }
 

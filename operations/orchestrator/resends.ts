@@ -1,7 +1,7 @@
 import { digestOf, hexOf } from "../../actors/messaging/shared-payloads.ts";
 import { setNewest } from "../../coordination/bounded-map.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
 import type { ScatterGather } from "./scatter-gather.ts";
 
@@ -23,14 +23,14 @@ interface Damaged {
  * changed since, or it is corrupted twice.
  */
 export class Resends {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
   readonly #gathers: ScatterGather;
   readonly #damaged = new Map<number, Damaged>();
   /** Operation numbers of resends: a payload that is corrupted twice is not sent a third time. */
   readonly #attempts = new Set<number>();
 
-  constructor(dispatcher: Dispatcher, gathers: ScatterGather) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, gathers: ScatterGather) {
+    this.#thread = thread;
     this.#gathers = gathers;
   }
 
@@ -48,7 +48,7 @@ export class Resends {
     if (damaged === undefined) return Promise.resolve({ kind: "forgotten" });
     const known = damaged.sent.get(agent);
     if (known !== undefined) return known;
-    const { nowMs } = this.#dispatcher.ports.clock;
+    const { nowMs } = this.#thread.ports.clock;
     if (damaged.gather.plan.deadlineMs <= nowMs()) return Promise.resolve({ kind: "over" });
     const hash = this.#hashOf(damaged.gather.plan);
     if (hash !== promised.toLowerCase()) return Promise.resolve({ kind: "changed", hash });
@@ -64,7 +64,7 @@ export class Resends {
   }
 
   #hashOf({ payload, facts }: GatherPlan): string {
-    const { codec } = this.#dispatcher;
+    const { codec } = this.#thread;
     const length = codec.encode([payload, facts]);
     return hexOf(digestOf(codec.bytes.subarray(0, length)));
   }
@@ -82,7 +82,7 @@ export class Resends {
         onEnd: () => resolve(),
       });
     });
-    const { agentsPerSector } = this.#dispatcher.view.topology;
+    const { agentsPerSector } = this.#thread.view.topology;
     for (const each of agents) {
       const sector = Math.floor(each / agentsPerSector);
       const share = shares.get(sector) as SectorShare;

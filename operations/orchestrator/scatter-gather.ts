@@ -1,3 +1,5 @@
+import type { CellTable } from "../../actors/cell-table.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
 import { digestOf } from "../../actors/messaging/shared-payloads.ts";
 import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
 import type { CutGather } from "../../api/mesh/cut.ts";
@@ -28,7 +30,7 @@ import {
   OperationFlag,
 } from "../../mailbox/operation-frame.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { GateState } from "../../thread/wave-gate.ts";
 import { CustodyReader } from "../sector/custody-reader.ts";
 import { PendingActs } from "../sector/pending-acts.ts";
@@ -85,7 +87,8 @@ interface SectorFrame {
  * sector gets one frame with a bitmap of its addressed agents, and answers with reports.
  */
 export class ScatterGather {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #outbox: Outbox;
   readonly #gathers = new Map<number, { gather: Gather; listener: GatherListener }>();
   /** Finished cascade phases whose next phase has not begun, by the number of their first attempt. */
   readonly #before = new Map<number, { gather: Gather; about: GatherAbout }>();
@@ -98,9 +101,10 @@ export class ScatterGather {
   readonly #watchers: GatherWatcher[] = [];
   readonly #heldActs: PendingActs;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.#heldActs = new PendingActs(dispatcher);
+  constructor(thread: ThreadContext, cells: CellTable, outbox: Outbox) {
+    this.#thread = thread;
+    this.#outbox = outbox;
+    this.#heldActs = new PendingActs(thread, cells);
   }
 
   /** Reports all later operations to `watcher`. */
@@ -127,13 +131,13 @@ export class ScatterGather {
 
   /** The number of the next operation, unique in the mesh. */
   nextOperation(): number {
-    return this.#dispatcher.epoch * 2 ** 40 + ++this.#operation;
+    return this.#thread.epoch * 2 ** 40 + ++this.#operation;
   }
 
   /** Groups agents (distinct indices) by sector. Those in `ready` were READY earlier, and have yet to act. */
   sharesOf(agents: Int32Array, ready: readonly number[] = []): Map<number, SectorShare> {
     const shares = this.#addressing(agents);
-    const { agentsPerSector } = this.#dispatcher.view.topology;
+    const { agentsPerSector } = this.#thread.view.topology;
     for (const agent of ready) {
       const share = shares.get(Math.floor(agent / agentsPerSector));
       share?.note(ProgressMap.DONE, agent % agentsPerSector);
@@ -143,7 +147,7 @@ export class ScatterGather {
   }
 
   #addressing(agents: Int32Array): Map<number, SectorShare> {
-    const { agentsPerSector, sectors, agents: all } = this.#dispatcher.view.topology;
+    const { agentsPerSector, sectors, agents: all } = this.#thread.view.topology;
     const shares = new Map<number, SectorShare>();
     if (agents.length === all) {
       for (let sector = 0; sector < sectors; sector++) {
@@ -175,11 +179,11 @@ export class ScatterGather {
     shares: ReadonlyMap<number, SectorShare>,
     listener: GatherListener,
   ): Gather {
-    const { wheel, view } = this.#dispatcher;
+    const { wheel, view } = this.#thread;
     const held = this.#hold([plan.payload, plan.facts], operation);
     const gate = view.gates.take(operation, plan.threshold);
     if (gate < 0) {
-      this.#dispatcher.giveBack(held.slot);
+      this.#thread.giveBack(held.slot);
       throw new MeshError("MESH_TOO_MANY_OPERATIONS", "too many operations are running at once");
     }
     const wantsValues = (plan.flags & OperationFlag.ANSWERS) !== 0;
@@ -193,10 +197,10 @@ export class ScatterGather {
     for (const watcher of this.#watchers) watcher.began(gather);
     this.relay?.began(gather, listener.about);
     this.#sendWaiting();
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
     // All agents were skipped or had reported earlier. End in a later tick: the caller has no `gather` yet.
     if (gather.complete)
-      wheel.schedule(this.#dispatcher.nowMs, { onTimer: () => this.#reportedAll(gather) }, 0);
+      wheel.schedule(this.#thread.nowMs, { onTimer: () => this.#reportedAll(gather) }, 0);
     return gather;
   }
 
@@ -212,7 +216,7 @@ export class ScatterGather {
 
   /** For a cut: running operations that may still reach agents, and finished phases that others will follow. */
   carried(): CutGather[] {
-    const { view, codec } = this.#dispatcher;
+    const { view, codec } = this.#thread;
     const { words, bytes } = view.custody;
     const before = Array.from(this.#before.values(), ({ gather, about }) => {
       const length = codec.encode([gather.plan.payload, gather.plan.facts]);
@@ -235,7 +239,7 @@ export class ScatterGather {
     message: readonly [payload: unknown, facts: unknown],
     operation: number,
   ): { slot: number; digest: Int32Array } {
-    const { codec, view, plan } = this.#dispatcher;
+    const { codec, view, plan } = this.#thread;
     const { custody } = view;
     codec.check(message[0], "payload");
     const length = codec.encode(message);
@@ -256,7 +260,7 @@ export class ScatterGather {
 
   /** Sends waiting frames, in order for each lane. A frame whose lane is full keeps waiting until its deadline. */
   #sendWaiting(): void {
-    const { view, wheel, nowMs } = this.#dispatcher;
+    const { view, wheel, nowMs } = this.#thread;
     const full = new Set<number>();
     const kept: SectorFrame[] = [];
     const waiting = this.#waiting;
@@ -290,12 +294,12 @@ export class ScatterGather {
     share.beginElsewhere();
     this.#waiting.push({ gather, share });
     this.#sendWaiting();
-    this.#dispatcher.nudge();
+    this.#thread.nudge();
   }
 
   /** False if the lane is full. */
   #send(gather: Gather, share: SectorShare, thread: number): boolean {
-    const { view, outbox, ledger } = this.#dispatcher;
+    const { view, counters } = this.#thread;
     const { topology, custody } = view;
     const { plan } = gather;
     const plain = operationBytes(topology.agentsPerSector);
@@ -312,7 +316,7 @@ export class ScatterGather {
       target: coordinatorOf(topology, share.sector),
       source: topology.orchestrator,
       operation: gather.operation,
-      sequence: outbox.nextSequence(),
+      sequence: this.#outbox.nextSequence(),
       createdMs: plan.createdMs,
       deadlineMs: plan.deadlineMs,
       release: plan.arrivalMs,
@@ -332,8 +336,8 @@ export class ScatterGather {
     words.set(share.map, word + OPERATION_MAP);
     if (share.carried) words.set(share.maps, word + (plain >>> 2));
     share.sent = true;
-    ledger.counts[Count.SENT]++;
-    outbox.dirty = true;
+    counters.counts[Count.SENT]++;
+    this.#thread.dirty = true;
     return true;
   }
 
@@ -341,12 +345,12 @@ export class ScatterGather {
   onReport(ring: FrameMemory, word: number): void {
     const entry = this.#gathers.get(ring.doubles[(word >>> 1) + FRAME_OPERATION_F64]);
     if (entry === undefined) return;
-    const { view } = this.#dispatcher;
+    const { view } = this.#thread;
     const { topology } = view;
     const sector = ring.words[word + FRAME_SOURCE] - coordinatorOf(topology, 0);
     const { gather, listener } = entry;
     listener.onFrame?.(sector, ring, word);
-    if (!gather.report(sector, ring, word, this.#dispatcher.thisMoment())) return;
+    if (!gather.report(sector, ring, word, this.#thread.refreshClock())) return;
     listener.onReport?.(gather);
     if (gather.complete) this.#reportedAll(gather);
   }
@@ -362,7 +366,7 @@ export class ScatterGather {
   }
 
   #reportedAll(gather: Gather): void {
-    const { gates } = this.#dispatcher.view;
+    const { gates } = this.#thread.view;
     const failed = gates.state(gather.gate, gather.operation) === GateState.FAILED;
     this.end(gather, failed ? "gate-failed" : "reported");
   }
@@ -376,7 +380,7 @@ export class ScatterGather {
 
   /** Gives up waiting for sectors to confirm; false when enough have. */
   failGate(gather: Gather): boolean {
-    const { gates, lanes } = this.#dispatcher.view;
+    const { gates, lanes } = this.#thread.view;
     if (!this.#gathers.has(gather.operation) || !gates.fail(gather.gate)) return false;
     lanes.wakeAll();
     return true;
@@ -384,7 +388,7 @@ export class ScatterGather {
 
   /** When enough sectors had confirmed, ms of the mesh clock, and how many have confirmed. */
   gateOf(gather: Gather): { readonly openedMs: number; readonly confirmed: number } {
-    const { gates } = this.#dispatcher.view;
+    const { gates } = this.#thread.view;
     return { openedMs: gates.openedMs(gather.gate), confirmed: gates.confirmed(gather.gate) };
   }
 
@@ -393,7 +397,7 @@ export class ScatterGather {
     const entry = this.#gathers.get(gather.operation);
     if (entry === undefined) return;
     this.#gathers.delete(gather.operation);
-    const { wheel, view } = this.#dispatcher;
+    const { wheel, view } = this.#thread;
     wheel.cancel(gather.timer);
     if (end !== "reported") {
       view.gates.cancel(gather.gate);
@@ -407,12 +411,12 @@ export class ScatterGather {
     if (isFollowed) this.#before.set(gather.plan.root ?? gather.operation, { gather, about });
     entry.listener.onEnd(gather, end);
     view.gates.release(gather.gate);
-    this.#dispatcher.giveBack(gather.payload);
+    this.#thread.giveBack(gather.payload);
   }
 
   /** Reads progress from custody for sectors that have not reported because their threads hang or are down. */
   #standIn(gather: Gather): void {
-    const { view, plan } = this.#dispatcher;
+    const { view, plan } = this.#thread;
     const silent = new Set<number>();
     for (const share of gather.shares.values())
       if (!share.final) silent.add(view.placement[coordinatorOf(view.topology, share.sector)]);
@@ -425,8 +429,7 @@ export class ScatterGather {
 
   /** Cancels operations whose T has not come; their callers get `reason`. */
   callOff(reason: Error): void {
-    const nowMs = this.#dispatcher.ports.clock.nowMs();
-    this.#dispatcher.nowMs = nowMs;
+    const nowMs = this.#thread.refreshClock();
     for (const { gather } of [...this.#gathers.values()]) {
       // A part of another node's operation ends when that operation does.
       if (gather.plan.arrivalMs <= nowMs || gather.plan.isPart === true) continue;

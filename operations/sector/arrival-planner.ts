@@ -1,3 +1,8 @@
+import type { CellTable } from "../../actors/cell-table.ts";
+import type { TurnTimings } from "../../actors/hooks.ts";
+import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
+import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
+import type { TurnRunner } from "../../actors/turn-runner.ts";
 import { proportionOf, weightOf } from "../../api/actor/behavior.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
@@ -31,7 +36,7 @@ import {
   ROW_READY_ERROR,
   ROW_RELEASE_ERROR,
 } from "../../mailbox/operation-frame.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import { longestStallMs } from "../../thread/stalls.ts";
 import type { SectorOperation } from "./sector-operation.ts";
@@ -160,12 +165,25 @@ export function queuedWork(
   return messages * Math.min(1, registry.processingMs[agent] / Math.max(usualMs, 1e-3));
 }
 
+/** The collaborators of {@link ArrivalPlanner}. */
+export interface ArrivalPlannerParts {
+  readonly thread: ThreadContext;
+  readonly cells: CellTable;
+  readonly payloads: SharedPayloads;
+  readonly payloadReader: PayloadReader;
+  readonly turnRunner: TurnRunner;
+}
+
 /**
  * Plans and learns the arrivals of a thread's agents: predicts each one's lead time before an operation, and feeds the
  * observed delay back afterwards.
  */
-export class ArrivalPlanner {
-  readonly #dispatcher: Dispatcher;
+export class ArrivalPlanner implements TurnTimings {
+  readonly #thread: ThreadContext;
+  readonly #cells: CellTable;
+  readonly #payloads: SharedPayloads;
+  readonly #payloadReader: PayloadReader;
+  readonly #turnRunner: TurnRunner;
   readonly #load: Load = { tMs: 0, weight: 1, queuedWork: 0 };
   readonly #observation: Observation = { tMs: 0, weight: 1, queuedWork: 0, delayMs: 0 };
   readonly #calendar = new ReleaseCalendar(RELEASES_PER_MS);
@@ -176,14 +194,18 @@ export class ArrivalPlanner {
   #firstAgent = 0;
   #lastAgent = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.selfReported = new SelfReportedTiming(dispatcher);
+  constructor({ thread, cells, payloads, payloadReader, turnRunner }: ArrivalPlannerParts) {
+    this.#thread = thread;
+    this.#cells = cells;
+    this.#payloads = payloads;
+    this.#payloadReader = payloadReader;
+    this.#turnRunner = turnRunner;
+    this.selfReported = new SelfReportedTiming(thread, this);
   }
 
   /** Opens the estimates of this thread's agents, including what an earlier incarnation learned. */
   begin(): void {
-    const { plan, view } = this.#dispatcher;
+    const { plan, view } = this.#thread;
     const { predictor, from, to } = openPredictor(plan, view, view.thread);
     this.#predictor = predictor;
     this.#firstAgent = from;
@@ -206,7 +228,7 @@ export class ArrivalPlanner {
     if (part.loads !== undefined) part.loads[bit] = load.queuedWork;
     const ownMs = this.#predict(agent, part.readyBy, load);
     const leadMs = ownMs + this.#allowance.ms;
-    const { nowMs, view } = this.#dispatcher;
+    const { nowMs, view } = this.#thread;
     part.row(bit, ROW_PROCESSING, view.registry.processingMs[agent]);
     part.row(bit, ROW_LEAD, leadMs);
     const availableMs = part.arrivalMs - part.createdMs;
@@ -229,7 +251,7 @@ export class ArrivalPlanner {
   }
 
   #isTried(agent: number, q: number, leadMs: number, availableMs: number): boolean {
-    const { registry } = this.#dispatcher.view;
+    const { registry } = this.#thread.view;
     const predictor = this.#predictor as Predictor;
     const index = agent - this.#firstAgent;
     return (
@@ -250,7 +272,7 @@ export class ArrivalPlanner {
   /** Records an arrival: the agent is READY or in CONFLICT. */
   arrived(part: SectorOperation, bit: number, nowMs: number): void {
     part.row(bit, ROW_READY_ERROR, nowMs - (part.arrivalMs || part.createdMs));
-    if (part.arrivalMs > 0) this.#learn(part, bit, nowMs, this.#dispatcher.turns.times.lastMs);
+    if (part.arrivalMs > 0) this.#learn(part, bit, nowMs, this.#turnRunner.times.lastMs);
   }
 
   /** The agent ran out of time, with or without a turn. The elapsed time is learned as a lower bound. */
@@ -282,7 +304,7 @@ export class ArrivalPlanner {
     const sentMs = part.arrivalMs - part.at(bit, ROW_LEAD) + releaseError;
     const agent = part.firstAgent + bit;
     const queuedWork = part.loads?.[bit] ?? 0;
-    const { threadDoubles } = this.#dispatcher.view;
+    const { threadDoubles } = this.#thread.view;
     const isAlone = turnMs !== undefined && queuedWork === 0;
     const waitedMs = isAlone
       ? nowMs - sentMs - turnMs
@@ -296,18 +318,17 @@ export class ArrivalPlanner {
    * a sample as an operation.
    */
   answered(agent: number, slot: number, sinceMs: number): void {
-    const { view, nowMs } = this.#dispatcher;
+    const { view, nowMs } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     if (frameKind(words[at + FRAME_TYPE]) !== FrameKind.ASK) return;
     if (words[at + FRAME_SOURCE] !== view.topology.orchestrator) return;
     const createdMs = doubles[(at >>> 1) + FRAME_CREATED_F64];
     if (sinceMs - createdMs >= WAITED_MS) return;
-    const behavior = this.#dispatcher.agents.cellOf(agent)?.behavior;
+    const behavior = this.#cells.cellOf(agent)?.behavior;
     // The turn no longer has the message, so decode it again, but only if the behavior weighs messages.
-    const message =
-      behavior?.weigh && this.#dispatcher.inbox.decodeAt(words, view.custody.bytes, at);
-    const waitedMs = nowMs - createdMs - this.#dispatcher.turns.times.lastMs;
+    const message = behavior?.weigh && this.#payloadReader.decodeAt(words, view.custody.bytes, at);
+    const waitedMs = nowMs - createdMs - this.#turnRunner.times.lastMs;
     this.selfReported.seen(agent, "ask", nowMs - createdMs);
     this.observe(agent, nowMs - createdMs, weightOf(behavior, message), 0, waitedMs);
   }
@@ -315,12 +336,15 @@ export class ArrivalPlanner {
   /** The payload's weight for this agent: the caller's value, else that of the behavior's `weigh`. */
   #weightAt(part: SectorOperation, agent: number): number {
     if (part.weight !== 1) return part.weight;
-    const { agents, payloads, view } = this.#dispatcher;
-    const behavior = agents.cellOf(agent)?.behavior;
+    const { view } = this.#thread;
+    const behavior = this.#cells.cellOf(agent)?.behavior;
     if (behavior?.weigh === undefined) return 1;
     let weight = part.weights.get(behavior);
     if (weight === undefined) {
-      weight = weightOf(behavior, payloads.messageAt(view.custody.words, part.slot + SLOT_FRAME));
+      weight = weightOf(
+        behavior,
+        this.#payloads.messageAt(view.custody.words, part.slot + SLOT_FRAME),
+      );
       part.weights.set(behavior, weight);
     }
     return weight;
@@ -333,12 +357,12 @@ export class ArrivalPlanner {
   observe(agent: number, delayMs: number, weight: number, queuedWork: number, waitedMs = 0): void {
     if (agent < this.#firstAgent || agent >= this.#lastAgent) return;
     const seen = this.#observation;
-    seen.tMs = this.#dispatcher.nowMs;
+    seen.tMs = this.#thread.nowMs;
     seen.weight = weight;
     seen.queuedWork = queuedWork;
     const proportion = this.#proportionAt(agent, weight);
     seen.delayMs = delayMs / proportion;
-    const { ownDelayMs } = this.#dispatcher.view.registry;
+    const { ownDelayMs } = this.#thread.view.registry;
     const ownMs = (delayMs - waitedMs) / proportion / (1 + queuedWork);
     const keptMs = ownDelayMs[agent] * OWN_DELAY_KEPT;
     ownDelayMs[agent] = ownMs > keptMs ? ownMs : keptMs;
@@ -347,9 +371,9 @@ export class ArrivalPlanner {
 
   #loadOf(part: SectorOperation, agent: number): Load {
     const load = this.#load;
-    load.tMs = this.#dispatcher.nowMs;
+    load.tMs = this.#thread.nowMs;
     load.weight = this.#weightAt(part, agent);
-    const { registry } = this.#dispatcher.view;
+    const { registry } = this.#thread.view;
     const predictor = this.#predictor;
     load.queuedWork =
       predictor === undefined
@@ -369,6 +393,6 @@ export class ArrivalPlanner {
   }
 
   #proportionAt(agent: number, weight: number): number {
-    return weight === 1 ? 1 : proportionOf(this.#dispatcher.agents.cellOf(agent)?.behavior, weight);
+    return weight === 1 ? 1 : proportionOf(this.#cells.cellOf(agent)?.behavior, weight);
   }
 }

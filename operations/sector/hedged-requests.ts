@@ -1,4 +1,6 @@
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { CellTable } from "../../actors/cell-table.ts";
+import type { TurnRunner } from "../../actors/turn-runner.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { SectorCoordinator } from "./sector-coordinator.ts";
 import type { SectorOperation, StandIn } from "./sector-operation.ts";
@@ -12,23 +14,32 @@ const LOOK_MS = 10;
  * the hedging agent also acts, immediately.
  */
 export class HedgedRequests implements TimerTarget {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #cells: CellTable;
+  readonly #turnRunner: TurnRunner;
   readonly #operations: SectorCoordinator;
 
-  constructor(dispatcher: Dispatcher, operations: SectorCoordinator) {
-    this.#dispatcher = dispatcher;
+  constructor(
+    thread: ThreadContext,
+    cells: CellTable,
+    turnRunner: TurnRunner,
+    operations: SectorCoordinator,
+  ) {
+    this.#thread = thread;
+    this.#cells = cells;
+    this.#turnRunner = turnRunner;
     this.#operations = operations;
   }
 
   /** Starts checking `part` for stragglers. */
   begin(part: SectorOperation): void {
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     if (part.open > 0 && !part.closed)
       part.standInTimer = wheel.schedule(nowMs + LOOK_MS, this, part.slot);
   }
 
   end(part: SectorOperation): void {
-    if (part.standInTimer !== 0) this.#dispatcher.wheel.cancel(part.standInTimer);
+    if (part.standInTimer !== 0) this.#thread.wheel.cancel(part.standInTimer);
     part.standInTimer = 0;
   }
 
@@ -50,7 +61,7 @@ export class HedgedRequests implements TimerTarget {
   act(part: SectorOperation, peer: number, standIn: StandIn): boolean {
     const agent = part.firstAgent + peer;
     if (standIn.acts || !part.holds) return false;
-    if (this.#dispatcher.agents.cellOf(agent)?.behavior.act === undefined) return false;
+    if (this.#cells.cellOf(agent)?.behavior.act === undefined) return false;
     standIn.acts = true;
     this.#operations.enqueue(part, agent, 3);
     return true;
@@ -58,7 +69,7 @@ export class HedgedRequests implements TimerTarget {
 
   /** Bit of an agent that can hedge for agent `bit`; −1 if its cluster has none. */
   #idlePeer(part: SectorOperation, bit: number): number {
-    const { view, mailboxes, turns } = this.#dispatcher;
+    const { view, mailboxes } = this.#thread;
     const { registry, topology, routes } = view;
     const { agentsPerCluster } = topology;
     const from = Math.floor(bit / agentsPerCluster) * agentsPerCluster;
@@ -70,7 +81,7 @@ export class HedgedRequests implements TimerTarget {
         (!part.holds || !part.progress.isHolding(peer)) &&
         !part.standIns.has(peer) &&
         mailboxes.depth[agent] === 0 &&
-        !turns.isBusy(agent) &&
+        !this.#turnRunner.isBusy(agent) &&
         routes.isRoutable(agent) &&
         registry.class[agent] === registry.class[straggler] &&
         part.suits(registry, agent)

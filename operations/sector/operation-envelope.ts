@@ -1,3 +1,5 @@
+import type { Hooks } from "../../actors/hooks.ts";
+import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
 import { hexOf } from "../../actors/messaging/shared-payloads.ts";
 import type { OperationEnvelope } from "../../api/actor/context.ts";
 import type { MeshMessage, Verb } from "../../api/actor/message.ts";
@@ -10,7 +12,7 @@ import {
   ROW_LEAD,
   ROW_PROCESSING,
 } from "../../mailbox/operation-frame.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** One agent's envelope for an operation. Read it during the turn, because the frame may be freed afterwards. */
@@ -19,36 +21,52 @@ export class SectorOperationEnvelope implements OperationEnvelope {
   readonly verb: Verb;
   readonly arrivalMs: number | undefined;
   readonly acting: boolean;
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "probes">;
+  readonly #payloads: SharedPayloads;
   readonly #part: SectorOperation;
   readonly #agent: number;
 
-  constructor(dispatcher: Dispatcher, part: SectorOperation, agent: number, acting: boolean) {
-    const { custody } = dispatcher.view;
-    const facts = dispatcher.payloads.factsAt(custody.words, part.slot + SLOT_FRAME);
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "probes">,
+    payloads: SharedPayloads,
+    part: SectorOperation,
+    agent: number,
+    acting: boolean,
+  ) {
+    const { custody } = thread.view;
+    const facts = payloads.factsAt(custody.words, part.slot + SLOT_FRAME);
     this.id = facts.messageId;
     this.verb = facts.verb;
     this.arrivalMs = part.arrivalMs || undefined;
     this.acting = acting;
-    this.#dispatcher = dispatcher;
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#payloads = payloads;
     this.#part = part;
     this.#agent = agent;
   }
 
   get localArrivalMs(): number | undefined {
     if (this.arrivalMs === undefined) return undefined;
-    return this.arrivalMs + this.#dispatcher.heart.clockOffsetMs(this.#agent);
+    return this.arrivalMs + this.#hooks.probes.clockOffsetMs(this.#agent);
   }
 
   message(): MeshMessage {
-    return messageFor(this.#dispatcher, this.#part, this.#agent);
+    return messageFor(this.#thread, this.#payloads, this.#part, this.#agent);
   }
 }
 
-function messageFor(dispatcher: Dispatcher, part: SectorOperation, agent: number): MeshMessage {
-  const { custody, topology } = dispatcher.view;
+function messageFor(
+  thread: ThreadContext,
+  payloads: SharedPayloads,
+  part: SectorOperation,
+  agent: number,
+): MeshMessage {
+  const { custody, topology } = thread.view;
   const at = part.slot + SLOT_FRAME;
-  const facts = dispatcher.payloads.factsAt(custody.words, at);
+  const facts = payloads.factsAt(custody.words, at);
   const address = addressOf(topology, agent);
   const bit = agent - part.firstAgent;
   const digest = custody.words.slice(at + OPERATION_DIGEST, at + OPERATION_DIGEST + DIGEST_WORDS);
@@ -75,7 +93,7 @@ function messageFor(dispatcher: Dispatcher, part: SectorOperation, agent: number
           },
         },
     verb: facts.verb,
-    payload: dispatcher.payloads.messageAt(custody.words, at),
+    payload: payloads.messageAt(custody.words, at),
     payloadHash: hexOf(digest),
     trinaryExpectation: facts.trinaryExpectation,
   });

@@ -1,3 +1,4 @@
+import type { Hooks } from "../../actors/hooks.ts";
 import {
   MARK_ACTED,
   MARK_CONFLICT,
@@ -7,20 +8,22 @@ import {
   type OperationMark,
 } from "../../coordination/operation-mark.ts";
 import { OperationFlag, ROW_ACT_ERROR } from "../../mailbox/operation-frame.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** Records agents' outcomes in an operation everywhere they are needed: the report, the journal and the registry. */
 export class OutcomeRecorder {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal">) {
+    this.#thread = thread;
+    this.#hooks = hooks;
   }
 
   /** Agent `bit` is done, with +1, −1 or (it failed) 0. */
   done(part: SectorOperation, bit: number, trinary: number): void {
-    part.progress.note(bit, trinary, this.#dispatcher.ledger.cycle);
+    part.progress.note(bit, trinary, this.#thread.counters.cycle);
     part.known?.note(bit, trinary);
     const settled = trinary === 1 ? MARK_READY : trinary === 0 ? MARK_FAILED : MARK_CONFLICT;
     this.mark(part, bit, settled);
@@ -28,23 +31,23 @@ export class OutcomeRecorder {
 
   /** Agent `bit`, which was READY, has acted. */
   acted(part: SectorOperation, bit: number): void {
-    const { ledger, nowMs } = this.#dispatcher;
+    const { counters, nowMs } = this.#thread;
     this.journal(part, bit, 1);
-    part.progress.noteActed(bit, ledger.cycle);
+    part.progress.noteActed(bit, counters.cycle);
     part.known?.noteActed(bit);
     this.mark(part, bit, MARK_ACTED);
     part.row(bit, ROW_ACT_ERROR, nowMs - part.arrivalMs);
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /** Sets the agent's mark in shared memory. It is for display only; no decision depends on it. */
   mark(part: SectorOperation, bit: number, mark: OperationMark): void {
-    this.#dispatcher.view.registry.mark[part.firstAgent + bit] = markByte(part.operation, mark);
+    this.#thread.view.registry.mark[part.firstAgent + bit] = markByte(part.operation, mark);
   }
 
   /** Journals the outcome, if the operation is journaled. */
   journal(part: SectorOperation, bit: number, outcome: number): void {
     if (part.has(OperationFlag.JOURNALED))
-      this.#dispatcher.journal?.outcome(part.root, part.firstAgent + bit, outcome);
+      this.#hooks.journal?.outcome(part.root, part.firstAgent + bit, outcome);
   }
 }

@@ -1,5 +1,6 @@
+import type { CellTable } from "../../actors/cell-table.ts";
 import { FLAG_ACTS } from "../../coordination/registry.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** Minimum time after T in which agents that were READY by the deadline may begin to act, ms. */
@@ -10,23 +11,25 @@ const LEEWAY_MS = 100;
  * begin by then, because its thread hangs or is frozen, never acts and counts as TRANSIT.
  */
 export class PendingActs {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #cells: CellTable;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, cells: CellTable) {
+    this.#thread = thread;
+    this.#cells = cells;
   }
 
   /** Whether an agent, on any thread, has an `act`. */
   has(agent: number): boolean {
-    const { view, agents } = this.#dispatcher;
-    const cell = agents.cellOf(agent);
+    const { view } = this.#thread;
+    const cell = this.#cells.cellOf(agent);
     if (cell !== undefined) return cell.behavior.act !== undefined;
     return (view.registry.flags[agent] & FLAG_ACTS) !== 0;
   }
 
   /** Whether the holding agent `bit` may still begin to act. */
   mayBegin(part: SectorOperation, bit: number): boolean {
-    return !part.closed && !part.isLeftOut(bit) && this.#dispatcher.nowMs < this.endMs(part);
+    return !part.closed && !part.isLeftOut(bit) && this.#thread.nowMs < this.endMs(part);
   }
 
   /** The latest time to begin acting, ms of the mesh clock. */
@@ -36,7 +39,7 @@ export class PendingActs {
 
   /** Whether any agent has yet to begin acting, and still may. */
   areDue(part: SectorOperation): boolean {
-    return part.holding > 0 && this.#dispatcher.nowMs < this.endMs(part) && this.#waiting(part) > 0;
+    return part.holding > 0 && this.#thread.nowMs < this.endMs(part) && this.#waiting(part) > 0;
   }
 
   /** Leaves out agents that have not begun to act; for another thread's part, all that have not acted. */
@@ -46,12 +49,11 @@ export class PendingActs {
 
   /** Counts the holding agents whose `act` is not running. */
   #waiting(part: SectorOperation, each?: (bit: number) => void): number {
-    const { agents } = this.#dispatcher;
     let count = 0;
     for (let bit = 0; bit < part.agents; bit++) {
       const agent = part.firstAgent + bit;
       if (!part.addresses(bit) || !part.progress.isHolding(bit) || !this.has(agent)) continue;
-      if (agents.cellOf(agent)?.slot === part.slot) continue;
+      if (this.#cells.cellOf(agent)?.slot === part.slot) continue;
       count++;
       each?.(bit);
     }

@@ -1,4 +1,10 @@
+import type { CellTable } from "../../actors/cell-table.ts";
+import type { Hooks, OperationTurns } from "../../actors/hooks.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { SendDeduplicator } from "../../actors/messaging/send-deduplicator.ts";
+import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
 import { HashMismatchError } from "../../actors/messaging/shared-payloads.ts";
+import type { TurnRunner } from "../../actors/turn-runner.ts";
 import type { OperationEnvelope } from "../../api/actor/context.ts";
 import type { ConflictDetail, Result } from "../../api/actor/result.ts";
 import { isOver } from "../../coordination/agent-state.ts";
@@ -7,8 +13,9 @@ import { SKIP_MARKS } from "../../coordination/routes.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { OperationFlag, ReportFlag, ROW_READY_ERROR } from "../../mailbox/operation-frame.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
+import type { ArrivalPlanner } from "./arrival-planner.ts";
 import { Attempts } from "./attempts.ts";
 import { HedgedRequests } from "./hedged-requests.ts";
 import { SectorOperationEnvelope } from "./operation-envelope.ts";
@@ -22,6 +29,20 @@ import { SectorReports } from "./sector-reports.ts";
 /** A release is scheduled under its slot times this, plus its agent's bit. */
 const BITS = 2 ** 24;
 
+type SectorCoordinatorHooks = Pick<Hooks, "conflicts" | "cycle" | "journal" | "probes" | "roles">;
+
+/** The collaborators of {@link SectorCoordinator}. */
+export interface SectorCoordinatorParts {
+  readonly thread: ThreadContext;
+  readonly hooks: SectorCoordinatorHooks;
+  readonly cells: CellTable;
+  readonly payloads: SharedPayloads;
+  readonly deduplicator: SendDeduplicator;
+  readonly outbox: Outbox;
+  readonly turnRunner: TurnRunner;
+  readonly arrivalPlanner: ArrivalPlanner;
+}
+
 /**
  * The sector coordinators of this thread, which run each sector's part of an operation. One copy of the frame stays in
  * custody until the last agent is done. Each agent is planned from its own row, and gets a reference to the frame in
@@ -29,8 +50,14 @@ const BITS = 2 ** 24;
  *
  * frame ─▶ gate open? ─▶ plan ─▶ release ─▶ turn ─▶ READY ─▶ hold until T ─▶ act ─▶ report
  */
-export class SectorCoordinator implements TimerTarget {
-  readonly #dispatcher: Dispatcher;
+export class SectorCoordinator implements OperationTurns, TimerTarget {
+  readonly #thread: ThreadContext;
+  readonly #hooks: SectorCoordinatorHooks;
+  readonly #payloads: SharedPayloads;
+  readonly #deduplicator: SendDeduplicator;
+  readonly #outbox: Outbox;
+  readonly #turnRunner: TurnRunner;
+  readonly #arrivalPlanner: ArrivalPlanner;
   /** The custody slots of the parts. */
   readonly slots: OperationSlots;
   readonly #reports: SectorReports;
@@ -44,14 +71,29 @@ export class SectorCoordinator implements TimerTarget {
   readonly #onRelease: TimerTarget = { onTimer: (data) => this.#due(data) };
   readonly #onArrival: TimerTarget = { onTimer: (slot) => this.#arrive(slot) };
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.slots = new OperationSlots(dispatcher);
-    this.#reports = new SectorReports(dispatcher);
-    this.#standIns = new HedgedRequests(dispatcher, this);
-    this.#gates = new OperationGates(dispatcher);
-    this.#heldActs = new PendingActs(dispatcher);
-    this.#standings = new OutcomeRecorder(dispatcher);
+  constructor({
+    thread,
+    hooks,
+    cells,
+    payloads,
+    deduplicator,
+    outbox,
+    turnRunner,
+    arrivalPlanner,
+  }: SectorCoordinatorParts) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#payloads = payloads;
+    this.#deduplicator = deduplicator;
+    this.#outbox = outbox;
+    this.#turnRunner = turnRunner;
+    this.#arrivalPlanner = arrivalPlanner;
+    this.slots = new OperationSlots(thread);
+    this.#reports = new SectorReports(thread, hooks, outbox);
+    this.#standIns = new HedgedRequests(thread, cells, turnRunner, this);
+    this.#gates = new OperationGates(thread);
+    this.#heldActs = new PendingActs(thread, cells);
+    this.#standings = new OutcomeRecorder(thread, hooks);
   }
 
   /** Number of unfinished parts on this thread. */
@@ -61,9 +103,9 @@ export class SectorCoordinator implements TimerTarget {
 
   /** Begins a sector's part: confirms it, and starts it as soon as its gate is open. */
   begin(slot: number): void {
-    const { view, wheel } = this.#dispatcher;
+    const { view, wheel } = this.#thread;
     const part = new SectorOperation(view, slot);
-    part.takenMs = this.#dispatcher.thisMoment();
+    part.takenMs = this.#thread.refreshClock();
     this.#attempts.begin(part, this.#parts.values());
     this.#parts.set(slot, part);
     const endMs = part.closeMs || part.deadlineMs;
@@ -96,19 +138,20 @@ export class SectorCoordinator implements TimerTarget {
       part.open++;
       for (let bit = 0; bit < part.agents; bit++) if (part.addresses(bit)) this.#take(part, bit);
       part.open--;
-      const { releases } = this.#dispatcher;
+      const { releases } = this.#thread;
       if (part.arrivalMs > 0)
         part.arrivalTimer = releases.schedule(part.arrivalMs, this.#onArrival, part.slot);
     } else {
       part.open = 0;
     }
-    part.plannedMs = this.#dispatcher.thisMoment();
+    part.plannedMs = this.#thread.refreshClock();
     this.#settle(part);
   }
 
   /** Schedules one agent's message, or sends it immediately if there is no T. */
   #take(part: SectorOperation, bit: number): void {
-    const { view, arrivals, heart, nowMs, releases } = this.#dispatcher;
+    const { view, nowMs, releases } = this.#thread;
+    const { probes } = this.#hooks;
     const agent = part.firstAgent + bit;
     const { progress } = part;
     // Work that a dead thread had committed is not repeated.
@@ -138,8 +181,8 @@ export class SectorCoordinator implements TimerTarget {
       this.#due(part.slot * BITS + bit);
       return;
     }
-    if (!arrivals.knows(agent)) heart.probe(agent);
-    const sendAtMs = arrivals.plan(part, bit);
+    if (!this.#arrivalPlanner.knows(agent)) probes.probe(agent);
+    const sendAtMs = this.#arrivalPlanner.plan(part, bit);
     if (sendAtMs === Number.POSITIVE_INFINITY) {
       part.waitNoMoreFor(bit);
       this.#noteSkipped(part, bit);
@@ -156,7 +199,7 @@ export class SectorCoordinator implements TimerTarget {
     const part = this.#partOf(Math.floor(data / BITS));
     part.scheduled--;
     const bit = data % BITS;
-    const { registry, routes } = this.#dispatcher.view;
+    const { registry, routes } = this.#thread.view;
     const state = registry.state[part.firstAgent + bit];
     // Skip an agent whose breaker has opened, or whose keys were revoked, since it was selected.
     const isShut = part.priority < 3 && (routes.marks[part.firstAgent + bit] & SKIP_MARKS) !== 0;
@@ -171,22 +214,22 @@ export class SectorCoordinator implements TimerTarget {
   }
 
   #noteSkipped(part: SectorOperation, bit: number): void {
-    part.progress.noteSkipped(bit, this.#dispatcher.ledger.cycle);
+    part.progress.noteSkipped(bit, this.#thread.counters.cycle);
     this.#standings.mark(part, bit, MARK_SKIPPED);
   }
 
   #release(part: SectorOperation, bit: number): void {
-    this.#dispatcher.arrivals.released(part, bit, this.#dispatcher.nowMs);
+    this.#arrivalPlanner.released(part, bit, this.#thread.nowMs);
     this.#standings.mark(part, bit, MARK_SENT);
     this.enqueue(part, part.firstAgent + bit, part.priority);
   }
 
   /** Puts the operation into an agent's mailbox. */
   enqueue(part: SectorOperation, agent: number, priority: number): void {
-    const { mailboxes, runQueue, turns } = this.#dispatcher;
+    const { mailboxes, runQueue } = this.#thread;
     mailboxes.push(agent, priority, part.slot, 0);
     part.standing++;
-    if (!turns.isBusy(agent)) runQueue.push(agent);
+    if (!this.#turnRunner.isBusy(agent)) runQueue.push(agent);
   }
 
   /** The part in `slot`; undefined when it is over. */
@@ -215,7 +258,14 @@ export class SectorCoordinator implements TimerTarget {
   /** The operation envelope for the agent's turn. */
   envelopeOf(slot: number, agent: number): OperationEnvelope {
     const part = this.#partOf(slot);
-    return new SectorOperationEnvelope(this.#dispatcher, part, agent, this.isActing(slot, agent));
+    return new SectorOperationEnvelope(
+      this.#thread,
+      this.#hooks,
+      this.#payloads,
+      part,
+      agent,
+      this.isActing(slot, agent),
+    );
   }
 
   /** Whether the operation is read-only, so that the agent's state need not be saved. */
@@ -233,7 +283,7 @@ export class SectorCoordinator implements TimerTarget {
     const respondent = this.respondentOf(slot, agent, result);
     if (respondent < 0) return;
     const value = result.state === -1 ? result.conflict : result.value;
-    this.#dispatcher.outbox.respond(respondent, this.#partOf(slot).operation, result.state, value);
+    this.#outbox.respond(respondent, this.#partOf(slot).operation, result.state, value);
   }
 
   /** The agent in whose name {@link respond} sends this result; −1 when it is not sent. */
@@ -296,7 +346,7 @@ export class SectorCoordinator implements TimerTarget {
   note(slot: number, agent: number, trinary: number): void {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
-    const { nowMs, arrivals } = this.#dispatcher;
+    const { nowMs } = this.#thread;
     part.standing--;
     const standIn = part.standIns.get(bit);
     if (standIn !== undefined) {
@@ -319,7 +369,7 @@ export class SectorCoordinator implements TimerTarget {
       }
     } else {
       this.#done(part, bit, trinary);
-      if (trinary !== 0) arrivals.arrived(part, bit, nowMs);
+      if (trinary !== 0) this.#arrivalPlanner.arrived(part, bit, nowMs);
       this.#standings.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
       if (trinary === 1 && part.holds) this.#hold(part, bit);
     }
@@ -343,7 +393,7 @@ export class SectorCoordinator implements TimerTarget {
   /** Settles an agent without a turn: a hedging agent or another attempt did the work. */
   #settleAs(part: SectorOperation, bit: number, trinary: number): void {
     this.#done(part, bit, trinary);
-    part.row(bit, ROW_READY_ERROR, this.#dispatcher.nowMs - (part.arrivalMs || part.createdMs));
+    part.row(bit, ROW_READY_ERROR, this.#thread.nowMs - (part.arrivalMs || part.createdMs));
     this.#standings.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
   }
 
@@ -366,8 +416,8 @@ export class SectorCoordinator implements TimerTarget {
   }
 
   #conflict(part: SectorOperation, agent: number, conflict: ConflictDetail): void {
-    this.#dispatcher.ledger.counts[Count.CONFLICTS]++;
-    this.#dispatcher.conflicts.note(agent, part.slot, conflict);
+    this.#thread.counters.counts[Count.CONFLICTS]++;
+    this.#hooks.conflicts.note(agent, part.slot, conflict);
     this.respond(part.slot, agent, { state: -1, conflict });
     this.note(part.slot, agent, -1);
   }
@@ -381,7 +431,7 @@ export class SectorCoordinator implements TimerTarget {
   /** T has come for an agent that is READY. */
   #act(part: SectorOperation, bit: number): void {
     const agent = part.firstAgent + bit;
-    const { view } = this.#dispatcher;
+    const { view } = this.#thread;
     const acts = this.#heldActs.has(agent);
     // Do not act if aborted, or if the agent takes no more turns and would keep the operation open forever.
     const isInVain = !this.isOpen(part) || isOver(view.registry.state[agent]);
@@ -424,7 +474,7 @@ export class SectorCoordinator implements TimerTarget {
       part.leaveOut(bit);
     } else {
       part.waitNoMoreFor(bit);
-      this.#dispatcher.arrivals.gaveUp(part, bit, this.#dispatcher.nowMs);
+      this.#arrivalPlanner.gaveUp(part, bit, this.#thread.nowMs);
     }
     this.#settle(part);
   }
@@ -456,13 +506,13 @@ export class SectorCoordinator implements TimerTarget {
     if (part.closed) return;
     if (this.#heldActs.areDue(part)) {
       part.isOverdue = true;
-      part.closeTimer = this.#dispatcher.wheel.schedule(this.#heldActs.endMs(part), this, slot);
+      part.closeTimer = this.#thread.wheel.schedule(this.#heldActs.endMs(part), this, slot);
     } else this.#close(part);
   }
 
   /** Cancels a part that was aborted before T. Running turns finish, but their outcomes are ignored. */
   #callOff(part: SectorOperation): void {
-    for (const timer of part.releases) this.#dispatcher.releases.cancel(timer);
+    for (const timer of part.releases) this.#thread.releases.cancel(timer);
     part.scheduled = 0;
     part.holding = 0;
     part.arrived = true;
@@ -487,8 +537,8 @@ export class SectorCoordinator implements TimerTarget {
 
   #close(part: SectorOperation): void {
     part.closed = true;
-    const { wheel, arrivals } = this.#dispatcher;
-    if (!part.hasLeft) arrivals.closed(part);
+    const { wheel } = this.#thread;
+    if (!part.hasLeft) this.#arrivalPlanner.closed(part);
     if (part.holding > 0) this.#heldActs.giveUp(part);
     if (part.closeTimer !== 0) wheel.cancel(part.closeTimer);
     part.closeTimer = 0;
@@ -499,14 +549,14 @@ export class SectorCoordinator implements TimerTarget {
   #end(part: SectorOperation): void {
     if (!this.#parts.delete(part.slot)) return;
     this.#standIns.end(part);
-    this.#attempts.end(part, this.#dispatcher.nowMs);
-    this.#dispatcher.sends.forgetOperation(part.root);
+    this.#attempts.end(part, this.#thread.nowMs);
+    this.#deduplicator.forgetOperation(part.root);
     this.#last = undefined;
-    const { ledger, payloads, releases } = this.#dispatcher;
+    const { counters, releases } = this.#thread;
     if (part.arrivalTimer !== 0) releases.cancel(part.arrivalTimer);
     if (part.late && !part.hasLeft) this.#reports.send(part, ReportFlag.FINAL | ReportFlag.LATE);
-    ledger.counts[Count.HANDLED]++;
-    this.#dispatcher.finish(part.slot, true);
-    if (this.#parts.size === 0) payloads.forget();
+    counters.counts[Count.HANDLED]++;
+    this.#hooks.cycle.finish(part.slot, true);
+    if (this.#parts.size === 0) this.#payloads.forget();
   }
 }

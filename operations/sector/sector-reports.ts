@@ -1,3 +1,5 @@
+import type { Hooks } from "../../actors/hooks.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
 import { mapWords } from "../../coordination/bitmap.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import {
@@ -15,7 +17,7 @@ import {
   ROW_FLOATS,
   ROW_READY_ERROR,
 } from "../../mailbox/operation-frame.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 import { PROGRESS_MAPS } from "./sector-progress.ts";
 
@@ -25,20 +27,24 @@ const MAPS = REPORT_MAPS - BODY;
 
 /** Encodes a sector's progress on an operation into ACK frames, and sends them to main. */
 export class SectorReports {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "roles">;
+  readonly #outbox: Outbox;
   readonly #words: Int32Array;
   readonly #doubles: Float64Array;
   readonly #floats: Float32Array;
   /** Maximum bitmap words that one frame covers. */
   readonly #wordsPerFrame: number;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    const { maxPayloadBytes } = dispatcher.plan;
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "roles">, outbox: Outbox) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#outbox = outbox;
+    const { maxPayloadBytes } = thread.plan;
     // Each bitmap word needs space in every progress map, and a row for each of its 32 agents.
     const bytesPerWord = 4 * (PROGRESS_MAPS + 32 * ROW_FLOATS);
     const fit = Math.floor((maxPayloadBytes - 4 * MAPS) / bytesPerWord);
-    const all = mapWords(dispatcher.view.topology.agentsPerSector);
+    const all = mapWords(thread.view.topology.agentsPerSector);
     this.#wordsPerFrame = Math.max(1, Math.min(all, fit));
     const memory = new ArrayBuffer(4 * MAPS + this.#wordsPerFrame * bytesPerWord);
     this.#words = new Int32Array(memory);
@@ -50,10 +56,10 @@ export class SectorReports {
   send(
     part: SectorOperation,
     flags: number,
-    term: number = this.#dispatcher.roles.termOf(part.sector),
+    term: number = this.#hooks.roles.termOf(part.sector),
   ): void {
     // Refresh the clock, so that the frame's timestamp is not earlier than the events it reports.
-    this.#dispatcher.thisMoment();
+    this.#thread.refreshClock();
     const all = mapWords(part.agents);
     const clusters = part.has(OperationFlag.ROWS) ? this.#clustersReached(part) : 0;
     for (let first = 0; first < all; first += this.#wordsPerFrame) {
@@ -75,13 +81,7 @@ export class SectorReports {
       const rows = (flags & ReportFlag.FINAL) === 0 ? 0 : this.#writeRows(part, first, count);
       words[REPORT_ROWS - BODY] = rows;
       const length = MAPS + PROGRESS_MAPS * count + rows * part.stride;
-      this.#dispatcher.outbox.postWords(
-        FrameKind.ACK,
-        part.coordinator,
-        part.operation,
-        words,
-        length,
-      );
+      this.#outbox.postWords(FrameKind.ACK, part.coordinator, part.operation, words, length);
     }
   }
 
@@ -104,7 +104,7 @@ export class SectorReports {
   }
 
   #clustersReached(part: SectorOperation): number {
-    const { agentsPerCluster } = this.#dispatcher.view.topology;
+    const { agentsPerCluster } = this.#thread.view.topology;
     let reached = 0;
     for (let from = 0; from < part.agents; from += agentsPerCluster) {
       for (let bit = from; bit < from + agentsPerCluster; bit++) {

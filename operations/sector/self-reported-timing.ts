@@ -3,8 +3,9 @@ import { observeProcessing, reportLatency } from "../../coordination/profile.ts"
 import { FLAG_LATENCY_REPORTED } from "../../coordination/registry.ts";
 import { SelfReports } from "../../coordination/self-reports.ts";
 import { clusterOf } from "../../coordination/topology.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { longestStallMs } from "../../thread/stalls.ts";
+import type { ArrivalPlanner } from "./arrival-planner.ts";
 
 /** A measurement is dropped when the thread was stalled for more than this share of it. */
 const MOST_STALLED = 1 / 4;
@@ -20,13 +21,15 @@ export interface OwnTimes {
  * ignored while the weights are locked, and feed arrival prediction only where the mesh has no measurement of its own.
  */
 export class SelfReportedTiming {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #arrivalPlanner: ArrivalPlanner;
   #reports = new SelfReports(0);
   #firstAgent = 0;
   #agents = 0;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, arrivalPlanner: ArrivalPlanner) {
+    this.#thread = thread;
+    this.#arrivalPlanner = arrivalPlanner;
   }
 
   /** Starts tracking the agents [from, to), with no history. */
@@ -43,8 +46,8 @@ export class SelfReportedTiming {
     this.#take(agent, delayMs);
     if (!this.#counts({ rttMs, processingMs }, agent)) return;
     const place = agent - this.#firstAgent;
-    if (!this.#isOurs(place) || !this.#reports.isMeasured(place, this.#dispatcher.nowMs))
-      this.#dispatcher.arrivals.observe(agent, delayMs, 1, 0);
+    if (!this.#isOurs(place) || !this.#reports.isMeasured(place, this.#thread.nowMs))
+      this.#arrivalPlanner.observe(agent, delayMs, 1, 0);
   }
 
   /** Records what an agent measured of its remote system during a turn. */
@@ -54,7 +57,7 @@ export class SelfReportedTiming {
 
   /** Whether the agent timed a stall of its own thread as the other side's slowness. A first measurement is kept. */
   #isInflated(agent: number, { rttMs = 0, processingMs = 0 }: OwnTimes): boolean {
-    const { view, ports } = this.#dispatcher;
+    const { view, ports } = this.#thread;
     const { registry, threadDoubles, controlDoubles } = view;
     if ((registry.flags[agent] & FLAG_LATENCY_REPORTED) === 0) return false;
     const tookMs = rttMs + processingMs;
@@ -68,12 +71,12 @@ export class SelfReportedTiming {
   /** Records the mesh's own measurement of an idle agent: the time from sending to READY, ms. */
   seen(agent: number, of: "operation" | "ask", delayMs: number): void {
     const place = agent - this.#firstAgent;
-    if (this.#isOurs(place)) this.#reports.see(place, of, delayMs, this.#dispatcher.nowMs);
+    if (this.#isOurs(place)) this.#reports.see(place, of, delayMs, this.#thread.nowMs);
   }
 
   /** Writes the times to the agent's row; false if self-reports are being ignored. */
   #counts({ rttMs, processingMs }: OwnTimes, agent: number): boolean {
-    const { registry, routes } = this.#dispatcher.view;
+    const { registry, routes } = this.#thread.view;
     if (routes.areWeightsLocked) return false;
     if (rttMs !== undefined) reportLatency(registry, agent, rttMs / 2);
     if (processingMs !== undefined) observeProcessing(registry, agent, processingMs);
@@ -81,11 +84,11 @@ export class SelfReportedTiming {
   }
 
   #take(agent: number, delayMs: number): void {
-    const { topology, reports } = this.#dispatcher.view;
+    const { topology, reports } = this.#thread.view;
     const place = agent - this.#firstAgent;
     const cluster = clusterOf(topology, agent);
     if (cluster < 0 || !this.#isOurs(place)) return;
-    const move = this.#reports.take(place, delayMs, this.#dispatcher.nowMs);
+    const move = this.#reports.take(place, delayMs, this.#thread.nowMs);
     if (move === undefined) return;
     reports.reports[cluster]++;
     if (move < 0) reports.faster[cluster]++;

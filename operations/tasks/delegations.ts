@@ -1,6 +1,9 @@
 import { setMaxListeners } from "node:events";
-import { openAsk, resolve } from "../../actors/cell.ts";
+import type { AskSender } from "../../actors/messaging/ask-sender.ts";
+import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import { checkSendOptions } from "../../actors/messaging/send-options.ts";
+import type { Spans } from "../../actors/messaging/spans.ts";
+import { resolve } from "../../actors/resolve.ts";
 import type { AskOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Random } from "../../api/actor/ports.ts";
@@ -21,7 +24,7 @@ import { contradicting } from "../../coordination/disagreement.ts";
 import { countCapable, earliestToFinish, NoCapableAgentError } from "../../coordination/routing.ts";
 import { writeMeaning } from "../../coordination/written-value.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";
 import type { ScoreAnswers } from "../orchestrator/kpi-recorder.ts";
 import type { Selector } from "../orchestrator/selection.ts";
@@ -41,7 +44,10 @@ export const DELEGATE_MS = 300_000;
 
 /** Dependencies of {@link Delegations}. */
 export interface DelegationPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
+  readonly spans: Spans;
+  readonly asks: PendingAsks;
+  readonly askSender: AskSender;
   readonly forecasts: Forecasts;
   readonly random: Random;
   readonly later: Scheduler;
@@ -73,7 +79,7 @@ export class Delegations {
 
   constructor(ports: DelegationPorts) {
     this.#ports = ports;
-    this.#out = new Int32Array(ports.dispatcher.view.topology.rows);
+    this.#out = new Int32Array(ports.thread.view.topology.rows);
   }
 
   /** Number of open tasks at an agent. */
@@ -83,20 +89,19 @@ export class Delegations {
 
   /** Asks one agent, from outside. */
   ask<A>(target: Target<unknown, A>, message: unknown, options?: AskOptions): Promise<Answer<A>> {
-    const { dispatcher } = this.#ports;
+    const { thread, spans, askSender } = this.#ports;
     try {
       this.#now();
-      const index = resolve(dispatcher, target as ActorRef | string);
-      const { orchestrator } = dispatcher.view.topology;
-      return dispatcher.spans.asking(index, () =>
-        openAsk(
-          dispatcher,
+      const index = resolve(thread, target as ActorRef | string);
+      const { orchestrator } = thread.view.topology;
+      return spans.asking(index, () =>
+        askSender.open(
           orchestrator,
           index,
           message,
           options,
           undefined,
-          tagOf(dispatcher.view.topology, target),
+          tagOf(thread.view.topology, target),
         ),
       ) as Promise<Answer<A>>;
     } catch (error) {
@@ -118,7 +123,7 @@ export class Delegations {
       capability === undefined ? [] : [capability],
     );
     const asked = this.#draw(able, sample);
-    const { clock } = this.#ports.dispatcher.ports;
+    const { clock } = this.#ports.thread.ports;
     const startedMs = clock.nowMs();
     const { signal, forget } = shared(options.signal, asked.length);
     const each: AskOptions = { ...options, ...(signal !== undefined && { signal }) };
@@ -238,7 +243,7 @@ export class Delegations {
         );
         race.abort(new Error("another has answered"));
         this.#finished(entry, won);
-        const elapsedMs = this.#ports.dispatcher.ports.clock.nowMs() - startedMs;
+        const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
         this.#score(won.answer, elapsedMs);
         return { agent: this.#address(won.agent), answer: won.answer, elapsedMs, tried, hedged };
       } catch (error) {
@@ -253,7 +258,7 @@ export class Delegations {
       }
       entry.at = undefined;
     }
-    const elapsedMs = this.#ports.dispatcher.ports.clock.nowMs() - startedMs;
+    const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
     this.#score(mismatched?.answer, elapsedMs);
     if (mismatched === undefined) throw failure;
     // Every candidate lacks the capability, so the mismatch is the answer.
@@ -269,15 +274,15 @@ export class Delegations {
   }
 
   #at(agent: number, task: unknown, move: () => number): Attempt {
-    const { forecasts, dispatcher } = this.#ports;
-    const { nowMs } = dispatcher;
+    const { forecasts, thread } = this.#ports;
+    const { nowMs } = thread;
     const weight = forecasts.weightFor(agent, task);
     const expectedMs = forecasts.leadMs(agent, HEDGE_AT, weight, nowMs, this.outAt(agent));
     return { agent, startedMs: nowMs, expectedMs, ask: 0, move };
   }
 
   #finished({ needs, at }: Entry, { agent, answer }: Won<unknown>): void {
-    const { ports, view } = this.#ports.dispatcher;
+    const { ports, view } = this.#ports.thread;
     if (at === undefined || answer.state !== 1) return;
     this.book.finished(needs, view.registry.class[agent], ports.clock.nowMs() - at.startedMs);
   }
@@ -310,29 +315,29 @@ export class Delegations {
       answer = done.answer;
       passed.push({ agent: done.agent, state: answer.state, elapsedMs: done.elapsedMs });
     }
-    const elapsedMs = this.#ports.dispatcher.ports.clock.nowMs() - startedMs;
+    const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
     return { answer: answer as Answer<V>, stages: passed, elapsedMs };
   }
 
   #now(): number {
-    const { dispatcher, isRunning } = this.#ports;
+    const { thread, isRunning } = this.#ports;
     if (!isRunning()) throw new MeshStoppedError();
-    dispatcher.nowMs = dispatcher.ports.clock.nowMs();
-    return dispatcher.nowMs;
+    thread.refreshClock();
+    return thread.nowMs;
   }
 
   #candidates(
     task: unknown,
     { to = "best_available", requiresCapabilities = [] }: DelegateOptions,
   ): Candidates {
-    const { selector, dispatcher } = this.#ports;
+    const { selector, thread } = this.#ports;
     const selection = to === "best_available" ? undefined : to;
     const able = selector.able(selection, requiresCapabilities);
     const bits = selector.bitsFor(selection, requiresCapabilities);
     const tried = new Set<number>();
     const isFree = (agent: number): boolean =>
       !tried.has(agent) && selector.isRoutable(agent, bits);
-    const { registry } = dispatcher.view;
+    const { registry } = thread.view;
     return {
       needs: bits,
       take: (suits = () => true) => {
@@ -353,9 +358,9 @@ export class Delegations {
   }
 
   #finishMs(agent: number, task: unknown): number {
-    const { forecasts, dispatcher } = this.#ports;
+    const { forecasts, thread } = this.#ports;
     const weight = forecasts.weightFor(agent, task);
-    return forecasts.leadMs(agent, 0.5, weight, dispatcher.nowMs, this.outAt(agent));
+    return forecasts.leadMs(agent, 0.5, weight, thread.nowMs, this.outAt(agent));
   }
 
   /** Asks one agent; rejects with LacksCapability when it answers that it cannot do it. */
@@ -370,8 +375,8 @@ export class Delegations {
     // A derived signal, so that many delegations can share one without a max-listeners warning.
     const signal = options.signal && AbortSignal.any([options.signal]);
     const { priority, ttlMs, requiresCapabilities } = options;
-    const { dispatcher } = this.#ports;
-    const { orchestrator } = dispatcher.view.topology;
+    const { thread, asks, askSender } = this.#ports;
+    const { orchestrator } = thread.view.topology;
     const asked: AskOptions = {
       timeoutMs,
       ...(signal !== undefined && { signal }),
@@ -383,13 +388,12 @@ export class Delegations {
     const onOpen = (ask: number): void => {
       if (at !== undefined) at.ask = ask;
       // Only the caller's abort reaches the agent: the loser of a race runs on, so that its time is learned.
-      dispatcher.asks.abortWith(ask, race);
+      asks.abortWith(ask, race);
     };
     this.#out[agent]++;
     try {
       this.#now();
-      const answer = (await openAsk(
-        dispatcher,
+      const answer = (await askSender.open(
         orchestrator,
         agent,
         task,
@@ -452,7 +456,7 @@ export class Delegations {
   }
 
   #address(agent: number): string {
-    return addressOf(this.#ports.dispatcher.view.topology, agent);
+    return addressOf(this.#ports.thread.view.topology, agent);
   }
 }
 

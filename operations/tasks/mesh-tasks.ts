@@ -15,7 +15,7 @@ import { ACTIVE } from "../../coordination/agent-state.ts";
 import { type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
 import { IMPEDANCE_CLASSES, impedanceClassName } from "../../coordination/impedance-class.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { TaskForecaster } from "./task-forecaster.ts";
 import type { Attempt, Entry, TaskTable } from "./task-table.ts";
 
@@ -27,7 +27,7 @@ const TASK_MS = 60_000;
 
 /** Dependencies of {@link MeshTasks}. */
 export interface TaskPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
   readonly book: TaskTable;
   readonly outlook: TaskForecaster;
   readonly capabilities: CapabilityTable;
@@ -62,11 +62,11 @@ export class MeshTasks implements Tasks {
 
   /** The tasks delegated through this node. */
   own(): ToldTasks {
-    const { capabilities, dispatcher, book } = this.#ports;
+    const { capabilities, thread, book } = this.#ports;
     const nowMs = this.#nowMs();
     const open = this.#placed().map(({ entry, at }) => ({
       agent: this.#address(at.agent),
-      agentClass: impedanceClassName(dispatcher.view.registry.class[at.agent]),
+      agentClass: impedanceClassName(thread.view.registry.class[at.agent]),
       requires: entry.needs.map((bit) => capabilities.names[bit]),
       sinceMs: nowMs - at.startedMs,
       overdue: this.#isOverdue(at, nowMs),
@@ -180,8 +180,8 @@ export class MeshTasks implements Tasks {
     capability: string,
     late: readonly OpenTask[],
   ): { readonly records: readonly ClassRecord[]; readonly free: readonly boolean[] } {
-    const { dispatcher, book, capabilities } = this.#ports;
-    const { registry, topology, routes } = dispatcher.view;
+    const { thread, book, capabilities } = this.#ports;
+    const { registry, topology, routes } = thread.view;
     const bit = capabilities.bitOf(capability);
     const done = [book.done, ...this.#ports.peers.tasks().map(({ finished }) => finished)]
       .flat()
@@ -220,18 +220,18 @@ export class MeshTasks implements Tasks {
   }
 
   #indexOf(address: string): number {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     const index = indexOfAddress(topology, address);
     if (index >= 0 && (index < topology.agents || index >= topology.spawnBase)) return index;
     throw new UnknownActorError(address, "the address of an agent");
   }
 
   #address(agent: number): string {
-    return addressOf(this.#ports.dispatcher.view.topology, agent);
+    return addressOf(this.#ports.thread.view.topology, agent);
   }
 
   #nowMs(): number {
-    return this.#ports.dispatcher.ports.clock.nowMs();
+    return this.#ports.thread.ports.clock.nowMs();
   }
 }
 

@@ -1,4 +1,7 @@
+import type { FreezeGate, Hooks } from "../../actors/hooks.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
 import { ttlPausesWhenFrozen } from "../../actors/messaging/send-options.ts";
+import type { ResourceSnapshots } from "../../actors/resource-snapshots.ts";
 import { FRAME_DEADLINE_F64, FRAME_SOURCE, FRAME_TYPE, frameKind } from "../../mailbox/frame.ts";
 import {
   CONTROL_COMMAND,
@@ -9,7 +12,7 @@ import {
   Command,
   SLOT_FRAME,
 } from "../../mailbox/layout.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 
 /** Work that is postponed while the thread is frozen, and run in order when it resumes. */
 type Continuation = () => void;
@@ -21,8 +24,11 @@ type Continuation = () => void;
  * awaiting handlers wait in the outbox, and the ends of their turns wait here. On resuming, timers and message
  * deadlines are postponed by the length of the freeze.
  */
-export class FreezeBarrier {
-  readonly #dispatcher: Dispatcher;
+export class FreezeBarrier implements FreezeGate {
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "cycle">;
+  readonly #outbox: Outbox;
+  readonly #resourceSnapshots: ResourceSnapshots;
   /** Number of the current freeze; 0 while the thread runs. */
   #number = 0;
   /** The agents' timers, children and watches have been saved in custody. */
@@ -31,8 +37,16 @@ export class FreezeBarrier {
   #stuck = false;
   #waiting: Continuation[] = [];
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "cycle">,
+    outbox: Outbox,
+    resourceSnapshots: ResourceSnapshots,
+  ) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#outbox = outbox;
+    this.#resourceSnapshots = resourceSnapshots;
   }
 
   get stands(): boolean {
@@ -41,7 +55,7 @@ export class FreezeBarrier {
 
   /** Applies main's command; true if this cycle is a frozen one. */
   obey(): boolean {
-    const command = Atomics.load(this.#dispatcher.view.control, CONTROL_COMMAND);
+    const command = Atomics.load(this.#thread.view.control, CONTROL_COMMAND);
     if (command === Command.FREEZE) {
       if (this.#number === 0) this.#stop();
       return true;
@@ -52,7 +66,7 @@ export class FreezeBarrier {
 
   /** True when {@link obey} would change something, or the lanes have something that can be taken. */
   get busy(): boolean {
-    const { control, lanes } = this.#dispatcher.view;
+    const { control, lanes } = this.#thread.view;
     const command = Atomics.load(control, CONTROL_COMMAND);
     if ((command === Command.FREEZE) !== this.stands) return true;
     return this.stands && !lanes.empty && !this.#stuck;
@@ -60,22 +74,21 @@ export class FreezeBarrier {
 
   /** One frozen cycle: drains the lanes, and reports to main when they are quiet. */
   cycle(): boolean {
-    const dispatcher = this.#dispatcher;
-    const { lanes, control } = dispatcher.view;
-    let work = dispatcher.outbox.retry();
+    const { lanes, control } = this.#thread.view;
+    let work = this.#outbox.retry();
     if (!lanes.empty) {
       // Clear the flag first, so that main does not read custody while it changes.
       Atomics.store(control, CONTROL_QUIET, 0);
-      const taken = dispatcher.drainLanes();
+      const taken = this.#hooks.cycle.drainLanes();
       this.#stuck = taken === 0;
       work += taken;
     }
     if (!this.#kept) {
       this.#kept = true;
-      dispatcher.belongings.keep();
+      this.#resourceSnapshots.keep();
       work++;
     }
-    if (work > 0 || dispatcher.outbox.dirty) dispatcher.commit();
+    if (work > 0 || this.#thread.dirty) this.#hooks.cycle.commit();
     if (lanes.empty || this.#stuck)
       Atomics.store(control, CONTROL_QUIET, lanes.empty ? this.#number : -this.#number);
     return work > 0;
@@ -88,9 +101,9 @@ export class FreezeBarrier {
   }
 
   #stop(): void {
-    const { view, wheel, releases, outbox, nowMs } = this.#dispatcher;
-    this.#dispatcher.commit();
-    outbox.hold();
+    const { view, wheel, releases, nowMs } = this.#thread;
+    this.#hooks.cycle.commit();
+    this.#outbox.hold();
     wheel.stop(nowMs);
     releases.stop(nowMs);
     this.#stuck = false;
@@ -100,16 +113,16 @@ export class FreezeBarrier {
   }
 
   #go(): void {
-    const { view, wheel, releases, outbox, nowMs } = this.#dispatcher;
+    const { view, wheel, releases, nowMs } = this.#thread;
     const stoodMs = view.controlDoubles[CONTROL_STOOD_F64];
     this.#number = 0;
-    this.#dispatcher.belongings.letGo();
+    this.#resourceSnapshots.letGo();
     this.#shiftMessages(stoodMs);
     this.#shiftTurns(stoodMs);
     wheel.go(nowMs, true);
     // T is a wall-clock time, so releases are not postponed.
     releases.go(nowMs, false);
-    outbox.letGo(stoodMs);
+    this.#outbox.letGo(stoodMs);
     Atomics.store(view.control, CONTROL_QUIET, 0);
     Atomics.store(view.control, CONTROL_FROZEN, 0);
     const waiting = this.#waiting;
@@ -118,9 +131,9 @@ export class FreezeBarrier {
   }
 
   #shiftMessages(stoodMs: number): void {
-    const { view, ledger } = this.#dispatcher;
+    const { view, counters } = this.#thread;
     const { words, doubles } = view.custody;
-    for (const slot of view.custody.survey(ledger.committed).messages) {
+    for (const slot of view.custody.survey(counters.committed).messages) {
       const at = slot + SLOT_FRAME;
       const deadline = (at >>> 1) + FRAME_DEADLINE_F64;
       const kind = frameKind(words[at + FRAME_TYPE]);
@@ -132,7 +145,7 @@ export class FreezeBarrier {
 
   /** Excludes the freeze from the duration of suspended turns. */
   #shiftTurns(stoodMs: number): void {
-    const { registry, placement, thread } = this.#dispatcher.view;
+    const { registry, placement, thread } = this.#thread.view;
     for (let row = 0; row < registry.rows; row++) {
       if (placement[row] === thread && registry.currentSinceMs[row] > 0)
         registry.currentSinceMs[row] += stoodMs;

@@ -1,3 +1,5 @@
+import type { Hooks } from "../../actors/hooks.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { type Cut, checkCut, type LiveCut } from "../../api/mesh/cut.ts";
 import type {
@@ -29,8 +31,8 @@ import {
   ThreadState,
 } from "../../mailbox/layout.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { type MainsShare, takeCut } from "./cut-capture.ts";
 import { frozenFile, mustBeFree, writeCut } from "./cut-file.ts";
 import { PausedParts, thawedTogether } from "./paused-parts.ts";
@@ -48,7 +50,9 @@ interface Thread {
 
 /** The parts of the mesh that freezing uses. */
 export interface FreezerPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "cycle">;
+  readonly outbox: Outbox;
   readonly interventions: AdminActions;
   /** Directory for persistent data; undefined when nothing is persisted. */
   readonly dataDir: string | undefined;
@@ -79,8 +83,8 @@ export class Freezer {
 
   constructor(ports: FreezerPorts) {
     this.#ports = ports;
-    const { dispatcher, interventions } = ports;
-    this.parts = new PausedParts(dispatcher.view, interventions, () => this.#now());
+    const { thread, interventions } = ports;
+    this.parts = new PausedParts(thread.view, interventions, () => this.#now());
   }
 
   /** What is frozen: the whole mesh first, then parts of it. */
@@ -178,7 +182,7 @@ export class Freezer {
 
   /** The cut of a paused mesh, once everything that main held for the agents is in their custody. */
   async settledCut(): Promise<Cut> {
-    this.#ports.dispatcher.commit();
+    this.#ports.hooks.cycle.commit();
     await this.#untilQuiet(this.#number, this.#now() + PATIENCE_MS);
     return this.cut();
   }
@@ -297,11 +301,11 @@ export class Freezer {
   }
 
   #order(sinceMs: number): void {
-    const { dispatcher } = this.#ports;
+    const { hooks, outbox } = this.#ports;
     const number = ++this.#number;
     // Publish main's sends before the workers pause, or they would be in no thread's custody.
-    dispatcher.outbox.hold();
-    dispatcher.commit();
+    outbox.hold();
+    hooks.cycle.commit();
     for (const { control } of this.#threads()) {
       Atomics.store(control, CONTROL_FREEZE, number);
       Atomics.store(control, CONTROL_COMMAND, Command.FREEZE);
@@ -322,7 +326,7 @@ export class Freezer {
     const { dataDir } = this.#ports;
     const file = wanted ?? (dataDir === undefined ? undefined : frozenFile(dataDir, sinceMs));
     const cut = this.#take(sinceMs);
-    const { agents } = this.#ports.dispatcher.view.topology;
+    const { agents } = this.#ports.thread.view.topology;
     const saved = cut.snapshots.filter(({ agent }) => agent < agents).length;
     const held = {
       snapshots: cut.snapshots.length,
@@ -340,10 +344,10 @@ export class Freezer {
   }
 
   #take(sinceMs: number): Cut {
-    const { dispatcher } = this.#ports;
-    const { plan, view } = dispatcher;
+    const { thread, hooks } = this.#ports;
+    const { plan, view } = thread;
     // Read the sectors' pending reports, which are the only record of a finished part.
-    while (!view.lanes.empty && dispatcher.drainLanes() > 0);
+    while (!view.lanes.empty && hooks.cycle.drainLanes() > 0);
     const cut = takeCut(plan, view, this.#ports.mainsShare(), sinceMs);
     checkCut(cut);
     return cut;
@@ -351,11 +355,11 @@ export class Freezer {
 
   async #thawAll(whole: Frozen): Promise<ThawResult> {
     const startMs = this.#now();
-    const { dispatcher, listeners } = this.#ports;
+    const { thread, outbox, listeners } = this.#ports;
     const stoodMs = startMs - whole.sinceMs;
     this.#isGoing = true;
-    for (const { thread, control } of this.#threads()) {
-      controlDoublesOf(dispatcher.plan.memory.control, thread)[CONTROL_STOOD_F64] = stoodMs;
+    for (const { thread: threadId, control } of this.#threads()) {
+      controlDoublesOf(thread.plan.memory.control, threadId)[CONTROL_STOOD_F64] = stoodMs;
       // A stop command given meanwhile must not be overwritten.
       Atomics.compareExchange(control, CONTROL_COMMAND, Command.FREEZE, Command.RUN);
       ringDoorbell(control);
@@ -363,9 +367,9 @@ export class Freezer {
     await this.#until(PATIENCE_MS, (control) => control[CONTROL_FROZEN] === 0);
     this.#isGoing = false;
     this.#frozen = undefined;
-    dispatcher.nowMs = this.#now();
-    dispatcher.outbox.letGo(stoodMs);
-    dispatcher.nudge();
+    thread.refreshClock();
+    outbox.letGo(stoodMs);
+    thread.nudge();
     const thawMs = this.#now() - startMs;
     const result: ThawResult = { scope: ALL, agents: whole.agents, stoodMs, thawMs };
     if (this.#ports.state() === "frozen") this.#ports.become("running");
@@ -405,7 +409,7 @@ export class Freezer {
   }
 
   #late(): LateWorker[] {
-    const { plan, view } = this.#ports.dispatcher;
+    const { plan, view } = this.#ports.thread;
     const late: LateWorker[] = [];
     for (const { thread, control } of this.#threads()) {
       if (Atomics.load(control, CONTROL_FROZEN) === this.#number) continue;
@@ -422,7 +426,7 @@ export class Freezer {
 
   /** Workers that have not ended or been given up. */
   #threads(): Thread[] {
-    const { plan } = this.#ports.dispatcher;
+    const { plan } = this.#ports.thread;
     const threads: Thread[] = [];
     for (let thread = 1; thread < plan.threads; thread++)
       threads.push({ thread, control: controlOf(plan.memory.control, thread) });
@@ -431,14 +435,14 @@ export class Freezer {
 
   /** Includes agents that are restarting or whose worker is being replaced: they come back paused. */
   #countAgents(): number {
-    const { registry, topology } = this.#ports.dispatcher.view;
+    const { registry, topology } = this.#ports.thread.view;
     let agents = 0;
     for (let row = 0; row < topology.agents; row++) if (!isOver(registry.state[row])) agents++;
     return agents;
   }
 
   #countSuspended(): number {
-    const { registry, topology } = this.#ports.dispatcher.view;
+    const { registry, topology } = this.#ports.thread.view;
     let suspended = 0;
     for (let row = 0; row < topology.agents; row++)
       if (registry.currentSinceMs[row] > 0) suspended++;
@@ -446,7 +450,7 @@ export class Freezer {
   }
 
   #now(): number {
-    return this.#ports.dispatcher.ports.clock.nowMs();
+    return this.#ports.thread.ports.clock.nowMs();
   }
 }
 

@@ -1,6 +1,5 @@
 // What a thread promises and when, with a disk that is as slow, and as full, as the test wants.
 import { describe, expect, test } from "vitest";
-import { openAsk } from "../../actors/cell.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import { Count, JOURNAL_ERRNO, JOURNAL_STATE, JournalState } from "../../mailbox/layout.ts";
@@ -87,7 +86,7 @@ describe("a durable tell", () => {
     const receipt = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     expect(receipt.status).toBe("waiting");
     settle();
-    expect(shard.ledger.counts[Count.HANDLED]).toBe(0);
+    expect(shard.thread.counters.counts[Count.HANDLED]).toBe(0);
     expect(receipt.status).toBe("waiting");
     write();
     expect(await receipt).toBe("accepted");
@@ -133,7 +132,7 @@ describe("a durable tell", () => {
     await expect(second).rejects.toMatchObject({ code: "MESH_JOURNAL_DISK" });
     expect(main.outbox.tell(0, 1, 7, undefined, undefined).status).toBe("accepted");
     settle();
-    expect(shard.ledger.counts[Count.HANDLED]).toBe(1);
+    expect(shard.thread.counters.counts[Count.HANDLED]).toBe(1);
     expect(control[JOURNAL_ERRNO]).toBe(28);
     files.fault = () => undefined;
     write();
@@ -177,7 +176,7 @@ describe("a durable tell", () => {
     files.fault = () => undefined;
     write();
     expect(await receipt).toBe("accepted");
-    expect(shard.ledger.counts[Count.HANDLED]).toBe(1);
+    expect(shard.thread.counters.counts[Count.HANDLED]).toBe(1);
   });
 
   test("from the turn of a durable message waits for a failing disk, and is stored with that turn", async () => {
@@ -249,9 +248,11 @@ describe("a durable agent", () => {
   test("answers when its state is on disk", async () => {
     const { main, settle, write, found } = await harness({ ...COUNTER, durable: true });
     let answer: Answer | undefined;
-    openAsk(main, main.view.topology.orchestrator, 1, 5, undefined, undefined).then((given) => {
-      answer = given;
-    });
+    main.askSender
+      .open(main.view.topology.orchestrator, 1, 5, undefined, undefined)
+      .then((given) => {
+        answer = given;
+      });
     settle();
     await null;
     expect(answer).toBeUndefined();
@@ -268,7 +269,7 @@ describe("a durable agent", () => {
       durable: true,
       receive: () => ready(Symbol("none")),
     });
-    const asked = openAsk(main, main.view.topology.orchestrator, 1, 5, undefined, undefined);
+    const asked = main.askSender.open(main.view.topology.orchestrator, 1, 5, undefined, undefined);
     settle();
     await expect(asked).rejects.toMatchObject({ code: "MESH_UNSUPPORTED_VALUE" });
   });
@@ -294,7 +295,7 @@ describe("states that nobody waits for", () => {
     write();
     write();
     expect(stateOf(found(), 1)).toBe(5);
-    shard.agents.restart(1, "reset");
+    shard.lifecycle.restart(1, "reset");
     settle();
     write();
     expect(stateOf(found(), 1)).toBeUndefined();
@@ -313,11 +314,11 @@ test("a turn for whose end the journal has no room waits until it has", async ()
     );
   });
   settle();
-  const handled = shard.ledger.counts[Count.HANDLED];
+  const handled = shard.thread.counters.counts[Count.HANDLED];
   expect(handled).toBeGreaterThan(0);
   expect(handled).toBeLessThan(80);
   for (let i = 0; i < 100; i++) write();
-  expect(shard.ledger.counts[Count.HANDLED]).toBe(80);
+  expect(shard.thread.counters.counts[Count.HANDLED]).toBe(80);
   expect(receipts.every(({ status }) => status === "accepted")).toBe(true);
 });
 

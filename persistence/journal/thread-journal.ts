@@ -1,3 +1,6 @@
+import type { Checkpoints } from "../../actors/checkpoints.ts";
+import type { Hooks, JournalHooks } from "../../actors/hooks.ts";
+import type { SendDeduplicator } from "../../actors/messaging/send-deduplicator.ts";
 import { WriteAhead } from "../../actors/messaging/write-ahead.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
@@ -41,7 +44,7 @@ import {
 } from "../../mailbox/layout.ts";
 import type { PayloadCodec } from "../../mailbox/payload.ts";
 import { FULL, type Ring } from "../../mailbox/ring.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { diskError } from "../../thread/journal-error.ts";
 import { journalControl, journalRing } from "../../thread/journal-memory.ts";
 import type { JournalPlan } from "../../thread/memory.ts";
@@ -71,18 +74,23 @@ const ITEMS_AN_ENTRY = 1024;
 /** Cells that a SENT may take, padding included. */
 const SENT_CELLS = 2;
 
+type ThreadJournalHooks = Pick<Hooks, "cycle" | "gateway">;
+
 /**
  * One thread's side of the journal. A cycle's durable effects (durable messages sent and ended, states, outcomes) are
  * written to the thread's ring and commit with the cycle. The ring is published after the commit and before the lanes,
  * so no agent can act on a message that the journal does not have. The writer thread reads the ring; `onDisk` reports
  * when entries are written.
  */
-export class ThreadJournal implements TimerTarget {
+export class ThreadJournal implements JournalHooks, TimerTarget {
   /** The value of `operation` in this thread's durable messages. */
   readonly origin: number;
   /** Only main has one. */
   readonly writeAhead: WriteAhead | undefined;
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #hooks: ThreadJournalHooks;
+  readonly #deduplicator: SendDeduplicator;
+  readonly #checkpoints: Checkpoints;
   readonly #ring: Ring;
   readonly #control: Int32Array;
   readonly #checkpointMs: number;
@@ -124,16 +132,25 @@ export class ThreadJournal implements TimerTarget {
   #headSeen: number;
   #stateSeen = JournalState.RUNNING as number;
 
-  constructor(dispatcher: Dispatcher, plan: JournalPlan) {
-    const { view } = dispatcher;
-    this.#dispatcher = dispatcher;
+  constructor(
+    thread: ThreadContext,
+    hooks: ThreadJournalHooks,
+    deduplicator: SendDeduplicator,
+    checkpoints: Checkpoints,
+    plan: JournalPlan,
+  ) {
+    const { view } = thread;
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#deduplicator = deduplicator;
+    this.#checkpoints = checkpoints;
     this.#ring = journalRing(plan, view.thread);
     this.#control = journalControl(plan);
     this.origin = originOf(plan.run, view.thread);
-    this.writeAhead = view.thread === 0 ? new WriteAhead(dispatcher, this) : undefined;
+    this.writeAhead = view.thread === 0 ? new WriteAhead(thread, this) : undefined;
     this.#checkpointMs = plan.checkpointMs;
     this.#isRestored = plan.restored;
-    this.#spareCells = 2 * cellsOf(ENTRY_BYTES + dispatcher.plan.maxPayloadBytes);
+    this.#spareCells = 2 * cellsOf(ENTRY_BYTES + thread.plan.maxPayloadBytes);
     this.#headSeen = this.#ring.head;
   }
 
@@ -196,7 +213,7 @@ export class ThreadJournal implements TimerTarget {
     fail: (error: Error) => void,
   ): boolean {
     if (replaces !== undefined && !this.hasRoomFor([length, 0])) return false;
-    const word = this.#claimMessage(header, this.#dispatcher.codec, length);
+    const word = this.#claimMessage(header, this.#thread.codec, length);
     if (word === FULL) return false;
     const entries = [word];
     if (replaces !== undefined) {
@@ -206,13 +223,13 @@ export class ThreadJournal implements TimerTarget {
       entries.push(done);
     }
     this.#open.push({ position: 0, then, fail, entries });
-    this.#dispatcher.touch();
+    this.#thread.touch();
     return true;
   }
 
   /** Journals a message directly from custody; false if there is no space. */
   acceptAt(slot: number): boolean {
-    const { words, bytes } = this.#dispatcher.view.custody;
+    const { words, bytes } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const length = words[at + FRAME_LENGTH];
     const word = this.#ring.tryClaim(length);
@@ -243,7 +260,7 @@ export class ThreadJournal implements TimerTarget {
   /** Ends a journaled message or dead letter without handling it. */
   end({ origin, sequence }: MessageName): void {
     this.#buried.push(origin, sequence);
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /**
@@ -252,7 +269,7 @@ export class ThreadJournal implements TimerTarget {
    */
   dead(mark: DeadMark, frame?: Uint8Array): void {
     if (this.#dead.push({ mark, frame }) === 1) this.#writeDead();
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /** Like {@link dead} for the message in a custody slot, which is finished next and must not be journaled as done. */
@@ -299,21 +316,21 @@ export class ThreadJournal implements TimerTarget {
   /** Calls `then` when everything that this thread journals by the end of the open cycle is on disk. */
   onDisk(then: () => void, fail?: (error: Error) => void): void {
     this.#open.push({ position: 0, then, fail });
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /** Records that a message in custody has ended; `handled` says that a turn handled it. */
   finished(slot: number, handled: boolean): void {
-    this.#dispatcher.sends.forget(slot);
+    this.#deduplicator.forget(slot);
     if (slot === this.#deadSlot) {
       this.#deadSlot = 0;
       return;
     }
-    const { words, doubles } = this.#dispatcher.view.custody;
+    const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     if ((frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) === 0) return;
     // Main runs no turns, so a message that is handled there was handed over to another node.
-    const done = this.#dispatcher.gateway === undefined ? this.#handled : this.#handedOver;
+    const done = this.#hooks.gateway === undefined ? this.#handled : this.#handedOver;
     const list = handled ? done : this.#buried;
     list.push(doubles[(at >>> 1) + FRAME_OPERATION_F64], doubles[(at >>> 1) + FRAME_SEQUENCE_F64]);
   }
@@ -323,14 +340,14 @@ export class ThreadJournal implements TimerTarget {
     const word = this.hasRoomFor([0]) ? this.#ring.tryClaim(ENTRY_BYTES) : FULL;
     if (word === FULL) return false;
     writeEntry(this.#ring.words, word, ENTRY_BYTES, EntryKind.BROUGHT, 0, agent);
-    this.#dispatcher.touch();
+    this.#thread.touch();
     return true;
   }
 
   /** Records messages that the sector finished on another node (origin, sequence, …), removing those that fit. */
   brought(agent: number, names: number[]): void {
     this.#writeItems(EntryKind.BROUGHT, names, 2, true, agent);
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /** How a journaled operation ended at an agent. */
@@ -340,21 +357,21 @@ export class ThreadJournal implements TimerTarget {
 
   /** An agent's state has been saved in `slot`; with `now` it is journaled in this cycle if it fits. */
   saved(agent: number, slot: number, now: boolean): void {
-    if (agent >= this.#dispatcher.view.topology.agents) return;
+    if (agent >= this.#thread.view.topology.agents) return;
     if (now && this.#state(agent, slot)) return;
     this.#changed.add(agent);
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     wheel.schedule(nowMs + this.#checkpointMs, this, 0);
   }
 
   /** Records that an agent's state was deleted. */
   ended(agent: number): void {
-    if (agent >= this.#dispatcher.view.topology.agents) return;
+    if (agent >= this.#thread.view.topology.agents) return;
     this.#changed.delete(agent);
     this.#ended.add(agent);
-    this.#dispatcher.touch();
+    this.#thread.touch();
   }
 
   /** Journals the start of an operation; false if there is no space. */
@@ -367,7 +384,7 @@ export class ThreadJournal implements TimerTarget {
     writeEntry(words, word, length, EntryKind.OPENED, plan.length, 0);
     doubles[(word + ENTRY_DATA) >>> 1] = operation;
     bytes.set(plan, (word + OPENED_DATA) * 4);
-    this.#dispatcher.touch();
+    this.#thread.touch();
     return true;
   }
 
@@ -377,7 +394,7 @@ export class ThreadJournal implements TimerTarget {
     const { words, doubles } = this.#ring;
     writeEntry(words, word, OPENED_DATA * 4, EntryKind.CLOSED, 0, 0);
     doubles[(word + ENTRY_DATA) >>> 1] = operation;
-    this.#dispatcher.touch();
+    this.#thread.touch();
     return true;
   }
 
@@ -433,7 +450,7 @@ export class ThreadJournal implements TimerTarget {
     const { fault } = this;
     let settled = fault === undefined ? 0 : this.#withdraw(fault);
     if (fault === undefined) this.#isLockedOut = false;
-    if (this.#dead.length + this.#buried.length > 0) this.#dispatcher.touch();
+    if (this.#dead.length + this.#buried.length > 0) this.#thread.touch();
     const kept: Waiting[] = [];
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -480,7 +497,7 @@ export class ThreadJournal implements TimerTarget {
   #letGo(): number {
     const count = this.#held.size + this.#ending.length;
     if (count === 0 || !this.hasRoom) return 0;
-    for (const agent of this.#held) this.#dispatcher.runQueue.push(agent);
+    for (const agent of this.#held) this.#thread.runQueue.push(agent);
     this.#held.clear();
     const ending = this.#ending;
     this.#ending = [];
@@ -512,13 +529,13 @@ export class ThreadJournal implements TimerTarget {
 
   /** Marks a predecessor's states as changed, since they may be; states restored from the journal are not. */
   adopt(agents: Iterable<number>): void {
-    if (this.#isRestored && this.#dispatcher.ledger.committed === 0) return;
+    if (this.#isRestored && this.#thread.counters.committed === 0) return;
     for (const agent of agents) this.saved(agent, 0, false);
   }
 
   /** Writes changed states while there is space, and retries the rest later. */
   onTimer(): void {
-    const { wheel, nowMs } = this.#dispatcher;
+    const { wheel, nowMs } = this.#thread;
     this.#isScheduled = !this.#flush();
     if (this.#isScheduled) wheel.schedule(nowMs + RETRY_MS, this, 0);
   }
@@ -529,11 +546,11 @@ export class ThreadJournal implements TimerTarget {
    */
   async flushAll(): Promise<void> {
     while ((!this.#flush() || this.isWaiting) && this.fault === undefined) {
-      this.#dispatcher.commit();
+      this.#hooks.cycle.commit();
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
       this.poll();
     }
-    this.#dispatcher.commit();
+    this.#hooks.cycle.commit();
     if (this.#changed.size + this.#dead.length > 0)
       Atomics.store(this.#control, JOURNAL_UNSAVED, 1);
   }
@@ -550,11 +567,10 @@ export class ThreadJournal implements TimerTarget {
 
   /** Writes the changed states; false if some did not fit. */
   #flush(): boolean {
-    const { checkpoints } = this.#dispatcher.agents;
     for (const agent of this.#changed) {
       // Keep space in reserve for entries that a caller waits for.
       if (this.#freeCells() < this.#spareCells * 2) return false;
-      const slot = checkpoints.slotOf(agent);
+      const slot = this.#checkpoints.slotOf(agent);
       if (slot !== 0 && !this.#state(agent, slot)) return false;
       this.#changed.delete(agent);
     }
@@ -562,7 +578,7 @@ export class ThreadJournal implements TimerTarget {
   }
 
   #state(agent: number, slot: number): boolean {
-    const { custody } = this.#dispatcher.view;
+    const { custody } = this.#thread.view;
     const bytes = custody.words[slot + SLOT_AUX];
     const length = ENTRY_BYTES + bytes;
     const ring = this.#ring;
@@ -578,7 +594,7 @@ export class ThreadJournal implements TimerTarget {
     ring.bytes.set(custody.bytes.subarray(from, from + bytes), (word + ENTRY_DATA) * 4);
     this.#changed.delete(agent);
     this.#ended.delete(agent);
-    this.#dispatcher.touch();
+    this.#thread.touch();
     return true;
   }
 

@@ -35,17 +35,34 @@ export class ControlHandler {
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
-    this.#treatments = new RepairHandler(dispatcher);
-    this.#restarts = new OperatorRestarts(dispatcher);
+    this.#treatments = new RepairHandler({
+      thread: dispatcher.thread,
+      cells: dispatcher.cells,
+      checkpoints: dispatcher.checkpoints,
+      replyRouter: dispatcher.replyRouter,
+      contextIntegrity: dispatcher.contextIntegrity,
+      lifecycle: dispatcher.lifecycle,
+      supervisionTree: dispatcher.supervisionTree,
+      roles: dispatcher.roles,
+    });
+    this.#restarts = new OperatorRestarts({
+      thread: dispatcher.thread,
+      hooks: dispatcher.hooks,
+      checkpoints: dispatcher.checkpoints,
+      contextIntegrity: dispatcher.contextIntegrity,
+      lifecycle: dispatcher.lifecycle,
+      supervisionTree: dispatcher.supervisionTree,
+      roles: dispatcher.roles,
+    });
   }
 
   onControl(ring: FrameMemory, word: number): void {
-    const { inbox, outbox, ports, view } = this.#dispatcher;
+    const { payloadReader, outbox, ports, view } = this.#dispatcher;
     const target = ring.words[word + FRAME_TARGET];
     const asker = ring.words[word + FRAME_SOURCE];
     const id = ring.doubles[(word >>> 1) + FRAME_OPERATION_F64];
     try {
-      const request = inbox.decodeAt(ring.words, ring.bytes, word) as Request;
+      const request = payloadReader.decodeAt(ring.words, ring.bytes, word) as Request;
       if (
         asker !== view.topology.orchestrator &&
         !isOwnBusiness(request, asker, this.#dispatcher.view.topology)
@@ -58,7 +75,7 @@ export class ControlHandler {
           .catch((error: unknown) => ({ error: String(error) }))
           .then((value) => {
             outbox.replyControl(target, asker, id, value);
-            this.#dispatcher.nudge();
+            this.#dispatcher.thread.nudge();
           });
       } else {
         outbox.replyControl(target, asker, id, answer);
@@ -70,22 +87,22 @@ export class ControlHandler {
   }
 
   #carryOut(target: number, request: Request, asker: number): unknown {
-    const { agents, turns } = this.#dispatcher;
+    const { deathWatch, lifecycle, checkpoints, supervisionTree, turnRunner } = this.#dispatcher;
     switch (request.verb) {
       case "watch":
-        agents.watches.watch(request.watcher, request.watched);
+        deathWatch.watch(request.watcher, request.watched);
         return undefined;
       case "unwatch":
-        agents.watches.unwatch(request.watcher, request.watched);
+        deathWatch.unwatch(request.watcher, request.watched);
         return undefined;
       case "abort":
         this.#dispatcher.aborts.receive(asker, target, request);
         return undefined;
       case "renew":
-        agents.watches.renew(request.thread);
+        deathWatch.renew(request.thread);
         return undefined;
       case "deputise":
-        this.#dispatcher.deputies.assume(request.thread);
+        this.#dispatcher.backupCoordinator.assume(request.thread);
         return undefined;
       case "heal":
         return this.#treatments.heal(request);
@@ -102,31 +119,33 @@ export class ControlHandler {
       case "join":
         return this.#join(request.from, request.to);
       case "leave":
-        for (let agent = request.from; agent < request.to; agent++) agents.leave(agent);
+        for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent);
         return {};
       case "move-in":
         return this.#moveIn(request);
       case "move-out":
-        this.#dispatcher.operations.leave(sectorOf(this.#dispatcher.view.topology, request.from));
-        for (let agent = request.from; agent < request.to; agent++) agents.leave(agent, OFFLINE);
+        this.#dispatcher.sectorCoordinator.leave(
+          sectorOf(this.#dispatcher.view.topology, request.from),
+        );
+        for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent, OFFLINE);
         return {};
       case "states":
         for (let agent = request.from; request.isLast && agent < request.to; agent++)
-          agents.halt(agent);
-        return { states: agents.checkpoints.statesOf(request.from, request.to) };
+          lifecycle.halt(agent);
+        return { states: checkpoints.statesOf(request.from, request.to) };
       case "adopt":
-        return agents.checkpoints.adoptStates(request.from, request.to, request.states);
+        return checkpoints.adoptStates(request.from, request.to, request.states);
       case "withdraw":
         return this.#withdraw(target, new Set(request.asks));
       case "pause":
         return { suspended: this.#countSuspended(request.from, request.to) };
       case "resume":
-        for (let agent = request.from; agent < request.to; agent++) turns.wake(agent);
+        for (let agent = request.from; agent < request.to; agent++) turnRunner.wake(agent);
         return {};
       case "look":
         return this.#look(target, request.look);
       case "clock":
-        return { reading: this.#dispatcher.heart.clockReading(target) ?? null };
+        return { reading: this.#dispatcher.heartbeats.clockReading(target) ?? null };
       case "disable": {
         const { registry } = this.#dispatcher.view;
         registry.capabilitiesLow[target] &= ~request.low;
@@ -136,7 +155,7 @@ export class ControlHandler {
       case "kill":
         return this.#kill(target);
       case "quarantine":
-        agents.failures.quarantine(target, request.reason, request.failure);
+        supervisionTree.quarantine(target, request.reason, request.failure);
         return undefined;
       default:
         request satisfies never;
@@ -146,12 +165,12 @@ export class ControlHandler {
 
   /** Killing a role removes only its holder; another one takes over. */
   #kill(target: number): { killed: string } {
-    const { agents, roles, view } = this.#dispatcher;
+    const { supervisionTree, roles, view } = this.#dispatcher;
     const { topology } = view;
     const kind = kindOf(topology, target);
     if (kind === "lead") roles.loseLead(clusterOf(topology, target), BY_OPERATOR);
     else if (kind === "coordinator") roles.loseCoordinator(sectorOf(topology, target), BY_OPERATOR);
-    else agents.failures.kill(target);
+    else supervisionTree.kill(target);
     return { killed: addressOf(topology, target) };
   }
 
@@ -166,13 +185,13 @@ export class ControlHandler {
   #countSuspended(from: number, to: number): number {
     let suspended = 0;
     for (let agent = from; agent < to; agent++)
-      if (this.#dispatcher.agents.cellOf(agent)?.busy === true) suspended++;
+      if (this.#dispatcher.cells.cellOf(agent)?.busy === true) suspended++;
     return suspended;
   }
 
   /** Calls a read-only hook on the current state, between turns. */
   #look(agent: number, look: Look): { readonly found: unknown } | { readonly hookless: true } {
-    const cell = this.#dispatcher.agents.cellOf(agent);
+    const cell = this.#dispatcher.cells.cellOf(agent);
     if (cell?.alive !== true) return { hookless: true };
     const { behavior, state } = cell;
     switch (look.hook) {
@@ -193,19 +212,19 @@ export class ControlHandler {
 
   /** Withdraws these asks: removes them from the mailbox, and ends a turn that is handling one of them. */
   #withdraw(agent: number, asks: ReadonlySet<number>): unknown {
-    const { agents, inbox, view } = this.#dispatcher;
-    const slot = agents.cellOf(agent)?.slot ?? 0;
+    const { cells, lifecycle, inbox, view } = this.#dispatcher;
+    const slot = cells.cellOf(agent)?.slot ?? 0;
     const running = slot === 0 ? 0 : outsideAsk(view, slot);
     inbox.withdraw(agent, new Set([...asks].filter((ask) => ask !== running)));
     if (!asks.has(running)) return { released: false };
-    const ready = agents.renew(agent);
+    const ready = lifecycle.renew(agent);
     return ready === undefined ? { released: true } : ready.then(() => ({ released: true }));
   }
 
   #join(from: number, to: number): unknown {
     const starting: Promise<void>[] = [];
     for (let agent = from; agent < to; agent++) {
-      const ready = this.#dispatcher.agents.join(agent);
+      const ready = this.#dispatcher.lifecycle.join(agent);
       if (ready !== undefined) starting.push(ready);
     }
     return starting.length === 0 ? {} : Promise.all(starting).then(() => ({}));
@@ -213,30 +232,29 @@ export class ControlHandler {
 
   /** Starts agents that another node, or no node, was running. With `states: "none"`, local snapshots are stale. */
   #moveIn({ from, to, states }: MoveRequest): unknown {
-    const { agents, view, belongings } = this.#dispatcher;
+    const { cells, checkpoints, lifecycle, view, resourceSnapshots } = this.#dispatcher;
     const starting: Promise<void>[] = [];
-    if (states !== "cut") belongings.forget(from, to);
+    if (states !== "cut") resourceSnapshots.forget(from, to);
     for (let agent = from; agent < to; agent++) {
-      if (states === "none" && agents.cellOf(agent)?.alive !== true)
-        agents.checkpoints.forget(agent);
+      if (states === "none" && cells.cellOf(agent)?.alive !== true) checkpoints.forget(agent);
       // It was down in the cut, or was isolated for a threat on its previous node.
       if (staysDown(view.registry, agent)) continue;
-      const ready = states === "cut" ? agents.begin(agent) : agents.join(agent);
+      const ready = states === "cut" ? lifecycle.begin(agent) : lifecycle.join(agent);
       if (ready !== undefined) starting.push(ready);
     }
-    const { heart } = this.#dispatcher;
+    const { heartbeats } = this.#dispatcher;
     const begun = (): object => {
-      heart.refresh(clusterOf(view.topology, from));
+      heartbeats.refresh(clusterOf(view.topology, from));
       return {};
     };
     return starting.length === 0 ? begun() : Promise.all(starting).then(begun);
   }
 
   #inspect(agent: number): InspectReply {
-    const { agents, view } = this.#dispatcher;
-    const cell = agents.cellOf(agent);
-    const children = agents.childrenOf(agent).map((child) => addressOf(view.topology, child));
-    const head = this.#dispatcher.mailboxes.peek(agent);
+    const { cells, view } = this.#dispatcher;
+    const cell = cells.cellOf(agent);
+    const children = cells.childrenOf(agent).map((child) => addressOf(view.topology, child));
+    const head = this.#dispatcher.thread.mailboxes.peek(agent);
     return {
       state: printed(cell?.state, MAX_STATE_TEXT),
       children,
@@ -250,7 +268,7 @@ export class ControlHandler {
   #messageIn(slot: number): string {
     const { words, bytes } = this.#dispatcher.view.custody;
     try {
-      const message = this.#dispatcher.inbox.decodeAt(words, bytes, slot + SLOT_FRAME);
+      const message = this.#dispatcher.payloadReader.decodeAt(words, bytes, slot + SLOT_FRAME);
       return printed(message, MAX_MESSAGE_TEXT);
     } catch (error) {
       return `(cannot be read: ${error instanceof Error ? error.message : String(error)})`;

@@ -42,12 +42,13 @@ export interface Estate {
  * nothing for the first incarnation.
  */
 export function recoverThread(dispatcher: Dispatcher, death: Death): Estate {
-  const { view, ledger, agents, journal } = dispatcher;
-  const { committed } = ledger;
+  const { view, checkpoints, journal } = dispatcher;
+  const { counters } = dispatcher.thread;
+  const { committed } = counters;
   // Before the lanes: no agent may act on a message that the journal does not have.
   journal?.recover(committed);
   view.lanes.recoverProducer(committed);
-  view.custody.nextRank = ledger.counts[Count.NEXT_RANK];
+  view.custody.nextRank = counters.counts[Count.NEXT_RANK];
   const found = view.custody.recover(committed);
   takeOverLanes(dispatcher, found.messages);
   countAccepted(dispatcher, found.messages);
@@ -55,11 +56,11 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): Estate {
     ? new Set<number>()
     : findSuspects(dispatcher, found.messages, death.current);
   const poison = poisonAmong(dispatcher, suspects);
-  dispatcher.belongings.adopt(found.belongings);
-  dispatcher.sends.keep(found.messages);
+  dispatcher.resourceSnapshots.adopt(found.belongings);
+  dispatcher.deduplicator.keep(found.messages);
   resetRows(dispatcher);
   dispatcher.outbox.adopt(found.outgoing);
-  agents.checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
+  checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
   return {
     redeliver: () => redeliver(dispatcher, found.messages, suspects, poison, death.current - 1),
   };
@@ -73,8 +74,9 @@ function statesOfTheLiving(
   const { topology } = dispatcher.view;
   const living = new Map<number, number>();
   for (const [agent, slot] of checkpoints) {
-    if (agent < topology.spawnBase || dispatcher.belongings.brings(agent)) living.set(agent, slot);
-    else dispatcher.giveBack(slot);
+    if (agent < topology.spawnBase || dispatcher.resourceSnapshots.brings(agent))
+      living.set(agent, slot);
+    else dispatcher.thread.giveBack(slot);
   }
   return living;
 }
@@ -90,7 +92,7 @@ function resetRows(dispatcher: Dispatcher): void {
     registry.waitsOn[row] = -1;
     const state = registry.state[row];
     if (state === NOT_STARTED || isOver(state)) continue;
-    if (row < topology.spawnBase || dispatcher.belongings.brings(row)) {
+    if (row < topology.spawnBase || dispatcher.resourceSnapshots.brings(row)) {
       registry.state[row] = OFFLINE;
       continue;
     }
@@ -117,12 +119,13 @@ function takeOverLanes(dispatcher: Dispatcher, messages: readonly number[]): voi
 
 /** Counts the messages that were accepted after the last commit. */
 function countAccepted(dispatcher: Dispatcher, messages: readonly number[]): void {
-  const { view, ledger } = dispatcher;
-  const counted = ledger.counts[Count.NEXT_RANK];
+  const { view } = dispatcher;
+  const { counters } = dispatcher.thread;
+  const counted = counters.counts[Count.NEXT_RANK];
   for (const slot of messages) {
-    if (view.custody.rankOf(slot) >= counted) ledger.counts[Count.ACCEPTED]++;
+    if (view.custody.rankOf(slot) >= counted) counters.counts[Count.ACCEPTED]++;
   }
-  ledger.counts[Count.IN_FLIGHT] = messages.length;
+  counters.counts[Count.IN_FLIGHT] = messages.length;
 }
 
 /**
@@ -178,7 +181,8 @@ function redeliver(
   poison: ReadonlySet<number>,
   culprit: number,
 ): void {
-  const { view, ledger, plan, inbox, deadLetterRouter, operations, ports } = dispatcher;
+  const { view, plan, inbox, deadLetterRouter, sectorCoordinator, ports } = dispatcher;
+  const { counters } = dispatcher.thread;
   const { words } = view.custody;
   const lastChance = [...suspects]
     .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= plan.maxDeliveries - 1)
@@ -188,7 +192,7 @@ function redeliver(
     const at = slot + SLOT_FRAME;
     words[at + FRAME_TYPE] |= FrameFlag.REDELIVERED << 16;
     const isOperation = frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION;
-    if (isOperation) operations.slots.recover(slot, ledger.committed);
+    if (isOperation) sectorCoordinator.slots.recover(slot, counters.committed);
     if (suspects.has(slot)) {
       const deaths = words[slot + SLOT_DEATHS];
       const agent = isOperation ? culprit : words[at + FRAME_TARGET];
@@ -200,19 +204,19 @@ function redeliver(
           continue;
         }
         // Exclude only the agent that crashes on it; its siblings still get the operation.
-        operations.slots.exclude(slot, agent);
+        sectorCoordinator.slots.exclude(slot, agent);
       }
     }
     if ((frameFlags(words[at + FRAME_TYPE]) & FrameFlag.VOLATILE) !== 0) {
       deadLetterRouter.deadLetter(slot, DeadLetterCode.VOLATILE);
       continue;
     }
-    ledger.counts[Count.REDELIVERED]++;
+    counters.counts[Count.REDELIVERED]++;
     if (isOperation) {
-      operations.begin(slot);
-    } else if (!dispatcher.agents.holdForRestore(slot)) {
+      sectorCoordinator.begin(slot);
+    } else if (!dispatcher.lifecycle.holdForRestore(slot)) {
       inbox.deliver(slot);
     }
   }
-  dispatcher.touch();
+  dispatcher.thread.touch();
 }

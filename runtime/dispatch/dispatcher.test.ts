@@ -6,9 +6,9 @@ test("a release is not kept waiting by thousands of timers that are due at the s
   const order: string[] = [];
   const dueMs = clock.nowMs + 50;
   for (let i = 0; i < 1000; i++)
-    shard.wheel.schedule(dueMs, { onTimer: () => void order.push("timer") }, 0);
+    shard.thread.wheel.schedule(dueMs, { onTimer: () => void order.push("timer") }, 0);
   for (let i = 0; i < 3; i++)
-    shard.releases.schedule(dueMs + i, { onTimer: () => void order.push("release") }, 0);
+    shard.thread.releases.schedule(dueMs + i, { onTimer: () => void order.push("release") }, 0);
   clock.nowMs = dueMs + 1;
   let cycles = 0;
   for (; order.length < 1003; cycles++) shard.cycle();

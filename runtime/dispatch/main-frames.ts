@@ -12,11 +12,13 @@ import type { Dispatcher } from "./dispatcher.ts";
 
 /** Hands such a frame on to main; false for one of another kind. */
 export function tellMain(
-  { inbox, ports, gateway }: Dispatcher,
+  dispatcher: Dispatcher,
   kind: number,
   ring: FrameMemory,
   word: number,
 ): boolean {
+  const { payloadReader, ports } = dispatcher;
+  const { gateway } = dispatcher.hooks;
   const { sink } = ports;
   const { words, doubles, bytes } = ring;
   switch (kind) {
@@ -28,23 +30,23 @@ export function tellMain(
       return true;
     case FrameKind.RESPONSE: {
       const operation = doubles[(word >>> 1) + FRAME_OPERATION_F64];
-      const value = inbox.decodeAt(words, bytes, word);
+      const value = payloadReader.decodeAt(words, bytes, word);
       const trinary = frameTrinary(words[word + FRAME_TYPE]);
       sink?.onResponse(words[word + FRAME_SOURCE], operation, trinary, value);
       return true;
     }
     case FrameKind.INCIDENT:
-      sink?.onIncidents(inbox.decodeAt(words, bytes, word) as readonly unknown[]);
+      sink?.onIncidents(payloadReader.decodeAt(words, bytes, word) as readonly unknown[]);
       return true;
     case FrameKind.CONFLICT: {
-      const news = inbox.decodeAt(words, bytes, word);
+      const news = payloadReader.decodeAt(words, bytes, word);
       sink?.onConflict(agentInConflict(news, words[word + FRAME_SOURCE]), news);
       return true;
     }
     case FrameKind.DEAD_LETTER: {
       let message: unknown;
       try {
-        message = inbox.decodeAt(words, bytes, word);
+        message = payloadReader.decodeAt(words, bytes, word);
       } catch {
         // A dead letter may be dead because it cannot be decoded.
       }

@@ -23,18 +23,19 @@ export class SuspectReplay implements TimerTarget {
   /** Holds the agents back. Call {@link start} once their messages are in the mailboxes. */
   constructor(dispatcher: Dispatcher, agents: readonly number[]) {
     this.#dispatcher = dispatcher;
-    const cells = agents.flatMap((agent) => dispatcher.agents.cellOf(agent) ?? []);
+    const cells = agents.flatMap((agent) => dispatcher.cells.cellOf(agent) ?? []);
     this.#held = cells.filter(({ alive, busy }) => alive && !busy).reverse();
     this.#aloneMs = Math.min(ALONE_MS, HELD_MS / agents.length);
     for (const cell of this.#held) cell.busy = true;
   }
 
   start(): void {
-    this.#dispatcher.wheel.schedule(this.#dispatcher.ports.clock.nowMs(), this, 0);
+    this.#dispatcher.thread.wheel.schedule(this.#dispatcher.ports.clock.nowMs(), this, 0);
   }
 
   onTimer(_data: number, nowMs: number): void {
-    const { turns, wheel, mailboxes } = this.#dispatcher;
+    const { turnRunner } = this.#dispatcher;
+    const { wheel, mailboxes } = this.#dispatcher.thread;
     const running = this.#running;
     const isAtWork = running?.alive === true && (running.busy || mailboxes.depth[running.self] > 0);
     if (!isAtWork || nowMs >= this.#untilMs) {
@@ -43,7 +44,7 @@ export class SuspectReplay implements TimerTarget {
       this.#running = next;
       this.#untilMs = nowMs + this.#aloneMs;
       next.busy = false;
-      turns.wake(next.self);
+      turnRunner.wake(next.self);
     }
     wheel.schedule(nowMs + CHECK_MS, this, 0);
   }

@@ -76,7 +76,8 @@ function lookLonger(dispatcher: Dispatcher): boolean {
  * cycles and yields to the event loop regularly. When idle, it sleeps without blocking the event loop.
  */
 export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Promise<void> {
-  const { view, wheel, releases, ports } = dispatcher;
+  const { view, ports } = dispatcher;
+  const { wheel, releases } = dispatcher.thread;
   const { control } = view;
   // `Atomics.waitAsync` alone does not keep a thread alive (nodejs/node#44409).
   const keepAlive = setInterval(() => {}, 2 ** 30);
@@ -95,14 +96,14 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
     while (!done()) {
       if (dispatcher.cycle()) {
         for (let i = 0; i < SETTLE_TURNS; i++) await undefined;
-        if (dispatcher.nowMs - sharedMs > LOOP_SHARE_MS) {
-          dispatcher.clockStale = true;
+        if (dispatcher.thread.nowMs - sharedMs > LOOP_SHARE_MS) {
+          dispatcher.thread.clockStale = true;
           await new Promise(setImmediate);
-          sharedMs = dispatcher.nowMs;
+          sharedMs = dispatcher.thread.nowMs;
         }
         continue;
       }
-      dispatcher.clockStale = true;
+      dispatcher.thread.clockStale = true;
       if (spinBudget.pays && !dispatcher.busy) {
         const found = lookLonger(dispatcher);
         spinBudget.learn(found);
@@ -115,10 +116,10 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
         await share();
         continue;
       }
-      const releaseMs = releases.nextDueMs(dispatcher.nowMs);
+      const releaseMs = releases.nextDueMs(dispatcher.thread.nowMs);
       if (releaseMs <= NAP_MS) {
-        const soonMs = Math.min(releaseMs, wheel.nextDueMs(dispatcher.nowMs));
-        const leftMs = dispatcher.nowMs + soonMs - ports.clock.nowMs();
+        const soonMs = Math.min(releaseMs, wheel.nextDueMs(dispatcher.thread.nowMs));
+        const leftMs = dispatcher.thread.nowMs + soonMs - ports.clock.nowMs();
         if (leftMs > 0) napUntilRing(control, leftMs);
         standUp(control);
         // The wheel's next timer may be a whole rotation away, so consecutive naps could starve the event loop.
@@ -130,7 +131,8 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
         continue;
       }
       const dueMs =
-        dispatcher.nowMs + Math.min(wheel.nextDueMs(dispatcher.nowMs), releaseMs - NAP_MS);
+        dispatcher.thread.nowMs +
+        Math.min(wheel.nextDueMs(dispatcher.thread.nowMs), releaseMs - NAP_MS);
       if (dueMs < alarmMs) {
         clearTimeout(alarm);
         alarmMs = dueMs;

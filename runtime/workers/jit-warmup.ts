@@ -127,7 +127,7 @@ class Stage {
     const [clock, random] = [this.#clock, seededRandom(1)];
     const ports = { clock, random, log: silent, sink: { ...deaf, onReport } };
     this.#main = new Dispatcher(this.#plan, viewMemory(this.#plan, 0, 1), ports);
-    this.#gathers = new ScatterGather(this.#main);
+    this.#gathers = new ScatterGather(this.#main.thread, this.#main.cells, this.#main.outbox);
   }
 
   /** Starts the worker's next incarnation and makes its agents ready. */
@@ -165,7 +165,7 @@ class Stage {
     }
     // A real worker sends the heartbeats of thousands of agents before any turn runs.
     for (let i = 0; i < SECTORS * CLUSTERS * FOLDS; i++)
-      this.#shard?.heart.refresh(i % (SECTORS * CLUSTERS));
+      this.#shard?.heartbeats.refresh(i % (SECTORS * CLUSTERS));
     if (await this.ask(0)) return true;
     this.#tellAll(sent);
     // Move the messages into custody without running any turn.

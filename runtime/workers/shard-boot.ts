@@ -15,24 +15,23 @@ export async function bootShard(
   death: Death,
   states: readonly SavedState[] = [],
 ): Promise<void> {
-  const { view, plan, ports } = dispatcher;
+  const { view, plan } = dispatcher;
   const { topology } = view;
   const recovery = recoverThread(dispatcher, death);
-  for (const state of states)
-    dispatcher.agents.checkpoints.adoptStates(state[0], state[0] + 1, [state]);
+  for (const state of states) dispatcher.checkpoints.adoptStates(state[0], state[0] + 1, [state]);
   const sectors = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
   const range = {
     from: sectors.from * topology.agentsPerSector,
     to: sectors.to * topology.agentsPerSector,
   };
-  dispatcher.arrivals.begin();
-  await dispatcher.agents.boot(behaviors, range);
+  dispatcher.arrivalPlanner.begin();
+  await dispatcher.lifecycle.boot(behaviors, range);
   // Before any delivery: a coordinator must hold its role before it reports.
   dispatcher.roles.begin(sectors.from, sectors.to - sectors.from);
   recovery.redeliver();
   const clusters = topology.clustersPerSector;
-  dispatcher.nowMs = ports.clock.nowMs();
-  dispatcher.heart.start(sectors.from * clusters, (sectors.to - sectors.from) * clusters);
+  dispatcher.thread.refreshClock();
+  dispatcher.heartbeats.start(sectors.from * clusters, (sectors.to - sectors.from) * clusters);
   dispatcher.commit();
   // Before the first turn, not after it: the watchdog must see a message that hangs its thread again.
   Atomics.store(view.control, CONTROL_STATE, ThreadState.RUNNING);

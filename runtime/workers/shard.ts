@@ -149,9 +149,9 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     afterMicrotasks,
   };
   const dispatcher = new Dispatcher(plan, view, ports);
-  catchStrayErrors((error, skipped) => dispatcher.agents.failures.stray(error, skipped));
+  catchStrayErrors((error, skipped) => dispatcher.supervisionTree.stray(error, skipped));
   lifeline.on("message", (said: { readonly kind: string; readonly session: Session }) => {
-    if (said.kind === "session") dispatcher.trust?.renew(said.session);
+    if (said.kind === "session") dispatcher.thread.trust?.renew(said.session);
   });
   Atomics.store(control, CONTROL_BOOTED, 0);
   Atomics.store(control, CONTROL_THREAD_ID, threadId);
@@ -166,7 +166,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   let behaviors: readonly Behavior[];
   try {
     behaviors = await loadBehaviors({ ...plan, modules: task.sources }, hostOf);
-    dispatcher.belongings.catalog = await loadCatalog(task.sources);
+    dispatcher.resourceSnapshots.catalog = await loadCatalog(task.sources);
     // After the modules, one of which may have registered it.
     dispatcher.spans.telemetry = await openTelemetry();
   } catch (error) {
@@ -181,7 +181,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   changeVersions((order) => changeVersion(dispatcher, order, sources, hostOf));
   const isStopped = (): boolean => Atomics.load(control, CONTROL_COMMAND) === Command.STOP;
   if (task.practises && !isPractised) {
-    const isOver = (): boolean => dispatcher.operations.size > 0 || isStopped();
+    const isOver = (): boolean => dispatcher.sectorCoordinator.size > 0 || isStopped();
     const begin = (): void => {
       warmUp(plan, isOver).catch((error) => log.warn({ error }, "the rehearsal failed"));
     };
@@ -189,10 +189,10 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   }
   await runDuty(dispatcher, isStopped);
   Atomics.store(control, CONTROL_STATE, ThreadState.STOPPING);
-  dispatcher.nowMs = clock.nowMs();
+  dispatcher.thread.refreshClock();
   await dispatcher.journal?.flushAll();
-  await dispatcher.agents.stopAll();
-  dispatcher.agents.failures.report();
+  await dispatcher.lifecycle.stopAll();
+  dispatcher.supervisionTree.report();
   // Messages that still arrive, and those waiting for capacity, become dead letters and are counted.
   dispatcher.outbox.abandon();
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
@@ -204,14 +204,15 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
 
 /** Executes a version command from main. It runs between two cycles, when the thread yields to the event loop. */
 async function changeVersion(
-  { agents, belongings, plan }: Dispatcher,
+  dispatcher: Dispatcher,
   order: VersionOrder,
   sources: string[],
   hostOf: (place: number) => AgentHost,
 ): Promise<Changed> {
+  const { behaviorSwap, lifecycle, resourceSnapshots, plan } = dispatcher;
   // A successor may already have started with the previous version and its states.
   if (order.step === "settle" || (order.step === "back" && sources[order.module] === order.url)) {
-    agents.swap.settle();
+    behaviorSwap.settle();
     return { agents: 0, unreadable: [] };
   }
   const { module, url } = order;
@@ -219,15 +220,15 @@ async function changeVersion(
   const versions = sources.map((source, place) => (place === module ? url : source));
   const { origins, behaviors } = await loadCatalog(versions);
   // No await from here on, so that main gets the reply before the new version can crash this thread.
-  const changed = agents.change(module, behavior, (own) =>
+  const changed = lifecycle.change(module, behavior, (own) =>
     order.step === "back"
-      ? agents.swap.back(own, behavior, order.unreadable)
-      : agents.swap.forward(own, behavior),
+      ? behaviorSwap.back(own, behavior, order.unreadable)
+      : behaviorSwap.forward(own, behavior),
   );
-  const { unreadable } = agents.swap;
+  const { unreadable } = behaviorSwap;
   sources[module] = url;
   // Live children keep the version that spawned them.
-  const known = belongings.catalog.origins;
-  belongings.catalog = { origins: new Map([...known, ...origins]), behaviors };
+  const known = resourceSnapshots.catalog.origins;
+  resourceSnapshots.catalog = { origins: new Map([...known, ...origins]), behaviors };
   return { agents: changed, unreadable };
 }

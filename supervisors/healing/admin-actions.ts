@@ -1,5 +1,7 @@
-import { resolve } from "../../actors/cell.ts";
 import { ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
+import { resolve } from "../../actors/resolve.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
 import { BY_OPERATOR, type Incident } from "../../api/mesh/incident-api.ts";
@@ -22,6 +24,8 @@ const INSPECT_MS = 250;
 
 /** The parts of the mesh that administrative actions use. */
 export interface InterventionPorts extends Omit<HealPorts, "requests"> {
+  readonly outbox: Outbox;
+  readonly asks: PendingAsks;
   readonly status: StatusReader;
   readonly capabilities: CapabilityTable;
   readonly isHalted: () => boolean;
@@ -40,8 +44,8 @@ export class AdminActions {
 
   constructor(ports: InterventionPorts) {
     this.#ports = ports;
-    this.#requests = new ControlSender(ports.dispatcher, ports.isHalted);
-    this.roles = new MeshRoles(ports.dispatcher, this.#requests);
+    this.#requests = new ControlSender(ports.thread, ports.outbox, ports.asks, ports.isHalted);
+    this.roles = new MeshRoles(ports.thread, ports.outbox, this.#requests);
     this.#healer = new Healer({ ...ports, requests: this.#requests });
   }
 
@@ -52,18 +56,18 @@ export class AdminActions {
 
   /** The registry's data for an address. */
   rowsOf(address: string, incidents: readonly Incident[]): Omit<Inspection, "state"> {
-    const { dispatcher, status, capabilities } = this.#ports;
-    const index = indexOfAddress(dispatcher.view.topology, address);
+    const { thread, status, capabilities } = this.#ports;
+    const index = indexOfAddress(thread.view.topology, address);
     if (index < 0)
       throw new UnknownActorError(address, "an address such as sector-1/cluster-1/agent-1");
     return status.inspect(index, capabilities, incidents);
   }
 
   async inspect(address: string, incidents: readonly Incident[]): Promise<Inspection> {
-    const { dispatcher, status, isHalted } = this.#ports;
+    const { thread, status, isHalted } = this.#ports;
     const rows = this.rowsOf(address, incidents);
     const { kind } = rows;
-    const index = indexOfAddress(dispatcher.view.topology, address);
+    const index = indexOfAddress(thread.view.topology, address);
     const base = { ...rows, ...this.#rolesOf(index) };
     if (kind !== "agent" && kind !== "spawned")
       return {
@@ -88,7 +92,7 @@ export class AdminActions {
   }
 
   #rolesOf(index: number): { lead?: LeadReport; coordinator?: CoordinatorReport } {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     if (sectorOf(topology, index) < 0) return {};
     const address = addressOf(topology, index);
     const coordinator = this.roles.coordinator(address);
@@ -98,14 +102,14 @@ export class AdminActions {
 
   /** See `Mesh.restart`. */
   async restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
-    const { dispatcher, status, mustGo } = this.#ports;
+    const { thread, status, mustGo } = this.#ports;
     const order = restartOrder(options);
     mustGo("restart");
-    const resetId = `reset-${Math.round(dispatcher.ports.clock.nowMs()).toString(36)}-${++this.#restarts}`;
+    const resetId = `reset-${Math.round(thread.ports.clock.nowMs()).toString(36)}-${++this.#restarts}`;
     let restarted = 0;
     let statesReset: number | undefined;
     const unknown = new Set<string>();
-    for (const range of selectRange(dispatcher.view.topology, address)) {
+    for (const range of selectRange(thread.view.topology, address)) {
       const request = { ...order, ...range, resetId };
       const reply = (await this.request(range.from, request, REQUEST_MS)) as
         | RestartReply
@@ -137,19 +141,19 @@ export class AdminActions {
   }
 
   async kill(target: string): Promise<void> {
-    const { dispatcher, status, pool, mustGo } = this.#ports;
+    const { thread, status, pool, mustGo } = this.#ports;
     const worker = /^worker-(\d+)$/.exec(target);
     if (worker !== null) {
-      const thread = Number(worker[1]);
-      const { threads } = dispatcher.plan;
-      if (thread < 1 || thread >= threads)
+      const threadId = Number(worker[1]);
+      const { threads } = thread.plan;
+      if (threadId < 1 || threadId >= threads)
         throw new UnknownActorError(target, `worker-1 to worker-${threads - 1}`);
-      pool.kill(thread, BY_OPERATOR);
+      pool.kill(threadId, BY_OPERATOR);
       return;
     }
     mustGo("kill");
-    const index = this.#holderOf(target) ?? resolve(dispatcher, target);
-    if (dispatcher.view.registry.state[index] === VACANT_SEAT)
+    const index = this.#holderOf(target) ?? resolve(thread, target);
+    if (thread.view.registry.state[index] === VACANT_SEAT)
       throw new UnknownActorError(target, "an agent: this slot is vacant");
     const reply = await this.request(index, { verb: "kill" }, REQUEST_MS);
     if (reply === undefined)
@@ -166,7 +170,7 @@ export class AdminActions {
 
   /** Index of a lead or coordinator by the address of its cluster or sector; undefined for any other address. */
   #holderOf(address: string): number | undefined {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     const index = indexOfAddress(topology, address);
     return index >= topology.leadBase && index < topology.orchestrator ? index : undefined;
   }

@@ -2,7 +2,7 @@ import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
 import { ACTIVE } from "../../coordination/agent-state.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { SharedContext } from "../../thread/control-requests.ts";
 import type { NoContext } from "./repair-handler.ts";
 
@@ -20,19 +20,19 @@ export interface Loan extends SharedContext {
  * then sectors by distance), and within each of those an agent of the same class.
  */
 export class ContextDonors {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
   readonly #requests: ControlSender;
   /** Contexts found during one heal, by sector and module. */
   readonly #found = new Map<string, Loan | undefined>();
 
-  constructor(dispatcher: Dispatcher, requests: ControlSender) {
-    this.#dispatcher = dispatcher;
+  constructor(thread: ThreadContext, requests: ControlSender) {
+    this.#thread = thread;
     this.#requests = requests;
   }
 
   /** A context for an agent that has lost its own; undefined when no nearby agent shares one. */
   async loanFor(agent: number): Promise<Loan | undefined> {
-    const { topology } = this.#dispatcher.view;
+    const { topology } = this.#thread.view;
     const key = `${sectorOf(topology, agent)}/${this.#moduleOf(agent)}`;
     if (!this.#found.has(key)) this.#found.set(key, await this.#ask(agent));
     return this.#found.get(key);
@@ -57,7 +57,7 @@ export class ContextDonors {
 
   /** Active agents of the same module, the nearest first. */
   *#candidates(agent: number): Iterable<number> {
-    const { topology } = this.#dispatcher.view;
+    const { topology } = this.#thread.view;
     const { agentsPerCluster, agentsPerSector, sectors } = topology;
     const cluster = clusterOf(topology, agent);
     const sector = sectorOf(topology, agent);
@@ -72,8 +72,8 @@ export class ContextDonors {
 
   /** One donor from a range: of the same class if possible, otherwise of another. */
   *#fitting(agent: number, from: number, count: number): Iterable<number> {
-    const { classOf } = this.#dispatcher.view.topology;
-    const { state } = this.#dispatcher.view.registry;
+    const { classOf } = this.#thread.view.topology;
+    const { state } = this.#thread.view.registry;
     let other = -1;
     for (let donor = from; donor < from + count; donor++) {
       if (state[donor] !== ACTIVE || this.#moduleOf(donor) !== this.#moduleOf(agent)) continue;
@@ -87,11 +87,11 @@ export class ContextDonors {
   }
 
   #moduleOf(agent: number): number {
-    return this.#dispatcher.plan.moduleOf?.[agent] ?? 0;
+    return this.#thread.plan.moduleOf?.[agent] ?? 0;
   }
 
   #placeOf(donor: number, agent: number): string {
-    const { topology } = this.#dispatcher.view;
+    const { topology } = this.#thread.view;
     const sector = sectorOf(topology, donor);
     if (sector !== sectorOf(topology, agent)) return sectorAddress(sector);
     const cluster = clusterOf(topology, donor);

@@ -12,7 +12,7 @@ import {
 } from "../../coordination/agent-state.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 
 /** A turn that has run longer than this blocks its worker, and `heal` replaces the worker, ms. */
 const BLOCKED_MS = 1000;
@@ -38,7 +38,7 @@ export interface HealCircuits {
 
 /** What an examination reads. */
 export interface ExaminationPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
   readonly workers: () => readonly WorkerStatus[];
   readonly deadLetters: DeadLetters;
   readonly circuits: () => HealCircuits | undefined;
@@ -78,7 +78,7 @@ export class Diagnostics {
 
   /** Parses a target: `auto`, a case-insensitive address or `worker-1`. Throws UnknownActorError for anything else. */
   scopeOf(given: string): HealScope {
-    const { view, plan } = this.#ports.dispatcher;
+    const { view, plan } = this.#ports.thread;
     const { topology, placement } = view;
     const target = given.toLowerCase();
     const all = selectRange(topology, "orchestrator");
@@ -140,7 +140,7 @@ export class Diagnostics {
     away: ReadonlySet<number>,
     findings: HealFinding[],
   ): readonly SickRange[] {
-    const { topology, registry, placement, seats } = this.#ports.dispatcher.view;
+    const { topology, registry, placement, seats } = this.#ports.thread.view;
     const { agentsPerCluster } = topology;
     const sick: SickRange[] = [];
     // Agents of a worker that is down come back with it.
@@ -167,7 +167,7 @@ export class Diagnostics {
   }
 
   #findPoison({ ranges }: HealScope, findings: HealFinding[]): void {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     const held = this.#ports.deadLetters.list({ reason: "poison", limit: 1000 });
     if (held.length === 0) return;
     const targets = new Set(held.map(({ target }) => target));

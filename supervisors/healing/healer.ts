@@ -70,7 +70,7 @@ export class Healer {
   }
 
   async #heal(target: string, options: HealOptions): Promise<HealResult> {
-    const { clock } = this.#ports.dispatcher.ports;
+    const { clock } = this.#ports.thread.ports;
     const scope = this.#examination.scopeOf(target);
     const course = beginCourse(scope, clock.nowMs());
     const diagnosis = this.#examination.diagnose(scope);
@@ -107,8 +107,8 @@ export class Healer {
       diagnosis.replace.length + diagnosis.awaited.length === 0
         ? diagnosis
         : this.#examination.diagnose(course.scope);
-    const { dispatcher, requests } = this.#ports;
-    const donors = new ContextDonors(dispatcher, requests);
+    const { thread, requests } = this.#ports;
+    const donors = new ContextDonors(thread, requests);
     for (const range of sick) await this.#healRange(course, range, donors);
   }
 
@@ -133,38 +133,35 @@ export class Healer {
    * Whether a worker is running turns again, or has been given up. It must answer twice: the message that blocked it is
    * redelivered until it becomes a dead letter, and one answer may slip in before it blocks again.
    */
-  async #isBack(thread: number, { scope: { ranges }, workers }: Course): Promise<boolean> {
-    const { dispatcher, requests } = this.#ports;
-    const { clock } = dispatcher.ports;
+  async #isBack(threadId: number, { scope: { ranges }, workers }: Course): Promise<boolean> {
+    const { thread, requests } = this.#ports;
+    const { clock } = thread.ports;
     const endMs = clock.nowMs() + WORKER_MS;
-    const run = ranges.find(({ from }) => dispatcher.view.placement[from] === thread);
+    const run = ranges.find(({ from }) => thread.view.placement[from] === threadId);
     const isSettled = (): boolean => {
-      const state = this.#stateOf(thread);
+      const state = this.#stateOf(threadId);
       return state === ThreadState.RUNNING || state === ThreadState.STOPPED;
     };
     for (let answers = 0; answers < 2; ) {
       if (!(await this.#until(isSettled, endMs - clock.nowMs()))) return false;
-      if (run === undefined || this.#stateOf(thread) === ThreadState.STOPPED) return true;
+      if (run === undefined || this.#stateOf(threadId) === ThreadState.STOPPED) return true;
       const answer = await requests.ask(run.from, { verb: "clock" }, PROBE_MS);
       answers = answer === undefined ? 0 : answers + 1;
       if (answer === undefined && clock.nowMs() > endMs) return false;
-      if (answer === undefined && this.#examination.isBlocked(thread)) {
-        await this.#replace(thread);
-        if (!workers.includes(`worker-${thread}`)) workers.push(`worker-${thread}`);
+      if (answer === undefined && this.#examination.isBlocked(threadId)) {
+        await this.#replace(threadId);
+        if (!workers.includes(`worker-${threadId}`)) workers.push(`worker-${threadId}`);
       }
     }
     return true;
   }
 
   #stateOf(thread: number): number {
-    return Atomics.load(
-      controlOf(this.#ports.dispatcher.plan.memory.control, thread),
-      CONTROL_STATE,
-    );
+    return Atomics.load(controlOf(this.#ports.thread.plan.memory.control, thread), CONTROL_STATE);
   }
 
   async #until(isSo: () => boolean, withinMs: number): Promise<boolean> {
-    const { clock } = this.#ports.dispatcher.ports;
+    const { clock } = this.#ports.thread.ports;
     const endMs = clock.nowMs() + withinMs;
     while (!isSo()) {
       if (clock.nowMs() > endMs) return false;
@@ -184,7 +181,7 @@ export class Healer {
 
   /** Modules of the agents of a range, each with one of its agents. */
   #modulesOf(from: number, to: number): ReadonlyMap<number, number> {
-    const { moduleOf } = this.#ports.dispatcher.plan;
+    const { moduleOf } = this.#ports.thread.plan;
     const modules = new Map<number, number>();
     for (let agent = from; agent < to; agent++) {
       const module = moduleOf?.[agent] ?? 0;
@@ -200,8 +197,8 @@ export class Healer {
     agent: number,
     donors: ContextDonors,
   ): Promise<void> {
-    const { requests, dispatcher } = this.#ports;
-    const { topology } = dispatcher.view;
+    const { requests, thread } = this.#ports;
+    const { topology } = thread.view;
     const loan = await donors.loanFor(agent);
     const shared = loan && { shared: { context: loan.context, hash: loan.hash } };
     const request = { verb: "heal" as const, from, to, module, ...shared };
@@ -236,8 +233,8 @@ export class Healer {
 
   /** Checks that every repaired agent takes a turn and that the problems are gone, and only then restores traffic. */
   async #verify(course: Course): Promise<void> {
-    const { requests, dispatcher } = this.#ports;
-    const { topology } = dispatcher.view;
+    const { requests, thread } = this.#ports;
+    const { topology } = thread.view;
     for (let first = 0; first < course.treated.length; first += AT_ONCE) {
       const batch = course.treated.slice(first, first + AT_ONCE);
       const answers = await Promise.all(batch.map((agent) => requests.probe(agent, PROBE_MS)));
@@ -272,7 +269,7 @@ export class Healer {
   #isWithin(circuit: string, subject: string): boolean {
     if (circuit === "orchestrator" || subject === circuit) return true;
     if (!subject.startsWith("worker-")) return subject.startsWith(`${circuit}/`);
-    const { topology, placement } = this.#ports.dispatcher.view;
+    const { topology, placement } = this.#ports.thread.view;
     return subject === `worker-${placement[selectRange(topology, circuit)[0].from]}`;
   }
 }

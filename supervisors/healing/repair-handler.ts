@@ -1,6 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { serialize } from "node:v8";
+import type { ActorLifecycle } from "../../actors/actor-lifecycle.ts";
 import type { AgentCell } from "../../actors/cell.ts";
+import type { CellTable } from "../../actors/cell-table.ts";
+import type { Checkpoints } from "../../actors/checkpoints.ts";
+import type { ContextIntegrity } from "../../actors/context-integrity.ts";
+import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import { digestOf } from "../../actors/messaging/shared-payloads.ts";
 import {
   ACTIVE,
@@ -10,8 +15,10 @@ import {
   VACANT_SEAT,
 } from "../../coordination/agent-state.ts";
 import { clusterOf } from "../../coordination/topology.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { HealRequest, SharedContext } from "../../thread/control-requests.ts";
+import type { Roles } from "../roles.ts";
+import type { SupervisionTree } from "../supervision-tree.ts";
 
 /** Why no context can be shared: the agent has none right now, or its module does not support it. */
 export interface NoContext {
@@ -30,12 +37,47 @@ export interface Treated {
 
 type Places = Record<"restarted" | "replaced" | "informed" | "misinformed", number[]>;
 
+/** The collaborators of {@link RepairHandler}. */
+export interface RepairHandlerParts {
+  readonly thread: ThreadContext;
+  readonly cells: CellTable;
+  readonly checkpoints: Checkpoints;
+  readonly replyRouter: ReplyRouter;
+  readonly contextIntegrity: ContextIntegrity;
+  readonly lifecycle: ActorLifecycle;
+  readonly supervisionTree: SupervisionTree;
+  readonly roles: Roles;
+}
+
 /** Repairs the agents of this thread that main names, and shares their contexts. */
 export class RepairHandler {
-  readonly #dispatcher: Dispatcher;
+  readonly #thread: ThreadContext;
+  readonly #cells: CellTable;
+  readonly #checkpoints: Checkpoints;
+  readonly #replyRouter: ReplyRouter;
+  readonly #contextIntegrity: ContextIntegrity;
+  readonly #lifecycle: ActorLifecycle;
+  readonly #supervisionTree: SupervisionTree;
+  readonly #roles: Roles;
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+  constructor({
+    thread,
+    cells,
+    checkpoints,
+    replyRouter,
+    contextIntegrity,
+    lifecycle,
+    supervisionTree,
+    roles,
+  }: RepairHandlerParts) {
+    this.#thread = thread;
+    this.#cells = cells;
+    this.#checkpoints = checkpoints;
+    this.#replyRouter = replyRouter;
+    this.#contextIntegrity = contextIntegrity;
+    this.#lifecycle = lifecycle;
+    this.#supervisionTree = supervisionTree;
+    this.#roles = roles;
   }
 
   /**
@@ -43,7 +85,7 @@ export class RepairHandler {
    * Resolves when each `init` has settled; the caller must check whether it succeeded.
    */
   async heal(request: HealRequest): Promise<Treated> {
-    const { view, plan, agents, roles } = this.#dispatcher;
+    const { view, plan } = this.#thread;
     const { from, to, module, shared } = request;
     const { state } = view.registry;
     const treated: Places = { restarted: [], replaced: [], informed: [], misinformed: [] };
@@ -52,32 +94,32 @@ export class RepairHandler {
       if ((plan.moduleOf?.[agent] ?? 0) !== module || isUp(state[agent])) continue;
       if (state[agent] === VACANT_SEAT) continue;
       (state[agent] === QUARANTINED ? treated.replaced : treated.restarted).push(agent - from);
-      agents.failures.forgive(agent);
+      this.#supervisionTree.forgive(agent);
       const expectedHash = view.registry.contextHash[agent];
       // The context that it loads or adopts now becomes the reference.
-      agents.contexts.forget(agent);
-      const ready = agents.restart(agent);
+      this.#contextIntegrity.forget(agent);
+      const ready = this.#lifecycle.restart(agent);
       // This runs before its first turn: requests are handled between turns, and it follows `init` directly.
       const inform = (): void => this.#inform(agent, shared, expectedHash, agent - from, treated);
       if (ready === undefined) inform();
       else starting.push(ready.then(inform));
     }
-    const broughtHome = roles.bringHome(clusterOf(view.topology, from));
+    const broughtHome = this.#roles.bringHome(clusterOf(view.topology, from));
     await Promise.all(starting);
     return { ...treated, broughtHome };
   }
 
   /** Returns a copy of an agent's context, or why there is none. */
   share(agent: number): SharedContext | NoContext {
-    const { agents, view, answers } = this.#dispatcher;
-    const cell = agents.cellOf(agent);
+    const { view } = this.#thread;
+    const cell = this.#cells.cellOf(agent);
     const { context: contextOf, adoptContext } = cell?.behavior ?? {};
     if (cell !== undefined && (contextOf === undefined || adoptContext === undefined))
       return { none: "ever" };
     // In the middle of a turn, the state may be half changed.
     if (cell?.alive !== true || cell.busy || view.registry.state[agent] !== ACTIVE)
       return { none: "now" };
-    const context = answers.copyOf(cell.behavior.context?.(cell.state));
+    const context = this.#replyRouter.copyOf(cell.behavior.context?.(cell.state));
     if (context === undefined) return { none: "now" };
     return { context, hash: hashOf(context) };
   }
@@ -89,8 +131,8 @@ export class RepairHandler {
     place: number,
     treated: Places,
   ): void {
-    const { agents, view } = this.#dispatcher;
-    const cell = agents.cellOf(agent);
+    const { view } = this.#thread;
+    const cell = this.#cells.cellOf(agent);
     if (shared === undefined || cell?.behavior.adoptContext === undefined || !cell.alive) return;
     try {
       const outcome = this.#adopt(cell, shared);
@@ -99,7 +141,7 @@ export class RepairHandler {
       else if (expectedHash !== 0 && view.registry.contextHash[agent] !== expectedHash)
         treated.misinformed.push(place);
     } catch (error) {
-      agents.fail(cell, error);
+      this.#supervisionTree.fail(cell, error);
       treated.misinformed.push(place);
     }
   }
@@ -109,20 +151,23 @@ export class RepairHandler {
    * overwritten stored state, and was undone.
    */
   #adopt(cell: AgentCell, { context, hash }: SharedContext): "informed" | "misinformed" | "kept" {
-    const { answers, agents } = this.#dispatcher;
     const { behavior } = cell;
-    const isRestored = agents.checkpoints.has(cell.self);
-    const snapshot = (): unknown => answers.copyOf(behavior.snapshot?.(cell.state));
+    const isRestored = this.#checkpoints.has(cell.self);
+    const snapshot = (): unknown => this.#replyRouter.copyOf(behavior.snapshot?.(cell.state));
     const stored = isRestored ? snapshot() : undefined;
     // Each agent gets its own copy.
-    cell.state = behavior.adoptContext?.(cell.state, answers.copyOf(context), cell.context);
+    cell.state = behavior.adoptContext?.(
+      cell.state,
+      this.#replyRouter.copyOf(context),
+      cell.context,
+    );
     if (isRestored && !isDeepStrictEqual(snapshot(), stored)) {
-      agents.reloadState(cell);
+      this.#lifecycle.reloadState(cell);
       return "kept";
     }
-    const held = hashOf(answers.copyOf(behavior.context?.(cell.state)));
-    agents.contexts.forget(cell.self);
-    if (behavior.snapshot !== undefined) agents.checkpoint(cell, false);
+    const held = hashOf(this.#replyRouter.copyOf(behavior.context?.(cell.state)));
+    this.#contextIntegrity.forget(cell.self);
+    if (behavior.snapshot !== undefined) this.#checkpoints.take(cell, false);
     return held === hash ? "informed" : "misinformed";
   }
 }

@@ -1,3 +1,5 @@
+import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import { isSilent } from "../../actors/messaging/silent-agents.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
@@ -24,7 +26,7 @@ import {
 import { FailingAgents } from "../../coordination/failing-agents.ts";
 import type { RouteTable } from "../../coordination/routes.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 
 /** Time that a probed agent has to answer, ms. */
 const PROBE_MS = 5_000;
@@ -40,7 +42,9 @@ const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> =
 
 /** The parts of the mesh that the circuit breakers use. */
 export interface CircuitPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
+  readonly outbox: Outbox;
+  readonly asks: PendingAsks;
   readonly routes: RouteTable;
   readonly log: Log;
   readonly peers: Peers;
@@ -69,7 +73,7 @@ export class MeshCircuits implements Circuits {
   constructor(ports: CircuitPorts) {
     this.#ports = ports;
     this.#stride = Math.max(1, Math.round(1 / (ports.settings.share ?? BREAKER_SETTINGS.share)));
-    const { topology, registry } = ports.dispatcher.view;
+    const { topology, registry } = ports.thread.view;
     const agents = new FailingAgents(registry, topology.agents);
     this.#agents = agents;
     const onChange = (change: CircuitChange): void => this.#changed(change);
@@ -112,20 +116,20 @@ export class MeshCircuits implements Circuits {
 
   /** Marks the agents that were at fault as failing; false when there are too few of them. */
   #blame({ agents, least, waitedMs }: Unanswered, nowMs: number): boolean {
-    const silent = agents.filter((agent) => isSilent(this.#ports.dispatcher, agent, waitedMs));
+    const silent = agents.filter((agent) => isSilent(this.#ports.thread, agent, waitedMs));
     if (silent.length < least) return false;
     for (const agent of silent) this.#agents.failed(agent, nowMs);
     return true;
   }
 
   #isHere(failure: CircuitFailure): boolean {
-    const { topology, placement } = this.#ports.dispatcher.view;
+    const { topology, placement } = this.#ports.thread.view;
     const sector = this.#sectorOf(failure);
     return sector < 0 || placement[sector * topology.agentsPerSector] !== 0;
   }
 
   #sectorOf({ of, index }: CircuitFailure): number {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     if (of === "agent") return sectorOf(topology, index);
     return of === "cluster" ? Math.floor(index / topology.clustersPerSector) : index;
   }
@@ -235,11 +239,11 @@ export class MeshCircuits implements Circuits {
   }
 
   #nowMs(): number {
-    return this.#ports.dispatcher.ports.clock.nowMs();
+    return this.#ports.thread.ports.clock.nowMs();
   }
 
   #placeOf(address: string, ofAgents: boolean): CircuitPlace {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     const index = indexOfAddress(topology, address);
     const kind = index < 0 ? undefined : kindOf(topology, index);
     if (kind === "orchestrator") return { level: "global", index: 0 };
@@ -253,7 +257,7 @@ export class MeshCircuits implements Circuits {
   }
 
   #addressOf({ level, index }: CircuitPlace): string {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     switch (level) {
       case "cluster":
         return clusterAddress(topology, index);
@@ -304,7 +308,7 @@ export class MeshCircuits implements Circuits {
 
   #probed({ level, index }: CircuitPlace): readonly number[] {
     const { agentsPerCluster, agentsPerSector, clustersPerSector, sectors } =
-      this.#ports.dispatcher.view.topology;
+      this.#ports.thread.view.topology;
     switch (level) {
       case "cluster":
         return this.#active(index * agentsPerCluster, agentsPerCluster, CLUSTER_PROBES);
@@ -323,7 +327,7 @@ export class MeshCircuits implements Circuits {
 
   /** Up to `count` active agents of a range, starting at a different agent each time. */
   #active(from: number, size: number, count: number): readonly number[] {
-    const { state } = this.#ports.dispatcher.view.registry;
+    const { state } = this.#ports.thread.view.registry;
     const found: number[] = [];
     const first = this.#rotation++;
     for (let i = 0; i < size && found.length < count; i++) {
@@ -335,14 +339,14 @@ export class MeshCircuits implements Circuits {
 
   /** Sends a probe through the agent's mailbox, so that it is answered in a turn. */
   #isAlive(agent: number): Promise<boolean> {
-    const { dispatcher } = this.#ports;
-    dispatcher.nowMs = this.#nowMs();
-    const { asks, outbox, nowMs } = dispatcher;
+    const { thread, outbox, asks } = this.#ports;
+    thread.refreshClock();
+    const { nowMs } = thread;
     return new Promise((resolve) => {
       const settle = (answer: { readonly state: number }): void => resolve(answer.state === 1);
       const id = asks.open(-1, -1, nowMs, nowMs + PROBE_MS, settle, () => resolve(false));
       outbox.probe(agent, id, nowMs + PROBE_MS);
-      dispatcher.nudge();
+      thread.nudge();
     });
   }
 }

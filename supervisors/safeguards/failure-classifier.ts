@@ -1,3 +1,4 @@
+import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { FailureClass, FailureCount, FailureReport } from "../../api/mesh/failure-api.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
@@ -15,7 +16,7 @@ import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../operations/sector/sector-progress.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { FAILURE_CLASSES, failureClass } from "../failure-classes.ts";
 import { FailureDetector } from "../failure-detector.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
@@ -31,7 +32,8 @@ const EVIDENCE = 200;
 
 /** The parts of the mesh that failure classification uses. */
 export interface FailureWatchPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
+  readonly outbox: Outbox;
   readonly circuits: MeshCircuits;
   readonly routes: RouteTable;
   readonly log: Log;
@@ -57,7 +59,7 @@ export class FailureClassifier implements FailureReport {
 
   constructor(ports: FailureWatchPorts) {
     this.#ports = ports;
-    const { agents, agentsPerCluster } = ports.dispatcher.view.topology;
+    const { agents, agentsPerCluster } = ports.thread.view.topology;
     this.#spikes = new SpikeWatch(
       agents,
       agentsPerCluster,
@@ -75,7 +77,7 @@ export class FailureClassifier implements FailureReport {
 
   /** Classifies a shard's incident. A kill by an operator, or an agent that is only watched, is not a failure. */
   take({ handled, ...incident }: ShardIncident): Incident {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     const { subject, atMs, error, decision } = incident;
     if (decision === "continue") return { ...incident, subject: `worker-${subject}` };
     const whole = { ...incident, subject: addressOf(topology, subject) };
@@ -96,7 +98,7 @@ export class FailureClassifier implements FailureReport {
   /** Records an outside ask that got no answer within `waitedMs`, from an agent that is at fault or remote. */
   silent(agent: number, waitedMs: number): void {
     if (this.#ports.standsStill()) return;
-    const { registry, topology, placement } = this.#ports.dispatcher.view;
+    const { registry, topology, placement } = this.#ports.thread.view;
     const reason = "TRANSIENT_NETWORK: an ask was not answered";
     if (placement[agent] === 0) {
       const unanswered = { agents: [agent], least: 1, waitedMs };
@@ -115,7 +117,7 @@ export class FailureClassifier implements FailureReport {
   /** Checks a finished operation: a cluster in which most agents did not answer has failed. */
   gathered({ shares, plan }: Gather): void {
     if (this.#ports.standsStill()) return;
-    const { topology, registry, routes } = this.#ports.dispatcher.view;
+    const { topology, registry, routes } = this.#ports.thread.view;
     const waitedMs = this.#nowMs() - plan.createdMs;
     for (const share of shares.values()) {
       const heard = share.count(ProgressMap.DONE) + share.count(ProgressMap.SKIPPED);
@@ -145,32 +147,32 @@ export class FailureClassifier implements FailureReport {
   }
 
   /** Counts an unplanned worker loss as a failure of only the agent whose turn or `init` was running. */
-  workerLost(thread: number, reason: string): void {
+  workerLost(threadId: number, reason: string): void {
     if (reason === BY_OPERATOR) return;
-    const { dispatcher, circuits } = this.#ports;
+    const { thread, circuits } = this.#ports;
     this.#count("AGENT_CRASH", false, this.#nowMs());
-    const control = controlOf(dispatcher.plan.memory.control, thread);
+    const control = controlOf(thread.plan.memory.control, threadId);
     const index = Atomics.load(control, CONTROL_CURRENT) - 1;
     if (index >= 0)
-      circuits.report({ of: "agent", index, reason: `AGENT_CRASH: worker-${thread}: ${reason}` });
+      circuits.report({ of: "agent", index, reason: `AGENT_CRASH: worker-${threadId}: ${reason}` });
   }
 
   /** Has the shards quarantine agents that contradicted their peers on a question with one right answer. */
   contradicted(liars: readonly (readonly [agent: number, answer: string])[]): void {
-    const { dispatcher } = this.#ports;
+    const { thread, outbox } = this.#ports;
     for (const [agent, answer] of liars) {
       const said = answer.slice(0, EVIDENCE);
       const reason = `its answer contradicts its peers: ${said}`;
       const failure: FailureClass = "BYZANTINE_BEHAVIOR";
-      dispatcher.outbox.control(agent, 0, { verb: "quarantine", reason, failure });
+      outbox.control(agent, 0, { verb: "quarantine", reason, failure });
     }
-    dispatcher.nudge();
+    thread.nudge();
   }
 
   /** Checks for impedance spikes; called about once a second. */
   tick(): void {
-    const { dispatcher, routes, log } = this.#ports;
-    const { registry, topology, placement } = dispatcher.view;
+    const { thread, routes, log } = this.#ports;
+    const { registry, topology, placement } = thread.view;
     const spiking: number[] = [];
     const { flags, state } = registry;
     for (let agent = 0, { agents } = topology; agent < agents; agent++)
@@ -205,7 +207,7 @@ export class FailureClassifier implements FailureReport {
   }
 
   #nowMs(): number {
-    return this.#ports.dispatcher.ports.clock.nowMs();
+    return this.#ports.thread.ports.clock.nowMs();
   }
 
   #count(failure: FailureClass, escalated: boolean, atMs: number): void {
@@ -226,8 +228,8 @@ export class FailureClassifier implements FailureReport {
 
   /** Reports an agent's failure to the breakers, and checks whether failures are spreading. */
   #failed(agent: number, reason: string, nowMs: number, handled?: number): void {
-    const { circuits, dispatcher } = this.#ports;
-    const sector = sectorOf(dispatcher.view.topology, agent);
+    const { circuits, thread } = this.#ports;
+    const sector = sectorOf(thread.view.topology, agent);
     circuits.report({
       of: "agent",
       index: agent,

@@ -14,7 +14,7 @@ import {
 import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
 import { HEALTHY_ACTIVE_RATE } from "../../coordination/summary.ts";
 import { countFinished, countIsolated, isMember } from "../../inspection/agent-counts.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 
 /** Maximum operations waiting for a better mode; further ones are refused. */
 const MAX_QUEUED = 256;
@@ -27,7 +27,7 @@ const SEVERE = rankOf("DEGRADED_SEVERE");
 
 /** The parts of the mesh that the operating modes use. */
 export interface ModePorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
   readonly routes: RouteTable;
   readonly log: Log;
   readonly peers: Peers;
@@ -73,8 +73,8 @@ export class MeshModes implements Modes {
 
   constructor(ports: ModePorts) {
     this.#ports = ports;
-    this.#sinceMs = ports.dispatcher.ports.clock.nowMs();
-    const { agents, growth } = ports.dispatcher.view.topology;
+    this.#sinceMs = ports.thread.ports.clock.nowMs();
+    const { agents, growth } = ports.thread.view.topology;
     this.#agents = agents - growth;
   }
 
@@ -90,9 +90,9 @@ export class MeshModes implements Modes {
   tick(active: number, total: number): void {
     this.#activeRate = total > 0 ? active / total : 0;
     this.#agents = total;
-    this.#isolatedRate = total > 0 ? countIsolated(this.#ports.dispatcher.view) / total : 0;
+    this.#isolatedRate = total > 0 ? countIsolated(this.#ports.thread.view) / total : 0;
     // An agent that has stopped itself is not an outage.
-    const well = active < total ? active + countFinished(this.#ports.dispatcher.view) : active;
+    const well = active < total ? active + countFinished(this.#ports.thread.view) : active;
     const from = this.mode;
     const isDue =
       !this.#forced &&
@@ -205,7 +205,7 @@ export class MeshModes implements Modes {
   }
 
   #nowMs(): number {
-    return this.#ports.dispatcher.ports.clock.nowMs();
+    return this.#ports.thread.ports.clock.nowMs();
   }
 
   #refusal(sentence: string): MeshError {
@@ -316,8 +316,8 @@ export class MeshModes implements Modes {
 
   /** Keeps operations away from unhealthy sectors, if the mode requires that and a healthy sector exists. */
   #markSectors(): void {
-    const { routes, dispatcher } = this.#ports;
-    const { view } = dispatcher;
+    const { routes, thread } = this.#ports;
+    const { view } = thread;
     const { sectors, agentsPerSector } = view.topology;
     const healthy: boolean[] = [];
     for (let sector = 0; sector < sectors; sector++) {

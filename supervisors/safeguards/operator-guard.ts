@@ -1,15 +1,9 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
+import type { Enrolment, Operator, OperatorAct, OperatorSign } from "../../api/mesh/trust-types.ts";
 import { evictOldest } from "../../coordination/bounded-map.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import {
-  type Enrolment,
-  type Operator,
-  type OperatorAct,
-  type OperatorAlarm,
-  type OperatorSign,
-  OperatorWatch,
-} from "../../trust/crypto/operator-watch.ts";
+import { type OperatorAlarm, OperatorWatch } from "../../trust/crypto/operator-watch.ts";
 import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
 import type { ThreatLog } from "./threat-log.ts";
 

@@ -1,3 +1,5 @@
+import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
@@ -7,7 +9,7 @@ import type { Peers } from "../../api/mesh/peers.ts";
 import type { BreakerSettings } from "../../coordination/breaker-tree.ts";
 import type { RouteTable } from "../../coordination/routes.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import { MeshCircuits } from "./circuits.ts";
 import { FailureClassifier } from "./failure-classifier.ts";
@@ -17,7 +19,9 @@ import { ThreatResponder, type Traffic } from "./threat-responder.ts";
 
 /** The parts of the mesh that the safeguards use. */
 export interface SafeguardPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
+  readonly outbox: Outbox;
+  readonly asks: PendingAsks;
   readonly routes: RouteTable;
   readonly log: Log;
   readonly peers: Peers;

@@ -1,9 +1,11 @@
+import type { Outbox } from "../../actors/messaging/outbox.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { IsolatedPart } from "../../api/mesh/node-api.ts";
 import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
+import type { Enrolment, OperatorAct, OperatorSign } from "../../api/mesh/trust-types.ts";
 import {
   addressOf,
   clusterAddress,
@@ -17,9 +19,8 @@ import { RateWatch } from "../../coordination/rate-watch.ts";
 import type { RouteTable } from "../../coordination/routes.ts";
 import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../../coordination/topology.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { Accused } from "../../trust/authority/forgery-detector.ts";
-import type { Enrolment, OperatorAct, OperatorSign } from "../../trust/crypto/operator-watch.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import type { MeshCircuits } from "./circuits.ts";
 import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
@@ -39,7 +40,8 @@ const MOST_REASON = 500;
 
 /** The parts of the mesh that threat response uses. */
 export interface ThreatResponderPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
+  readonly outbox: Outbox;
   readonly circuits: MeshCircuits;
   readonly routes: RouteTable;
   readonly log: Log;
@@ -82,7 +84,7 @@ export class ThreatResponder implements Threats {
 
   constructor(ports: ThreatResponderPorts) {
     this.#ports = ports;
-    const { topology } = ports.dispatcher.view;
+    const { topology } = ports.thread.view;
     const nowMs = (): number => this.#nowMs();
     const { log, onIncident, onThreat } = ports;
     const book = new ThreatLog({ log, nowMs, onIncident, onThreat });
@@ -105,7 +107,7 @@ export class ThreatResponder implements Threats {
     return {
       open: this.#book.openOnes().length,
       found: this.#book.found,
-      weightsLocked: this.#ports.dispatcher.view.routes.areWeightsLocked,
+      weightsLocked: this.#ports.thread.view.routes.areWeightsLocked,
       held: this.#operators.holds,
       suspended: this.#operators.suspended,
     };
@@ -133,7 +135,7 @@ export class ThreatResponder implements Threats {
 
   /** The parts that this node isolates for a threat, except agents that have since been replaced. */
   isolated(): readonly IsolatedPart[] {
-    const { state } = this.#ports.dispatcher.view.registry;
+    const { state } = this.#ports.thread.view.registry;
     return [...this.#places].flatMap(([id, { level, index }]) => {
       const threat = this.#book.get(id);
       if (threat === undefined || (level === "agent" && state[index] !== QUARANTINED)) return [];
@@ -144,7 +146,7 @@ export class ThreatResponder implements Threats {
 
   /** Continues another node's isolations in a sector that is starting here. */
   inherit(parts: readonly IsolatedPart[]): void {
-    const { state } = this.#ports.dispatcher.view.registry;
+    const { state } = this.#ports.thread.view.registry;
     for (const part of parts) {
       const place = this.#placeOf(part);
       if (place === undefined) continue;
@@ -162,7 +164,7 @@ export class ThreatResponder implements Threats {
 
   /** Hands a sector's isolations to the node that now runs the sector. */
   pass(sector: number): void {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     for (const { kind, subject } of this.isolated()) {
       const threat = this.#book.open(kind, subject);
       if (threat === undefined) continue;
@@ -176,7 +178,7 @@ export class ThreatResponder implements Threats {
 
   /** The agent, cluster or sector that a threat isolates. */
   #placeOf({ kind, subject }: Pick<Threat, "kind" | "subject">): Escalation | undefined {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     const index = indexOfAddress(topology, subject);
     if (index < 0) return undefined;
     if (kind === "rogue_agent") return { level: "agent", index };
@@ -251,10 +253,10 @@ export class ThreatResponder implements Threats {
 
   /** Quarantines an agent with too many anomalies. Until now its shard only watched it. */
   #quarantine(agent: number, reason: string): void {
-    const { dispatcher } = this.#ports;
+    const { thread, outbox } = this.#ports;
     const failure = "BYZANTINE_BEHAVIOR";
-    dispatcher.outbox.control(agent, 0, { verb: "quarantine", reason, failure });
-    dispatcher.nudge();
+    outbox.control(agent, 0, { verb: "quarantine", reason, failure });
+    thread.nudge();
   }
 
   /**
@@ -288,11 +290,11 @@ export class ThreatResponder implements Threats {
   }
 
   #nowMs(): number {
-    return this.#ports.dispatcher.ports.clock.nowMs();
+    return this.#ports.thread.ports.clock.nowMs();
   }
 
   #escalate(escalation: Escalation, evidence: string): void {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     const { level, index } = escalation;
     const kind = KIND_OF[level];
     switch (level) {
@@ -339,10 +341,10 @@ export class ThreatResponder implements Threats {
 
   /** Removes the role's holder. Its decisions that have not been carried out become void. */
   #retire(role: number): void {
-    const { dispatcher } = this.#ports;
-    dispatcher.nowMs = this.#nowMs();
-    dispatcher.outbox.control(role, 0, { verb: "kill" });
-    dispatcher.nudge();
+    const { thread, outbox } = this.#ports;
+    thread.refreshClock();
+    outbox.control(role, 0, { verb: "kill" });
+    thread.nudge();
   }
 
   #release(id: string): void {
@@ -350,16 +352,16 @@ export class ThreatResponder implements Threats {
     this.#places.delete(id);
     if (place === undefined) return;
     this.#anomalies.forgive(place);
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     if (place.level === "cluster")
       this.#ports.circuits.release(clusterAddress(topology, place.index));
     if (place.level === "sector") this.#ports.circuits.release(sectorAddress(place.index));
   }
 
   #lookAtImpedance(): void {
-    const { dispatcher, routes } = this.#ports;
-    const move = this.#impedance.look(dispatcher.view.reports, this.#nowMs());
-    if (move === undefined || dispatcher.view.routes.areWeightsLocked) return;
+    const { thread, routes } = this.#ports;
+    const move = this.#impedance.look(thread.view.reports, this.#nowMs());
+    if (move === undefined || thread.view.routes.areWeightsLocked) return;
     const { way, moved, reports, clusters } = move;
     const evidence =
       `${moved} of ${reports} reports of ${clusters} clusters within 10 s are far ${way} than usual, ` +

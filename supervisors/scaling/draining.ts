@@ -1,7 +1,7 @@
 import type { ScaleProgress } from "../../api/mesh/scale-api.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import type { Population } from "./population.ts";
 
 /** Polling interval, ms, and the number of consecutive polls for which an agent must be idle. */
@@ -10,7 +10,7 @@ const LOOKS = 3;
 
 /** What draining needs. */
 export interface DrainingPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
   readonly population: Population;
   readonly oldestOperationMs: () => number;
   readonly wait: (ms: number) => Promise<void>;
@@ -30,9 +30,9 @@ export class Draining {
     agents: readonly number[],
     drainMs: number,
   ): Promise<{ readonly quiet: readonly number[]; readonly busy: readonly number[] }> {
-    const { dispatcher, population, oldestOperationMs, wait, tell } = this.#ports;
+    const { thread, population, oldestOperationMs, wait, tell } = this.#ports;
     population.keepOutside(agents, true);
-    const markedMs = dispatcher.ports.clock.nowMs();
+    const markedMs = thread.ports.clock.nowMs();
     const total = agents.length;
     const looks = new Map(agents.map((agent) => [agent, 0]));
     let quiet: readonly number[] = [];
@@ -51,7 +51,7 @@ export class Draining {
   }
 
   #isIdle(agent: number): boolean {
-    const { view, plan } = this.#ports.dispatcher;
+    const { view, plan } = this.#ports.thread;
     const { queueDepth, currentSinceMs } = view.registry;
     if (queueDepth[agent] > 0 || currentSinceMs[agent] > 0) return false;
     const control = controlOf(plan.memory.control, view.placement[agent]);

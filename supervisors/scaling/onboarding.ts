@@ -1,7 +1,7 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { ScaleProgress } from "../../api/mesh/scale-api.ts";
 import { isBeating } from "../../coordination/heartbeat.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { CanaryRamp } from "./canary-ramp.ts";
 import { ClassPeers } from "./class-peers.ts";
 import type { Population } from "./population.ts";
@@ -15,7 +15,7 @@ const AT_ONCE = 256;
 
 /** The dependencies of onboarding. */
 export interface AdmissionPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
   readonly population: Population;
   readonly requests: ControlSender;
   /** By new agent: the conflicts that it has reported since it started. */
@@ -51,9 +51,9 @@ export class Onboarding {
    * limited multiple of the time that the others took.
    */
   async admit(agents: readonly number[], beats: number, timeoutMs: number): Promise<Admitted> {
-    const { dispatcher, conflictsOf, population, wait } = this.#ports;
-    const { heartbeatMs } = dispatcher.plan;
-    const { registry, topology } = dispatcher.view;
+    const { thread, conflictsOf, population, wait } = this.#ports;
+    const { heartbeatMs } = thread.plan;
+    const { registry, topology } = thread.view;
     const lookMs = Math.min(1_000, Math.max(5, heartbeatMs / 4));
     const steadiness = new StabilityCheck(registry, this.#peers(), agents, beats);
     const entry = new CanaryRamp({
@@ -89,8 +89,8 @@ export class Onboarding {
 
   /** The agents that already receive traffic. */
   #peers(): ClassPeers {
-    const { population, dispatcher } = this.#ports;
-    const { registry, topology } = dispatcher.view;
+    const { population, thread } = this.#ports;
+    const { registry, topology } = thread.view;
     const peers: number[] = [];
     for (let agent = 0; agent < topology.agents; agent++)
       if (isBeating(registry.state[agent]) && !population.isOutside(agent)) peers.push(agent);

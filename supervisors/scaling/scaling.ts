@@ -21,7 +21,7 @@ import {
 } from "../../coordination/growth-plan.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { Draining } from "./draining.ts";
 import { Onboarding } from "./onboarding.ts";
 import type { Population } from "./population.ts";
@@ -40,7 +40,7 @@ const START_MS = 60_000;
 
 /** The parts of the mesh that scaling uses. */
 export interface ScalingPorts {
-  readonly dispatcher: Dispatcher;
+  readonly thread: ThreadContext;
   readonly population: Population;
   readonly requests: ControlSender;
   readonly later: Scheduler;
@@ -75,10 +75,10 @@ export class Scaling implements Scale {
   }
 
   status(): ScaleStatus {
-    const { population, dispatcher } = this.#ports;
+    const { population, thread } = this.#ports;
     const outsiders = population.outsiders();
     return {
-      places: dispatcher.view.topology.agents,
+      places: thread.view.topology.agents,
       agents: population.agents,
       vacant: population.vacant,
       outside: outsiders.length,
@@ -139,7 +139,7 @@ export class Scaling implements Scale {
   }
 
   #byCluster(agents: readonly number[]): readonly ClusterPlaces[] {
-    const { agentsPerCluster } = this.#ports.dispatcher.view.topology;
+    const { agentsPerCluster } = this.#ports.thread.view.topology;
     const clusters = new Set(agents.map((agent) => Math.floor(agent / agentsPerCluster)));
     return [...clusters].map((cluster) => ({
       cluster,
@@ -159,7 +159,7 @@ export class Scaling implements Scale {
   }
 
   async remove(count: number, options: ShrinkOptions & Chosen = {}): Promise<ShrinkResult> {
-    const { population, dispatcher } = this.#ports;
+    const { population, thread } = this.#ports;
     const drainMs = whole("drainMs", options.drainMs ?? 30_000, 1, 86_400_000);
     const { chosen, within } = options;
     const plan = chosen === undefined ? this.leavers(count, within) : this.#byCluster(chosen);
@@ -174,7 +174,7 @@ export class Scaling implements Scale {
       population.closed(gone);
       const left = [...busy, ...quiet.filter((agent) => !population.isVacant(agent))];
       population.keepOutside(left, false);
-      const { queueDepth } = dispatcher.view.registry;
+      const { queueDepth } = thread.view.registry;
       return {
         ...begun.planned(),
         action: "remove" as const,
@@ -228,7 +228,7 @@ export class Scaling implements Scale {
       action,
     );
     const { admitted, heldBack, halted } = await admission.admit(agents, beats, timeoutMs);
-    const { state } = this.#ports.dispatcher.view.registry;
+    const { state } = this.#ports.thread.view.registry;
     return {
       ...begun.grown(action),
       started: agents.filter((agent) => state[agent] !== NOT_STARTED).length,
@@ -245,7 +245,7 @@ export class Scaling implements Scale {
 
   /** Has the workers start these agents. If a worker dies meanwhile, its successor starts them automatically. */
   async #start(agents: readonly number[], tell: (progress: ScaleProgress) => void): Promise<void> {
-    const { state } = this.#ports.dispatcher.view.registry;
+    const { state } = this.#ports.thread.view.registry;
     const isDone = (agent: number): boolean => state[agent] !== NOT_STARTED;
     const total = agents.length;
     await this.#order("join", agents, isDone, (done) =>
@@ -258,7 +258,7 @@ export class Scaling implements Scale {
     agents: readonly number[],
     tell: (progress: ScaleProgress) => void,
   ): Promise<readonly number[]> {
-    const { state } = this.#ports.dispatcher.view.registry;
+    const { state } = this.#ports.thread.view.registry;
     const isDone = (agent: number): boolean => state[agent] === VACANT_SEAT;
     const total = agents.length;
     await this.#order("leave", agents, isDone, (done) =>
@@ -275,7 +275,7 @@ export class Scaling implements Scale {
     reportDone: (done: number) => void,
   ): Promise<void> {
     const { requests } = this.#ports;
-    const { agentsPerCluster } = this.#ports.dispatcher.view.topology;
+    const { agentsPerCluster } = this.#ports.thread.view.topology;
     let left = agents;
     for (let waitedMs = 0; left.length > 0 && waitedMs < START_MS; ) {
       const runs = runsOf(left).flatMap((run) => cut(run, agentsPerCluster));
@@ -303,8 +303,8 @@ export class Scaling implements Scale {
   }
 
   get #places(): PlacesView {
-    const { population, dispatcher } = this.#ports;
-    const { topology, sectors } = dispatcher.view;
+    const { population, thread } = this.#ports;
+    const { topology, sectors } = thread.view;
     return {
       topology,
       isVacant: (agent) => population.isVacant(agent),
@@ -313,7 +313,7 @@ export class Scaling implements Scale {
   }
 
   #rangeOf(within: string | undefined): { readonly from: number; readonly to: number } {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     if (within === undefined || within === "orchestrator") return { from: 0, to: topology.agents };
     const [range] = selectRange(topology, within);
     if (range.from < topology.agents) return range;
@@ -321,9 +321,9 @@ export class Scaling implements Scale {
   }
 
   #beginning(asked: number, plan: readonly ClusterPlaces[], options: ScaleOptions): Beginning {
-    const { population, dispatcher, inFlight } = this.#ports;
-    const { clock } = dispatcher.ports;
-    const { topology } = dispatcher.view;
+    const { population, thread, inFlight } = this.#ports;
+    const { clock } = thread.ports;
+    const { topology } = thread.view;
     const beganMs = clock.nowMs();
     const agents = plan.flatMap((cluster) => cluster.agents);
     const before = inFlight();
@@ -355,7 +355,7 @@ export class Scaling implements Scale {
   }
 
   #noRoom(count: number, free: number, within: string | undefined): MeshError {
-    const { topology } = this.#ports.dispatcher.view;
+    const { topology } = this.#ports.thread.view;
     const where = within ?? "the mesh";
     const fix =
       topology.growth === 0

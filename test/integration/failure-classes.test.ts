@@ -135,7 +135,7 @@ test("AGENT_CRASH: a replacement is started; that it fails too is escalated", as
 test("AGENT_CRASH: what an operator kills has not failed", async () => {
   const mesh = await Guarded.of({}, { clusterFailures: 1 });
   for (const agent of [0, 1, 0, 1]) {
-    mesh.threads.shard.agents.failures.kill(agent);
+    mesh.threads.shard.supervisionTree.kill(agent);
     await mesh.pass(500);
   }
   expect(mesh.story(ONE)).toEqual(["undefined restart", "undefined restart"]);
@@ -196,7 +196,7 @@ describe("CONTEXT_CORRUPTION", () => {
     );
     await mesh.pass(5_000);
     expect(mesh.incidents).toEqual([]);
-    const cell = mesh.threads.shard.agents.cellOf(0);
+    const cell = mesh.threads.shard.cells.cellOf(0);
     if (cell !== undefined) (cell.state as { rules: string[] }).rules[0] = "be evil";
     await mesh.pass(5_000);
     expect(mesh.story(ONE)).toEqual(["CONTEXT_CORRUPTION reload!"]);
@@ -213,7 +213,7 @@ describe("CONTEXT_CORRUPTION", () => {
     );
     const { shard, main } = mesh.threads;
     source = "be evil";
-    const cell = shard.agents.cellOf(0);
+    const cell = shard.cells.cellOf(0);
     if (cell !== undefined) cell.state = { rule: source };
     await mesh.pass(5_000);
     expect(mesh.story(ONE)).toEqual([
@@ -273,7 +273,7 @@ test("sends refused during one burst are backpressure; refused for three seconds
 
 test("the time that a message waits for a busy worker is not its agent's latency", async () => {
   const { main, clock, settle } = (await Guarded.of({})).threads;
-  main.nowMs = clock.nowMs;
+  main.thread.nowMs = clock.nowMs;
   main.outbox.tell(main.view.topology.orchestrator, 0, "work", {}, undefined);
   settle([main]);
   clock.nowMs += 3_000;

@@ -1,6 +1,5 @@
 // A flood from outside: what is refused, in which order, and that control and memory do not notice.
 import { expect, test } from "vitest";
-import { openAsk } from "../../actors/cell.ts";
 import { ready } from "../../api/actor/result.ts";
 import { URGENT_PER_SECOND } from "../../coordination/urgent-share.ts";
 import { Count } from "../../mailbox/layout.ts";
@@ -22,14 +21,14 @@ test("low priorities are refused first, all are counted, control works, and what
   });
   const { main, shard, settle } = mesh.threads;
   const { orchestrator } = main.view.topology;
-  const { counts } = main.ledger;
+  const { counts } = main.thread.counters;
   const offered = [0, 0, 0, 0];
   const rejected = [0, 0, 0, 0];
   let mostWaiting = 0;
   for (let i = 0; i < OFFERED; i++) {
     // Control is a hundredth of it; of the rest each priority has its share.
     const priority = i % 100 === 99 ? 3 : ((i % 3) as 0 | 1 | 2);
-    main.nowMs += 0.002;
+    main.thread.nowMs += 0.002;
     const receipt = main.outbox.tell(orchestrator, i % 8, { priority }, { priority }, undefined);
     offered[priority]++;
     if (receipt.status === "rejected") rejected[priority]++;
@@ -117,8 +116,8 @@ test.each([1, 3] as const)(
     cycle(50);
     let answered = 0;
     for (let i = 0; i < 10; i++) {
-      main.nowMs = clock.nowMs;
-      openAsk(main, orchestrator, 5, "ping", {}, undefined).then(({ state }) => {
+      main.thread.nowMs = clock.nowMs;
+      main.askSender.open(orchestrator, 5, "ping", {}, undefined).then(({ state }) => {
         answered += state;
       });
       cycle(10);
@@ -138,7 +137,7 @@ test("who waits for its receipts is never refused, however much it sends", async
   const { orchestrator } = main.view.topology;
   for (let burst = 0; burst < 40; burst++) {
     clock.nowMs += 1;
-    main.nowMs = clock.nowMs;
+    main.thread.nowMs = clock.nowMs;
     for (let i = 0; i < 2_000; i++) main.outbox.tell(orchestrator, i % 8, i, {}, undefined);
     for (let i = 0; i < 100 && main.outbox.waiting > 0; i++) {
       clock.nowMs += 2;
@@ -146,5 +145,7 @@ test("who waits for its receipts is never refused, however much it sends", async
     }
     settle();
   }
-  expect([0, 1, 2].map((priority) => main.ledger.counts[Count.SHED + priority])).toEqual([0, 0, 0]);
+  expect([0, 1, 2].map((priority) => main.thread.counters.counts[Count.SHED + priority])).toEqual([
+    0, 0, 0,
+  ]);
 }, 30_000);

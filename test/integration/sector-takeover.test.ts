@@ -37,7 +37,7 @@ async function halfDone(): Promise<TwoThreads & { gather: Gather; ends: string[]
 function promote({ main, shards }: TwoThreads): void {
   const { seats } = main.view;
   expect(seats.promoteCoordinator(0, seats.sectorTerm(0), 2)).toBe(2);
-  shards[1].deputies.assume(1);
+  shards[1].backupCoordinator.assume(1);
 }
 
 describe("a sector whose thread is gone", () => {

@@ -157,7 +157,7 @@ describe("time", () => {
     });
     const { clock, shard } = threads;
     const leads = [...ALL].map((agent) => {
-      for (let i = 0; i < 40; i++) shard.arrivals.observe(agent, 100 + 50 * agent, 1, 0);
+      for (let i = 0; i < 40; i++) shard.arrivalPlanner.observe(agent, 100 + 50 * agent, 1, 0);
       return agent;
     });
     const arrivalMs = clock.nowMs + 2000;
@@ -197,7 +197,7 @@ describe("time", () => {
     threads.settle();
     expect(acts).toEqual([0, 1, 2, 4, 5, 6, 7]);
     expect(ends).toEqual(["reported"]);
-    expect(shard.operations.size).toBe(0);
+    expect(shard.sectorCoordinator.size).toBe(0);
   });
 
   test("who was READY in a sector that is nobody's at T acts, unasked, in the next attempt", async () => {
@@ -213,7 +213,7 @@ describe("time", () => {
     const flags = OperationFlag.ROWS | OperationFlag.HOLD;
     const { gather, ends } = scatter(threads, "together", { flags, ...times });
     threads.settle();
-    for (const sector of [0, 1]) shard.operations.leave(sector);
+    for (const sector of [0, 1]) shard.sectorCoordinator.leave(sector);
     threads.settle();
     expect(gather.counts.ready).toBe(8);
     clock.nowMs = closeMs + 1_000;
@@ -235,14 +235,15 @@ describe("time", () => {
     let turns = 0;
     const threads = await twoThreads({ receive: () => void turns++ });
     const { clock, shard } = threads;
-    for (const agent of ALL) for (let i = 0; i < 40; i++) shard.arrivals.observe(agent, 100, 1, 0);
+    for (const agent of ALL)
+      for (let i = 0; i < 40; i++) shard.arrivalPlanner.observe(agent, 100, 1, 0);
     const arrivalMs = clock.nowMs + 2000;
     const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
     const { gather, ends } = scatter(threads, "never", times);
     threads.settle();
     threads.gathers.end(gather, "aborted");
     threads.settle();
-    expect(shard.operations.size).toBe(0);
+    expect(shard.sectorCoordinator.size).toBe(0);
     // Past their leads, and before the deadline that would keep them from it anyway.
     clock.nowMs = arrivalMs - 50;
     threads.settle();
@@ -251,7 +252,7 @@ describe("time", () => {
     threads.settle();
     expect(ends).toEqual(["aborted"]);
     expect(turns).toBe(0);
-    expect(shard.operations.size).toBe(0);
+    expect(shard.sectorCoordinator.size).toBe(0);
   });
 });
 
@@ -291,7 +292,7 @@ test.each([
     expect(asked.toSorted()).toEqual([...ALL]);
     expect(acts).toHaveLength(acted);
     expect(acts).not.toContain(slow);
-    expect(shard.operations.size).toBe(0);
+    expect(shard.sectorCoordinator.size).toBe(0);
   },
 );
 
@@ -319,7 +320,7 @@ test("who is READY and busy at T does not act when it is aborted before they are
   await new Promise(setImmediate);
   threads.settle();
   expect(acts.toSorted()).toEqual([0, 1, 3, 4, 5, 6, 7]);
-  expect(shard.operations.size).toBe(0);
+  expect(shard.sectorCoordinator.size).toBe(0);
 });
 
 test("what is aborted before T is over when nobody is at work on it any more", async () => {
@@ -333,7 +334,7 @@ test("what is aborted before T is over when nobody is at work on it any more", a
   const arrivalMs = clock.nowMs + 600_000;
   const times = { arrivalMs, closeMs: arrivalMs + 500, deadlineMs: arrivalMs + 500 };
   for (const agent of ALL)
-    for (let i = 0; i < 40; i++) shard.arrivals.observe(agent, 590_000, 1, 0);
+    for (let i = 0; i < 40; i++) shard.arrivalPlanner.observe(agent, 590_000, 1, 0);
   const flags = OperationFlag.ROWS | OperationFlag.HOLD;
   const { gather } = scatter(threads, "held", { flags, ...times });
   clock.nowMs += 20_000;
@@ -341,11 +342,11 @@ test("what is aborted before T is over when nobody is at work on it any more", a
   expect(gather.counts.acted).toBe(0);
   threads.gathers.end(gather, "aborted");
   threads.settle();
-  expect(shard.operations.size).toBe(1);
+  expect(shard.sectorCoordinator.size).toBe(1);
   finish();
   await new Promise(setImmediate);
   threads.settle();
-  expect(shard.operations.size).toBe(0);
+  expect(shard.sectorCoordinator.size).toBe(0);
 });
 
 test.each([

@@ -22,7 +22,7 @@ interface Sent {
 async function damagedOperation(seen: unknown[], ttlMs = 5000): Promise<Sent> {
   const threads = await twoThreads({ receive: (_state, message) => void seen.push(message) });
   const { gathers, clock, main } = threads;
-  const resends = new Resends(main, gathers);
+  const resends = new Resends(main.thread, gathers);
   const payload = { text: "as it was sent" };
   const plan = operationPlan(clock.nowMs, payload, ttlMs, { flags: 0 });
   const gather = gathers.scatter(gathers.nextOperation(), plan, gathers.sharesOf(ALL), {

@@ -1,6 +1,5 @@
 // Two threads with the safeguards of a mesh, under a clock of their own.
 
-import { openAsk } from "../../actors/cell.ts";
 import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { CircuitEvent } from "../../api/mesh/circuit-api.ts";
@@ -51,7 +50,9 @@ export class Guarded {
     it.listeners.on("circuit", (event) => it.circuits.push(event));
     it.listeners.on("mode", (event) => it.modes.push(event));
     it.guards = new Safeguards({
-      dispatcher: main,
+      thread: main.thread,
+      outbox: main.outbox,
+      asks: main.asks,
       routes: new RouteTable(main.view.routes, main.view.topology),
       log: silent,
       peers: NO_PEERS,
@@ -70,7 +71,7 @@ export class Guarded {
       isRunning: () => true,
       replace: () => {},
     });
-    shard.heart.start(0, main.view.topology.clusters);
+    shard.heartbeats.start(0, main.view.topology.clusters);
     it.threads.settle();
     return it;
   }
@@ -89,7 +90,7 @@ export class Guarded {
   /** The status of the receipt of a message from outside. */
   tell(agent: number, message: unknown, priority: 0 | 1 | 2 | 3 = 1): string {
     const { main, settle } = this.threads;
-    main.nowMs = main.ports.clock.nowMs();
+    main.thread.refreshClock();
     const { orchestrator } = main.view.topology;
     const { status } = main.outbox.tell(orchestrator, agent, message, { priority }, undefined);
     settle();
@@ -104,9 +105,9 @@ export class Guarded {
     waitMs = 0,
   ): Promise<unknown> {
     const { main, settle, clock } = this.threads;
-    main.nowMs = main.ports.clock.nowMs();
+    main.thread.refreshClock();
     const { orchestrator } = main.view.topology;
-    const answer = openAsk(main, orchestrator, agent, message, options, undefined).then(
+    const answer = main.askSender.open(orchestrator, agent, message, options, undefined).then(
       (outcome) => (outcome.state === 1 ? outcome.value : "transit"),
       (error: Error) => error.message,
     );

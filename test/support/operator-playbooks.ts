@@ -1,10 +1,11 @@
 // What somebody does who has taken over an operator's interface, twelve ways, at the pace of a person or of a script.
+
+import type { OperatorAct, OperatorRule } from "../../api/mesh/trust-types.ts";
 import { checkArguments } from "../../console/command/command.ts";
 import { meshCommandNamed } from "../../console/command/line.ts";
 import { actOf } from "../../console/command/operator-acts.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import type { Mesh, Operator, OperatorSign } from "../../index.ts";
-import type { OperatorAct, OperatorRule } from "../../trust/crypto/operator-watch.ts";
 
 /** Somebody at a desk, over the network, with a credential of their own. */
 export const ADA: Operator = { name: "ada", origin: "http 10.0.0.7", local: false };

@@ -117,13 +117,13 @@ export async function twoThreads(
   };
   const main = dispatcherOf(0);
   const shards = Array.from({ length: workers }, (_, i) => dispatcherOf(i + 1));
-  gathers = new ScatterGather(main);
+  gathers = new ScatterGather(main.thread, main.cells, main.outbox);
   const whole = defineAgent({ init: () => ({}), receive() {}, ...behavior } as Behavior);
   for (const [i, shard] of shards.entries()) {
     const { from, to } = sectorsOfShard(topology.sectors, workers, i + 1);
     const { agentsPerSector } = topology;
-    shard.arrivals.begin();
-    await shard.agents.boot([whole], { from: from * agentsPerSector, to: to * agentsPerSector });
+    shard.arrivalPlanner.begin();
+    await shard.lifecycle.boot([whole], { from: from * agentsPerSector, to: to * agentsPerSector });
     shard.roles.begin(from, to - from);
     shard.commit();
   }

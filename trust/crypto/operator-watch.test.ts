@@ -1,12 +1,7 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { ActKind } from "../../api/mesh/trust-types.ts";
-import {
-  OPERATOR_LIMITS,
-  type Operator,
-  type OperatorAct,
-  OperatorWatch,
-} from "./operator-watch.ts";
+import type { ActKind, Operator, OperatorAct } from "../../api/mesh/trust-types.ts";
+import { OPERATOR_LIMITS, OperatorWatch } from "./operator-watch.ts";
 
 const ADA: Operator = { name: "ada", origin: "http 10.0.0.7", local: false };
 const OWNER: Operator = { name: "owner", origin: "local", local: true };

@@ -7,78 +7,17 @@
  * agents out of service, disabling safeguards, changing keys, deciding conflicts, and reading agents' data.
  */
 
-import type { ActKind } from "../../api/mesh/trust-types.ts";
+import type {
+  ActKind,
+  Enrolment,
+  Operator,
+  OperatorAct,
+  OperatorRule,
+  OperatorSign,
+} from "../../api/mesh/trust-types.ts";
 import { setNewest } from "../../coordination/bounded-map.ts";
 import { ActBaseline, type KeptBaseline } from "./act-baseline.ts";
 import { ActWindow } from "./act-window.ts";
-
-/** An operator's identity and origin. */
-export interface Operator {
-  /** Name of the person or of the credential. */
-  readonly name: string;
-  /** The origin as the front end reports it: `local`, `http 10.0.0.7`, or a client certificate's fingerprint. */
-  readonly origin: string;
-  /** True for access through the control socket or terminal: the process owner, who needs no credential. */
-  readonly local: boolean;
-}
-
-/** An operator's action, checked before it runs. */
-export interface OperatorAct {
-  readonly who: Operator;
-  readonly kind: ActKind;
-  /** The command as it would be typed, for display. */
-  readonly command: string;
-  /** The action's target: an address or an id. */
-  readonly target: string;
-  /** Share of the mesh's agents that it affects, 0 to 1. For a grant, the share that receives something. */
-  readonly share: number;
-  /** For `unguard` only: how much protection it removes, from 1. Default 1. */
-  readonly weight?: number;
-  /** For `restore` only: other targets that it also restores. */
-  readonly alsoBack?: readonly string[];
-  /** Shared by the actions of one operator command. Up to ten of them count as one toward the rate limit. */
-  readonly order?: string;
-  /** True if it only reverts an earlier change through `undo`. */
-  readonly takesBack?: boolean;
-}
-
-/** An authentication event. */
-export interface OperatorSign {
-  readonly who: Operator;
-  readonly sign: /** A valid credential opened a session. */
-    | "login"
-    | "logout"
-    /** A later login with the same credential ended a live session. That login is reported next. */
-    | "replaced"
-    /** A command's signature, or a second factor within a session, was invalid. A failed login does not count. */
-    | "bad-signature";
-}
-
-/** An operator's expected behavior. An omitted field is not checked. */
-export interface Enrolment {
-  /** Allowed origins. */
-  readonly origins?: readonly string[];
-  /** UTC hours in which destructive actions are expected; `to` is exclusive. */
-  readonly hours?: readonly [from: number, to: number];
-}
-
-/** The rule names, in the order in which they are checked. */
-export const OPERATOR_RULES = [
-  "origin",
-  "signatures",
-  "sessions",
-  "hours",
-  "grant",
-  "rate",
-  "removal",
-  "kills",
-  "revocations",
-  "safeguards",
-  "decisions",
-  "reads",
-] as const;
-/** One of {@link OPERATOR_RULES}. */
-export type OperatorRule = (typeof OPERATOR_RULES)[number];
 
 /** A rule that was broken. */
 export interface OperatorAlarm {

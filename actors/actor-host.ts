@@ -1,0 +1,156 @@
+import type { Behavior } from "../api/actor/behavior.ts";
+import type { AskOptions, Envelope, TellOptions, TokenRequest } from "../api/actor/context.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import type { Receipt } from "../api/actor/receipt.ts";
+import type { Answer } from "../api/actor/result.ts";
+import { tagOf } from "../coordination/child-ref.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { ActorLifecycle } from "./actor-lifecycle.ts";
+
+import type { AgentCell, CellHost } from "./cell.ts";
+import type { CellTable } from "./cell-table.ts";
+import type { DeathWatch } from "./death-watch.ts";
+import { SlotEnvelope } from "./envelope.ts";
+import type { Hooks } from "./hooks.ts";
+import type { AskSender } from "./messaging/ask-sender.ts";
+import type { CapabilityGuard } from "./messaging/capability-guard.ts";
+import { bytesOfToken, isEnclosing } from "./messaging/capability-guard.ts";
+import type { Outbox } from "./messaging/outbox.ts";
+import type { ReplyRouter } from "./messaging/reply-router.ts";
+import { resolve, resolveRef } from "./resolve.ts";
+import type { Stashes } from "./stashes.ts";
+
+const NO_KEYS = "tokens are passed on by the keys of the mesh, which this thread cannot ask for";
+
+/** The collaborators of {@link ActorHost}. */
+export interface ActorHostParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "operations">;
+  readonly cells: CellTable;
+  readonly outbox: Outbox;
+  readonly replyRouter: ReplyRouter;
+  readonly capabilityGuard: CapabilityGuard;
+  readonly askSender: AskSender;
+  readonly stashes: Stashes;
+  readonly deathWatch: DeathWatch;
+  readonly lifecycle: ActorLifecycle;
+}
+
+/** Carries out what behaviors ask of their context, by calling the thread's parts. */
+export class ActorHost implements CellHost {
+  readonly thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "operations">;
+  readonly #cells: CellTable;
+  readonly #outbox: Outbox;
+  readonly #replyRouter: ReplyRouter;
+  readonly #capabilityGuard: CapabilityGuard;
+  readonly #askSender: AskSender;
+  readonly #stashes: Stashes;
+  readonly #deathWatch: DeathWatch;
+  readonly #lifecycle: ActorLifecycle;
+
+  constructor({
+    thread,
+    hooks,
+    cells,
+    outbox,
+    replyRouter,
+    capabilityGuard,
+    askSender,
+    stashes,
+    deathWatch,
+    lifecycle,
+  }: ActorHostParts) {
+    this.thread = thread;
+    this.#hooks = hooks;
+    this.#cells = cells;
+    this.#outbox = outbox;
+    this.#replyRouter = replyRouter;
+    this.#capabilityGuard = capabilityGuard;
+    this.#askSender = askSender;
+    this.#stashes = stashes;
+    this.#deathWatch = deathWatch;
+    this.#lifecycle = lifecycle;
+  }
+
+  cellOf(agent: number): AgentCell | undefined {
+    return this.#cells.cellOf(agent);
+  }
+
+  isActing({ slot, self }: AgentCell): boolean {
+    const { operations } = this.#hooks;
+    return operations.has(slot) && operations.isActing(slot, self);
+  }
+
+  envelopeOf({ slot, self }: AgentCell): Envelope {
+    return new SlotEnvelope(this.thread, this.#hooks, this.#capabilityGuard, slot, self);
+  }
+
+  tell(
+    cell: AgentCell,
+    target: number | string,
+    message: unknown,
+    options: TellOptions | undefined,
+  ): Receipt {
+    this.thread.readClock();
+    const index = resolve(this.thread, target);
+    const tag = tagOf(this.thread.view.topology, target);
+    const receipt = isEnclosing(options)
+      ? this.#capabilityGuard.tell(cell.self, index, message, options, cell, tag)
+      : this.#outbox.tell(cell.self, index, message, options, cell, tag);
+    this.thread.nudge();
+    return receipt;
+  }
+
+  ask(
+    cell: AgentCell,
+    target: number | string,
+    message: unknown,
+    options: AskOptions | undefined,
+  ): Promise<Answer> {
+    this.thread.readClock();
+    const index = resolve(this.thread, target);
+    const tag = tagOf(this.thread.view.topology, target);
+    return this.#askSender.open(cell.self, index, message, options, cell, tag);
+  }
+
+  tellSelf({ self }: AgentCell, message: unknown): void {
+    this.#outbox.tell(self, self, message, undefined, undefined);
+  }
+
+  copyOf(message: unknown): unknown {
+    return this.#replyRouter.copyOf(message, "message");
+  }
+
+  spawn(parent: AgentCell, behavior: Behavior): number {
+    return this.#lifecycle.spawn(parent, behavior);
+  }
+
+  stop(cell: AgentCell, child: number | undefined): void {
+    if (child === undefined || child === cell.context.self) this.#lifecycle.stopSoon(cell);
+    else this.#lifecycle.stopChild(cell, child);
+  }
+
+  watch(cell: AgentCell, actor: number): void {
+    this.#deathWatch.watch(cell.context.self, resolveRef(this.thread, actor));
+  }
+
+  unwatch(cell: AgentCell, actor: number): void {
+    this.#deathWatch.unwatch(cell.context.self, resolveRef(this.thread, actor));
+  }
+
+  stash(cell: AgentCell): void {
+    this.#stashes.add(cell);
+  }
+
+  unstashAll(cell: AgentCell): void {
+    this.#stashes.empty(cell);
+  }
+
+  passOn(cell: AgentCell, token: Uint8Array | string, wish: TokenRequest): Promise<Uint8Array> {
+    const { call } = this.thread.ports;
+    if (call === undefined) throw new MeshError("MESH_NO_DESK", NO_KEYS);
+    const request = { kind: "pass-on", holder: cell.self, token: bytesOfToken(token), wish };
+    return call(request) as Promise<Uint8Array>;
+  }
+}

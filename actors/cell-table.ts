@@ -1,0 +1,75 @@
+import type { AgentCell } from "./cell.ts";
+import { ChildIndex } from "./child-index.ts";
+
+/** Indices [from, to). */
+export interface Range {
+  readonly from: number;
+  readonly to: number;
+}
+
+const NONE: Range = { from: 0, to: 0 };
+
+/** The cells of a thread's agents, and which of them spawned which. */
+export class CellTable {
+  readonly #cells: (AgentCell | undefined)[] = [];
+  /** Indexed by position in the spawn range. */
+  readonly #spawned: (AgentCell | undefined)[] = [];
+  #range: Range = NONE;
+  #spawnFrom = 0;
+  #children = new ChildIndex(0, 0);
+
+  /** Sets the rows of this thread's topology agents and of its spawned children. */
+  open(range: Range, spawned: Range): void {
+    this.#range = range;
+    this.#spawnFrom = spawned.from;
+    this.#children = new ChildIndex(spawned.from, spawned.to);
+  }
+
+  /** The topology agents that run on this thread. */
+  get range(): Range {
+    return this.#range;
+  }
+
+  /** The live or last incarnation; undefined before the first. */
+  cellOf(agent: number): AgentCell | undefined {
+    return agent < this.#range.to
+      ? this.#cells[agent - this.#range.from]
+      : this.#spawned[agent - this.#spawnFrom];
+  }
+
+  /** Replaces an agent's cell; undefined removes it. */
+  set(agent: number, cell: AgentCell | undefined): void {
+    if (agent < this.#range.to) this.#cells[agent - this.#range.from] = cell;
+    else this.#spawned[agent - this.#spawnFrom] = cell;
+  }
+
+  /** The topology agents that have a live incarnation. */
+  *living(): Iterable<AgentCell> {
+    for (const cell of this.#cells) if (cell?.alive === true) yield cell;
+  }
+
+  /** All cells from the last row to the first, so spawned children come first. The table may change meanwhile. */
+  *reversed(): Iterable<AgentCell> {
+    for (const cells of [this.#spawned, this.#cells]) {
+      for (let i = cells.length - 1; i >= 0; i--) {
+        const cell = cells[i];
+        if (cell !== undefined) yield cell;
+      }
+    }
+  }
+
+  /** The children that an agent has spawned, the youngest first. */
+  childrenOf(agent: number): readonly number[] {
+    return this.#children.youngestFirst(agent);
+  }
+
+  addChild(parent: number, child: number): void {
+    this.#children.add(parent, child);
+  }
+
+  /** Removes a stopped child and its cell. */
+  removeChild(parent: number, child: number): void {
+    this.#children.remove(parent, child);
+    this.#spawned[child - this.#spawnFrom] = undefined;
+  }
+}

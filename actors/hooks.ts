@@ -1,0 +1,314 @@
+/**
+ * The calls that go upwards between the parts of a thread. A part is handed the classes below it; whatever is built
+ * after it, it reaches through {@link Hooks}. Each interface has one implementing class, so that calls stay monomorphic.
+ */
+
+import type { OperationEnvelope } from "../api/actor/context.ts";
+import type { Receipt, WaitingReceipt } from "../api/actor/receipt.ts";
+import type { ConflictDetail, Result } from "../api/actor/result.ts";
+import type { FailureClass } from "../api/mesh/failure-api.ts";
+import type { Incident } from "../api/mesh/incident-api.ts";
+import type { Header } from "../mailbox/header.ts";
+import type { DeadMark, MessageName } from "../mailbox/journal-entry.ts";
+import type { InLane } from "../mailbox/lanes.ts";
+import type { PayloadCodec } from "../mailbox/payload.ts";
+import type { FrameMemory } from "../mailbox/ring.ts";
+import type { AgentCell, CellHost } from "./cell.ts";
+import type { Gateway } from "./messaging/gateway.ts";
+import type { WriteAhead } from "./messaging/write-ahead.ts";
+
+/**
+ * A thread's hooks. They are set once, after all parts are built, so a part must not read them in its constructor. A
+ * part declares the ones it uses with `Pick`.
+ */
+export class Hooks {
+  cycle!: Cycle;
+  asks!: AskTable;
+  deadLetters!: DeadLetterSink;
+  inbox!: LocalDelivery;
+  lifecycle!: LifecycleHooks;
+  turns!: TurnHooks;
+  timings!: TurnTimings;
+  operations!: OperationTurns;
+  conflicts!: ConflictSink;
+  supervisor!: SupervisorHooks;
+  roles!: RoleHooks;
+  probes!: Probes;
+  freezeGate!: FreezeGate;
+  cellHost!: CellHost;
+  /** Undefined on a mesh without a data directory. */
+  journal: JournalHooks | undefined = undefined;
+  /** The route to other nodes; set only on main in a multi-node mesh. */
+  gateway: Gateway | undefined = undefined;
+}
+
+/** The thread's duty cycle. Implemented by `Dispatcher`. */
+export interface Cycle {
+  /** Atomically commits everything since the last commit, and publishes it to other threads. See `custody.ts`. */
+  commit(): void;
+  /**
+   * Commits between cycles, so that the readers of a handler that sends a lot after an `await` need not wait until it
+   * yields. Does nothing within a cycle, where turns commit as a whole.
+   */
+  commitBetweenCycles(): void;
+  /** Marks a message as finished in the open cycle; `handled` says that a turn handled it. */
+  finish(slot: number, handled: boolean): void;
+  /** Takes a bounded number of frames from each lane; returns how many in all. */
+  drainLanes(): number;
+}
+
+/** This thread's pending asks. Implemented by `PendingAsks`. */
+export interface AskTable {
+  reject(id: number, error: unknown): boolean;
+}
+
+/** Takes messages that cannot be sent. Implemented by `DeadLetterRouter`. */
+export interface DeadLetterSink {
+  /**
+   * Dead-letters a message that never reached custody; its payload is in the codec's scratch buffer. `isJournaled` says
+   * that the journal has the message, or the turn that will send it again.
+   */
+  deadLetterUnsent(header: Header, length: number, code: number, isJournaled?: boolean): void;
+  /** Sends those to main while the lane has space. */
+  retry(): void;
+  /** Stored dead letters that have not been sent to main yet. */
+  readonly waiting: number;
+}
+
+/** Delivers messages between the agents of one thread. Implemented by `Inbox`. */
+export interface LocalDelivery {
+  /** Counts and delivers a message that an agent of this thread has just put into custody. */
+  acceptLocal(slot: number): void;
+}
+
+/** Starts and stops agents. Implemented by `ActorLifecycle`. */
+export interface LifecycleHooks {
+  /** The dead-letter code for a message to a stopped agent. */
+  readonly stoppedCode: number;
+  /**
+   * Ends the incarnation, if there is one, and begins the next with the same mailbox. A stored snapshot is restored;
+   * `state` says `keep` to restore any snapshot, or `reset` to delete it. The promise, if any, is that of the start.
+   */
+  restart(agent: number, state?: "keep" | "reset"): Promise<void> | undefined;
+}
+
+/** Resumes and ends open turns. Implemented by `TurnRunner`. */
+export interface TurnHooks {
+  /** Queues an agent that has messages, if it can take a turn. */
+  wake(agent: number): void;
+  /**
+   * Called when a cell's last waiting send has gone out. The turn must end in the same cycle: a death in between would
+   * redeliver its message and repeat its sends.
+   */
+  onSendsDone(cell: AgentCell): void;
+  /** Consumes the message of a turn that will not complete. An asker gets the reason and what was `thrown`. */
+  spend(cell: AgentCell, reason: string, thrown?: unknown): void;
+  /**
+   * Cuts off an open turn as its worker's death would. An ordinary message returns to the front of the mailbox for the
+   * agent's next host, and an operation stays open. At shutdown, only durable or journaled turns are cut off.
+   */
+  cutOff(cell: AgentCell, isMeshEnd: boolean): void;
+}
+
+/** Learns how long agents take, to predict their arrivals. Implemented by `ArrivalPlanner`. */
+export interface TurnTimings {
+  /**
+   * Learns from the message in `slot`, whose turn began at `sinceMs`. An ask from outside that did not queue is as good
+   * a sample as an operation.
+   */
+  answered(agent: number, slot: number, sinceMs: number): void;
+  readonly selfReported: {
+    /** A turn has called `ctx.measured`. */
+    turned(agent: number, measured: { rttMs: number; processingMs: number }): void;
+  };
+}
+
+/** The operations on this thread. All agents of a sector share one slot for an operation. Implemented by `SectorCoordinator`. */
+export interface OperationTurns {
+  /** Begins a sector's part: confirms it, and starts it as soon as its gate is open. */
+  begin(slot: number): void;
+  /** True when the slot holds an operation of which this thread has a part. */
+  has(slot: number): boolean;
+  /** Whether the agent's turn of the operation is its `act`, after an earlier READY. */
+  isActing(slot: number, agent: number): boolean;
+  /** True if no turn is needed: its work was done elsewhere, or it is an `act` that was aborted after T. */
+  isKnown(slot: number, agent: number): boolean;
+  /** Whether the operation's outcomes are journaled. */
+  isJournaled(slot: number): boolean;
+  /** Whether the agent's turn is a hedged attempt on behalf of another agent. */
+  isStandIn(slot: number, agent: number): boolean;
+  /** Whether the operation is read-only, so that the agent's state need not be saved. */
+  onlyLooks(slot: number): boolean;
+  /** Whether the agent was READY in time and may still act, after the deadline for other turns. */
+  mayAct(slot: number, agent: number): boolean;
+  /** The operation envelope for the agent's turn. */
+  envelopeOf(slot: number, agent: number): OperationEnvelope;
+  /** The agent in whose name `respond` sends this result; −1 when it is not sent. */
+  respondentOf(slot: number, agent: number, result: Result): number;
+  /** Sends the agent's answer or conflict to main, if it is wanted. Throws if it cannot be encoded. */
+  respond(slot: number, agent: number, result: Result): void;
+  /** An agent's turn of the operation in `slot` has ended: +1, −1, or 0 when its handler threw. */
+  note(slot: number, agent: number, trinary: number): void;
+  /**
+   * The message left a mailbox without a turn, or its turn gave up: it expired, or the agent ended or moved (`goesOn`).
+   */
+  skip(slot: number, agent: number, goesOn?: boolean): void;
+  /** The message could not be delivered to the agent, because its payload is corrupted or gone. */
+  refuse(slot: number, agent: number, error: unknown): void;
+  /** At shutdown: leaves journaled parts to the next start, which resumes them as after a crash. */
+  leaveToJournal(): void;
+  /** The number of the operation in `slot`, and that of its first attempt; undefined for any other message. */
+  partIn(slot: number): { readonly operation: number; readonly root: number } | undefined;
+  readonly slots: {
+    /** Copies an operation's frame into custody and returns its slot; FULL when there is no space. */
+    take(ring: FrameMemory, word: number, end: number, lane: InLane): number;
+  };
+}
+
+/** Reports conflicts to main. Implemented by `ConflictReporter`. */
+export interface ConflictSink {
+  /** Reports that the agent's turn for the message in `slot` ended in this conflict. */
+  note(agent: number, slot: number, detail: ConflictDetail): void;
+  /** Reports a message that was refused before it was sent; `agent` is its target. */
+  unsent(
+    agent: number,
+    source: number,
+    via: "tell" | "ask",
+    message: unknown,
+    detail: ConflictDetail,
+  ): void;
+}
+
+/** Decides what happens to an agent that has failed or ended. Implemented by `SupervisionTree`. */
+export interface SupervisorHooks {
+  /** The agent's behavior threw. */
+  fail(cell: AgentCell, error: unknown): void;
+  /** The agent stopped itself. */
+  ended(cell: AgentCell): void;
+  /** Reports a turn that was rolled back because its snapshot could not be saved. */
+  rolledBack(agent: number, error: Error): void;
+  /** Reports an agent that was stopped because its snapshot could not be restored. */
+  restoreFailed(cell: AgentCell, error: unknown): void;
+  /** Records an ask from this thread that the agent could have answered and did not. */
+  silent(agent: number): void;
+  /** Queues an incident for main about a fault detected in an agent. */
+  found(
+    subject: number,
+    text: string,
+    decision: Incident["decision"],
+    failure: FailureClass | undefined,
+    escalated: boolean,
+  ): void;
+  /** Clears an agent's failure record at an operator's restart; its supervisor counts it as running. */
+  forgive(agent: number): void;
+  /** Quarantines an agent for a detected fault, until an operator restarts it. */
+  quarantine(agent: number, text: string, failure: FailureClass): void;
+}
+
+/** The leads and coordinators of this thread's sectors. Implemented by `Roles`. */
+export interface RoleHooks {
+  /** An agent has started: elects a lead if its cluster has none. */
+  started(agent: number): void;
+  /** An agent has ended permanently. If it led its cluster, a new lead is elected and keeps the restart counts. */
+  ended(agent: number): void;
+  /**
+   * The term in which this thread coordinates a sector. Reclaims the role from any other holder, because this thread
+   * runs the agents and is evidently alive.
+   */
+  termOf(sector: number): number;
+  /**
+   * Has the fittest other lead of the sector adopt a failed cluster; false if there is none. Only supervision moves:
+   * addresses, mailboxes and operations stay. The restart counts are reset, and adopted agents never make their adopter
+   * fail.
+   */
+  adopt(cluster: number, why: string): boolean;
+  /** Elects a cluster's fittest agent as its lead, preferably not the previous one; returns its position, or VACANT. */
+  elect(cluster: number): number;
+}
+
+/** Liveness probes and what they have measured. Implemented by `Heartbeats`. */
+export interface Probes {
+  /** Probes one agent, if it has a `probe` and is up. */
+  probe(agent: number): void;
+  /** The remote system's clock minus the mesh's, ms; 0 while unknown. */
+  clockOffsetMs(agent: number): number;
+}
+
+/** Holds work back while the mesh is frozen. Implemented by `FreezeBarrier`. */
+export interface FreezeGate {
+  readonly stands: boolean;
+  /** Runs `continuation` now, or after the thaw if the thread is frozen. */
+  whenGoing(continuation: () => void): void;
+}
+
+/** This thread's side of the journal. Implemented by `ThreadJournal`. */
+export interface JournalHooks {
+  /** The value of `operation` in this thread's durable messages. */
+  readonly origin: number;
+  /** Only main has one. */
+  readonly writeAhead: WriteAhead | undefined;
+  /** The error while the journal cannot be written; otherwise undefined. */
+  readonly fault: Error | undefined;
+  /** True if the ring has space for the end of a durable turn, whatever the size of its state. */
+  readonly hasRoom: boolean;
+  /** True if messages with these payload lengths, bytes, would all be accepted. */
+  hasRoomFor(lengths: readonly number[]): boolean;
+  /** True when `dead` would write a message with a payload of `length` bytes at once. */
+  hasRoomForDead(length: number): boolean;
+  /** Requeues an agent once the ring has space. */
+  hold(agent: number): void;
+  /** Calls `then` once the ring has space for the end of a turn. */
+  whenRoom(then: () => void): void;
+  /** Calls `then` when everything that this thread journals by the end of the open cycle is on disk. */
+  onDisk(then: () => void, fail?: (error: Error) => void): void;
+  /**
+   * A receipt, new or given, that settles when the latest accepted message is on disk. The message has been sent and
+   * can no longer be rejected: while the disk fails, the receipt waits.
+   */
+  receipt(receipt?: WaitingReceipt): Receipt;
+  /** Journals the prepared message; false, with nothing written, if there is no space. */
+  accept(header: Header, codec: PayloadCodec, length: number): boolean;
+  /**
+   * Journals the prepared message, and the end of the dead letter that it `replaces`. Calls `then` when both are on
+   * disk, or `fail` when the disk has refused them and they are withdrawn. False if there is no space.
+   */
+  acceptOrWithdraw(
+    header: Header,
+    length: number,
+    replaces: MessageName | undefined,
+    then: () => void,
+    fail: (error: Error) => void,
+  ): boolean;
+  /** Retracts the most recently accepted message, because it could not be sent. */
+  unaccept(): void;
+  /** Ends a journaled message or dead letter without handling it. */
+  end(messageName: MessageName): void;
+  /**
+   * Journals a durable message as a dead letter; `frame` is the message if the journal does not have it yet. It is
+   * written with the open cycle if there is space, and otherwise as soon as there is.
+   */
+  dead(mark: DeadMark, frame?: Uint8Array): void;
+  /** Like `dead` for the message in a custody slot, which is finished next and must not be journaled as done. */
+  deadIn(slot: number, mark: DeadMark): void;
+  /** Reserves space for a SENT entry, which an open turn's accepted message may need: see `send-deduplicator.ts`. */
+  expectSent(): void;
+  /** Records a send of the unfinished turn identified by `key` (origin, sequence). */
+  sent(key: readonly [number, number], place: number, digest: number): void;
+  /** Marks a predecessor's states as changed, since they may be; states restored from the journal are not. */
+  adopt(agents: Iterable<number>): void;
+  /** An agent's state has been saved in `slot`; with `now` it is journaled in this cycle if it fits. */
+  saved(agent: number, slot: number, now: boolean): void;
+  /** Records that an agent's state was deleted. */
+  ended(agent: number): void;
+  /** How a journaled operation ended at an agent. */
+  outcome(operation: number, agent: number, outcome: number): void;
+  /** Journals the start of an operation; false if there is no space. */
+  opened(operation: number, plan: Uint8Array): boolean;
+  closed(operation: number): boolean;
+  /** Journals a message directly from custody; false if there is no space. */
+  acceptAt(slot: number): boolean;
+  /** Voids the record of messages finished here for the sector that begins with `agent`; false if there is no space. */
+  voided(agent: number): boolean;
+  /** Records messages that the sector finished on another node (origin, sequence, …), removing those that fit. */
+  brought(agent: number, names: number[]): void;
+}

@@ -1,0 +1,44 @@
+import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
+import {
+  FRAME_DATA,
+  FRAME_PAYLOAD,
+  FRAME_RELEASE_F64,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+} from "../../mailbox/frame.ts";
+import { doubleAt } from "../../mailbox/header.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { SharedPayloads } from "./shared-payloads.ts";
+
+/** Decodes the messages of frames, on a lane or in custody. */
+export class PayloadReader {
+  readonly #thread: ThreadContext;
+  readonly #payloads: SharedPayloads;
+
+  constructor(thread: ThreadContext, payloads: SharedPayloads) {
+    this.#thread = thread;
+    this.#payloads = payloads;
+  }
+
+  /** Decodes the message of a slot in this thread's custody. Throws if the bytes are not valid msgpack. */
+  decodeSlot(slot: number): unknown {
+    const { custody } = this.#thread.view;
+    return this.decodeAt(custody.words, custody.bytes, slot + SLOT_FRAME);
+  }
+
+  /** Decodes the message of the frame at `word`, without any capability wrapper. */
+  decodeAt(words: Int32Array, bytes: Uint8Array, word: number): unknown {
+    return AuthorizedMessage.contentOf(this.decodeWhole(words, bytes, word));
+  }
+
+  /** Like {@link decodeAt}, but keeps an {@link AuthorizedMessage} wrapper with its capabilities and token. */
+  decodeWhole(words: Int32Array, bytes: Uint8Array, word: number): unknown {
+    const flags = frameFlags(words[word + FRAME_TYPE]);
+    if ((flags & FrameFlag.NOTHING) !== 0) return undefined;
+    if ((flags & FrameFlag.NUMBER) !== 0) return doubleAt(words, word, FRAME_RELEASE_F64);
+    if ((flags & FrameFlag.REFERENCE) !== 0) return this.#payloads.messageAt(words, word);
+    return this.#thread.codec.decode(words, bytes, word + FRAME_DATA, words[word + FRAME_PAYLOAD]);
+  }
+}

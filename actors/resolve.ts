@@ -1,0 +1,37 @@
+/** Turns refs and addresses into registry rows. */
+
+import { UnknownActorError } from "../api/actor/errors.ts";
+import { addressOf, indexOfAddress } from "../coordination/address.ts";
+import { refOf, rowOfRef } from "../coordination/child-ref.ts";
+import type { Topology } from "../coordination/topology.ts";
+import type { ThreadContext } from "../thread/context.ts";
+
+/** Index of a ref or an address; UnknownActorError when the mesh has no such agent. */
+export function resolve(thread: ThreadContext, target: number | string): number {
+  const { topology } = thread.view;
+  if (typeof target === "number") {
+    const row = rowOfRef(topology, target);
+    if (Number.isInteger(row) && row >= 0 && row < topology.rows && takesMessages(topology, row))
+      return row;
+    throw new UnknownActorError(
+      target,
+      `a ref of an agent (0 to ${topology.agents - 1}) or of a spawned child`,
+    );
+  }
+  const index = indexOfAddress(topology, target);
+  if (index >= 0 && takesMessages(topology, index)) return index;
+  const last = addressOf(topology, topology.agents - 1);
+  throw new UnknownActorError(target, `sector-1/cluster-1/agent-1 to ${last}`);
+}
+
+/** A ref as it is, or the ref of the actor that an address names now. Throws as {@link resolve} does. */
+export function resolveRef(thread: ThreadContext, target: number | string): number {
+  const row = resolve(thread, target);
+  const { topology, registry } = thread.view;
+  return typeof target === "number" ? target : refOf(topology, registry, row);
+}
+
+/** Leads, coordinators and the orchestrator are runtime roles, and take no user messages. */
+function takesMessages(topology: Topology, index: number): boolean {
+  return index < topology.agents || index >= topology.spawnBase;
+}
