@@ -105,7 +105,7 @@ export class Directory {
       if (name === undefined) {
         if (registry.state[row] !== VACANT_SEAT || table.kindOf(row) >= 0) table.unbind(row);
         // Only a superseded snapshot can be left here, and the row's next agent must not find it.
-        this.#thread.agents.checkpoints.forget(row);
+        this.#thread.checkpoints.forget(row);
         registry.state[row] = VACANT_SEAT;
         free.push(row);
         continue;
@@ -129,12 +129,12 @@ export class Directory {
 
   /** The rows that have a snapshot, highest revision first. */
   #snapshotsIn(from: number, to: number): { row: number; name: string; revision: number }[] {
-    const { agents, codec } = this.#thread;
+    const { checkpoints, codec } = this.#thread;
     const found = [];
     for (let row = from; row < to; row++) {
-      if (!agents.checkpoints.has(row)) continue;
+      if (!checkpoints.has(row)) continue;
       const { name, revision } = readHead(
-        codec.decodeBytes(agents.checkpoints.bytesOf(row)) as Uint8Array,
+        codec.decodeBytes(checkpoints.bytesOf(row)) as Uint8Array,
       );
       found.push({ row, name, revision });
     }
@@ -235,14 +235,14 @@ export class Directory {
   }
 
   #nameIn(slot: number): string | undefined {
-    const { view, inbox } = this.#thread;
+    const { view, payloadReader } = this.#thread;
     const { words } = view.custody;
     const kind = frameKind(words[slot + SLOT_FRAME + FRAME_TYPE]);
     if (kind !== FrameKind.ASK && kind !== FrameKind.TELL) return undefined;
     const name = peekName(words, this.#bytes, slot + SLOT_FRAME);
     if (name !== undefined) return name;
     try {
-      const message = inbox.decodeSlot(slot);
+      const message = payloadReader.decodeSlot(slot);
       return isCall(message) ? message[0] : undefined;
     } catch {
       return undefined;

@@ -1,7 +1,9 @@
 import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
+import type { Checkpoints } from "../actors/checkpoints.ts";
 import type { DeadLetterRouter } from "../actors/messaging/dead-letter-router.ts";
 import type { Inbox } from "../actors/messaging/inbox.ts";
 import type { Outbox } from "../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { ReplyRouter } from "../actors/messaging/reply-router.ts";
 import type { TurnRunner } from "../actors/turn-runner.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
@@ -25,6 +27,8 @@ export interface NamedThread {
   readonly ledger: CycleCounters;
   readonly mailboxes: Mailboxes;
   readonly inbox: Inbox;
+  readonly payloadReader: PayloadReader;
+  readonly checkpoints: Checkpoints;
   readonly outbox: Outbox;
   readonly answers: ReplyRouter;
   readonly deadLetterRouter: DeadLetterRouter;

@@ -48,7 +48,7 @@ export class WriteBehind {
   /** Whether the store lacks something of this agent. */
   isBehind(activation: Activation): boolean {
     const { row, snapshot, record, isUnsaved, profile } = activation;
-    if (isUnsaved || this.#thread.agents.checkpoints.has(row)) return true;
+    if (isUnsaved || this.#thread.checkpoints.has(row)) return true;
     return (
       snapshot !== undefined &&
       record !== undefined &&
@@ -65,14 +65,14 @@ export class WriteBehind {
   /** Queues every agent that has a snapshot, to free custody. */
   saveSnapshots(): void {
     if (this.#isRunning) return;
-    const { checkpoints } = this.#thread.agents;
+    const { checkpoints } = this.#thread;
     for (const activation of this.#parts.directory.activations)
       if (checkpoints.has(activation.row)) this.save(activation);
   }
 
   /** Frees custody before it is full. */
   checkPressure(): void {
-    if (this.#thread.agents.checkpoints.words > this.#maxSnapshotWords) this.saveSnapshots();
+    if (this.#thread.checkpoints.words > this.#maxSnapshotWords) this.saveSnapshots();
   }
 
   /** Resolves when the store has all agents as they are now. Rejects with the store's error. */
@@ -145,11 +145,11 @@ export class WriteBehind {
   }
 
   #storedOf(activation: Activation): StoredAgent {
-    const { agents, codec } = this.#thread;
+    const { checkpoints, codec } = this.#thread;
     const { row, name, snapshot, record } = activation;
     const bytes = ownCopy(
-      agents.checkpoints.has(row)
-        ? (codec.decodeBytes(agents.checkpoints.bytesOf(row)) as Uint8Array)
+      checkpoints.has(row)
+        ? (codec.decodeBytes(checkpoints.bytesOf(row)) as Uint8Array)
         : ((snapshot ?? record) as Buffer),
     );
     const { revision, dueMs, isDestroyed } = readHead(bytes);
@@ -176,7 +176,7 @@ export class WriteBehind {
 
   /** The journal must record each drop in the same cycle, or it would keep a record that the store has overtaken. */
   async #dropSnapshots(batch: ReadonlyMap<Activation, StoredAgent>): Promise<void> {
-    const { journal, agents, freezeBarrier } = this.#thread;
+    const { journal, checkpoints, freezeBarrier } = this.#thread;
     while (freezeBarrier.stands || journal?.hasRoomFor([batch.size * ENDED_BYTES]) === false)
       await pause(this.#thread, 1);
     for (const [activation, { revision, record, profile }] of batch) {
@@ -185,7 +185,7 @@ export class WriteBehind {
       if (activation.revision !== revision) continue;
       activation.snapshot ??= record && activation.record;
       activation.isUnsaved = false;
-      agents.checkpoints.forget(activation.row);
+      checkpoints.forget(activation.row);
     }
     this.#thread.commitBetweenCycles();
   }
