@@ -314,7 +314,8 @@ function sharedShapes(
     },
     saveStructures: (shapes: readonly Shape[], extendsTable: (standing: Shape[]) => boolean) => {
       const isSaved = table.replace(shapes, extendsTable);
-      if (isSaved) onShapes(shapes);
+      // If another thread was first, msgpackr has taken its shapes from `extendsTable`.
+      onShapes(isSaved ? shapes : table.read());
       return isSaved;
     },
   } as unknown as Options;

@@ -96,6 +96,15 @@ describe("small values", () => {
     }
   });
 
+  test("bypass msgpackr on a thread that was second to add their shape", () => {
+    const [first, second] = codecs();
+    second.encode({ other: 1 });
+    first.encode({ t: 1 });
+    second.encode({ t: 2 });
+    second.encode({ t: 3 });
+    expect(second.bytes).toBe(new SmallWriter(false).bytes);
+  });
+
   test("keep an object that occurs twice one object in exact mode", () => {
     const twice = { t: 1 };
     const pair = codecs("exact");
