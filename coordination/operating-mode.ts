@@ -117,7 +117,8 @@ export const MODES: readonly ModeEntry[] = Object.freeze([
 
 /** A mode's index in {@link MODES}, where higher is worse; −1 for an unknown mode. */
 export function rankOf(mode: OperatingMode): number {
-  return MODES.findIndex((entry) => entry.mode === mode);
+  for (let rank = 0; rank < MODES.length; rank++) if (MODES[rank].mode === mode) return rank;
+  return -1;
 }
 
 /** The mode for a share of active agents. A mesh without agents is in EMERGENCY. */

@@ -132,10 +132,13 @@ export function observeProcessingWithin(
  * The rate does not decay with time, so an idle agent does not become reliable.
  */
 export function observeOutcome(registry: Registry, row: number, ok: boolean): void {
-  const handled = (registry.handled[row] + 1) >>> 0;
-  registry.handled[row] = handled;
+  registry.handled[row]++;
+  if (!ok || registry.reliability[row] !== 1) learnOutcome(registry, row, ok);
+}
+
+function learnOutcome(registry: Registry, row: number, ok: boolean): void {
   if (!ok) registry.failed[row]++;
-  const weight = Math.min(RELIABILITY_PRIOR + handled, RELIABILITY_MEMORY);
+  const weight = Math.min(RELIABILITY_PRIOR + registry.handled[row], RELIABILITY_MEMORY);
   const before = registry.reliability[row];
   registry.reliability[row] = before + ((ok ? 1 : 0) - before) / weight;
 }

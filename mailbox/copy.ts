@@ -18,11 +18,23 @@ export function copyBytes(
   else to.bytes.set(from.bytes.subarray(word * 4, word * 4 + length), toWord * 4);
 }
 
-/**
- * Copies `count` words from `source` to `words`; the ranges must not overlap. Unrolled by eight because V8 rechecks
- * both arrays and polls for interrupts in each iteration, which costs more than copying a word.
- */
+/** Copies `count` words from `source` to `words`; the ranges must not overlap. */
 export function copyWords(
+  source: Int32Array,
+  word: number,
+  words: Int32Array,
+  toWord: number,
+  count: number,
+): void {
+  if (count >= 8) copyMany(source, word, words, toWord, count);
+  else for (let i = 0; i < count; i++) words[toWord + i] = source[word + i];
+}
+
+/**
+ * Unrolled by eight because V8 rechecks both arrays and polls for interrupts in each iteration, which costs more than
+ * copying a word.
+ */
+function copyMany(
   source: Int32Array,
   word: number,
   words: Int32Array,
