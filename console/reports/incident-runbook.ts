@@ -188,7 +188,7 @@ class Walk {
           `${address}: ${formatNumber(active)} of ${formatNumber(total)} active, reported ${agoOf(silentMs)}`,
       );
     if (failing.length === 0) {
-      const all = `${formatNumber(clusters.length)} clusters are healthy`;
+      const all = `${formatNumber(clusters.length)} clusters are working`;
       return { step, state: "ok", found: [all], proposals: [], decide: [] };
     }
     if (isWidespread(failing.length, clusters.length)) {
