@@ -147,7 +147,7 @@ export class QuarantineStore implements Quarantine {
     const found = await this.#claim(conflictId);
     if (found === undefined) return false;
     try {
-      const { by = "operator", reason = "thrown away" } = options;
+      const { by = "operator", reason = "discarded" } = options;
       await this.#end(found, "discarded", by, reason);
       return true;
     } finally {

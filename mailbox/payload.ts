@@ -276,7 +276,7 @@ export class PayloadCodec {
   #view(buffer: ArrayBufferLike, offset: number): void {
     // Cannot happen as long as msgpackr aligns its output to 8 bytes.
     if (offset % 4 !== 0)
-      throw new Error(`msgpackr encoded at byte ${offset}, which is not on a word`);
+      throw new Error(`msgpackr encoded at byte ${offset}, which is not word-aligned`);
     this.bytes = new Uint8Array(buffer, offset);
     this.words = new Int32Array(buffer, offset, (buffer.byteLength - offset) >>> 2);
   }

@@ -48,7 +48,7 @@ export class UnfinishedOperations {
   carryOn(gather: CutGather, shares: ReadonlyMap<number, SectorShare>, shiftMs: number): void {
     const { log } = this.#thread.ports;
     const { operation, kind } = gather;
-    log.info({ operation, kind, sectors: shares.size }, "operation goes on");
+    log.info({ operation, kind, sectors: shares.size }, "operation resumed");
     this.#orchestrator.carryOn(gather, shares, shiftMs).then(
       ({ operationId, status, ready, addressed }) =>
         log.info({ operation: operationId, kind, status, ready, addressed }, "operation ended"),

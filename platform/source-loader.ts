@@ -15,7 +15,7 @@ async function registerTsx(): Promise<void> {
   // Both, because a file outside a package may be either. The names are not literal imports, so tsx stays optional.
   for (const api of ["tsx/cjs/api", "tsx/esm/api"]) {
     const { register } = (await import(api).catch(() => {
-      throw new Error("it is TypeScript, for which this Node needs a package: npm install tsx");
+      throw new Error("this version of Node needs a package to load TypeScript: npm install tsx");
     })) as { register(): unknown };
     register();
   }

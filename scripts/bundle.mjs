@@ -51,7 +51,7 @@ const REAL_TIMERS = Object.fromEntries(
   ].map((name) => [name, [`${root}platform/real-timers.ts`, name]]),
 );
 
-/** Each with all that it needs itself: what is in no group goes with whoever loads it. */
+/** Each with all that it needs itself: what is in no group goes into the chunk that imports it. */
 const GROUPS = [
   // Loaded by the import of the package, so the clock and the timers are taken before a test can fake them.
   {

@@ -147,7 +147,7 @@ export class Chaos {
         if (!threads.isUp(fault.thread)) return;
         this.#note("kill-worker", fault.thread);
         if (fault.at !== undefined) threads.arm(fault.thread, fault.at, ARMED_MS);
-        else if (fault.blameless === true) threads.kill(fault.thread, "killed by chance");
+        else if (fault.blameless === true) threads.kill(fault.thread, "killed at random");
         else threads.replace(fault.thread, "crashed");
         return;
       case "hang-worker":

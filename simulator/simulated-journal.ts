@@ -45,7 +45,7 @@ export class SimulatedJournal implements RunningJournal {
   readonly #control: Int32Array;
   #writer: JournalWriter | undefined;
   #inside = (act: () => void): void => act();
-  #waits: "for news" | "for the disk" | "for the copy" = "for news";
+  #waits: "for entries" | "for the disk" | "for the copy" = "for entries";
 
   constructor(
     { time, seed }: MeshWorld,
@@ -118,7 +118,7 @@ export class SimulatedJournal implements RunningJournal {
     if (writer === undefined || this.#waits === "for the disk") return false;
     if (this.#waits === "for the copy") {
       if (!isCopied(this.#control)) return false;
-      this.#waits = "for news";
+      this.#waits = "for entries";
       return writer.release();
     }
     if (!writer.hasNews) return false;
@@ -129,7 +129,7 @@ export class SimulatedJournal implements RunningJournal {
   }
 
   #write(writer: JournalWriter): void {
-    this.#waits = writer.write() ? "for the copy" : "for news";
+    this.#waits = writer.write() ? "for the copy" : "for entries";
     const end = { ...writer.end, batches: Atomics.load(this.#control, JOURNAL_BATCHES) };
     this.#inside(() => this.tail.written(end));
   }

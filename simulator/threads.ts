@@ -30,7 +30,7 @@ const REPLACED_TO_MS = 300;
 const SPIN_MS = 0.05;
 
 /** What a thread did in a step of the simulation; `none` when no thread could run. */
-export type Step = "worked" | "lay down" | "none";
+export type Step = "worked" | "slept" | "none";
 
 /** Thrown at a failpoint to unwind a thread that has died. */
 class ThreadDeath extends Error {}
@@ -175,7 +175,7 @@ export class Threads implements WorkerHost {
           dispatcher.thread.wheel.nextDueMs(nowMs),
           dispatcher.thread.releases.nextDueMs(nowMs),
         );
-    return "lay down";
+    return "slept";
   }
 
   #accuse(index: number, error: unknown): void {

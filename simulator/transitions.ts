@@ -113,7 +113,7 @@ export class Transitions {
       this.#oracle.accuse("circuits", `${targetId}: ${from} → ${action} (${reason}), ${why}`);
     switch (action) {
       case "OPEN":
-        if (from === "OPEN") accuse("which it was");
+        if (from === "OPEN") accuse("but it was already OPEN");
         break;
       case "HALF_OPEN":
         if (from !== "OPEN") accuse("but only an OPEN breaker can be probed");

@@ -58,7 +58,7 @@ test("receipts that wait for room on the way to main are told by the successor o
   expect(finished).toEqual(RECEIPTS);
 });
 
-test("so is an answer, and whoever asked hears it", async () => {
+test("so is an answer, and the asker receives it", async () => {
   const { main, shard, settle } = await twoThreads({
     receive: () => ({ state: 1 as const, value: "done" }),
   });

@@ -193,7 +193,7 @@ export class CapabilityGuard {
 
 /** `expected` is not a plain list here, or the agent would lose capabilities because its sender lacks a token. */
 function withoutToken(needs: readonly string[], received: string): ConflictDetail {
-  const token = needs.length === 0 ? "one that holds" : needs;
+  const token = needs.length === 0 ? "a valid token" : needs;
   return { type: "CAPABILITY_MISMATCH", expected: { token }, received };
 }
 

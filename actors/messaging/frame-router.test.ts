@@ -16,7 +16,7 @@ test("what another node is to read as it stands carries its keys, and only what 
     const length = frames.encode(header, message, isDurable);
     return Buffer.from(codec.bytes.slice(0, length));
   };
-  const message = { question: "how many", of: [{ question: "whom" }] };
+  const message = { question: "how many", of: [{ question: "which" }] };
   const numbered = encode(message);
   expect(header.flags).toBe(0);
 

@@ -100,7 +100,7 @@ async function exchange(
         heard satisfies never;
     }
     if (!isBound && (failed >= attempts || polls >= MAX_POLLS))
-      throw new MeshError("MESH_REMOTE_UNAVAILABLE", `not done: ${heard.why}`);
+      throw new MeshError("MESH_REMOTE_UNAVAILABLE", `remote task failed: ${heard.why}`);
     ctx.waitsFor(heard.why);
     const askedMs = "waitMs" in heard ? heard.waitMs : undefined;
     await ctx.timers.sleep(askedMs ?? backOffMs(pace, wait, ctx.random.next()));

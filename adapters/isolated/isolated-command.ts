@@ -41,15 +41,15 @@ function checkWithout({ allowWithoutNamespaces }: Reach, { hidden }: View, why: 
     throw new InvalidOptionError(
       "agent.isolation",
       why,
-      "a machine that gives these agents namespaces (Linux with unshare, and users who may), or " +
-        "allowWithoutNamespaces: true, with which they can end this process and reach what its user can",
+      "a host that supports namespaces (Linux with unshare and unprivileged user namespaces), or " +
+        "allowWithoutNamespaces: true, which lets these agents kill this process and access whatever its user can",
     );
   if (hidden.length > 0)
     throw new InvalidOptionError(
       "agent.module",
       hidden[0],
-      "no secrets or sockets in folders that it may read, where there are no namespaces to hide them: move the " +
-        "module, or them, into a folder of its own",
+      "no secrets or sockets in directories that the agent can read, because without namespaces they cannot be hidden: move the " +
+        "module, or those files, to a separate directory",
     );
 }
 

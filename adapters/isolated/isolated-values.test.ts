@@ -55,5 +55,7 @@ test("a value that is not whole, or not alone, is refused", () => {
   const whole = encoded({ list: [1, "two", new Date(3)] });
   for (let end = 0; end < whole.length; end++)
     expect(() => checkValues(whole.subarray(0, end))).toThrow(RangeError);
-  expect(() => checkValues(Buffer.concat([whole, bytes("c0")]))).toThrow(/a value and more/);
+  expect(() => checkValues(Buffer.concat([whole, bytes("c0")]))).toThrow(
+    /trailing bytes after a value/,
+  );
 });

@@ -45,7 +45,7 @@ export function checkValues(bytes: Buffer): void {
       else if (!PLAIN_EXTENSIONS.includes(type)) throw new RangeError(`an extension ${type}`);
     }
   }
-  if (at !== bytes.length) throw new RangeError("a value and more");
+  if (at !== bytes.length) throw new RangeError("trailing bytes after a value");
 }
 
 /** RangeError when a decoded frame has too many parts, counting an object once for each reference to it. */

@@ -17,10 +17,10 @@ export interface View {
 }
 
 const OPEN_MODULE =
-  "a module that others may read too (chmod go+r): what is its owner's alone is kept from these agents";
+  "a world-readable module (chmod go+r): owner-only files are hidden from isolated agents";
 /** Maximum number of entries scanned under one directory. */
 const MAX_ENTRIES = 100_000;
-const OWN_FOLDER = `a folder of its own, of at most ${MAX_ENTRIES} files, for the module and in \`read\``;
+const OWN_FOLDER = `a dedicated directory of at most ${MAX_ENTRIES} files, for the module and in \`read\``;
 
 /** Computes a module's view. `read` lists extra readable paths; `dataDir` is the mesh's data directory. */
 export function viewOf(module: string, read: readonly string[], dataDir: string | undefined): View {

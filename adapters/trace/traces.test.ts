@@ -141,8 +141,8 @@ describe("a folder of one's own", () => {
     for (const [folder, says] of [
       [join(root, "nowhere"), /^traces: expected a folder that exists, got .*nowhere/],
       [file, /^traces: expected a folder that exists/],
-      [empty, /^traces: expected a folder of 1 to 256 traces \(.*\), not 0, got/],
-      [full, /^traces: expected a folder of 1 to 256 traces \(.*\), not 257, got/],
+      [empty, /^traces: expected a directory of 1 to 256 traces \(.*\), not 0, got/],
+      [full, /^traces: expected a directory of 1 to 256 traces \(.*\), not 257, got/],
     ] as const) {
       const error: unknown = await loadTraceMix(folder).catch((reason) => reason);
       assert.instanceOf(error, InvalidOptionError);

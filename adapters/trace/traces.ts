@@ -61,7 +61,7 @@ export async function loadTraceMix(directory?: string): Promise<TraceMix> {
     const traces = chosen.get(impedanceClass) ?? shipped.get(impedanceClass);
     if (traces !== undefined) return traces;
     throw new Error(
-      `the shipped traces hold none for ${impedanceClass}: install the package again`,
+      `the bundled traces have no stream for ${impedanceClass}: install the package again`,
     );
   };
   return {
@@ -113,7 +113,7 @@ async function traceFiles(directory: string): Promise<readonly string[]> {
   });
   const names = traceFilesAmong(entries).filter((name) => !UNUSED.has(traceName(name)));
   if (names.length === 0 || names.length > MAX_FILES) {
-    const expected = `a folder of 1 to ${MAX_FILES} traces (${TRACE_PATTERNS})`;
+    const expected = `a directory of 1 to ${MAX_FILES} traces (${TRACE_PATTERNS})`;
     throw new InvalidOptionError("traces", directory, `${expected}, not ${names.length}`);
   }
   return names;

@@ -92,7 +92,7 @@ class LogClient {
     this.#worker.unref();
     this.#worker.on("message", (answer: LogAnswer) => this.#onAnswer(answer));
     this.#worker.on("error", (error) => this.#onEnd(error));
-    this.#worker.on("exit", () => this.#onEnd(new Error("its thread has ended")));
+    this.#worker.on("exit", () => this.#onEnd(new Error("its thread has exited")));
     this.opened = this.#request();
   }
 
@@ -146,7 +146,7 @@ class LogClient {
   #onEnd(cause: unknown): void {
     this.#gone ??= new MeshError(
       "MESH_CONFLICT_LOG",
-      `the log of conflicts cannot be reached: ${(cause as Error).message}`,
+      `the conflict log cannot be reached: ${(cause as Error).message}`,
       { cause },
     );
     this.#waiting.rejectAll(this.#gone);

@@ -27,8 +27,8 @@ export async function copyLog(dataDir: string, into: string): Promise<number | u
   const answer = await new Promise<CopyAnswer>((resolve, reject) => {
     worker.once("message", resolve);
     worker.once("error", reject);
-    worker.once("exit", (code) => resolve({ fault: `its thread has ended with ${code}` }));
+    worker.once("exit", (code) => resolve({ fault: `its thread exited with code ${code}` }));
   });
   if ("entries" in answer) return answer.entries;
-  throw new MeshError("MESH_CONFLICT_LOG", `the log of conflicts is not copied: ${answer.fault}`);
+  throw new MeshError("MESH_CONFLICT_LOG", `the conflict log could not be copied: ${answer.fault}`);
 }

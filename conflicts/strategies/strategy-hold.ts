@@ -37,12 +37,12 @@ export async function strategyHold(at: Case): Promise<Finding> {
     const outcome = `${record.source} stays routed around: it cannot resend the payload`;
     return { state: "review", outcome, steps };
   }
-  steps.push({ step, found: "it came" });
+  steps.push({ step, found: "received" });
   const hash = hashOf(again.found);
   const matches = hash === String(record.expected).toLowerCase();
   steps.push({
     step: compare ?? "Compare its hash with the expected hash",
-    found: `${hash} ${matches ? "is" : "is not"} what was promised`,
+    found: `${hash} ${matches ? "matches" : "does not match"} the expected hash`,
   });
   if (!matches) {
     const outcome = `${record.source} stays routed around: the resent payload does not match the expected hash either`;

@@ -121,7 +121,7 @@ export class OperationJournal {
     this.#mesh.resumed(unfinished.length);
     for (const operation of unfinished) {
       const { messageId, agents, kind } = operation;
-      log.info({ operation: messageId, kind, agents: agents.length }, "operation goes on");
+      log.info({ operation: messageId, kind, agents: agents.length }, "operation resumed");
       run(operation).catch((error) =>
         log.warn({ operation: messageId, error: String(error) }, "operation could not be resumed"),
       );

@@ -241,7 +241,7 @@ export class Delegations {
             tried.push(this.#address(rival.agent.current));
           },
         );
-        race.abort(new Error("another has answered"));
+        race.abort(new Error("another agent answered first"));
         this.#finished(entry, won);
         const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
         this.#score(won.answer, elapsedMs);

@@ -467,7 +467,7 @@ function decodeMessages(section: Buffer): Cut["messages"] {
 
 function decodeMessage(section: Buffer, at: number, length: number): CutMessage {
   const kind = KINDS[section[at]];
-  if (kind === undefined) throw new CutError("messages", `kind ${section[at]} is none`);
+  if (kind === undefined) throw new CutError("messages", `unknown kind ${section[at]}`);
   const form = section[at + 2];
   const body = at + MESSAGE_BYTES;
   const end = body + length + bytesBehind(section[at + 3]);
@@ -510,7 +510,7 @@ function decodeResources(section: Buffer): Cut["belongings"] {
       bytes: copyOf(section, at + RESOURCE_BYTES, length),
     };
     const resource = resourceOf(row);
-    if (resource === undefined) throw new CutError("belongings", `kind ${row.kind} is none`);
+    if (resource === undefined) throw new CutError("belongings", `unknown kind ${row.kind}`);
     belongings.push(resource);
     at += RESOURCE_BYTES + length;
   }

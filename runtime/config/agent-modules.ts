@@ -115,7 +115,7 @@ function byClass(agents: AgentsByClass, topology: Topology): SourceOf {
       throw new InvalidOptionError(
         `agent.${name}`,
         undefined,
-        "agents of this class, which the mesh has, or a `default`",
+        "a module for this class, which the mesh contains, or a `default`",
       );
   }
   return (_address, name) => (agents[name] ?? agents.default) as AgentSource;

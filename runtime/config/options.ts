@@ -67,7 +67,7 @@ export function readOptions(options: MeshOptions): Settings {
     throw new InvalidOptionError(
       "workers",
       workers,
-      `at most one a sector, of which there are ${topology.sectors}`,
+      `at most one per sector, of which there are ${topology.sectors}`,
     );
   }
   if (options.nodes !== undefined) checkNodes(options);
@@ -133,7 +133,7 @@ function readBreakers(breakers: MeshOptions["breakers"] = {}): Partial<BreakerSe
     if (name !== "share")
       number(`breakers.${name}`, value, 1, name.endsWith("Ms") ? 86_400_000 : 10_000);
     else if (!(value > 0 && value <= 1))
-      throw new InvalidOptionError("breakers.share", value, "a share above 0, to 1");
+      throw new InvalidOptionError("breakers.share", value, "a share above 0, up to 1");
   }
   return breakers;
 }
@@ -141,7 +141,7 @@ function readBreakers(breakers: MeshOptions["breakers"] = {}): Partial<BreakerSe
 function readFolder(field: string, path: unknown): string | undefined {
   if (path === undefined) return undefined;
   if (typeof path !== "string" || path === "")
-    throw new InvalidOptionError(field, path, "the path of a folder");
+    throw new InvalidOptionError(field, path, "the path of a directory");
   return resolvePath(path);
 }
 

@@ -17,7 +17,7 @@ test("a release is not kept waiting by thousands of timers that are due at the s
   expect(cycles).toBeGreaterThanOrEqual(Math.floor(1000 / 32));
 });
 
-test("an order is carried out for good before the next turn, which may be the last of its thread", async () => {
+test("a control request is committed before the next turn, which may kill the thread", async () => {
   let threads: TwoThreads | undefined;
   let answers = 0;
   const answersInTurn: number[] = [];

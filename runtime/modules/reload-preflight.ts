@@ -75,7 +75,7 @@ export async function tryModules(
       worker.on("error", (error) =>
         reject(failure(`failed when it was loaded: ${loadErrorText(error)}`, error)),
       );
-      worker.on("exit", (code) => reject(failure(`ends its process, with code ${code}`)));
+      worker.on("exit", (code) => reject(failure(`exits while loading, with code ${code}`)));
     });
   } finally {
     signal?.removeEventListener("abort", abort);

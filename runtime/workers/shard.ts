@@ -183,7 +183,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   if (task.practises && !isPractised) {
     const isOver = (): boolean => dispatcher.sectorCoordinator.size > 0 || isStopped();
     const begin = (): void => {
-      warmUp(plan, isOver).catch((error) => log.warn({ error }, "the rehearsal failed"));
+      warmUp(plan, isOver).catch((error) => log.warn({ error }, "JIT warm-up failed"));
     };
     setTimeout(begin, task.first ? 0 : SETTLED_MS);
   }

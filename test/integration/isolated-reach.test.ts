@@ -110,7 +110,7 @@ async function saidWithout(agent: Partial<IsolatedAgentOptions>): Promise<string
 test("without namespaces it is not started, unless that is accepted and there is nothing to hide", async () => {
   const alone = { module: agentModule("hostile") };
   const among = { module, allowWithoutNamespaces: true };
-  expect(await saidWithout(alone)).toMatch(/agent.isolation: expected a machine that gives/);
+  expect(await saidWithout(alone)).toMatch(/agent.isolation: expected a host that supports/);
   expect(await saidWithout({ ...alone, allowWithoutNamespaces: true })).toBe("answered 1\n");
   expect(await saidWithout(among)).toMatch(/agent.module: expected no secrets or sockets in/);
 });

@@ -25,7 +25,7 @@ describe("options", () => {
     ["agent", 7, "agent", "7"],
     ["agent", "", "agent", "the URL or path of a module"],
     ["workers", 0, "workers", "a whole number from 1 to 254, got 0"],
-    ["workers", 5, "workers", "at most one a sector, of which there are 4, got 5"],
+    ["workers", 5, "workers", "at most one per sector, of which there are 4, got 5"],
     ["workers", "2", "workers", 'got "2"'],
     ["topology", { sectors: 0 }, "topology.sectors", "0"],
     ["topology", { agentsPerCluster: 1.5 }, "topology.agentsPerCluster", "1.5"],

@@ -102,7 +102,7 @@ describe("a module whose file has changed", () => {
   test("is refused when loading it would end the process, or fails behind its back", async () => {
     const before = await total(ONE);
     const ends = [
-      ["process.exit(3);", /ends its process, with code 3/],
+      ["process.exit(3);", /exits while loading, with code 3/],
       ['const db = Promise.reject(new Error("no database"));', /no database/],
     ] as const;
     for (const [text, why] of ends) {

@@ -167,14 +167,17 @@ export class MeshTrust {
     } catch (error) {
       log.error(
         { error: (error as Error).message },
-        "the keys have changed, and cannot be read or kept",
+        "the keys changed, but could not be read or saved",
       );
     }
     this.renew(nowMs, hand);
     this.rotateDue(nowMs, hand).then(
-      (done) => done && log.info(done, "identities were due, and are renewed"),
+      (done) => done && log.info(done, "renewed identities that were about to expire"),
       (error: Error) =>
-        log.error({ error: error.message }, "identities are due, and cannot be: keys rotate"),
+        log.error(
+          { error: error.message },
+          "identities are about to expire and could not be renewed: run keys rotate",
+        ),
     );
   }
 
@@ -240,7 +243,10 @@ export class MeshTrust {
     const store = this.#store();
     const { root, conductor } = store.identities;
     if (Buffer.compare(root, this.plan.root) !== 0)
-      throw new MeshError("MESH_KEYS", "keys: expected those that the mesh began with, got others");
+      throw new MeshError(
+        "MESH_KEYS",
+        "keys: the root key differs from the one that the mesh started with",
+      );
     const before = this.#office.conductor.chain[1];
     if (Buffer.compare(conductor, before) !== 0) this.#succeed(conductorOf(store), nowMs, hand);
     this.#mark(store, nowMs);
@@ -289,7 +295,7 @@ export class MeshTrust {
     if (!this.#kept)
       throw new MeshError(
         "MESH_KEYS",
-        "tokens need the keys of a data folder: make them with keys init, and start the mesh again",
+        "tokens need keys in a data directory: create them with keys init, and restart the mesh",
       );
     const version = keysVersion(this.#options.dataDir as string);
     if (this.#keyStore === undefined || version !== this.#keyStoreVersion) {
@@ -306,7 +312,7 @@ export class MeshTrust {
     nowMs: () => number,
   ): Promise<Evidence | undefined> {
     if (this.#tapped)
-      throw new MeshError("MESH_EVIDENCE", "evidence: another message is waited for already");
+      throw new MeshError("MESH_EVIDENCE", "evidence: another capture is already in progress");
     this.#tapped = true;
     try {
       const endMs = nowMs() + withinMs;

@@ -64,7 +64,7 @@ export class ThreadTrust {
   ): ThreadTrust | undefined {
     if (plan === undefined) return undefined;
     if (session !== undefined) return new ThreadTrust(plan, session, at);
-    throw new RangeError("session: expected one where a mesh has trust, got none");
+    throw new RangeError("session: required when trust is enabled, got none");
   }
 
   /** Switches to a new session key. */
