@@ -1,10 +1,9 @@
 import { hostname } from "node:os";
 import { InvalidOptionError } from "../api/actor/errors.ts";
-import { FRAME_WAYS, type NodeOptions } from "../api/mesh/node-api.ts";
+import { DEFAULT_LEASE_MS, FRAME_TRANSPORTS, type NodeOptions } from "../api/mesh/node-api.ts";
 import { KindOptions } from "../platform/kind-options.ts";
 import type { NodeTrust } from "../trust/authority/node-trust.ts";
-import { DEFAULT_LEASE_MS } from "./leases/lease-records.ts";
-import { Membership, type MeshNodePorts } from "./membership.ts";
+import { Membership, type MembershipPorts } from "./membership.ts";
 import { openNatsBus } from "./transport/nats-bus.ts";
 import type { NodeBus } from "./transport/node-bus.ts";
 import { RejectionLog } from "./transport/rejection-log.ts";
@@ -28,16 +27,16 @@ const NAMES = [
 ] as const;
 
 /** Allowance for the metadata in a frame, bytes. */
-const FRAME_ROOM = 64 * 1024;
+const FRAME_OVERHEAD = 64 * 1024;
 
 /** The ports that are passed through to {@link Membership}. */
-type Handed = Pick<
-  MeshNodePorts,
-  "side" | "tail" | "clock" | "later" | "log" | "onLoss" | "onOrders" | "cut" | "isFresh"
+type PassedPorts = Pick<
+  MembershipPorts,
+  "endpoint" | "tail" | "clock" | "later" | "log" | "onLoss" | "onConfig" | "cut" | "isFresh"
 >;
 
 /** The ports that the mesh provides to {@link openNode}. */
-export interface JoinPorts extends Handed {
+export interface JoinPorts extends PassedPorts {
   /** The mesh's maximum message size, bytes. */
   readonly maxPayloadBytes: number;
   readonly random: () => number;
@@ -52,35 +51,35 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Me
   if (typeof nodes.join === "string") options.text("join");
   else if (!Array.isArray(nodes.join) || nodes.join.length === 0)
     throw new InvalidOptionError("nodes.join", nodes.join, "the URL of a NATS server, or several");
-  const name = nameOf("name", options.text("name") ?? ownName(ports.pid));
+  const name = nameOf("name", options.text("name") ?? defaultName(ports.pid));
   const mesh = nameOf("mesh", options.text("mesh") ?? "mesh");
   const limits = {
     leaseMs: options.number("leaseMs", DEFAULT_LEASE_MS, 200, 600_000),
     expected: options.number("expected", 1, 1, 1_000),
     patienceMs: options.number("patienceMs", 30_000, 0, 3_600_000),
     drainMs: options.number("drainMs", 2_000, 0, 3_600_000),
-    frames: options.oneOf("frames", FRAME_WAYS),
+    frames: options.oneOf("frames", FRAME_TRANSPORTS),
   };
   const bus = await openNatsBus({ ...nodes, name }, mesh, ports.log);
-  if (ports.maxPayloadBytes + FRAME_ROOM > bus.maxBytes / 2) {
+  if (ports.maxPayloadBytes + FRAME_OVERHEAD > bus.maxBytes / 2) {
     await bus.close();
-    const most = Math.floor(bus.maxBytes / 2) - FRAME_ROOM;
-    const expected = `at most ${most}: the NATS server takes ${bus.maxBytes} bytes (max_payload)`;
+    const max = Math.floor(bus.maxBytes / 2) - FRAME_OVERHEAD;
+    const expected = `at most ${max}: the NATS server accepts ${bus.maxBytes} bytes (max_payload)`;
     throw new InvalidOptionError("maxPayloadBytes", ports.maxPayloadBytes, expected);
   }
   const incarnation = Math.floor(ports.random() * 2 ** 48).toString(36);
   const soon = (act: () => void): void => void setImmediate(act);
-  const own = { options: limits, name, incarnation, soon };
-  return new Membership({ ...ports, ...own, bus: signed(bus, ports) });
+  const identity = { options: limits, name, incarnation, soon };
+  return new Membership({ ...ports, ...identity, bus: signed(bus, ports) });
 }
 
 function signed(bus: NodeBus, { trust, clock, onLoss }: JoinPorts): NodeBus {
   if (trust === undefined) return bus;
-  const refused = new RejectionLog(clock, (sentence) => onLoss("nodes", sentence));
-  return new SignedBus({ bus, trust, clock, onRefused: (...what) => refused.add(...what) });
+  const rejections = new RejectionLog(clock, (text) => onLoss("nodes", text));
+  return new SignedBus({ bus, trust, clock, onRefused: (...what) => rejections.add(...what) });
 }
 
-function ownName(pid: number): string {
+function defaultName(pid: number): string {
   return `${hostname().replaceAll(/[^A-Za-z0-9_-]/g, "-")}-${pid}`;
 }
 

@@ -10,10 +10,10 @@ import type { JournalTail } from "../persistence/journal/journal-tail.ts";
 import { backOffMs } from "../platform/back-off.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
-import { meetNodes, refuseStrangers } from "./leases/join-checks.ts";
+import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
-import type { LeaseWrite, NodeRecord, PostRecord } from "./leases/lease-records.ts";
-import { keyOf, nodeKey, ORCHESTRATOR, ORDERS } from "./leases/lease-records.ts";
+import type { LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
+import { CONFIG_KEY, keyOf, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
 import { SectorLeases } from "./leases/sector-leases.ts";
 import { beginMesh, shapeOf } from "./mesh-start.ts";
 import { NodePeers, type Peer } from "./node-peers.ts";
@@ -25,15 +25,15 @@ import { SharedConfigStore } from "./replication/shared-config-store.ts";
 import type { NodeBus } from "./transport/node-bus.ts";
 
 /** Checks of leases and links per lease period. */
-const LOOKS_PER_LEASE = 16;
+const CHECKS_PER_LEASE = 16;
 /** Maximum interval between checks, ms. */
-const MAX_LOOK_MS = 250;
+const MAX_CHECK_MS = 250;
 /**
  * Interval for publishing agent rows, ms. Other nodes are up to date within a second, including polling and transit.
  */
 const ROWS_MS = 500;
 /** Interval for the other status gossip, ms. */
-const NEWS_MS = 1_000;
+const GOSSIP_MS = 1_000;
 /** Delay before the first rows after gaining a sector or meeting a node, ms. */
 const FIRST_ROWS_MS = 100;
 /** How long a joining node waits for all sectors to run, here or elsewhere, ms. */
@@ -41,13 +41,13 @@ const JOIN_MS = 60_000;
 /** How often a node with a sector to move checks whether the mesh has thawed, ms. */
 const FROZEN_MS = 50;
 /** Extra time past the drain deadline for a node to store its states when it leaves a frozen mesh, ms. */
-const SAY_MS = 5_000;
+const STORE_MS = 5_000;
 /** First and maximum retry delay after a failed handover, ms, and the consecutive failures that raise an incident. */
 const RETAIN_BACK_OFF = { firstMs: 250, mostMs: 30_000 };
 const RETAIN_TRIES = 3;
 
 /** Dependencies of {@link Membership}. */
-export interface MeshNodePorts {
+export interface MembershipPorts {
   readonly options: Required<
     Pick<NodeOptions, "leaseMs" | "expected" | "patienceMs" | "drainMs" | "frames">
   >;
@@ -55,7 +55,7 @@ export interface MeshNodePorts {
   /** Different at each start. */
   readonly incarnation: string;
   readonly bus: NodeBus;
-  readonly side: NodeEndpoint;
+  readonly endpoint: NodeEndpoint;
   /** This node's journal; undefined without a data directory. */
   readonly tail: JournalTail | undefined;
   readonly clock: Clock;
@@ -64,9 +64,9 @@ export interface MeshNodePorts {
   readonly soon: (act: () => void) => void;
   readonly log: Log;
   /** Reports an incident to operators. `subject` is a sector or `nodes`. */
-  readonly onLoss: (subject: string, sentence: string) => void;
+  readonly onLoss: (subject: string, text: string) => void;
   /** Called when the shared configuration changes. */
-  readonly onOrders: (orders: SharedConfig) => void;
+  readonly onConfig: (config: SharedConfig) => void;
   /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
   /** Start fresh, ignoring the state of any earlier run. */
@@ -75,17 +75,17 @@ export interface MeshNodePorts {
 
 /** This process's membership in a multi-node mesh. */
 export class Membership {
-  readonly #ports: MeshNodePorts;
+  readonly #ports: MembershipPorts;
   readonly #leases: SectorLeases;
   readonly #states: SectorStates;
-  readonly #orders: SharedConfigStore;
+  readonly #config: SharedConfigStore;
   readonly #peers: NodePeers;
   /** By sector: the tail of its queue of moves, which run one at a time. */
   readonly #moves = new Map<number, Promise<void>>();
   /** By sector: how many times its lease was lost. */
   readonly #losses = new Map<number, number>();
   readonly #rows: RegistryGossip;
-  /** Posts that have stopped here and await their release write, with the location of their agents' states. */
+  /** Leases whose sectors have stopped here and await their release write, with the location of their agents' states. */
   readonly #released = new Map<number, number | undefined>();
   /** Sectors whose handover failed: the number of attempts and the time of the next (Infinity during one). */
   readonly #retained = new Map<number, { readonly tries: number; untilMs: number }>();
@@ -93,24 +93,24 @@ export class Membership {
   readonly #leaving = new Set<string>();
   /** By name: when a node was lost. */
   readonly #lost = new Map<string, number>();
-  #givenUp = Promise.resolve();
+  #onDeclaredDead = Promise.resolve();
   /** Number of buckets seen so far. */
   #buckets = 0;
   #rowsAtMs = 0;
-  #newsAtMs = 0;
+  #gossipAtMs = 0;
   #hasBegun = false;
   #stopped = false;
-  #callOff = (): void => {};
+  #cancel = (): void => {};
 
-  constructor(ports: MeshNodePorts) {
+  constructor(ports: MembershipPorts) {
     this.#ports = ports;
-    const { name, incarnation, side, options } = ports;
-    const { sectors } = side.topology;
+    const { name, incarnation, endpoint, options } = ports;
+    const { sectors } = endpoint.topology;
     this.#leases = new SectorLeases({ ...options, name, incarnation, sectors });
-    this.#orders = new SharedConfigStore(ports.bus, (ms) => this.#wait(ms), ports.onOrders);
+    this.#config = new SharedConfigStore(ports.bus, (ms) => this.#wait(ms), ports.onConfig);
     this.#states = new SectorStates({
       ...ports,
-      orders: this.#orders,
+      config: this.#config,
       leases: this.#leases,
       patienceMs: options.patienceMs,
       write: (write) => this.#write(write),
@@ -119,7 +119,7 @@ export class Membership {
       ...ports,
       frames: options.frames,
       incarnation: () => this.#leases.incarnation,
-      onMet: (peer) => this.#onMet(peer),
+      onLinked: (peer) => this.#onLinked(peer),
     });
     this.#rows = new RegistryGossip({
       ...ports,
@@ -136,8 +136,8 @@ export class Membership {
       onEntry: (key, value, revision) => {
         // A signed record belongs to another mesh, since this node does not sign.
         if ("seal" in value) return this.#onForeign(key, revision);
-        if (key === ORDERS) return this.#orders.onEntry(value as SharedConfig, revision);
-        const record = value as NodeRecord | PostRecord;
+        if (key === CONFIG_KEY) return this.#config.onEntry(value as SharedConfig, revision);
+        const record = value as NodeRecord | LeaseRecord;
         if ("state" in record && record.state === "draining") this.#leaving.add(key);
         if ("state" in record && record.state === "alive") this.#leaving.delete(key);
         this.#leases.onEntry(key, record, revision, clock.nowMs());
@@ -147,23 +147,23 @@ export class Membership {
       onBucket: (madeMs) => {
         this.#buckets++;
         this.#leases.onBucket(madeMs, clock.nowMs());
-        this.#orders.onBucket();
+        this.#config.onBucket();
         if (this.#hasBegun) this.#states.onBucket();
       },
       onConnection: (connected) => {
         // If it wrote before starting, the node would mistake its own record for another node's with the same name.
         if (!this.#hasBegun) return;
         this.#states.connected(connected);
-        if (connected) this.#look();
+        if (connected) this.#poll();
       },
     });
     const wait = (ms: number): Promise<void> => this.#wait(ms);
-    await meetNodes(this.#leases, clock, wait);
+    await discoverNodes(this.#leases, clock, wait);
     await beginMesh({
       ...this.#ports,
       leases: this.#leases,
-      orders: this.#orders,
-      size: shapeOf(this.#ports.side.topology),
+      config: this.#config,
+      size: shapeOf(this.#ports.endpoint.topology),
       wait,
       write: (write) => this.#write(write),
     });
@@ -176,64 +176,64 @@ export class Membership {
     const endMs = clock.nowMs() + Math.max(JOIN_MS, options.patienceMs + options.leaseMs * 4);
     while (clock.nowMs() < endMs) {
       signal?.throwIfAborted();
-      refuseStrangers(this.#leases);
+      refuseUntrusted(this.#leases);
       if (this.#isSettled()) return;
       await this.#wait(10);
     }
   }
 
   #onForeign(key: string, revision: number): void {
-    if (key === ORDERS) this.#orders.onForeign(revision);
+    if (key === CONFIG_KEY) this.#config.onForeign(revision);
     else this.#leases.onForeign(key, revision, this.#ports.clock.nowMs());
   }
 
   #isSettled(): boolean {
-    const { side } = this.#ports;
-    const { sectors } = side.topology;
-    if (this.orders.frozen !== null) return true;
+    const { endpoint } = this.#ports;
+    const { sectors } = endpoint.topology;
+    if (this.config.frozen !== null) return true;
     // Wait for replication, so that other nodes can recover everything this node acknowledges.
     if (this.#moves.size > 0 || this.#states.journal?.copy.isInStep === false) return false;
     for (let sector = 0; sector < sectors; sector++) {
       if (this.#leases.holds(sector)) continue;
-      if (this.#leases.hostOf(sector) === undefined || !side.isKnown(sector)) return false;
+      if (this.#leases.hostOf(sector) === undefined || !endpoint.isKnown(sector)) return false;
     }
     return true;
   }
 
   #run(): void {
     if (this.#stopped) return;
-    this.#look();
-    const everyMs = Math.min(MAX_LOOK_MS, this.#ports.options.leaseMs / LOOKS_PER_LEASE);
-    this.#callOff = this.#ports.later(everyMs, () => this.#run());
+    this.#poll();
+    const everyMs = Math.min(MAX_CHECK_MS, this.#ports.options.leaseMs / CHECKS_PER_LEASE);
+    this.#cancel = this.#ports.later(everyMs, () => this.#run());
   }
 
-  #look(): void {
-    const { clock, side } = this.#ports;
+  #poll(): void {
+    const { clock, endpoint } = this.#ports;
     const nowMs = clock.nowMs();
-    for (const [post, retained] of this.#retained) {
+    for (const [leaseId, retained] of this.#retained) {
       if (nowMs < retained.untilMs) continue;
       retained.untilMs = Number.POSITIVE_INFINITY;
-      this.#leases.retain(post);
+      this.#leases.retain(leaseId);
     }
     for (const write of this.#leases.tick(nowMs)) this.#write(write);
-    for (const [post, states] of [...this.#released]) {
-      const write = this.#leases.release(post, states);
+    for (const [leaseId, states] of [...this.#released]) {
+      const write = this.#leases.release(leaseId, states);
       if (write !== undefined) this.#write(write);
-      else if (!this.#leases.holds(post)) this.#released.delete(post);
+      else if (!this.#leases.holds(leaseId)) this.#released.delete(leaseId);
     }
     this.#changed();
-    this.#states.look();
-    this.#meet();
+    this.#states.poll();
+    this.#openLink();
     this.#peers.tick(nowMs);
     if (nowMs >= this.#rowsAtMs) {
       this.#rowsAtMs = nowMs + ROWS_MS;
-      side.sweep();
-      this.#rows.tell(nowMs);
+      endpoint.sweep();
+      this.#rows.broadcast(nowMs);
     }
-    if (nowMs < this.#newsAtMs) return;
-    this.#newsAtMs = nowMs + NEWS_MS;
-    if (this.#ports.bus.connected) side.tellNews(this.#peers.all.map(({ key }) => key));
-    if (this.leads) this.#orders.renew();
+    if (nowMs < this.#gossipAtMs) return;
+    this.#gossipAtMs = nowMs + GOSSIP_MS;
+    if (this.#ports.bus.connected) endpoint.sendGossip(this.#peers.all.map(({ key }) => key));
+    if (this.isLeader) this.#config.renew();
   }
 
   #write(write: LeaseWrite): void {
@@ -254,55 +254,62 @@ export class Membership {
   }
 
   #onChange(change: LeaseChange): void {
-    const { side, log, onLoss, name } = this.#ports;
-    const { sectors } = side.topology;
+    const { endpoint, log, onLoss, name } = this.#ports;
+    const { sectors } = endpoint.topology;
     if (change.kind === "declared-dead") {
-      log.warn({ node: name }, "this node was given up by the others, and begins anew");
+      log.warn(
+        { node: name },
+        "the other nodes declared this node dead; it rejoins under a new incarnation",
+      );
       // Seal first: dropping a peer reroutes the messages that were in flight to it.
-      this.#givenUp = this.#states.givenUp();
-      for (const { key } of this.#peers.all) this.#peers.part(key);
+      this.#onDeclaredDead = this.#states.onDeclaredDead();
+      for (const { key } of this.#peers.all) this.#peers.dropPeer(key);
       return;
     }
-    const { post } = change;
-    if (post === sectors) {
-      if (change.kind === "to-give-up") this.#released.set(post, undefined);
+    const { leaseId } = change;
+    if (leaseId === sectors) {
+      if (change.kind === "to-give-up") this.#released.set(leaseId, undefined);
       return;
     }
-    if (change.kind === "lost") this.#losses.set(post, (this.#losses.get(post) ?? 0) + 1);
-    const holds = this.#tenureOf(post);
+    if (change.kind === "lost") this.#losses.set(leaseId, (this.#losses.get(leaseId) ?? 0) + 1);
+    const holds = this.#tenureOf(leaseId);
     switch (change.kind) {
       case "gained":
-        this.#then(post, () => this.#takeOver(post, change.epoch, holds));
+        this.#then(leaseId, () => this.#takeOver(leaseId, change.epoch, holds));
         // Publish the state of its agents soon.
-        this.#rows.repeat(post);
+        this.#rows.repeat(leaseId);
         this.#rowsAtMs = Math.min(this.#rowsAtMs, this.#ports.clock.nowMs() + FIRST_ROWS_MS);
         break;
       case "renumbered":
-        this.#rows.repeat(post);
-        this.#then(post, async () => {
-          if (side.isHere(post)) side.moved(post, { node: undefined, epoch: change.epoch });
+        this.#rows.repeat(leaseId);
+        this.#then(leaseId, async () => {
+          if (endpoint.isHere(leaseId))
+            endpoint.moved(leaseId, { node: undefined, epoch: change.epoch });
         });
         break;
       case "to-give-up":
-        this.#then(post, () => this.#giveUp(post, holds));
+        this.#then(leaseId, () => this.#giveUp(leaseId, holds));
         break;
       case "lost": {
-        const address = addressOf(side.topology, coordinatorOf(side.topology, post));
-        onLoss(address, "its lease went to another node: what this one did since does not count");
-        this.#released.delete(post);
-        this.#retained.delete(post);
-        this.#states.outdated.add(post);
-        this.#then(post, async () => {
+        const address = addressOf(endpoint.topology, coordinatorOf(endpoint.topology, leaseId));
+        onLoss(
+          address,
+          "its lease went to another node: this node's work in it since then is void",
+        );
+        this.#released.delete(leaseId);
+        this.#retained.delete(leaseId);
+        this.#states.outdated.add(leaseId);
+        this.#then(leaseId, async () => {
           // Wait for the seal, so that the next holder does not find these agents stopped in the journal.
-          await this.#givenUp;
-          const chunks = await side.giveUp(post, 0);
-          this.#states.reconcile(post, chunks);
+          await this.#onDeclaredDead;
+          const chunks = await endpoint.giveUp(leaseId, 0);
+          this.#states.reconcile(leaseId, chunks);
         });
         break;
       }
       case "elsewhere":
-        this.#states.elsewhere(post);
-        this.#then(post, async () => this.#moved(post));
+        this.#states.onRemote(leaseId);
+        this.#then(leaseId, async () => this.#moved(leaseId));
         break;
       default:
         change satisfies never;
@@ -310,70 +317,74 @@ export class Membership {
   }
 
   /** Returns a check that this node has held the sector without interruption since now. */
-  #tenureOf(post: number): () => boolean {
-    const losses = this.#losses.get(post);
-    return () => !this.#stopped && this.#leases.holds(post) && this.#losses.get(post) === losses;
+  #tenureOf(leaseId: number): () => boolean {
+    const losses = this.#losses.get(leaseId);
+    return () =>
+      !this.#stopped && this.#leases.holds(leaseId) && this.#losses.get(leaseId) === losses;
   }
 
-  async #giveUp(post: number, holds: () => boolean): Promise<void> {
-    const { side, options } = this.#ports;
-    if (!holds() || !(await this.#mayHandOver(post, holds))) return;
+  async #giveUp(leaseId: number, holds: () => boolean): Promise<void> {
+    const { endpoint, options } = this.#ports;
+    if (!holds() || !(await this.#mayHandOver(leaseId, holds))) return;
     let left: number | undefined;
-    const chunks = await side.giveUp(post, options.drainMs, async (states) => {
-      left = await this.#states.leave(post, states, holds);
+    const chunks = await endpoint.giveUp(leaseId, options.drainMs, async (states) => {
+      left = await this.#states.leave(leaseId, states, holds);
     });
-    if (holds()) this.#released.set(post, left);
-    else if (!this.#stopped) this.#states.reconcile(post, chunks);
+    if (holds()) this.#released.set(leaseId, left);
+    else if (!this.#stopped) this.#states.reconcile(leaseId, chunks);
   }
 
   /** A sector whose states cannot be stored keeps running here, and the handover is retried later. */
-  async #mayHandOver(post: number, holds: () => boolean): Promise<boolean> {
-    const { side, clock, onLoss } = this.#ports;
+  async #mayHandOver(leaseId: number, holds: () => boolean): Promise<boolean> {
+    const { endpoint, clock, onLoss } = this.#ports;
     let why = "the NATS server does not store its states; check the limits of JetStream";
-    const canLeave = await this.#states.canLeave(post).catch((error) => {
+    const canLeave = await this.#states.canLeave(leaseId).catch((error) => {
       why = `its states cannot be read: ${String(error)}`;
     });
     if (!holds()) return false;
     if (canLeave === true) {
-      this.#retained.delete(post);
+      this.#retained.delete(leaseId);
       return true;
     }
-    const tries = (this.#retained.get(post)?.tries ?? 0) + 1;
+    const tries = (this.#retained.get(leaseId)?.tries ?? 0) + 1;
     const waitMs = backOffMs(RETAIN_BACK_OFF, tries);
-    this.#retained.set(post, { tries, untilMs: clock.nowMs() + waitMs });
+    this.#retained.set(leaseId, { tries, untilMs: clock.nowMs() + waitMs });
     if (tries === RETAIN_TRIES) {
-      const address = addressOf(side.topology, coordinatorOf(side.topology, post));
+      const address = addressOf(endpoint.topology, coordinatorOf(endpoint.topology, leaseId));
       onLoss(address, `it stays on this node: ${why}`);
     }
     return false;
   }
 
-  async #takeOver(post: number, epoch: number, holds: () => boolean): Promise<void> {
-    const { states, past } = await this.#states.fetch(post, holds);
+  async #takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
+    const { states, past } = await this.#states.fetch(leaseId, holds);
     if (!holds()) return;
-    const settle = (): Promise<boolean> => this.#states.settle(post, holds);
-    await this.#ports.side.takeOver(post, epoch, states, { holds, settle }, past);
+    const settle = (): Promise<boolean> => this.#states.settle(leaseId, holds);
+    await this.#ports.endpoint.takeOver(leaseId, epoch, states, { holds, settle }, past);
   }
 
   /** Uses the current leases, which may have changed again since the move was queued. */
-  #moved(post: number): void {
-    if (this.#leases.holds(post)) return;
-    const host = this.#leases.hostOf(post);
+  #moved(leaseId: number): void {
+    if (this.#leases.holds(leaseId)) return;
+    const host = this.#leases.hostOf(leaseId);
     // Make the host a peer first. Messages queued for a node are rerouted only when it is dropped as a peer.
-    if (host !== undefined && this.#peers.get(keyOf(host)) === undefined) this.#meet();
-    const epoch = this.#leases.epochOf(post);
-    this.#ports.side.moved(post, { node: host === undefined ? undefined : keyOf(host), epoch });
+    if (host !== undefined && this.#peers.get(keyOf(host)) === undefined) this.#openLink();
+    const epoch = this.#leases.epochOf(leaseId);
+    this.#ports.endpoint.moved(leaseId, {
+      node: host === undefined ? undefined : keyOf(host),
+      epoch,
+    });
   }
 
   #then(sector: number, act: () => Promise<void>): void {
     const before = this.#moves.get(sector) ?? Promise.resolve();
     const after = before
-      .then(() => this.#untilGoing())
+      .then(() => this.#untilThawed())
       .then(act)
       .catch((error) => {
         this.#ports.log.error(
           { sector: sector + 1, error: String(error) },
-          "a sector has not moved",
+          "sector migration failed",
         );
       });
     this.#moves.set(sector, after);
@@ -383,12 +394,12 @@ export class Membership {
   }
 
   /** No sector moves while the mesh is frozen, because its agents could neither drain nor start. */
-  async #untilGoing(): Promise<void> {
-    while (this.orders.frozen !== null && !this.#stopped) await this.#wait(FROZEN_MS);
+  async #untilThawed(): Promise<void> {
+    while (this.config.frozen !== null && !this.#stopped) await this.#wait(FROZEN_MS);
   }
 
   /** Keeps a link to each live node. */
-  #meet(): void {
+  #openLink(): void {
     const { name, clock } = this.#ports;
     const alive = new Set<string>();
     for (const node of this.#leases.nodes) {
@@ -396,73 +407,74 @@ export class Membership {
       const key = keyOf({ node: node.name, incarnation: node.incarnation });
       alive.add(key);
       this.#lost.delete(node.name);
-      this.#peers.meet(key, node);
+      this.#peers.openLink(key, node);
     }
     for (const peer of this.#peers.all) {
       if (alive.has(peer.key)) continue;
       // A node that left gracefully is not reported as lost.
       if (!this.#leaving.delete(nodeKey(peer.name))) this.#lost.set(peer.name, clock.nowMs());
-      this.#peers.part(peer.key);
+      this.#peers.dropPeer(peer.key);
     }
   }
 
-  #onMet({ incarnation }: Peer): void {
-    const { side, clock } = this.#ports;
-    for (let post = 0; post < side.topology.sectors; post++)
-      if (this.#leases.hostOf(post)?.incarnation === incarnation)
-        this.#then(post, async () => this.#moved(post));
+  #onLinked({ incarnation }: Peer): void {
+    const { endpoint, clock } = this.#ports;
+    for (let leaseId = 0; leaseId < endpoint.topology.sectors; leaseId++)
+      if (this.#leases.hostOf(leaseId)?.incarnation === incarnation)
+        this.#then(leaseId, async () => this.#moved(leaseId));
     this.#rows.repeatAll();
     this.#rowsAtMs = Math.min(this.#rowsAtMs, clock.nowMs() + FIRST_ROWS_MS);
   }
 
   /** Hands all sectors to other nodes within about `drainMs`. Does nothing if there are none. */
   async leave(drainMs: number): Promise<void> {
-    const { clock, side, bus, name } = this.#ports;
+    const { clock, endpoint, bus, name } = this.#ports;
     const endMs = clock.nowMs() + drainMs;
     const isAlone = this.#leases.nodes.every((node) => node.name === name);
     if (!bus.connected || isAlone) return;
-    if (this.orders.frozen !== null) return this.#leaveFrozen(endMs);
+    if (this.config.frozen !== null) return this.#leaveFrozen(endMs);
     this.#leases.drain();
-    this.#look();
+    this.#poll();
     while (clock.nowMs() < endMs) {
       // Also wait for unacknowledged messages in both directions, while this node can still handle them.
       const isFree = this.#leases.held === 0 && this.#moves.size === 0;
-      if (isFree && side.held === 0 && side.owed === 0 && !this.isTalking) return;
+      if (isFree && endpoint.held === 0 && endpoint.owed === 0 && !this.isSending) return;
       await this.#wait(10);
     }
   }
 
-  /** A frozen mesh cannot drain. Other nodes get the states from this node's journal, or from parcels stored now. */
+  /** A frozen mesh cannot drain. Other nodes get the states from this node's journal, or from handoffs stored now. */
   async #leaveFrozen(endMs: number): Promise<void> {
-    const { clock, side, tail } = this.#ports;
+    const { clock, endpoint, tail } = this.#ports;
     if (tail !== undefined) return;
-    const posts = Array.from({ length: side.topology.sectors }, (_, post) => post);
-    const leave = async (post: number): Promise<void> => {
-      const isInTime = (): boolean => this.#leases.holds(post) && clock.nowMs() < endMs + SAY_MS;
-      const states = await side.lastStates(post);
-      this.#released.set(post, await this.#states.leave(post, states, isInTime));
+    const sectors = Array.from({ length: endpoint.topology.sectors }, (_, leaseId) => leaseId);
+    const leave = async (leaseId: number): Promise<void> => {
+      const isInTime = (): boolean =>
+        this.#leases.holds(leaseId) && clock.nowMs() < endMs + STORE_MS;
+      const states = await endpoint.lastStates(leaseId);
+      this.#released.set(leaseId, await this.#states.leave(leaseId, states, isInTime));
     };
-    await Promise.all(posts.filter((post) => side.isHere(post)).map(leave));
+    await Promise.all(sectors.filter((leaseId) => endpoint.isHere(leaseId)).map(leave));
     while (this.#released.size > 0 && clock.nowMs() < endMs) await this.#wait(10);
   }
 
-  get isTalking(): boolean {
-    return this.#peers.isTalking;
+  get isSending(): boolean {
+    return this.#peers.isSending;
   }
 
   async close(): Promise<void> {
     this.#stopped = true;
-    this.#callOff();
+    this.#cancel();
     const { bus } = this.#ports;
     // A node that was refused has no record. The record under its name belongs to another node.
     const hasJoined = Number.isFinite(this.#leases.validUntilMs);
     await this.#states.close();
-    if (bus.connected && hasJoined) await bus.write(this.#leases.farewell());
+    if (bus.connected && hasJoined) await bus.write(this.#leases.leaveWrite());
     await bus.close();
   }
 
-  get leads(): boolean {
-    return this.#leases.holds(this.#ports.side.topology.sectors);
+  get isLeader(): boolean {
+    return this.#leases.holds(this.#ports.endpoint.topology.sectors);
   }
 
   get key(): string {
@@ -473,21 +485,22 @@ export class Membership {
     return new Map(this.#peers.all.map(({ name, key }) => [name, key]));
   }
 
-  get orders(): SharedConfig {
-    return this.#orders.orders;
+  get config(): SharedConfig {
+    return this.#config.current;
   }
 
-  order(
-    change: (orders: SharedConfig) => Partial<SharedConfig> | undefined,
+  updateConfig(
+    change: (config: SharedConfig) => Partial<SharedConfig> | undefined,
   ): Promise<SharedConfig> {
-    return this.#orders.change(change);
+    return this.#config.change(change);
   }
 
   hostOf(address: string): string | undefined {
-    const { side, name } = this.#ports;
-    const post = address === ORCHESTRATOR ? side.topology.sectors : side.sectorOf(address);
-    if (post < 0) return undefined;
-    return this.#leases.holds(post) ? name : this.#leases.hostOf(post)?.node;
+    const { endpoint, name } = this.#ports;
+    const leaseId =
+      address === ORCHESTRATOR ? endpoint.topology.sectors : endpoint.sectorOf(address);
+    if (leaseId < 0) return undefined;
+    return this.#leases.holds(leaseId) ? name : this.#leases.hostOf(leaseId)?.node;
   }
 
   status(): NodesStatus {

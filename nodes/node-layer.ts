@@ -7,7 +7,7 @@ import type { MeshJournal } from "../persistence/journal/journal.ts";
 import { systemSeed } from "../platform/clock.ts";
 import { systemLater } from "../platform/scheduler.ts";
 import type { NodeTrust } from "../trust/authority/node-trust.ts";
-import { NodeEndpoint, type NodeSidePorts } from "./gateway/node-endpoint.ts";
+import { NodeEndpoint, type NodeEndpointPorts } from "./gateway/node-endpoint.ts";
 import { openNode } from "./join-nodes.ts";
 import type { CutStart } from "./replication/cut-start.ts";
 import { DistributedServices } from "./services/distributed-services.ts";
@@ -15,12 +15,12 @@ import type { LocalServices } from "./services/local-services.ts";
 import type { NodeClient } from "./services/node-client.ts";
 import { DistributedPeers } from "./services/peers.ts";
 
-export type { LocalServices, NodeEndpoint, NodeSidePorts };
+export type { LocalServices, NodeEndpoint, NodeEndpointPorts };
 
 /** The parts that the main thread's services take in their constructor, before a {@link NodeLayer} can exist. */
 export interface NodeSeam {
   readonly peers: DistributedPeers;
-  readonly openEndpoint: (ports: NodeSidePorts) => NodeEndpoint;
+  readonly openEndpoint: (ports: NodeEndpointPorts) => NodeEndpoint;
 }
 
 /** Creates the seam for one mesh. */
@@ -74,12 +74,12 @@ export class NodeLayer implements Nodes {
       trust,
       clock,
       log,
-      side: endpoint,
+      endpoint,
       tail: journal?.tail,
       later: systemLater,
       random: () => systemSeed() / 2 ** 32,
       pid: process.pid,
-      onOrders: (orders: SharedConfig) => this.#obey(orders),
+      onConfig: (config: SharedConfig) => this.#applyConfig(config),
       cut: local.sharedCut && cutStartOf(local.sharedCut),
       isFresh: this.#ports.isFresh,
       onLoss: (subject: string, error: string) =>
@@ -92,7 +92,7 @@ export class NodeLayer implements Nodes {
         }),
     });
     this.#nodes.connect(member);
-    if (trust !== undefined) trust.revoked.onChange = () => this.#tellRevoked();
+    if (trust !== undefined) trust.revoked.onChange = () => this.#publishKeyOrders();
   }
 
   /** Resolves when every sector runs on some node and this node's sectors are ready. */
@@ -101,51 +101,54 @@ export class NodeLayer implements Nodes {
   }
 
   /** Called just after this node starts. If the mesh is frozen, resolves when this node is frozen too. */
-  standAsOrdered(): Promise<void> {
-    return this.services.freezer.obeyed(this.#nodes.joined.orders);
+  matchFrozenState(): Promise<void> {
+    return this.services.freezer.applyConfigAndWait(this.#nodes.joined.config);
   }
 
   /** Publishes the revocations and renewals in this node's key store, so that all nodes apply them. */
-  #tellRevoked(): void {
+  #publishKeyOrders(): void {
     const { trust, log } = this.#ports;
     if (trust?.revoked.isUntold !== true) return;
     this.#nodes.joined
-      .order(({ keyOrders = [] }) => ({ keyOrders: trust.revoked.added(keyOrders) }))
+      .updateConfig(({ keyOrders = [] }) => ({ keyOrders: trust.revoked.added(keyOrders) }))
       .catch((error) => {
-        log.warn({ error: String(error) }, "the other nodes do not know yet who is revoked");
+        log.warn(
+          { error: String(error) },
+          "could not publish key revocations to the other nodes yet",
+        );
       });
   }
 
-  #obey(orders: SharedConfig): void {
+  #applyConfig(config: SharedConfig): void {
     const { local, trust, clock } = this.#ports;
-    trust?.revoked.obey(orders.keyOrders ?? [], clock.nowMs());
-    local.modes.take(orders.mode, orders.forced);
-    this.services.route.obey(orders);
-    if (local.state() !== "starting") this.services.freezer.obey(orders);
+    trust?.revoked.obey(config.keyOrders ?? [], clock.nowMs());
+    local.modes.take(config.mode, config.forced);
+    this.services.route.applyConfig(config);
+    if (local.state() !== "starting") this.services.freezer.applyConfig(config);
   }
 
   /** Called about once a second while the mesh runs. */
   tick(): void {
     const node = this.#nodes.member;
     if (node === undefined) return;
-    this.services.freezer.obey(node.orders);
+    this.services.freezer.applyConfig(node.config);
     this.services.freezer.tick();
-    this.services.circuits.tick(node.leads);
+    this.services.circuits.tick(node.isLeader);
     this.services.operations.tick();
-    this.#tellRevoked();
+    this.#publishKeyOrders();
     void this.services.handover.publish();
-    this.services.inbox.meet(node.others).catch((error) => {
-      this.#ports.log.warn({ error: String(error) }, "a node does not say which questions ended");
+    this.services.inbox.catchUpWith(node.others).catch((error) => {
+      this.#ports.log.warn({ error: String(error) }, "could not fetch inbox decisions from a node");
     });
     const { mode } = this.#ports.local.modes;
-    if (!node.leads || node.orders.mode === mode) return;
+    if (!node.isLeader || node.config.mode === mode) return;
     // The leading node publishes its mode. This also retries a change that could not be published earlier.
     node
-      .order(({ forced }) => (forced ? {} : { mode }))
+      .updateConfig(({ forced }) => (forced ? {} : { mode }))
       .catch((error) => {
         this.#ports.log.warn(
           { mode, error: String(error) },
-          "the other nodes do not know the mode",
+          "could not publish the mode to the other nodes",
         );
       });
   }
@@ -160,7 +163,7 @@ export class NodeLayer implements Nodes {
     const node = this.#nodes.member;
     this.#nodes.disconnect();
     await node?.close();
-    this.#ports.endpoint.questions.close();
+    this.#ports.endpoint.rpc.close();
   }
 
   status(): NodesStatus {
@@ -168,13 +171,13 @@ export class NodeLayer implements Nodes {
   }
 
   get changes(): readonly unknown[] {
-    return this.#nodes.joined.orders.changes;
+    return this.#nodes.joined.config.changes;
   }
 
   async rewriteChanges(
     rewrite: (changes: readonly unknown[]) => readonly unknown[],
   ): Promise<void> {
-    await this.#nodes.joined.order(({ changes }) => ({ changes: rewrite(changes) }));
+    await this.#nodes.joined.updateConfig(({ changes }) => ({ changes: rewrite(changes) }));
   }
 
   get keys(): readonly string[] {
@@ -183,7 +186,7 @@ export class NodeLayer implements Nodes {
   }
 
   async rewriteBudgets(name: string, rewrite: (budgets: unknown) => unknown): Promise<void> {
-    await this.#nodes.joined.order(({ budgets }) => {
+    await this.#nodes.joined.updateConfig(({ budgets }) => {
       const rewritten = rewrite(budgets?.[name]);
       return rewritten === undefined ? undefined : { budgets: { ...budgets, [name]: rewritten } };
     });
@@ -209,7 +212,7 @@ function cutStartOf(cut: Cut): CutStart {
   const { takenMs, epoch, routes, guards } = cut;
   return {
     name: `${Math.round(takenMs * 1000).toString(36)}-${epoch}`,
-    orders: {
+    config: {
       mode: guards?.mode ?? "FULL",
       forced: guards?.mode !== undefined,
       avoided: routes,

@@ -6,7 +6,7 @@ import type { NodeBus } from "./transport/node-bus.ts";
 test.each([
   ["jetstream", 256],
   ["core", 1_024],
-] as const)("a frame by %s is filled with %i messages at most", (frames, most) => {
+] as const)("a frame by %s is filled with %i messages at most", (frames, max) => {
   const asked: number[] = [];
   const next: NodeEndpoint["next"] = (_node, messages) => {
     asked.push(messages);
@@ -18,12 +18,12 @@ test.each([
     incarnation: () => "a1",
     frames,
     bus: bus as unknown as NodeBus,
-    side: { next } as NodeEndpoint,
+    endpoint: { next } as NodeEndpoint,
     clock: { nowMs: () => 0 },
     soon: (act) => act(),
     later: () => () => {},
-    onMet() {},
+    onLinked() {},
   });
-  peers.meet("node.b b1", { name: "b", incarnation: "b1" });
-  expect(asked).toEqual([most]);
+  peers.openLink("node.b b1", { name: "b", incarnation: "b1" });
+  expect(asked).toEqual([max]);
 });

@@ -6,7 +6,7 @@ import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { BufferPool, behind } from "./transport/buffer-pool.ts";
 import { streamedSubject } from "./transport/frame-stream.ts";
 import type { NodeBus } from "./transport/node-bus.ts";
-import { type LinkWord, NodeLink } from "./transport/node-link.ts";
+import { type LinkPacket, NodeLink } from "./transport/node-link.ts";
 import { NodeKind, type NodeMessage } from "./transport/node-message.ts";
 
 /** Maximum messages per frame. Each frame costs a signature, and a stream drops whole frames. */
@@ -16,9 +16,9 @@ const FRAME_MESSAGES: Readonly<Record<FrameTransport, number>> = { core: 1_024, 
  * Delay for non-urgent acknowledgements of frames and messages, ms. They may be piggybacked in the meantime, which
  * saves a signature.
  */
-const OWED_MS = 10;
+const ACK_DELAY_MS = 10;
 /** Acknowledge at once after this many frames, a quarter of the sender's window. */
-const MOST_UNTOLD = 16;
+const MAX_UNACKNOWLEDGED = 16;
 
 /** One incarnation of another node. */
 export interface Peer {
@@ -37,21 +37,21 @@ export interface NodePeersPorts {
   readonly incarnation: () => string;
   readonly frames: FrameTransport;
   readonly bus: NodeBus;
-  readonly side: NodeEndpoint;
+  readonly endpoint: NodeEndpoint;
   readonly clock: Clock;
   readonly soon: (act: () => void) => void;
   readonly later: Scheduler;
   /** Called for a new link. The peer knows nothing about this node yet. */
-  readonly onMet: (peer: Peer) => void;
+  readonly onLinked: (peer: Peer) => void;
 }
 
-type Word = LinkWord<Uint8Array>;
+type Packet = LinkPacket<Uint8Array>;
 /** The payload comes last, so that up to half a megabyte is not copied twice. */
-type Said = readonly [
+type Envelope = readonly [
   from: string,
   to: string,
   generation: number,
-  word: Word,
+  packet: Packet,
   payload: Uint8Array,
 ];
 
@@ -73,8 +73,8 @@ export class NodePeers {
 
   constructor(ports: NodePeersPorts) {
     this.#ports = ports;
-    ports.side.wanted = (key) => this.#want(key);
-    ports.side.owes = (key) => this.#owe(key);
+    ports.endpoint.wanted = (key) => this.#want(key);
+    ports.endpoint.owes = (key) => this.#owe(key);
     ports.bus.subscribe(`link.*.${ports.name}`, (bytes) => this.#onLink(bytes, false));
     // Subscribe to both transports, whichever one this node sends on.
     ports.bus.subscribe(streamedSubject("*", ports.name), (bytes) => this.#onLink(bytes, true));
@@ -88,13 +88,13 @@ export class NodePeers {
     return this.#peers.get(key);
   }
 
-  get isTalking(): boolean {
-    const { side } = this.#ports;
-    return this.all.some(({ key, link }) => link.waiting > 0 || side.has(key));
+  get isSending(): boolean {
+    const { endpoint } = this.#ports;
+    return this.all.some(({ key, link }) => link.waiting > 0 || endpoint.has(key));
   }
 
   /** Opens a link to a node unless one exists. */
-  meet(key: string, node: Pick<Peer, "name" | "incarnation">): void {
+  openLink(key: string, node: Pick<Peer, "name" | "incarnation">): void {
     if (!this.#peers.has(key)) this.#begin(key, node, (this.#generations.get(key) ?? 0) + 1);
   }
 
@@ -105,21 +105,21 @@ export class NodePeers {
     const peer = { key, name, incarnation, link, generation, heardMs };
     this.#peers.set(key, peer);
     this.#generations.set(key, generation);
-    this.#ports.onMet(peer);
+    this.#ports.onLinked(peer);
     this.#want(key);
     return peer;
   }
 
-  part(key: string): void {
+  dropPeer(key: string): void {
     this.#peers.delete(key);
-    this.#ports.side.gone(key);
+    this.#ports.endpoint.gone(key);
   }
 
   /** Sends pings and retransmissions. They bypass the stream, which may be what lost the frame. */
   tick(nowMs: number): void {
     for (const peer of this.#peers.values()) {
-      for (const word of peer.link.tick(nowMs)) this.#say(peer, word);
-      if (this.#ports.side.has(peer.key)) this.#want(peer.key);
+      for (const packet of peer.link.tick(nowMs)) this.#send(peer, packet);
+      if (this.#ports.endpoint.has(peer.key)) this.#want(peer.key);
     }
   }
 
@@ -132,7 +132,7 @@ export class NodePeers {
 
   #owe(key: string): void {
     if (this.#owing.size === 0)
-      this.#ports.later(OWED_MS, () => {
+      this.#ports.later(ACK_DELAY_MS, () => {
         for (const owed of this.#owing) this.#want(owed);
         this.#owing.clear();
       });
@@ -141,18 +141,18 @@ export class NodePeers {
 
   #pump(): void {
     this.#pumping = false;
-    const { side, bus, clock, frames } = this.#ports;
+    const { endpoint, bus, clock, frames } = this.#ports;
     const wanted = [...this.#wanted];
     this.#wanted.clear();
     if (!bus.connected) return;
     for (const key of wanted) {
       const peer = this.#peers.get(key);
       if (peer === undefined) continue;
-      const most = bus.maxBytes / 2;
-      const words = peer.link.pump(clock.nowMs(), () =>
-        this.#written(side.next(key, FRAME_MESSAGES[frames], most)),
+      const max = bus.maxBytes / 2;
+      const packets = peer.link.pump(clock.nowMs(), () =>
+        this.#written(endpoint.next(key, FRAME_MESSAGES[frames], max)),
       );
-      for (const word of words) this.#say(peer, word, frames === "jetstream");
+      for (const packet of packets) this.#send(peer, packet, frames === "jetstream");
     }
   }
 
@@ -178,43 +178,49 @@ export class NodePeers {
     return this.#codec.decodeBytes(payload) as readonly NodeMessage[];
   }
 
-  #say({ name, incarnation, generation }: Peer, word: Word, isStreamed = false): void {
-    const { bus, name: self, incarnation: own } = this.#ports;
-    const payload = word.kind === "frame" ? word.frame.payload : NOTHING;
-    const said: Said = [own(), incarnation, generation, withPayload(word, NOTHING), NOTHING];
+  #send({ name, incarnation, generation }: Peer, packet: Packet, isStreamed = false): void {
+    const { bus, name: self, incarnation: incarnationNow } = this.#ports;
+    const payload = packet.kind === "frame" ? packet.frame.payload : NOTHING;
+    const envelope: Envelope = [
+      incarnationNow(),
+      incarnation,
+      generation,
+      withPayload(packet, NOTHING),
+      NOTHING,
+    ];
     const subject = isStreamed ? streamedSubject(self, name) : `link.${self}.${name}`;
-    bus.publish(subject, this.#codec.encodeAhead(said, payload.length), (parts) =>
+    bus.publish(subject, this.#codec.encodeAhead(envelope, payload.length), (parts) =>
       behind(parts, payload),
     );
   }
 
   #onLink(bytes: Uint8Array, isStreamed: boolean): void {
-    const { side, clock, frames, incarnation: own } = this.#ports;
-    const [from, to, generation, word, carried] = this.#codec.decodeInPlace(bytes) as Said;
-    if (to !== own()) return;
+    const { endpoint, clock, frames, incarnation: incarnationNow } = this.#ports;
+    const [from, to, generation, packet, carried] = this.#codec.decodeInPlace(bytes) as Envelope;
+    if (to !== incarnationNow()) return;
     let peer = this.all.find(({ incarnation }) => incarnation === from);
     if (peer === undefined || generation < peer.generation) return;
     if (generation > peer.generation) {
       // The peer had considered this node lost, so everything in flight between them is gone.
-      this.part(peer.key);
+      this.dropPeer(peer.key);
       peer = this.#begin(peer.key, peer, generation);
     }
     peer.heardMs = clock.nowMs();
     const { key, link } = peer;
     const wasFull = !link.hasRoom;
-    const { words, payloads } = link.take(withPayload(word, carried), clock.nowMs());
-    for (const answer of words) this.#say(peer, answer);
+    const { packets, payloads } = link.take(withPayload(packet, carried), clock.nowMs());
+    for (const answer of packets) this.#send(peer, answer);
     // The frame bypassed the stream, which may be down, so the acknowledgement bypasses it too.
     const ack =
-      word.kind === "frame" && !isStreamed && frames === "jetstream" ? link.owedWord() : null;
-    if (ack !== null) this.#say(peer, { kind: "ack", ack });
+      packet.kind === "frame" && !isStreamed && frames === "jetstream" ? link.takeAck() : null;
+    if (ack !== null) this.#send(peer, { kind: "ack", ack });
     const offsetMs = link.clock?.offsetMs ?? 0;
-    for (const payload of payloads) side.receive(key, this.#read(payload), offsetMs);
-    if (link.untold >= MOST_UNTOLD || (wasFull && link.hasRoom)) this.#want(key);
-    else if (link.untold > 0) this.#owe(key);
+    for (const payload of payloads) endpoint.receive(key, this.#read(payload), offsetMs);
+    if (link.unacknowledged >= MAX_UNACKNOWLEDGED || (wasFull && link.hasRoom)) this.#want(key);
+    else if (link.unacknowledged > 0) this.#owe(key);
   }
 }
 
-function withPayload(word: Word, payload: Uint8Array): Word {
-  return word.kind === "frame" ? { ...word, frame: { ...word.frame, payload } } : word;
+function withPayload(packet: Packet, payload: Uint8Array): Packet {
+  return packet.kind === "frame" ? { ...packet, frame: { ...packet.frame, payload } } : packet;
 }

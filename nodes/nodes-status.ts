@@ -13,7 +13,7 @@ const LOST_MS = 3_600_000;
 
 interface StatusParts {
   readonly bus: NodeBus;
-  readonly side: NodeEndpoint;
+  readonly endpoint: NodeEndpoint;
   readonly clock: Clock;
   readonly leases: SectorLeases;
   readonly peers: NodePeers;
@@ -25,9 +25,9 @@ interface StatusParts {
 
 /** The status of all nodes as seen from this one. */
 export function nodesStatus(parts: StatusParts): NodesStatus {
-  const { bus, side, clock, leases, lost, copied } = parts;
+  const { bus, endpoint, clock, leases, lost, copied } = parts;
   let unhosted = 0;
-  for (let sector = 0; sector < side.topology.sectors; sector++)
+  for (let sector = 0; sector < endpoint.topology.sectors; sector++)
     if (leases.hostOf(sector) === undefined) unhosted++;
   for (const [name, sinceMs] of lost) if (clock.nowMs() - sinceMs > LOST_MS) lost.delete(name);
   return {
@@ -36,24 +36,24 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
     nodes: leases.nodes.map((node) => statusOf(node, parts)),
     lost: [...lost].map(([name, sinceMs]) => ({ name, sinceMs })),
     unhosted,
-    held: side.held,
+    held: endpoint.held,
     ...(copied !== undefined && { copied }),
   };
 }
 
-function statusOf({ name, incarnation, state, posts }: SeenNode, parts: StatusParts): NodeStatus {
-  const { side, leases, peers } = parts;
+function statusOf({ name, incarnation, state, sectors }: SeenNode, parts: StatusParts): NodeStatus {
+  const { endpoint, leases, peers } = parts;
   const key = keyOf({ node: name, incarnation });
   const peer = peers.get(key);
   const clock = peer?.link.clock;
   const silentMs = peer === undefined ? 0 : parts.clock.nowMs() - peer.heardMs;
-  const workers = side.news?.countsOf(key)?.workers;
+  const workers = endpoint.gossip?.countsOf(key)?.workers;
   return {
     name,
     here: name === leases.name,
     state: state === "draining" ? "draining" : "alive",
-    sectors: posts,
-    orchestrator: name === leases.hostOf(side.topology.sectors)?.node,
+    sectors,
+    orchestrator: name === leases.hostOf(endpoint.topology.sectors)?.node,
     ...(silentMs > SILENT_MS && { silentMs }),
     ...(workers !== undefined && { workers }),
     ...(clock !== undefined && {

@@ -29,7 +29,7 @@ import { MessageTraces } from "../inspection/message-traces.ts";
 import { StatusReader } from "../inspection/status.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
-import type { NodeEndpoint, NodeSidePorts } from "../nodes/node-layer.ts";
+import type { NodeEndpoint, NodeEndpointPorts } from "../nodes/node-layer.ts";
 import { LiveMesh } from "../operations/history/live.ts";
 import { OperationHistory } from "../operations/history/operation-history.ts";
 import { OperationSpans } from "../operations/history/operation-spans.ts";
@@ -111,7 +111,7 @@ export interface MainServicesPorts {
   /** A cut to resume from. */
   readonly from?: Cut | undefined;
   /** Set if the mesh shares its sectors with other nodes. It then starts with none of them. */
-  readonly openEndpoint?: ((ports: NodeSidePorts) => NodeEndpoint) | undefined;
+  readonly openEndpoint?: ((ports: NodeEndpointPorts) => NodeEndpoint) | undefined;
   /** The other nodes. Default: none. */
   readonly peers?: Peers;
 }

@@ -363,7 +363,7 @@ export class ThreadedMesh implements Mesh {
     if (this.#watch !== undefined) this.#reloads.watch(this.#watch);
     this.#mainServices.become("running");
     this.#mainServices.goOn();
-    await this.nodes?.standAsOrdered();
+    await this.nodes?.matchFrozenState();
   }
 
   status(of: "mesh" | "node" = "mesh"): MeshStatus {

@@ -1,6 +1,6 @@
 import type { Behavior } from "../api/actor/behavior.ts";
+import { DEFAULT_LEASE_MS } from "../api/mesh/node-api.ts";
 import { createTopology } from "../coordination/topology.ts";
-import { DEFAULT_LEASE_MS } from "../nodes/leases/lease-records.ts";
 import { addTraffic, NO_TRAFFIC, type Traffic } from "./line-traffic.ts";
 import { NodeServer } from "./node-network.ts";
 import { SeededRandom } from "./random.ts";

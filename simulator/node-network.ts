@@ -1,8 +1,8 @@
 import type {
+  LeaseRecord,
   LeaseWrite,
   LeaseWritten,
   NodeRecord,
-  PostRecord,
 } from "../nodes/leases/lease-records.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "../nodes/transport/node-bus.ts";
 import { SeenRecords } from "../nodes/transport/seen-records.ts";
@@ -16,7 +16,7 @@ const WAY_TO_MS = 2;
 const MAX_BYTES = 1024 * 1024;
 
 interface Stored {
-  readonly value: NodeRecord | PostRecord;
+  readonly value: NodeRecord | LeaseRecord;
   readonly revision: number;
   readonly writtenMs: number;
 }

@@ -329,7 +329,7 @@ class NodeStorm {
     const able = this.#alive.filter(
       ({ line, mesh }) => line.connected && !mesh.threads.isStalled(0),
     );
-    const keepers = Object.values(able[0]?.member.orders.journals ?? {});
+    const keepers = Object.values(able[0]?.member.config.journals ?? {});
     const isAble = (key: string): boolean =>
       able.some(({ member }) => member.key.endsWith(` ${key}`));
     if (!keepers.every(({ incarnation, isHeir }) => !isHeir && isAble(incarnation))) return false;

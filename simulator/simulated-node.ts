@@ -8,7 +8,7 @@ import type { NodeLine, NodeServer } from "./node-network.ts";
 import { type MeshWorld, SimulatedMesh, type SimulatedMeshOptions } from "./simulated-mesh.ts";
 import { SILENT } from "./simulation.ts";
 
-const PATIENCE_MS = 2_000;
+const TIMEOUT_MS = 2_000;
 const DRAIN_MS = 100;
 const STOP_MS = 600;
 
@@ -44,11 +44,11 @@ export class SimulatedNode {
     openGossip({ local, endpoint, events, clock: world.time, name: () => name, origin });
     this.line = server.line((act) => mesh.inside(act));
     this.member = new Membership({
-      options: { leaseMs, expected, patienceMs: PATIENCE_MS, drainMs: DRAIN_MS, frames: "core" },
+      options: { leaseMs, expected, patienceMs: TIMEOUT_MS, drainMs: DRAIN_MS, frames: "core" },
       name,
       incarnation: origin,
       bus: guard?.(this.line) ?? this.line,
-      side: endpoint,
+      endpoint,
       cut: undefined,
       isFresh: false,
       tail: mesh.journal?.tail,
@@ -57,7 +57,7 @@ export class SimulatedNode {
       soon: (act) => void mesh.later(0, act),
       log: SILENT,
       onLoss() {},
-      onOrders() {},
+      onConfig() {},
     });
   }
 

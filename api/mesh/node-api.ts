@@ -54,8 +54,11 @@ export interface NodeOptions {
   readonly tls?: { readonly ca?: string; readonly cert?: string; readonly key?: string };
 }
 
+/** Default lease duration, ms: how long a node may be silent before it can be declared dead. */
+export const DEFAULT_LEASE_MS = 2_000;
+
 /** The values of `NodeOptions.frames`, the default first. */
-export const FRAME_WAYS: readonly FrameTransport[] = ["core", "jetstream"];
+export const FRAME_TRANSPORTS: readonly FrameTransport[] = ["core", "jetstream"];
 
 /** The transport for frames between nodes. */
 export type FrameTransport = "core" | "jetstream";
@@ -135,9 +138,9 @@ export interface Nodes {
    */
   rewriteBudgets(name: string, rewrite: (budgets: unknown) => unknown): Promise<void>;
   /** Broadcasts a message to all other nodes, best effort: a node that is unreachable now never gets it. */
-  tellOthers(name: string, word: unknown): void;
+  tellOthers(name: string, message: unknown): void;
   /** Sets the listener for other nodes' broadcasts under `name`; one listener per name. */
-  onTold(name: string, listener: (word: unknown) => void): void;
+  onTold(name: string, listener: (message: unknown) => void): void;
 }
 
 /** An agent, a cluster or a sector that is isolated for a threat. */
@@ -151,7 +154,7 @@ export interface PausedPart extends Pick<Frozen, "sinceMs" | "agents"> {
 }
 
 /** A sector to which agents were added, or from which some were removed. */
-export interface SeatedPart {
+export interface SectorPopulation {
   readonly subject: string;
   /** Bitmap of the occupied places, least significant bit first, in base64url. */
   readonly seats: string;
@@ -181,7 +184,7 @@ export interface SharedConfig {
   /** Parts that are frozen separately, enforced in the same way. */
   readonly paused: readonly PausedPart[];
   /** Sectors whose occupied places differ from the initial topology; absent in records of earlier versions. */
-  readonly seats?: readonly SeatedPart[];
+  readonly seats?: readonly SectorPopulation[];
   /** See {@link Nodes.changes}. */
   readonly changes: readonly unknown[];
   /** Name of the cut that the mesh started from; null if there was none. */
@@ -204,7 +207,7 @@ export interface JournalKeeper {
   readonly isHeir: boolean;
 }
 
-export const NO_ORDERS: SharedConfig = Object.freeze({
+export const INITIAL_CONFIG: SharedConfig = Object.freeze({
   number: 0,
   mode: "FULL",
   forced: false,
@@ -248,12 +251,14 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   /** The other live nodes, as the links know them, by name. */
   readonly others: ReadonlyMap<string, string>;
   /** Whether this node has the orchestrator's role. */
-  readonly leads: boolean;
+  readonly isLeader: boolean;
   /** Whether anything that this node has sent is still in flight. */
-  readonly isTalking: boolean;
-  readonly orders: SharedConfig;
+  readonly isSending: boolean;
+  readonly config: SharedConfig;
   /** Updates the shared record, unless `change` returns undefined. MESH_NODES_APART if the nodes are unreachable. */
-  order(change: (orders: SharedConfig) => Partial<SharedConfig> | undefined): Promise<SharedConfig>;
+  updateConfig(
+    change: (config: SharedConfig) => Partial<SharedConfig> | undefined,
+  ): Promise<SharedConfig>;
   /** Resolves when every sector is run by some node. */
   join(signal?: AbortSignal): Promise<void>;
   /** Hands its sectors over to other nodes, if there are any, within about `drainMs`. */

@@ -5,13 +5,16 @@
 
 import type { AgentKind, AgentsByClass } from "../../api/mesh/agent-api.ts";
 import type { OverflowPolicy } from "../../api/mesh/mesh-api.ts";
-import { FRAME_WAYS, type FrameTransport } from "../../api/mesh/node-api.ts";
+import {
+  DEFAULT_LEASE_MS,
+  FRAME_TRANSPORTS,
+  type FrameTransport,
+} from "../../api/mesh/node-api.ts";
 import type { RestartType } from "../../api/mesh/supervision.ts";
 import type { ClassShares } from "../../coordination/class-mix.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction.ts";
 import { MAX_AGENTS } from "../../coordination/shape.ts";
 import { VALUE_MODES, type ValueMode } from "../../mailbox/value-rewriter.ts";
-import { DEFAULT_LEASE_MS } from "../../nodes/leases/lease-records.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../trust/lanes/trust-plan.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 import type { ListenAddress } from "./listen-address.ts";
@@ -359,7 +362,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   frames: setting(
     "transport between nodes: core, or jetstream for a stream on the NATS server (default: core)",
     "way",
-    choice(FRAME_WAYS),
+    choice(FRAME_TRANSPORTS),
   ),
   joinSecret: setting(
     "shared secret that authenticates nodes; prefer MESH_JOIN_SECRET (default: read from ~/.mesh-30k/join.secret)",

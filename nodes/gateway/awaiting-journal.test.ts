@@ -36,7 +36,7 @@ function gateway() {
       if (!sends.keeps(id, sender, isOfTurn)) gone.push(id);
     },
     write: (worker: number): void => rings[worker].release(rings[worker].tail),
-    look(): void {
+    poll(): void {
       for (const timer of timers.splice(0)) timer.onTimer();
     },
     isLooking: (): boolean => timers.length > 0,
@@ -55,7 +55,7 @@ test("what a turn has sent leaves when the turn is on disk and not before, all o
       const node = gateway();
       const sent: { readonly sender: number; readonly onDiskAt: number }[] = [];
       for (const next of steps) {
-        if (next === "look") node.look();
+        if (next === "look") node.poll();
         else if ("written" in next) node.write(next.written);
         else {
           const { sender, isOfTurn } = next;
@@ -66,7 +66,7 @@ test("what a turn has sent leaves when the turn is on disk and not before, all o
           assert.isAtLeast(node.rings[sender % WORKERS].head, onDiskAt);
       }
       for (let worker = 0; worker < WORKERS; worker++) node.write(worker);
-      node.look();
+      node.poll();
       assert.isFalse(node.isLooking());
       const bySender = (ids: number[]) => ids.sort((a, b) => sent[a].sender - sent[b].sender);
       assert.deepEqual(bySender(node.gone), bySender([...sent.keys()]));
@@ -77,9 +77,9 @@ test("what a turn has sent leaves when the turn is on disk and not before, all o
 test("a disk that has failed is not waited for", () => {
   const node = gateway();
   node.send(7, 0, true);
-  node.look();
+  node.poll();
   assert.isEmpty(node.gone);
   node.journal.fault = "no space left on device";
-  node.look();
+  node.poll();
   assert.deepEqual(node.gone, [7]);
 });

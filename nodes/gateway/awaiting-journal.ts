@@ -5,9 +5,9 @@ import { journalRing } from "../../thread/journal-memory.ts";
 import type { JournalPlan } from "../../thread/memory.ts";
 
 /** Polling interval for journal progress, ms. */
-const LOOK_MS = 1;
+const POLL_MS = 1;
 /** Polling interval while replication is behind, which may last a while, ms. */
-const UNCOPIED_LOOK_MS = 10;
+const UNCOPIED_POLL_MS = 10;
 
 /**
  * Holds back durable sends to other nodes until the server's copy of the journal records them. Otherwise, if this node
@@ -18,7 +18,7 @@ export class AwaitingJournal {
   readonly #thread: ThreadContext;
   readonly #journal: JournalHooks;
   readonly #rings: readonly Ring[];
-  readonly #go: (id: number) => void;
+  readonly #onWritten: (id: number) => void;
   readonly #isCopied: () => boolean;
   readonly #acknowledgements: (() => void)[] = [];
   /** Flat pairs of id and sender: those waiting for the rings to be written up to `#tails`, and those added since. */
@@ -27,20 +27,20 @@ export class AwaitingJournal {
   readonly #tails: Int32Array;
   /** By sender: the number of waiting messages. */
   readonly #waiting = new Map<number, number>();
-  readonly #timer = { onTimer: (): void => this.#look() };
+  readonly #timer = { onTimer: (): void => this.#poll() };
 
-  /** `isCopied`: whether the server has all that is on disk. `go` releases the message with this id. */
+  /** `isCopied`: whether the server has all that is on disk. `onWritten` releases the message with this id. */
   constructor(
     thread: ThreadContext,
     journal: JournalHooks,
     isCopied: () => boolean,
-    go: (id: number) => void,
+    onWritten: (id: number) => void,
   ) {
     this.#isCopied = isCopied;
     const { plan } = thread;
     this.#thread = thread;
     this.#journal = journal;
-    this.#go = go;
+    this.#onWritten = onWritten;
     this.#rings = Array.from({ length: plan.threads - 1 }, (_, worker) =>
       journalRing(plan.journal as JournalPlan, worker + 1),
     );
@@ -51,7 +51,7 @@ export class AwaitingJournal {
   keeps(id: number, sender: number, isOfTurn: boolean): boolean {
     const waiting = this.#waiting.get(sender);
     if (!isOfTurn && waiting === undefined) return false;
-    if (this.#isIdle) this.#lookLater();
+    if (this.#isIdle) this.#pollLater();
     this.#waiting.set(sender, (waiting ?? 0) + 1);
     this.#next.push(id, sender);
     return true;
@@ -63,7 +63,7 @@ export class AwaitingJournal {
       acknowledge();
       return;
     }
-    if (this.#isIdle) this.#lookLater();
+    if (this.#isIdle) this.#pollLater();
     this.#acknowledgements.push(acknowledge);
   }
 
@@ -71,9 +71,9 @@ export class AwaitingJournal {
     return this.#waiting.size === 0 && this.#acknowledgements.length === 0;
   }
 
-  #look(): void {
+  #poll(): void {
     if (!this.#isCopied()) {
-      this.#lookLater(UNCOPIED_LOOK_MS);
+      this.#pollLater(UNCOPIED_POLL_MS);
       return;
     }
     for (const acknowledge of this.#acknowledgements.splice(0)) acknowledge();
@@ -83,7 +83,7 @@ export class AwaitingJournal {
       for (const [i, ring] of this.#rings.entries()) this.#tails[i] = ring.tail;
       this.#release();
     }
-    if (!this.#isIdle) this.#lookLater();
+    if (!this.#isIdle) this.#pollLater();
   }
 
   #release(): void {
@@ -96,12 +96,12 @@ export class AwaitingJournal {
       const left = (this.#waiting.get(sender) as number) - 1;
       if (left === 0) this.#waiting.delete(sender);
       else this.#waiting.set(sender, left);
-      this.#go(awaited[at]);
+      this.#onWritten(awaited[at]);
     }
     awaited.length = 0;
   }
 
-  #lookLater(ms = LOOK_MS): void {
+  #pollLater(ms = POLL_MS): void {
     const { wheel, nowMs } = this.#thread;
     wheel.schedule(nowMs + ms, this.#timer, 0);
   }

@@ -24,7 +24,7 @@ export class Divergences {
   }
 
   /** The message that reports an agent's local state to its current host. */
-  word(agent: number, state: unknown): NodeMessage {
+  report(agent: number, state: unknown): NodeMessage {
     const length = this.#codec.encode(state);
     return [NodeKind.DIVERGED, agent, this.#codec.bytes.slice(0, length)];
   }
@@ -38,7 +38,7 @@ export class Divergences {
     const answer = await this.#requests.ask(lead, request, REQUEST_MS).catch(() => undefined);
     const states = (answer as { states?: readonly SavedState[] } | undefined)?.states;
     if (states === undefined) {
-      ports.log.warn({ agent }, "what another node made of this agent could not be compared");
+      ports.log.warn({ agent }, "could not compare this agent's state with another node's");
       return;
     }
     const expected = states[0]?.[1];

@@ -28,7 +28,7 @@ function open(name: string): Node {
     onWindow: () => {},
   });
   const book = new KpiStats();
-  const kpis = (since: number, most?: number) => book.changes(since, 0, most);
+  const kpis = (since: number, max?: number) => book.changes(since, 0, max);
   const sources = { name: () => name, origin: name, counts: () => COUNTS, incidents, letters };
   const heard: string[] = [];
   const desk = new Gossip({
@@ -55,7 +55,7 @@ function happened(node: Node, ...errors: readonly string[]): void {
 
 /** What `to` hears of `from`, whose key there is `key`. */
 function tell(from: Node, to: Node, key = "node.one 1", offsetMs = 0): void {
-  for (const [, news] of from.desk.write(["node.two 1"])) to.desk.read(key, news, offsetMs);
+  for (const [, gossip] of from.desk.write(["node.two 1"])) to.desk.read(key, gossip, offsetMs);
 }
 
 const errorsAt = ({ desk }: Node): string[] => desk.incidents().map(({ error }) => error);
@@ -112,9 +112,9 @@ test("what is much follows in parts that fit into a frame", () => {
   happened(one, ...Array.from({ length: 450 }, (_, i) => `${i} ${"long ".repeat(1_000)}`));
   const sizes: number[] = [];
   for (let i = 0; i < 6; i++) {
-    for (const [, news] of one.desk.write(["node.two 1"])) {
-      sizes.push(news.length);
-      two.desk.read("node.one 1", news, 0);
+    for (const [, gossip] of one.desk.write(["node.two 1"])) {
+      sizes.push(gossip.length);
+      two.desk.read("node.one 1", gossip, 0);
     }
   }
   expect(errorsAt(two)).toHaveLength(450);

@@ -10,10 +10,10 @@ import type { DeadLetterStore } from "../../inspection/dead-letters.ts";
 import type { Incidents } from "../../inspection/incidents.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { nameOf } from "../transport/node-message.ts";
-import type { RecentEvents, ToldEvent } from "./recent-events.ts";
+import type { ForwardedEvent, RecentEvents } from "./recent-events.ts";
 
 /** One gossip message: a node's status, and what has happened there since the previous message. */
-interface NodeNews {
+interface GossipMessage {
   readonly name: string;
   /** Identifies the process; different at each start. */
   readonly origin: string;
@@ -26,26 +26,26 @@ interface NodeNews {
   readonly replayed: readonly number[];
   readonly letterCounts: LetterCounts;
   readonly kpis: KpiChanges;
-  readonly events: readonly ToldEvent[];
+  readonly events: readonly ForwardedEvent[];
 }
 
 type LetterCounts = ReturnType<DeadLetters["summary"]>;
 
 /** The local sources of gossip. */
-export interface NewsSources {
+export interface GossipSources {
   readonly name: () => string;
   readonly origin: string;
   readonly counts: () => NodeCounts;
   readonly incidents: Incidents;
   readonly letters: DeadLetterStore;
-  readonly kpis: (since: number, most?: number) => KpiChanges;
+  readonly kpis: (since: number, max?: number) => KpiChanges;
   readonly events: RecentEvents;
   /** Receives the events that happened on another node since first contact. */
-  readonly heard: (node: string, events: readonly ToldEvent[]) => void;
+  readonly heard: (node: string, events: readonly ForwardedEvent[]) => void;
 }
 
 /** How much has been sent to another node. */
-interface Told {
+interface Cursor {
   readonly incidents: number;
   readonly letter: number;
   readonly kpis: number;
@@ -53,7 +53,7 @@ interface Told {
 }
 
 /** What is known about another process. */
-interface Heard {
+interface RemoteProcess {
   readonly name: string;
   readonly incidents: readonly Incident[];
   readonly letters: readonly DeadLetter[];
@@ -79,16 +79,16 @@ const PROCESSES = 64;
  * whole mesh from its own memory, without querying the others.
  */
 export class Gossip {
-  readonly #sources: NewsSources;
+  readonly #sources: GossipSources;
   readonly #codec = PayloadCodec.forwarding();
   /** By node. */
-  readonly #told = new Map<string, Told>();
+  readonly #cursor = new Map<string, Cursor>();
   readonly #counts = new Map<string, NodeCounts>();
   /** By process, including ended ones. */
-  readonly #heard = new Map<string, Heard>();
+  readonly #heard = new Map<string, RemoteProcess>();
   readonly #shares = new KpiShares();
 
-  constructor(sources: NewsSources) {
+  constructor(sources: GossipSources) {
     this.#sources = sources;
   }
 
@@ -101,17 +101,17 @@ export class Gossip {
 
   #write(node: string, counts: NodeCounts): Uint8Array {
     const { incidents, letters, kpis, name, origin, events } = this.#sources;
-    const told = this.#told.get(node);
-    const noted = this.#incidentsSince(told?.incidents ?? incidents.count - KEPT);
-    const dead = letters.after(told?.letter ?? letters.lastId - KEPT, LETTERS);
-    const changes = kpis(told?.kpis ?? 0, SPANS);
-    const letter = dead.at(-1)?.id ?? told?.letter ?? 0;
+    const cursor = this.#cursor.get(node);
+    const noted = this.#incidentsSince(cursor?.incidents ?? incidents.count - KEPT);
+    const dead = letters.after(cursor?.letter ?? letters.lastId - KEPT, LETTERS);
+    const changes = kpis(cursor?.kpis ?? 0, SPANS);
+    const letter = dead.at(-1)?.id ?? cursor?.letter ?? 0;
     const now = { incidents: noted.count, letter, kpis: changes.version, events: events.count };
-    this.#told.set(node, now);
-    const news: NodeNews = {
+    this.#cursor.set(node, now);
+    const message: GossipMessage = {
       name: name(),
       origin,
-      first: told === undefined,
+      first: cursor === undefined,
       counts,
       incidents: noted.incidents.map((incident) => {
         return { ...incident, error: incident.error.slice(0, ERROR_LENGTH) };
@@ -120,9 +120,9 @@ export class Gossip {
       replayed: letters.replayed,
       letterCounts: letters.summary(),
       kpis: changes,
-      events: told === undefined ? [] : events.since(told.events),
+      events: cursor === undefined ? [] : events.since(cursor.events),
     };
-    const length = this.#codec.encode(news);
+    const length = this.#codec.encode(message);
     return this.#codec.bytes.slice(0, length);
   }
 
@@ -144,26 +144,26 @@ export class Gossip {
 
   /** Applies a node's gossip. `offsetMs` is its clock minus ours. */
   read(node: string, bytes: Uint8Array, offsetMs: number): void {
-    const news = this.#codec.decodeBytes(bytes) as NodeNews;
-    const { name, origin, first, counts, letterCounts, kpis } = news;
+    const message = this.#codec.decodeBytes(bytes) as GossipMessage;
+    const { name, origin, first, counts, letterCounts, kpis } = message;
     this.#counts.set(node, counts);
     const before = first ? undefined : this.#heard.get(origin);
     const moved = <T extends { readonly atMs: number }>(one: T): T & { readonly node: string } => {
       return { ...one, atMs: one.atMs - offsetMs, node: name };
     };
-    const replayed = new Set(news.replayed);
+    const replayed = new Set(message.replayed);
     // Reinsert at the end, so that the first entry is the one silent for longest.
     this.#heard.delete(origin);
     const happened = [
-      ...news.incidents.map((each) => ["incident", moved(each)] as const),
-      ...news.letters.map((each) => ["deadLetter", moved(each)] as const),
+      ...message.incidents.map((each) => ["incident", moved(each)] as const),
+      ...message.letters.map((each) => ["deadLetter", moved(each)] as const),
     ];
     // Do not emit the history from before first contact as if it happened now.
-    if (!first) this.#sources.heard(name, [...happened, ...news.events]);
-    const letters = [...(before?.letters ?? []), ...news.letters.map(moved)];
+    if (!first) this.#sources.heard(name, [...happened, ...message.events]);
+    const letters = [...(before?.letters ?? []), ...message.letters.map(moved)];
     this.#heard.set(origin, {
       name,
-      incidents: [...(before?.incidents ?? []), ...news.incidents.map(moved)].slice(-KEPT),
+      incidents: [...(before?.incidents ?? []), ...message.incidents.map(moved)].slice(-KEPT),
       letters: letters.filter(({ id }) => !replayed.has(id)).slice(-KEPT),
       letterCounts,
     });
@@ -175,7 +175,7 @@ export class Gossip {
   }
 
   gone(node: string): void {
-    this.#told.delete(node);
+    this.#cursor.delete(node);
     this.#counts.delete(node);
   }
 
@@ -215,8 +215,8 @@ export class Gossip {
   }
 
   /** This node's status with the counters of all other nodes added. */
-  status(own: MeshStatus): MeshStatus {
-    return [...this.#counts.values()].reduce(add, own);
+  status(local: MeshStatus): MeshStatus {
+    return [...this.#counts.values()].reduce(add, local);
   }
 
   kpis(): Kpis {
@@ -226,9 +226,9 @@ export class Gossip {
   /** The incidents of all nodes, newest first. */
   incidents(): readonly Incident[] {
     const node = this.#sources.name();
-    const own = this.#sources.incidents.list().map((incident) => ({ ...incident, node }));
+    const local = this.#sources.incidents.list().map((incident) => ({ ...incident, node }));
     const others = [...this.#heard.values()].flatMap(({ incidents }) => incidents);
-    return [...own, ...others].sort((one, other) => other.atMs - one.atMs);
+    return [...local, ...others].sort((one, other) => other.atMs - one.atMs);
   }
 
   /** The dead letters of the other nodes, unordered. */

@@ -40,10 +40,10 @@ interface ArrivalPorts {
   readonly back: (node: string, id: number) => void;
 }
 
-/** Maximum blocks pooled for reuse when messages have to wait for room. */
+/** Maximum blocks pooled for reuse when messages have to wait for capacity. */
 const SPARE_BLOCKS = 8;
 
-/** Consecutive messages in a block that wait for room: from `word` up to `behind` or the end of the block. */
+/** Consecutive messages in a block that wait for capacity: from `word` up to `behind` or the end of the block. */
 interface WaitingRun {
   readonly block: MessageBlock;
   word: number | undefined;
@@ -88,7 +88,7 @@ export class InboundMessages {
     for (let word = block.first; word !== undefined; word = block.next(word)) {
       const fault = block.faultAt(word, rows);
       if (fault !== undefined) {
-        thread.ports.log.error({ node, fault }, "messages of a node that make no sense");
+        thread.ports.log.error({ node, fault }, "received malformed messages from a node");
         break;
       }
       this.#take(node, block, word, offsetMs);

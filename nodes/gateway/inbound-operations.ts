@@ -9,7 +9,7 @@ import type { ScatterGather } from "../../operations/orchestrator/scatter-gather
 import type { ThreadContext } from "../../thread/context.ts";
 import { GateState } from "../../thread/wave-gate.ts";
 import {
-  MOST_BYTES,
+  MAX_MESSAGE_BYTES,
   NodeKind,
   type NodeMessage,
   type SentAbout,
@@ -20,7 +20,7 @@ import { bytesOf, type OperationRecord, OperationRecords, wordsOf } from "./oper
 import type { SectorMap } from "./sector-map.ts";
 
 /** Polling interval for a wave's gate, ms. */
-const LOOK_MS = 2;
+const POLL_MS = 2;
 /** Maximum first attempts whose local operation number is remembered. */
 const MAX_ROOTS = 256;
 
@@ -28,7 +28,7 @@ interface TakenPorts {
   readonly thread: ThreadContext;
   readonly gathers: ScatterGather;
   readonly map: SectorMap;
-  readonly say: (node: string, message: NodeMessage) => void;
+  readonly send: (node: string, message: NodeMessage) => void;
 }
 
 /** Runs the local parts of operations started by other nodes. */
@@ -91,10 +91,10 @@ export class InboundOperations {
       share.carried = maps !== null;
       shares.set(sector, share);
     }
-    if (untaken.length > 0) this.#ports.say(node, [NodeKind.UNTAKEN, operation, untaken]);
+    if (untaken.length > 0) this.#ports.send(node, [NodeKind.UNTAKEN, operation, untaken]);
     if (shares.size === 0) return;
-    const own = this.#ports.gathers.nextOperation();
-    const root = this.#rootOf(node, plan.root ?? operation, own);
+    const localId = this.#ports.gathers.nextOperation();
+    const root = this.#rootOf(node, plan.root ?? operation, localId);
     const padded = new Uint8Array((payload.length + 7) & ~7);
     padded.set(payload);
     const words = new Int32Array(padded.buffer);
@@ -106,21 +106,21 @@ export class InboundOperations {
     for (const share of shares.values())
       if (share.carried) this.records.recall(facts.messageId, share, holds);
     const { gated, root: _root, ...numbers } = plan;
-    const whole: GatherPlan = {
+    const localPlan: GatherPlan = {
       ...numbers,
       flags: plan.flags | OperationFlag.RELAYED,
       payload: body,
       facts,
-      root: root === own ? undefined : root,
+      root: root === localId ? undefined : root,
       // An unreachable threshold, because the originating node counts the confirmations.
       threshold: gated ? shares.size + 1 : 0,
       isPart: true,
     };
     try {
-      const gather = this.#ports.gathers.scatter(own, whole, shares, {
+      const gather = this.#ports.gathers.scatter(localId, localPlan, shares, {
         // Read `record` each time, so that reports go to the current coordinating node.
         onFrame: (sector, ring, word) =>
-          this.#ports.say(record.node, [
+          this.#ports.send(record.node, [
             NodeKind.REPORT,
             record.operation,
             sector,
@@ -129,43 +129,47 @@ export class InboundOperations {
         onValue: (agent, trinary, value) => {
           const length = this.#wire.encode(value);
           // Drop an oversized value. The sector's report still carries the outcome.
-          if (length > MOST_BYTES) return;
+          if (length > MAX_MESSAGE_BYTES) return;
           const bytes = this.#wire.bytes.slice(0, length);
-          this.#ports.say(record.node, [NodeKind.VALUE, record.operation, agent, trinary, bytes]);
+          this.#ports.send(record.node, [NodeKind.VALUE, record.operation, agent, trinary, bytes]);
         },
         onEnd: () => {},
       });
       record.gathers.push(gather);
       if (gated) this.#watchConfirmations(record, gather, new Set());
     } catch (error) {
-      ports.log.warn({ node, operation, error: String(error) }, "an operation was not taken");
+      ports.log.warn(
+        { node, operation, error: String(error) },
+        "could not accept an operation from another node",
+      );
     }
   }
 
-  #rootOf(node: string, root: number, own: number): number {
+  #rootOf(node: string, root: number, localId: number): number {
     const key = `${node} ${root}`;
     const known = this.#roots.get(key);
     if (known !== undefined) return known;
     if (this.#roots.size >= MAX_ROOTS)
       this.#roots.delete(this.#roots.keys().next().value as string);
-    this.#roots.set(key, own);
-    return own;
+    this.#roots.set(key, localId);
+    return localId;
   }
 
   #watchConfirmations(record: OperationRecord, gather: Gather, confirmed: Set<number>): void {
     const { wheel, nowMs, view } = this.#ports.thread;
     if (this.#ports.gathers.gatherOf(gather.operation) !== gather) return;
-    const news: number[] = [];
+    const gossip: number[] = [];
     for (const sector of gather.shares.keys()) {
       if (confirmed.has(sector) || !view.gates.hasConfirmed(gather.gate, sector)) continue;
       confirmed.add(sector);
-      news.push(sector);
+      gossip.push(sector);
     }
-    if (news.length > 0) this.#ports.say(record.node, [NodeKind.CONFIRMED, record.operation, news]);
+    if (gossip.length > 0)
+      this.#ports.send(record.node, [NodeKind.CONFIRMED, record.operation, gossip]);
     const state = view.gates.state(gather.gate, gather.operation);
     if (confirmed.size === gather.shares.size || state !== GateState.WAITING) return;
     const again = (): void => this.#watchConfirmations(record, gather, confirmed);
-    wheel.schedule(nowMs + LOOK_MS, { onTimer: again }, 0);
+    wheel.schedule(nowMs + POLL_MS, { onTimer: again }, 0);
   }
 
   #onGate(record: OperationRecord | undefined, state: number): void {
@@ -179,7 +183,7 @@ export class InboundOperations {
     const record = this.records.pass(from, operation, node, number);
     for (const { shares } of record?.gathers ?? [])
       for (const { sector, maps, final } of shares.values())
-        this.#ports.say(node, [NodeKind.STANDS, number, sector, bytesOf(maps), final]);
+        this.#ports.send(node, [NodeKind.PROGRESS, number, sector, bytesOf(maps), final]);
   }
 
   #setGate(gather: Gather, state: number): void {

@@ -24,7 +24,7 @@ import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { MessageBlock } from "../transport/message-block.ts";
-import { CARRIED, MOST_BYTES } from "../transport/node-message.ts";
+import { CARRIED, MAX_MESSAGE_BYTES } from "../transport/node-message.ts";
 
 /** Flags of a message without payload bytes. */
 const EMPTY = FrameFlag.NOTHING | FrameFlag.NUMBER;
@@ -62,7 +62,7 @@ export class MessageWriter {
     } catch {
       return DeadLetterCode.UNDECODABLE;
     }
-    if (payload > MOST_BYTES) return DeadLetterCode.UNDECODABLE;
+    if (payload > MAX_MESSAGE_BYTES) return DeadLetterCode.UNDECODABLE;
     const trail = this.#trailAt(custody, at, flags);
     const carried = (flags & (CARRIED | FrameFlag.DURABLE)) | FrameFlag.NAMED;
     const word = block.add(id, epoch, frameType(frameKind(type), framePriority(type), carried));

@@ -28,7 +28,7 @@ import { type SectorHost, SectorMap } from "./sector-map.ts";
 import { type SectorListener, SectorMigration, type StateChunk } from "./sector-migration.ts";
 
 /** Dependencies of {@link NodeEndpoint}. */
-export interface NodeSidePorts {
+export interface NodeEndpointPorts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "cycle" | "gateway" | "inbox" | "journal">;
   readonly payloadReader: PayloadReader;
@@ -60,23 +60,23 @@ export class NodeEndpoint {
   /** Whether the server's copy of the journal has all that is on disk. */
   isCopied: () => boolean = () => true;
   /** The status gossip. Set when the mesh is created. */
-  news: Gossip | undefined;
+  gossip: Gossip | undefined;
   listener: SectorListener | undefined;
-  readonly questions: NodeRpc;
+  readonly rpc: NodeRpc;
   readonly topology: Topology;
   readonly operations: RelayedOperations;
   readonly #thread: ThreadContext;
   readonly #map: SectorMap;
   readonly #rows: RemoteRows;
   readonly gateway: NodeGateway;
-  readonly #moves: SectorMigration;
+  readonly #migration: SectorMigration;
   readonly #divergences: Divergences;
   readonly #journal: RunningJournal | undefined;
   /** Sectors that were between nodes at the last check. */
   #leaving: ReadonlySet<number> = new Set();
 
   /** Marks every sector as remote, before any thread looks for its agents. */
-  constructor(ports: NodeSidePorts) {
+  constructor(ports: NodeEndpointPorts) {
     const {
       thread,
       hooks,
@@ -116,11 +116,11 @@ export class NodeEndpoint {
       },
     );
     this.gateway = gateway;
-    const say = (node: string, message: NodeMessage): void => gateway.say(node, message);
-    this.questions = new NodeRpc({ later: ports.later, say });
+    const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
+    this.rpc = new NodeRpc({ later: ports.later, send });
     this.operations = new RelayedOperations(thread, gathers, gateway, map);
     this.#divergences = new Divergences(thread, conflictReporter, ports.requests);
-    this.#moves = new SectorMigration({
+    this.#migration = new SectorMigration({
       ...ports,
       map,
       rows,
@@ -163,7 +163,7 @@ export class NodeEndpoint {
   }
 
   /** Whether every sector has a known host. */
-  get isWhole(): boolean {
+  get isFullyHosted(): boolean {
     for (let sector = 0; sector < this.topology.sectors; sector++)
       if (!this.#map.isHere(sector) && this.#map.hostOf(sector).node === undefined) return false;
     return true;
@@ -181,10 +181,10 @@ export class NodeEndpoint {
   }
 
   /** See {@link SectorMigration.takeOver}. */
-  async takeOver(...words: Parameters<SectorMigration["takeOver"]>): Promise<void> {
-    const [sector] = words;
+  async takeOver(...args: Parameters<SectorMigration["takeOver"]>): Promise<void> {
+    const [sector] = args;
     this.#now();
-    await this.#moves.takeOver(...words);
+    await this.#migration.takeOver(...args);
     this.operations.moved(sector);
   }
 
@@ -194,8 +194,8 @@ export class NodeEndpoint {
   }
 
   /** Loads the progress of a lost node's operations from its journal. */
-  learnOperations(estate: OrphanedJournal): void {
-    for (const { opened, outcomes } of estate.operations) {
+  learnOperations(orphan: OrphanedJournal): void {
+    for (const { opened, outcomes } of orphan.operations) {
       const { messageId } = new PayloadCodec().decodeBytes(opened) as JournaledOperation;
       this.operations.taken.records.learn(messageId, outcomes);
     }
@@ -220,9 +220,9 @@ export class NodeEndpoint {
     if (node === undefined && !isHere) return false;
     this.#now();
     for (const [agent, state] of states) {
-      const word = this.#divergences.word(agent, state);
-      if (isHere) this.receive("", [word], 0);
-      else this.gateway.say(node as string, word);
+      const report = this.#divergences.report(agent, state);
+      if (isHere) this.receive("", [report], 0);
+      else this.gateway.send(node as string, report);
     }
     this.#thread.nudge();
     return true;
@@ -250,43 +250,43 @@ export class NodeEndpoint {
   }
 
   /** See {@link SectorMigration.giveUp}. */
-  giveUp(...words: Parameters<SectorMigration["giveUp"]>): Promise<readonly StateChunk[]> {
+  giveUp(...args: Parameters<SectorMigration["giveUp"]>): Promise<readonly StateChunk[]> {
     this.#now();
-    return this.#moves.giveUp(...words);
+    return this.#migration.giveUp(...args);
   }
 
   /** See {@link SectorMigration.currentStates}. */
   currentStates(sector: number): Promise<readonly StateChunk[]> {
     this.#now();
-    return this.#moves.currentStates(sector);
+    return this.#migration.currentStates(sector);
   }
 
   /** See {@link SectorMigration.lastStates}. */
   lastStates(sector: number): Promise<readonly StateChunk[]> {
     this.#now();
-    return this.#moves.lastStates(sector);
+    return this.#migration.lastStates(sector);
   }
 
   /** Another node now has the sector, or none does. */
   moved(sector: number, host: SectorHost): void {
     this.#now();
-    this.#moves.moved(sector, host);
+    this.#migration.moved(sector, host);
     this.operations.moved(sector);
     this.#thread.nudge();
   }
 
-  /** The next messages for a node: at most `most`, of about `bytes` in total. */
-  next(node: string, most: number, bytes: number): NodeMessage[] {
+  /** The next messages for a node: at most `max`, of about `bytes` in total. */
+  next(node: string, max: number, bytes: number): NodeMessage[] {
     this.#now();
-    const messages = this.gateway.next(node, most, bytes);
+    const messages = this.gateway.next(node, max, bytes);
     this.#thread.nudge();
     return messages;
   }
 
   /** Sends status gossip to these nodes. */
-  tellNews(nodes: Iterable<string>): void {
-    for (const [node, news] of this.news?.write(nodes) ?? [])
-      this.gateway.say(node, [NodeKind.NEWS, news]);
+  sendGossip(nodes: Iterable<string>): void {
+    for (const [node, gossip] of this.gossip?.write(nodes) ?? [])
+      this.gateway.send(node, [NodeKind.GOSSIP, gossip]);
   }
 
   has(node: string): boolean {
@@ -296,8 +296,8 @@ export class NodeEndpoint {
   /** Drops all state for a node that is gone or has a new incarnation. */
   gone(node: string): void {
     this.gateway.gone(node);
-    this.news?.gone(node);
-    this.questions.gone(node);
+    this.gossip?.gone(node);
+    this.rpc.gone(node);
     this.operations.gone(node);
     const { sectors } = this.topology;
     for (let sector = 0; sector < sectors; sector++) {
@@ -313,7 +313,7 @@ export class NodeEndpoint {
       if (this.operations.receive(node, message, offsetMs)) continue;
       switch (message[0]) {
         case NodeKind.MESSAGES:
-          this.gateway.arrivals.take(node, message[1], offsetMs);
+          this.gateway.inbound.take(node, message[1], offsetMs);
           break;
         case NodeKind.DONE:
           this.gateway.done(node, message[1]);
@@ -327,28 +327,31 @@ export class NodeEndpoint {
         case NodeKind.ANSWER:
           this.gateway.onAnswer(node, message[1], message[2], message[3], message[4]);
           break;
-        case NodeKind.NEWS:
-          this.#readNews(node, message[1], offsetMs);
+        case NodeKind.GOSSIP:
+          this.#readGossip(node, message[1], offsetMs);
           break;
-        case NodeKind.QUESTION:
-          this.questions.onQuestion(node, message[1], message[2], message[3]);
+        case NodeKind.REQUEST:
+          this.rpc.onRequest(node, message[1], message[2], message[3]);
           break;
-        case NodeKind.TOLD:
-          this.questions.onTold(message[1], message[2], message[3]);
+        case NodeKind.RESPONSE:
+          this.rpc.onResponse(message[1], message[2], message[3]);
           break;
         default:
-          this.#thread.ports.log.warn({ node, kind: message[0] }, "a message of no known kind");
+          this.#thread.ports.log.warn(
+            { node, kind: message[0] },
+            "received a message of unknown kind",
+          );
       }
     }
     this.#thread.nudge();
   }
 
   /** Unreadable gossip, for example from another version, must not block the messages after it. */
-  #readNews(node: string, news: Uint8Array, offsetMs: number): void {
+  #readGossip(node: string, gossip: Uint8Array, offsetMs: number): void {
     try {
-      this.news?.read(node, news, offsetMs);
+      this.gossip?.read(node, gossip, offsetMs);
     } catch (error) {
-      this.#thread.ports.log.warn({ node, error: String(error) }, "news that make no sense");
+      this.#thread.ports.log.warn({ node, error: String(error) }, "received unreadable gossip");
     }
   }
 

@@ -46,7 +46,7 @@ async function node(behavior: Partial<Behavior>, other?: string) {
     structuredClone(gateway.next(to, 1_024, 512 * 1024));
   const receive = (from: string, messages: readonly NodeMessage[]): void => {
     for (const message of messages) {
-      if (message[0] === NodeKind.MESSAGES) gateway.arrivals.take(from, message[1], 0);
+      if (message[0] === NodeKind.MESSAGES) gateway.inbound.take(from, message[1], 0);
       if (message[0] === NodeKind.DONE) gateway.done(from, message[1]);
     }
     main.commit();
@@ -153,7 +153,7 @@ test("messages that wait for room on their lane come once and in order, without 
       }
       one.settle();
       for (const [, messages] of one.next("node.two 1"))
-        two.gateway.arrivals.take("node.one 1", messages as Uint8Array, 0);
+        two.gateway.inbound.take("node.one 1", messages as Uint8Array, 0);
       // Its custody is no larger than the lane that is to be filled.
       one.receive("node.two 1", [[NodeKind.DONE, [1, number]]]);
     }

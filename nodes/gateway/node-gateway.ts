@@ -126,10 +126,10 @@ export class NodeGateway implements Gateway {
   /** By node: ids of the messages not yet sent. */
   readonly #unsent = new Map<string, IdQueue>();
   /** By node: the other protocol messages to send, in order. */
-  readonly #said = new Map<string, NodeMessage[]>();
+  readonly #queued = new Map<string, NodeMessage[]>();
   readonly #owed: PendingAcks;
   readonly #lanes: LaneQueue;
-  readonly arrivals: InboundMessages;
+  readonly inbound: InboundMessages;
   readonly departures: OutboundOverflow;
   /** Undefined without a journal. */
   readonly durable: InboundDurable | undefined;
@@ -162,15 +162,15 @@ export class NodeGateway implements Gateway {
       { thread, payloadReader, outbox, replyRouter, asks },
       map,
       this.#owed,
-      (...words) => this.say(...words),
+      (...words) => this.send(...words),
     );
     this.durable = journal && new InboundDurable(thread, hooks, journal, lanes, superseded);
     this.#unwritten =
       journal && new AwaitingJournal(thread, journal, ports.isCopied, (id) => this.#written(id));
     const { durable } = this;
     this.#returns = new MessageReturns(thread, hooks, payloadReader, outbox, durable);
-    const back = (node: string, id: number): void => this.say(node, [NodeKind.BACK, [id]]);
-    this.arrivals = new InboundMessages({
+    const back = (node: string, id: number): void => this.send(node, [NodeKind.BACK, [id]]);
+    this.inbound = new InboundMessages({
       thread,
       hooks,
       outbox,
@@ -211,7 +211,7 @@ export class NodeGateway implements Gateway {
     const isTaken =
       name !== null &&
       (this.durable?.left(name) === true || this.#named.get(...name)?.isTaken === true);
-    if (name !== null && !this.#makesWay(name, slot, isTaken)) return true;
+    if (name !== null && !this.#winsOverCopy(name, slot, isTaken)) return true;
     const held = this.#hold(slot, sector);
     held.name = name;
     held.isTaken = isTaken;
@@ -236,7 +236,7 @@ export class NodeGateway implements Gateway {
   }
 
   /** Whether to hold a durable message. Of two copies, keeps the one that records more of its turn's sends. */
-  #makesWay(name: DurableName, slot: number, isTaken: boolean): boolean {
+  #winsOverCopy(name: DurableName, slot: number, isTaken: boolean): boolean {
     const other = this.#named.get(...name);
     if (other === undefined) {
       const isDisowned = !isTaken && this.durable?.isDisowned(name) === true;
@@ -270,11 +270,11 @@ export class NodeGateway implements Gateway {
   #handBack(slot: number): boolean {
     const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
-    const letGo = FrameFlag.DURABLE | FrameFlag.VOLATILE;
-    if ((frameFlags(words[at + FRAME_TYPE]) & letGo) !== 0) return false;
+    const releaseFlags = FrameFlag.DURABLE | FrameFlag.VOLATILE;
+    if ((frameFlags(words[at + FRAME_TYPE]) & releaseFlags) !== 0) return false;
     const owed = this.#owed.giveUp(doubles[(at >>> 1) + FRAME_OPERATION_F64]);
     if (owed === undefined) return false;
-    this.say(owed.node, [NodeKind.BACK, [owed.id]]);
+    this.send(owed.node, [NodeKind.BACK, [owed.id]]);
     this.#end(0, slot);
     return true;
   }
@@ -358,27 +358,27 @@ export class NodeGateway implements Gateway {
   }
 
   /**
-   * The next messages for a node: at most `most`, of about `bytes` in total. Encode them before the next call. The
+   * The next messages for a node: at most `max`, of about `bytes` in total. Encode them before the next call. The
    * block of agent messages comes last.
    */
-  next(node: string, most: number, bytes: number): NodeMessage[] {
-    const said = this.#said.get(node);
+  next(node: string, max: number, bytes: number): NodeMessage[] {
+    const queued = this.#queued.get(node);
     const out: NodeMessage[] = [];
     let size = 0;
-    for (const message of said ?? []) {
-      if (out.length === most || size >= bytes) break;
+    for (const message of queued ?? []) {
+      if (out.length === max || size >= bytes) break;
       size += sizeOf(message);
       out.push(message);
     }
-    said?.splice(0, out.length);
-    if (this.#owed.has(node) && out.length < most)
-      out.push([NodeKind.DONE, this.#owed.toSay(node, MAX_RUNS)]);
+    queued?.splice(0, out.length);
+    if (this.#owed.has(node) && out.length < max)
+      out.push([NodeKind.DONE, this.#owed.takeRanges(node, MAX_RUNS)]);
     const block = this.#block;
     block.clear();
     const unsent = this.#unsent.get(node);
-    const room = most - out.length;
+    const capacity = max - out.length;
     let written = 0;
-    while (unsent && unsent.length > 0 && written < room && size + block.length < bytes) {
+    while (unsent && unsent.length > 0 && written < capacity && size + block.length < bytes) {
       const held = this.#held.get(unsent.shift());
       // The message has finished, or its sector has moved.
       if (held?.node !== node || held.unsentTo !== node) continue;
@@ -407,7 +407,7 @@ export class NodeGateway implements Gateway {
 
   /** Whether there is anything to send to a node. */
   has(node: string): boolean {
-    const waiting = (this.#said.get(node)?.length ?? 0) + (this.#unsent.get(node)?.length ?? 0);
+    const waiting = (this.#queued.get(node)?.length ?? 0) + (this.#unsent.get(node)?.length ?? 0);
     return waiting > 0 || this.#owed.has(node);
   }
 
@@ -454,19 +454,19 @@ export class NodeGateway implements Gateway {
   }
 
   /** Queues a protocol message for a node, in order. */
-  say(node: string, message: NodeMessage): void {
-    let said = this.#said.get(node);
-    if (said === undefined) {
-      said = [];
-      this.#said.set(node, said);
+  send(node: string, message: NodeMessage): void {
+    let queued = this.#queued.get(node);
+    if (queued === undefined) {
+      queued = [];
+      this.#queued.set(node, queued);
     }
-    said.push(message);
+    queued.push(message);
     this.#ports.wanted(node);
   }
 
   /** A node is gone. Drops its queues and reroutes the messages held for it. */
   gone(node: string): void {
-    this.#said.delete(node);
+    this.#queued.delete(node);
     this.#owed.gone(node);
     this.#unsent.delete(node);
     for (const [, held] of this.#held) {

@@ -3,7 +3,7 @@ import { evictOldest } from "../../coordination/bounded-map.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import type { Gather, SectorShare } from "../../operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../operations/sector/sector-progress.ts";
-import type { SentAbout, SentPlan, WhomTuple } from "../transport/node-message.ts";
+import type { SentAbout, SentPlan, TargetTuple } from "../transport/node-message.ts";
 
 /** Maximum remembered ids of remote operations, and maximum outcome sets from lost nodes. */
 const MAX_IDS = 4_096;
@@ -18,7 +18,7 @@ export interface OperationRecord {
   readonly payload: Uint8Array;
   /** This and the next field arrive right after the plan. */
   about?: SentAbout;
-  readonly whom: WhomTuple[];
+  readonly whom: TargetTuple[];
   /** The operation's parts in this node's sectors. */
   readonly gathers: Gather[];
   /** Enough sectors have confirmed. */
@@ -31,7 +31,7 @@ export interface KnownOperation {
   readonly gather: Omit<CutGather, "operation" | "shares">;
   readonly about: SentAbout;
   /** All sectors that the operation addresses. */
-  readonly whom: readonly WhomTuple[];
+  readonly whom: readonly TargetTuple[];
   /** The progress of the parts that this node has or had. */
   readonly parts: readonly (readonly [sector: number, maps: Uint8Array, final: boolean])[];
 }
@@ -52,7 +52,7 @@ export class OperationRecords {
     return record;
   }
 
-  describe(node: string, operation: number, about: SentAbout, whom: readonly WhomTuple[]): void {
+  describe(node: string, operation: number, about: SentAbout, whom: readonly TargetTuple[]): void {
     const record = this.find(node, operation);
     if (record === undefined) return;
     record.about = about;

@@ -14,7 +14,7 @@ const ROOM_AGAIN = 1 / 2;
 /** Memory overhead per queued message in addition to its frame, bytes. */
 const ENTRY_BYTES = 256;
 /** If no message finishes for this long, their receivers may themselves be blocked by backpressure, ms. */
-const PATIENCE_MS = 100;
+const TIMEOUT_MS = 100;
 
 /**
  * Overflow queue for messages to other nodes while main's custody is full. Left on their lanes they would block the
@@ -29,18 +29,18 @@ export class OutboundOverflow implements DepartureQueue {
   readonly #thread: ThreadContext;
   readonly #bulk: LaneQueue;
   readonly #urgent: LaneQueue;
-  readonly #mostBytes: number;
+  readonly #maxBytes: number;
   /** Scratch frame through which queued messages are passed to main's inbox, one at a time. */
   readonly #frame: FrameMemory;
   #bytes = 0;
   #held = 0;
   /** Peak number held since backpressure began; 0 without backpressure. */
-  #mostHeld = 0;
+  #maxHeld = 0;
   /** A message has finished since the last check. */
   #hasEnded = false;
-  /** No message has finished for `PATIENCE_MS`. */
+  /** No message has finished for `TIMEOUT_MS`. */
   #isStuck = false;
-  #looks = false;
+  #isPolling = false;
 
   constructor(thread: ThreadContext, rows: RemoteRows) {
     this.#thread = thread;
@@ -48,7 +48,7 @@ export class OutboundOverflow implements DepartureQueue {
     this.#bulk = new LaneQueue(thread);
     this.#urgent = new LaneQueue(thread);
     const { threads, lanes } = thread.plan;
-    this.#mostBytes = (threads - 1) * MAX_WAITING_BYTES;
+    this.#maxBytes = (threads - 1) * MAX_WAITING_BYTES;
     const memory = new ArrayBuffer(lanes.bulkBytes);
     this.#frame = {
       words: new Int32Array(memory),
@@ -72,7 +72,7 @@ export class OutboundOverflow implements DepartureQueue {
     take: (frame: FrameMemory) => boolean,
   ): boolean {
     // At this size only urgent messages still arrive, and they can wait on their own lane.
-    if (this.#bytes >= 2 * this.#mostBytes) return false;
+    if (this.#bytes >= 2 * this.#maxBytes) return false;
     const length = words[word + FRAME_LENGTH];
     const target = words[word + FRAME_TARGET];
     const frame = bytes.slice(word * 4, word * 4 + length);
@@ -103,28 +103,28 @@ export class OutboundOverflow implements DepartureQueue {
     this.#held = held;
     this.#hasEnded = true;
     this.#isStuck = false;
-    if (this.#mostHeld > 0) this.#weigh();
+    if (this.#maxHeld > 0) this.#weigh();
   }
 
   /** Updates the backpressure state. */
   #weigh(): void {
     const held = this.#held;
-    if (held >= MAX_HELD || this.#bytes > 0) this.#mostHeld = Math.max(this.#mostHeld, held, 1);
-    else if (held <= this.#mostHeld * ROOM_AGAIN) this.#mostHeld = 0;
-    const isFull = this.#mostHeld > 0;
-    this.#rows.setFull(isFull && !(this.#isStuck && this.#bytes < this.#mostBytes));
-    if (isFull && !this.#looks) this.#lookLater();
+    if (held >= MAX_HELD || this.#bytes > 0) this.#maxHeld = Math.max(this.#maxHeld, held, 1);
+    else if (held <= this.#maxHeld * ROOM_AGAIN) this.#maxHeld = 0;
+    const isFull = this.#maxHeld > 0;
+    this.#rows.setFull(isFull && !(this.#isStuck && this.#bytes < this.#maxBytes));
+    if (isFull && !this.#isPolling) this.#pollLater();
   }
 
-  #lookLater(): void {
-    this.#looks = true;
+  #pollLater(): void {
+    this.#isPolling = true;
     this.#hasEnded = false;
     const { wheel, nowMs } = this.#thread;
-    wheel.schedule(nowMs + PATIENCE_MS, { onTimer: () => this.#look() }, 0);
+    wheel.schedule(nowMs + TIMEOUT_MS, { onTimer: () => this.#poll() }, 0);
   }
 
-  #look(): void {
-    this.#looks = false;
+  #poll(): void {
+    this.#isPolling = false;
     this.#isStuck = !this.#hasEnded;
     this.#weigh();
   }

@@ -80,9 +80,9 @@ export class PendingAcks {
     else runs.push(id, id);
   }
 
-  /** Takes the next completions for a node, at most `most` ranges. */
-  toSay(node: string, most: number): number[] {
-    return this.#finished.get(node)?.splice(0, 2 * most) ?? [];
+  /** Takes the next completions for a node, at most `max` ranges. */
+  takeRanges(node: string, max: number): number[] {
+    return this.#finished.get(node)?.splice(0, 2 * max) ?? [];
   }
 
   has(node: string): boolean {

@@ -4,13 +4,13 @@ import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
 const KEPT = 200;
 
 /** An event name with its detail. */
-export type ToldEvent = {
+export type ForwardedEvent = {
   readonly [E in keyof MeshEvents]: readonly [event: E, detail: MeshEvents[E]];
 }[keyof MeshEvents];
 
 /** This node's recent events, for gossip to other nodes. */
 export class RecentEvents {
-  #events: ToldEvent[] = [];
+  #events: ForwardedEvent[] = [];
   /** Total number of events ever added. */
   #count = 0;
 
@@ -18,14 +18,14 @@ export class RecentEvents {
     return this.#count;
   }
 
-  add(event: ToldEvent): void {
+  add(event: ForwardedEvent): void {
     this.#count++;
     this.#events.push(event);
     if (this.#events.length > KEPT) this.#events = this.#events.slice(-KEPT / 2);
   }
 
   /** The events after the first `count`. */
-  since(count: number): readonly ToldEvent[] {
+  since(count: number): readonly ForwardedEvent[] {
     return this.#count === count ? [] : this.#events.slice(count - this.#count);
   }
 }

@@ -15,13 +15,13 @@ import type {
 import type { ThreadContext } from "../../thread/context.ts";
 import { GateState } from "../../thread/wave-gate.ts";
 import {
-  MOST_BYTES,
+  MAX_MESSAGE_BYTES,
   NodeKind,
   type NodeMessage,
   type SentAbout,
   type SentPlan,
   type ShareTuple,
-  type WhomTuple,
+  type TargetTuple,
 } from "../transport/node-message.ts";
 import { InboundOperations } from "./inbound-operations.ts";
 import type { NodeGateway } from "./node-gateway.ts";
@@ -29,7 +29,7 @@ import { bytesOf, wordsOf } from "./operation-records.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /** Polling interval for a wave's gate, ms. */
-const LOOK_MS = 2;
+const POLL_MS = 2;
 /** Size limit for the bitmaps in one message, bytes. */
 const MAX_SHARE_BYTES = 256 * 1024;
 /** Delay before resending a part that a node could not accept yet, ms. */
@@ -37,7 +37,7 @@ const AGAIN_MS = 50;
 /** Maximum lost nodes whose operations may still be resumed. */
 const MAX_LOST = 64;
 /** Flags that apply only on the originating node. */
-const OWN_FLAGS = OperationFlag.JOURNALED | OperationFlag.CARRIED;
+const LOCAL_FLAGS = OperationFlag.JOURNALED | OperationFlag.CARRIED;
 /** Stands for this node when it resumes an operation in which it has parts itself. */
 export const HERE = "";
 
@@ -54,7 +54,7 @@ interface Sent {
   /** Nodes that could resume the operation. */
   readonly keepers: Set<string>;
   /** The last gate state that was sent. */
-  told: number;
+  reportedGate: number;
   /** The operation's previous owner, until the takeover is announced. */
   adopted: AdoptedOperation | undefined;
 }
@@ -96,15 +96,15 @@ export class RelayedOperations implements GatherRelay {
   /** Lost nodes whose operations have not been taken over yet. */
   readonly lost: Set<string> = new Set();
   /** Messages from this node to itself. */
-  #own: NodeMessage[] = [];
+  #loopback: NodeMessage[] = [];
 
   constructor(thread: ThreadContext, gathers: ScatterGather, gateway: NodeGateway, map: SectorMap) {
     this.#thread = thread;
     this.#gathers = gathers;
     this.#gateway = gateway;
     this.#map = map;
-    const say = (node: string, message: NodeMessage): void => this.#say(node, message);
-    this.taken = new InboundOperations({ thread, gathers, map, say });
+    const send = (node: string, message: NodeMessage): void => this.#send(node, message);
+    this.taken = new InboundOperations({ thread, gathers, map, send });
   }
 
   began(gather: Gather, about: GatherAbout | undefined): void {
@@ -133,7 +133,7 @@ export class RelayedOperations implements GatherRelay {
       nodeOf: new Map(),
       waiting: new Map(),
       keepers: new Set(),
-      told: GateState.WAITING,
+      reportedGate: GateState.WAITING,
       adopted: undefined,
     };
     this.#sent.set(gather.operation, sent);
@@ -170,11 +170,11 @@ export class RelayedOperations implements GatherRelay {
     this.#due.clear();
     for (const sent of due) {
       this.#announceSuccessor(sent);
-      for (const [node, shares] of sent.waiting) this.#sayParts(sent, node, shares);
+      for (const [node, shares] of sent.waiting) this.#sendParts(sent, node, shares);
       sent.waiting.clear();
       if (sent.about === undefined || sent.keepers.size > 0) continue;
       const keeper = this.#map.anyNode;
-      if (keeper !== undefined) this.#sayParts(sent, keeper, []);
+      if (keeper !== undefined) this.#sendParts(sent, keeper, []);
     }
   }
 
@@ -183,22 +183,22 @@ export class RelayedOperations implements GatherRelay {
     const { from, operation, keepers } = sent.adopted;
     sent.adopted = undefined;
     for (const node of [HERE, ...keepers])
-      this.#say(node, [NodeKind.SUCCESSOR, from, operation, sent.gather.operation]);
+      this.#send(node, [NodeKind.SUCCESSOR, from, operation, sent.gather.operation]);
   }
 
   /** A message to this node itself arrives in the next cycle, as if from another node. */
-  #say(node: string, message: NodeMessage): void {
+  #send(node: string, message: NodeMessage): void {
     if (node !== HERE) {
-      this.#gateway.say(node, message);
+      this.#gateway.send(node, message);
       return;
     }
-    if (this.#own.length === 0)
+    if (this.#loopback.length === 0)
       this.#soon(() => {
-        const own = this.#own;
-        this.#own = [];
-        for (const each of own) this.receive(HERE, each, 0);
+        const loopback = this.#loopback;
+        this.#loopback = [];
+        for (const each of loopback) this.receive(HERE, each, 0);
       });
-    this.#own.push(message);
+    this.#loopback.push(message);
   }
 
   #payloadOf(sent: Sent): Uint8Array {
@@ -210,13 +210,16 @@ export class RelayedOperations implements GatherRelay {
     return sent.payload;
   }
 
-  #sayParts(sent: Sent, node: string, shares: readonly SectorShare[]): void {
+  #sendParts(sent: Sent, node: string, shares: readonly SectorShare[]): void {
     const { gather } = sent;
     const { plan, operation } = gather;
     const payload = this.#payloadOf(sent);
-    if (payload.length > MOST_BYTES) {
+    if (payload.length > MAX_MESSAGE_BYTES) {
       const { log } = this.#thread.ports;
-      log.error({ operation, bytes: payload.length }, "an operation is too long for other nodes");
+      log.error(
+        { operation, bytes: payload.length },
+        "an operation is too large to send to other nodes",
+      );
       return;
     }
     const words: SentPlan = {
@@ -227,15 +230,15 @@ export class RelayedOperations implements GatherRelay {
       deadlineMs: plan.deadlineMs,
       readyBy: plan.readyBy,
       priority: plan.priority,
-      flags: plan.flags & ~OWN_FLAGS,
+      flags: plan.flags & ~LOCAL_FLAGS,
       gated: plan.threshold > 0 && this.#gateOf(gather) === GateState.WAITING,
       requiresLow: plan.requiresLow,
       requiresHigh: plan.requiresHigh,
     };
     let bytes = 0;
     let some: ShareTuple[] = [];
-    const say = (): void => {
-      this.#gateway.say(node, [NodeKind.OPERATION, operation, words, payload, some]);
+    const send = (): void => {
+      this.#gateway.send(node, [NodeKind.OPERATION, operation, words, payload, some]);
       some = [];
       bytes = 0;
     };
@@ -243,26 +246,26 @@ export class RelayedOperations implements GatherRelay {
       const { epoch } = this.#map.hostOf(sector);
       some.push([sector, epoch, bytesOf(map), carried ? bytesOf(maps) : null]);
       bytes += map.byteLength + (carried ? maps.byteLength : 0);
-      if (bytes > MAX_SHARE_BYTES) say();
+      if (bytes > MAX_SHARE_BYTES) send();
     }
-    if (some.length > 0 || shares.length === 0) say();
-    this.#sayRecord(sent, node);
+    if (some.length > 0 || shares.length === 0) send();
+    this.#sendRecord(sent, node);
   }
 
   /** Sends a node, once, the remaining data that it would need to resume the operation. */
-  #sayRecord({ gather, about, keepers }: Sent, node: string): void {
+  #sendRecord({ gather, about, keepers }: Sent, node: string): void {
     if (about === undefined || keepers.has(node)) return;
     keepers.add(node);
     const { operation, plan, shares } = gather;
-    const whole: SentAbout = {
+    const fullAbout: SentAbout = {
       ...about,
       messageId: plan.facts.messageId,
       isJournaled: (plan.flags & OperationFlag.JOURNALED) !== 0,
     };
     let bytes = 0;
-    let whom: WhomTuple[] = [];
-    const say = (): void => {
-      this.#gateway.say(node, [NodeKind.RECORD, operation, whole, whom]);
+    let whom: TargetTuple[] = [];
+    const send = (): void => {
+      this.#gateway.send(node, [NodeKind.RECORD, operation, fullAbout, whom]);
       whom = [];
       bytes = 0;
     };
@@ -270,9 +273,9 @@ export class RelayedOperations implements GatherRelay {
       const isAll = selected === agents;
       whom.push([sector, isAll ? null : bytesOf(map)]);
       if (!isAll) bytes += map.byteLength;
-      if (bytes > MAX_SHARE_BYTES) say();
+      if (bytes > MAX_SHARE_BYTES) send();
     }
-    if (whom.length > 0) say();
+    if (whom.length > 0) send();
   }
 
   #gateOf({ gate, operation }: Gather): number {
@@ -283,15 +286,15 @@ export class RelayedOperations implements GatherRelay {
   #watchGate(sent: Sent): void {
     const { wheel, nowMs } = this.#thread;
     const { operation } = sent.gather;
-    if (this.#sent.get(operation) !== sent || sent.told !== GateState.WAITING) return;
+    if (this.#sent.get(operation) !== sent || sent.reportedGate !== GateState.WAITING) return;
     const state = this.#gateOf(sent.gather);
     if (state === GateState.WAITING) {
-      wheel.schedule(nowMs + LOOK_MS, { onTimer: () => this.#watchGate(sent) }, 0);
+      wheel.schedule(nowMs + POLL_MS, { onTimer: () => this.#watchGate(sent) }, 0);
       return;
     }
-    sent.told = state;
+    sent.reportedGate = state;
     for (const node of new Set([...sent.nodeOf.values(), ...sent.keepers]))
-      this.#say(node, [NodeKind.GATE, operation, state]);
+      this.#send(node, [NodeKind.GATE, operation, state]);
   }
 
   ended({ operation }: Gather, end: GatherEnd): void {
@@ -302,7 +305,7 @@ export class RelayedOperations implements GatherRelay {
     // The operation continues without this node, as if the node were lost.
     if (end === "mesh-stopped") return;
     for (const node of new Set([...sent.nodeOf.values(), ...sent.keepers]))
-      this.#say(node, [NodeKind.OVER, operation]);
+      this.#send(node, [NodeKind.OVER, operation]);
   }
 
   /** Records that a node or its link is lost. The node with the orchestrator role finds out which. */
@@ -344,7 +347,7 @@ export class RelayedOperations implements GatherRelay {
       case NodeKind.CONFIRMED:
         this.#confirmed(node, message[1], message[2]);
         return true;
-      case NodeKind.STANDS:
+      case NodeKind.PROGRESS:
         if (this.#sent.get(message[1])?.nodeOf.get(message[2]) === node)
           this.#gathers.onStanding(message[1], message[2], wordsOf(message[3]), message[4]);
         return true;

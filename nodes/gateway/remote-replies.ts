@@ -20,7 +20,7 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import { MOST_BYTES, NodeKind, type NodeMessage } from "../transport/node-message.ts";
+import { MAX_MESSAGE_BYTES, NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import type { PendingAcks } from "./pending-acks.ts";
 import type { SectorMap } from "./sector-map.ts";
 
@@ -42,14 +42,14 @@ export class RemoteReplies {
   readonly #asks: PendingAsks;
   readonly #map: SectorMap;
   readonly #owed: PendingAcks;
-  readonly #say: (node: string, message: NodeMessage) => void;
+  readonly #send: (node: string, message: NodeMessage) => void;
   readonly #wire = PayloadCodec.forwarding();
 
   constructor(
     { thread, payloadReader, outbox, replyRouter, asks }: RemoteRepliesParts,
     map: SectorMap,
     owed: PendingAcks,
-    say: (node: string, message: NodeMessage) => void,
+    send: (node: string, message: NodeMessage) => void,
   ) {
     this.#thread = thread;
     this.#payloadReader = payloadReader;
@@ -58,7 +58,7 @@ export class RemoteReplies {
     this.#asks = asks;
     this.#map = map;
     this.#owed = owed;
-    this.#say = say;
+    this.#send = send;
   }
 
   /** Delivers a remote reply to the sender of the ask in a slot of main's custody. */
@@ -101,14 +101,14 @@ export class RemoteReplies {
       let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
       try {
         length = this.#wire.encode(this.#payloadReader.decodeAt(words, ring.bytes, word));
-        if (length > MOST_BYTES)
+        if (length > MAX_MESSAGE_BYTES)
           throw new RangeError(`an answer of ${length} bytes is too long for another node`);
       } catch (error) {
         length = this.#wire.encode(String(error));
         flags = FrameFlag.FAILED;
       }
       const value = this.#wire.bytes.slice(0, length);
-      this.#say(owed.node, [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value]);
+      this.#send(owed.node, [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value]);
     }
     return true;
   }

@@ -29,11 +29,11 @@ test("an agent of another node is expected later by what its messages need to ge
   there.view.registry.latencyMs[AGENT] = 2;
   there.view.registry.processingMs[AGENT] = 40;
   there.view.registry.score[AGENT] = 42;
-  const told = readRows(there.view, SECTOR);
+  const reported = readRows(there.view, SECTOR);
   const here = openNode(false);
-  assert.isTrue(here.rows.adopt(SECTOR, told, 0, 1));
+  assert.isTrue(here.rows.adopt(SECTOR, reported, 0, 1));
   assert.equal(here.leadMs(), 42);
-  assert.isTrue(here.rows.adopt(SECTOR, told, 30, 2));
+  assert.isTrue(here.rows.adopt(SECTOR, reported, 30, 2));
   assert.equal(here.leadMs(), 72);
   assert.equal(here.view.registry.score[AGENT], 72, "and others are asked rather");
 });

@@ -14,7 +14,7 @@ import type { SectorMap } from "./sector-map.ts";
 const ROW_BYTES = 4 + 2 + 6 * 4 + 2 + 4 + 4 + 4 * 2;
 const ROW_WORDS = ROW_BYTES / 4;
 /** The route marks set by an agent's host: circuit breakers, partial freezes, and agents joining or leaving. */
-const TOLD_MARKS =
+const GOSSIPED_MARKS =
   RouteMark.CLUSTER_CIRCUIT |
   RouteMark.SECTOR_CIRCUIT |
   RouteMark.CLUSTER_SEALED |
@@ -26,7 +26,7 @@ const TOLD_MARKS =
 export type SectorRows = Uint8Array;
 
 /** Whether the rows cover every agent of a sector. */
-export function isWholeSector({ agentsPerSector }: Topology, rows: SectorRows): boolean {
+export function isFullSector({ agentsPerSector }: Topology, rows: SectorRows): boolean {
   return rows.length === agentsPerSector * ROW_BYTES;
 }
 
@@ -48,7 +48,7 @@ export function readRows({ registry, topology, routes }: ThreadView, sector: num
     view.setFloat32(at + 18, registry.reliability[row]);
     view.setUint32(at + 22, registry.capabilitiesLow[row]);
     view.setUint32(at + 26, registry.capabilitiesHigh[row]);
-    view.setUint16(at + 30, routes.marks[row] & TOLD_MARKS);
+    view.setUint16(at + 30, routes.marks[row] & GOSSIPED_MARKS);
     const waitsOn = registry.waitsOn[row];
     // A child's index is only meaningful on its own node.
     view.setInt32(at + 32, waitsOn < topology.spawnBase ? waitsOn : -1);
@@ -92,7 +92,7 @@ export class RemoteRows {
   /** Sectors whose rows have been received from other nodes. */
   readonly #known = new Set<number>();
   /** Sectors whose latest population is known, because this node ran them or heard from their host. */
-  readonly #heardOf = new Set<number>();
+  readonly #populationKnown = new Set<number>();
   /** Sectors whose rows are currently unknown. */
   readonly vacated: Set<number> = new Set();
   #isFull = false;
@@ -122,13 +122,13 @@ export class RemoteRows {
     return this.#isOurs(sector) || this.#known.has(sector);
   }
 
-  isHeardOf(sector: number): boolean {
-    return this.#heardOf.has(sector);
+  isPopulationKnown(sector: number): boolean {
+    return this.#populationKnown.has(sector);
   }
 
   /** Another node has the sector, and may change its population. */
   leaveTo(sector: number): void {
-    this.#heardOf.delete(sector);
+    this.#populationKnown.delete(sector);
   }
 
   #isOurs(sector: number): boolean {
@@ -179,7 +179,7 @@ export class RemoteRows {
   /** Resets a sector's rows before it starts here. When starting from a cut, agents that had ended stay ended. */
   prepare(sector: number, isOfCut: boolean): void {
     this.vacated.delete(sector);
-    this.#heardOf.add(sector);
+    this.#populationKnown.add(sector);
     const { topology, registry, routes } = this.#view;
     const { agentsPerSector } = topology;
     const from = sector * agentsPerSector;
@@ -196,12 +196,12 @@ export class RemoteRows {
     }
   }
 
-  #mark(row: number, told: number): void {
+  #mark(row: number, reported: number): void {
     const { routes } = this.#view;
     const marks = routes.marks[row];
-    if ((marks & TOLD_MARKS) === told) return;
+    if ((marks & GOSSIPED_MARKS) === reported) return;
     routes.noteAvoiding();
-    Atomics.store(routes.marks, row, (marks & ~TOLD_MARKS) | told);
+    Atomics.store(routes.marks, row, (marks & ~GOSSIPED_MARKS) | reported);
   }
 
   /**
@@ -212,7 +212,7 @@ export class RemoteRows {
     const { topology, registry, clusters, sectors } = this.#view;
     const { agentsPerSector, agentsPerCluster, clustersPerSector } = topology;
     if (this.#isOurs(sector)) return false;
-    if (!this.#known.has(sector) && !isWholeSector(topology, rows)) return false;
+    if (!this.#known.has(sector) && !isFullSector(topology, rows)) return false;
     this.vacated.delete(sector);
     const from = sector * agentsPerSector;
     const view = new DataView(rows.buffer, rows.byteOffset, rows.byteLength);
@@ -242,7 +242,7 @@ export class RemoteRows {
       registry.queuedWorkMs[row] = decodeShort(view.getInt16(at + 46));
     }
     this.#known.add(sector);
-    this.#heardOf.add(sector);
+    this.#populationKnown.add(sector);
     if (isAnother) this.#onPopulation();
     registry.lastHeartbeatMs.fill(nowMs, from, from + agentsPerSector);
     const cluster = sector * clustersPerSector;

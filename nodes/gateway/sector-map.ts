@@ -13,7 +13,7 @@ export interface SectorHost {
 /** Time within which the queued messages of a departing sector reach main, ms. */
 const PASSING_MS = 60_000;
 
-const NOBODY: SectorHost = { node: undefined, epoch: 0 };
+const NO_HOST: SectorHost = { node: undefined, epoch: 0 };
 
 /**
  * Tracks where sectors are; used only on main. To local threads, a remote sector appears to be on main, because all
@@ -32,7 +32,7 @@ export class SectorMap {
     const { sectors } = view.topology;
     this.#homes = placeSectors(sectors, threads - 1);
     this.#passingMs = new Float64Array(sectors);
-    this.#hosts = Array.from({ length: sectors }, () => NOBODY);
+    this.#hosts = Array.from({ length: sectors }, () => NO_HOST);
   }
 
   homeOf(sector: number): number {

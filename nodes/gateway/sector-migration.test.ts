@@ -14,9 +14,9 @@ const STATES = [{ from: 4, to: 6, states: [[4, "of the lost node"]] as const }];
 
 /** Takes a sector over while its worker answers so; gives its orders, and whether it has the sector then. */
 async function takeOver(
-  answer: (order: number) => unknown,
+  answer: (updateConfig: number) => unknown,
   holds = (_orders: number): boolean => true,
-): Promise<{ readonly orders: readonly string[]; readonly isHere: boolean }> {
+): Promise<{ readonly config: readonly string[]; readonly isHere: boolean }> {
   const { main } = await twoThreads({});
   const map = new SectorMap(main.view, main.plan.threads);
   map.place(SECTOR, false);
@@ -35,37 +35,37 @@ async function takeOver(
     rows,
     { wanted() {}, owes() {} },
   );
-  const orders: string[] = [];
+  const config: string[] = [];
   const ask = async (_lead: number, { verb }: Request): Promise<unknown> => {
-    orders.push(verb);
-    return answer(orders.length);
+    config.push(verb);
+    return answer(config.length);
   };
   const requests = { ask } as unknown as ControlSender;
   const later = (): never => assert.fail("nothing is to be waited for");
   const moves = new SectorMigration({ thread: main.thread, requests, later, map, rows, gateway });
-  const tenure = { holds: () => holds(orders.length), settle: async () => true };
+  const tenure = { holds: () => holds(config.length), settle: async () => true };
   await moves.takeOver(SECTOR, 1, STATES, tenure);
-  return { orders, isHere: map.isHere(SECTOR) };
+  return { config, isHere: map.isHere(SECTOR) };
 }
 
 test("no agent begins before its worker has taken its state, however often that is replaced", async () => {
-  const { orders, isHere } = await takeOver((order) => (order < 9 ? undefined : {}));
-  assert.deepEqual(orders, [...Array(9).fill("adopt"), "move-in", "move-in"]);
+  const { config, isHere } = await takeOver((updateConfig) => (updateConfig < 9 ? undefined : {}));
+  assert.deepEqual(config, [...Array(9).fill("adopt"), "move-in", "move-in"]);
   assert.isTrue(isHere);
 });
 
 test("a sector that is another's before its states are taken does not begin", async () => {
-  const { orders, isHere } = await takeOver(
+  const { config, isHere } = await takeOver(
     () => undefined,
     (count) => count < 3,
   );
-  assert.deepEqual(orders, ["adopt", "adopt", "adopt"]);
+  assert.deepEqual(config, ["adopt", "adopt", "adopt"]);
   assert.isFalse(isHere);
 });
 
 test("nor does one whose mesh stops meanwhile", async () => {
-  const { orders, isHere } = await takeOver(() => Promise.reject(new MeshStoppedError()));
-  assert.deepEqual(orders, ["adopt"]);
+  const { config, isHere } = await takeOver(() => Promise.reject(new MeshStoppedError()));
+  assert.deepEqual(config, ["adopt"]);
   assert.isFalse(isHere);
 });
 

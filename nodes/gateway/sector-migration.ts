@@ -13,9 +13,9 @@ import type { RemoteRows } from "./remote-rows.ts";
 import type { SectorHost, SectorMap } from "./sector-map.ts";
 
 /** Polling interval while agents drain, ms. */
-const LOOK_MS = 10;
+const POLL_MS = 10;
 /** Consecutive checks that must find the sector idle. */
-const LOOKS = 2;
+const IDLE_CHECKS = 2;
 /** Attempts to send a command to a worker, before leaving it to the worker's replacement. */
 const TRIES = 6;
 /** The longest wait for a worker's answer about states, ms. */
@@ -46,15 +46,15 @@ export interface SectorListener {
   /**
    * A sector is arriving, and this node does not know its population: it has neither run it nor heard from its host.
    */
-  coming(sector: number): void;
+  beforeArrival(sector: number): void;
   /** The sector's agents are about to start, and are not reachable yet. */
-  came(sector: number): void;
+  onArrival(sector: number): void;
   /** The sector's agents are draining, and are no longer reachable. */
-  went(sector: number): void;
+  onDeparture(sector: number): void;
 }
 
 /** Dependencies of {@link SectorMigration}. */
-export interface MovePorts {
+export interface SectorMigrationPorts {
   readonly thread: ThreadContext;
   readonly requests: ControlSender;
   readonly later: Scheduler;
@@ -70,9 +70,9 @@ export interface MovePorts {
  * A turn that outlasts the drain is cut off, and its message is handled again on the new node.
  */
 export class SectorMigration {
-  readonly #ports: MovePorts;
+  readonly #ports: SectorMigrationPorts;
 
-  constructor(ports: MovePorts) {
+  constructor(ports: SectorMigrationPorts) {
     this.#ports = ports;
   }
 
@@ -92,7 +92,8 @@ export class SectorMigration {
     map.placeLeads(sector, true);
     const learned = gateway.durable?.learn(sector, past.finished);
     if (states === "cut") await this.#promise(sector, tenure);
-    else if (states !== "own" && !rows.isHeardOf(sector)) this.#ports.listener?.()?.coming(sector);
+    else if (states !== "own" && !rows.isPopulationKnown(sector))
+      this.#ports.listener?.()?.beforeArrival(sector);
     const isTaken = typeof states === "string" || (await this.#adopt(states, tenure));
     await learned;
     if (!isTaken || !(await tenure.settle())) {
@@ -100,11 +101,11 @@ export class SectorMigration {
       return;
     }
     rows.prepare(sector, states === "cut");
-    this.#ports.listener?.()?.came(sector);
+    this.#ports.listener?.()?.onArrival(sector);
     map.place(sector, true);
     // This arrives before the messages, because commands use the urgent lane, which is read first.
     const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
-    const started = this.#orderAll(sector, "move-in", kind);
+    const started = this.#commandClusters(sector, "move-in", kind);
     // Adopt these first. They are the oldest, and other nodes' copies do not record what their turns already sent.
     for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
     gateway.moved(sector);
@@ -117,7 +118,7 @@ export class SectorMigration {
     const { gateway, thread } = this.#ports;
     while (tenure.holds() && !gateway.promise(sector)) {
       thread.nudge();
-      await this.#wait(LOOK_MS);
+      await this.#wait(POLL_MS);
     }
     await gateway.durable?.written();
   }
@@ -150,12 +151,12 @@ export class SectorMigration {
     rows.setLeaving(sector, true);
     map.setHost(sector, { node: undefined, epoch: map.hostOf(sector).epoch });
     map.place(sector, false);
-    this.#ports.listener?.()?.went(sector);
+    this.#ports.listener?.()?.onDeparture(sector);
     await this.#quiet(sector, drainMs);
     const states = await this.lastStates(sector);
     await keep?.(states);
     map.letPass(sector, this.#ports.thread.ports.clock.nowMs());
-    await this.#orderAll(sector, "move-out", "none");
+    await this.#commandClusters(sector, "move-out", "none");
     rows.setLeaving(sector, false);
     // The sector has come back in the meantime.
     if (map.isHere(sector)) return [];
@@ -208,7 +209,10 @@ export class SectorMigration {
         return [...first, ...(await this.#statesOf(middle, to, isLast))];
       }
       if (!isLast) throw error;
-      thread.ports.log.warn({ agent: from, error: String(error) }, "a state does not move");
+      thread.ports.log.warn(
+        { agent: from, error: String(error) },
+        "could not migrate an agent's state",
+      );
       return [];
     }
   }
@@ -230,7 +234,7 @@ export class SectorMigration {
       try {
         const answer = await requests.ask(lead, { verb: "adopt", ...chunk }, timeoutMs);
         if (answer !== undefined) return true;
-        log.warn({ agent: from }, "a worker has not taken the states of its agents yet");
+        log.warn({ agent: from }, "a worker has not accepted its agents' states yet");
       } catch (error) {
         if (error instanceof MeshStoppedError) return false;
         if (error instanceof PayloadTooLargeError && to - from > 1) {
@@ -239,7 +243,10 @@ export class SectorMigration {
           const second = { from: middle, to, states: states.slice(first.length) };
           return this.#adopt([{ from, to: middle, states: first }, second], tenure);
         }
-        log.error({ agent: from, error: String(error) }, "a sector waits: states do not fit here");
+        log.error(
+          { agent: from, error: String(error) },
+          "cannot start a sector yet: its states do not fit on this node",
+        );
         await this.#wait(UNFIT_MS);
       }
     }
@@ -250,9 +257,9 @@ export class SectorMigration {
     const { thread } = this.#ports;
     const { clock } = thread.ports;
     const endMs = clock.nowMs() + drainMs;
-    for (let looks = 0; looks < LOOKS && clock.nowMs() < endMs; ) {
-      looks = this.#isIdle(sector) ? looks + 1 : 0;
-      await this.#wait(LOOK_MS);
+    for (let idleChecks = 0; idleChecks < IDLE_CHECKS && clock.nowMs() < endMs; ) {
+      idleChecks = this.#isIdle(sector) ? idleChecks + 1 : 0;
+      await this.#wait(POLL_MS);
     }
   }
 
@@ -275,9 +282,9 @@ export class SectorMigration {
   }
 
   /** Sends a command to each cluster, retrying while its worker does not answer. */
-  async #orderAll(
+  async #commandClusters(
     sector: number,
-    order: "move-in" | "move-out",
+    verb: "move-in" | "move-out",
     states: "own" | "cut" | "given" | "none",
   ): Promise<void> {
     const { thread, requests } = this.#ports;
@@ -286,7 +293,7 @@ export class SectorMigration {
     const first = sector * clustersPerSector;
     const move = async (cluster: number): Promise<void> => {
       const from = cluster * agentsPerCluster;
-      const request = { verb: order, from, to: from + agentsPerCluster, states };
+      const request = { verb: verb, from, to: from + agentsPerCluster, states };
       for (let tries = 0; tries < TRIES; tries++) {
         const answer = await requests
           .ask(leadOf(topology, cluster), request, REQUEST_MS)

@@ -4,7 +4,7 @@ import type { Clock } from "../../api/actor/ports.ts";
 import type { SectorLeases } from "./sector-leases.ts";
 
 /** Waits to see which nodes in the bucket are alive. Rejects with MESH_NODE_NAME if one has this node's name. */
-export async function meetNodes(
+export async function discoverNodes(
   leases: SectorLeases,
   clock: Clock,
   wait: (ms: number) => Promise<void>,
@@ -17,23 +17,27 @@ export async function meetNodes(
   const endMs = clock.nowMs() + leaseMs * 0.5;
   while (clock.nowMs() < endMs) {
     await wait(leaseMs / 16);
-    refuseStrangers(leases);
+    refuseUntrusted(leases);
     const now = namesake();
     if (now === undefined || now.beat === before?.beat) continue;
     throw new MeshError(
       "MESH_NODE_NAME",
-      `nodes.name: expected a name that no other node has, got ${leases.name}, which is alive; use --node NAME`,
+      `nodes.name: expected a name that no other node has, got ${leases.name}, which is in use; use --node NAME`,
     );
   }
 }
 
 /** Throws MESH_JOIN_SECRET if all other live nodes fail authentication. Each side would take the other's sectors. */
-export function refuseStrangers({ strangers: [stranger], nodes, name: own }: SectorLeases): void {
-  if (stranger === undefined || nodes.some(({ name }) => name !== own)) return;
+export function refuseUntrusted({
+  untrusted: [untrustedNode],
+  nodes,
+  name: local,
+}: SectorLeases): void {
+  if (untrustedNode === undefined || nodes.some(({ name }) => name !== local)) return;
   throw new MeshError(
     "MESH_JOIN_SECRET",
-    `nodes.join: node ${stranger} and this one do not believe each other: all nodes need the same join secret ` +
-      "(copy ~/.mesh-30k/join.secret of the first to the others, or set MESH_JOIN_SECRET), the same keys where " +
-      "there are any, and the same trust",
+    `nodes.join: node ${untrustedNode} and this node cannot authenticate each other: all nodes need the same join secret ` +
+      "(copy ~/.mesh-30k/join.secret from the first node to the others, or set MESH_JOIN_SECRET), the same keys " +
+      "if they have any, and the same trust level",
   );
 }

@@ -5,7 +5,7 @@
  * - `node.NAME`: `{ incarnation, beat, state, leaseMs }`. Renewed by that node; others write it to declare it dead.
  * - `sector.N`: `{ node, incarnation, epoch, states }`. The sector's holder; the epoch rises with each new holder.
  * - `orchestrator`: `{ node, incarnation, epoch }`. The holder of the orchestrator role.
- * - `orders`: `{ number, mode, … }`. The shared configuration (`shared-config-store.ts`).
+ * - `config`: `{ number, mode, … }`. The shared configuration (`shared-config-store.ts`).
  */
 import type { SharedConfig } from "../../api/mesh/node-api.ts";
 
@@ -18,55 +18,52 @@ export interface NodeRecord {
   readonly leaseMs: number;
 }
 
-/** The holder of a post. A post is the unit that is leased: a sector or the orchestrator role. */
-export interface PostHost {
+/** The holder of a lease. There is one for each sector, and one for the orchestrator role. */
+export interface LeaseHolder {
   readonly node: string;
   readonly incarnation: string;
   readonly epoch: number;
 }
 
-/** The lease record of a post. Has no `node` if the post was released gracefully. */
-export interface PostRecord {
+/** The record of a lease. Has no `node` if it was released gracefully. */
+export interface LeaseRecord {
   readonly node?: string;
   readonly incarnation?: string;
   /** Fencing token. Rises with each new holder and each new bucket; messages with a lower epoch are void. */
   readonly epoch: number;
   /**
    * Where the authoritative states of the sector's agents are: the name of a log (`journal-replicator.ts`), the cut that the
-   * mesh starts from (`cut-start.ts`), or the epoch of a handoff parcel. A new holder keeps this value when it claims
+   * mesh starts from (`cut-start.ts`), or the epoch of a handoff. A new holder keeps this value when it claims
    * the sector, and updates it before the agents start.
    */
   readonly states?: string | number;
 }
 
 /** Any record in the bucket. */
-export type BucketRecord = NodeRecord | PostRecord | SharedConfig;
-
-/** Default lease duration, ms: how long a node may be silent before it can be declared dead. */
-export const DEFAULT_LEASE_MS = 2_000;
+export type BucketRecord = NodeRecord | LeaseRecord | SharedConfig;
 
 /** Renewals per lease, and the factor by which other nodes wait longer than a lease. */
 export const RENEWALS = 4;
 export const MARGIN = 1.25;
 
 /** The `states` value of a sector that starts from a cut. A node needs that cut to take the sector. */
-export function cutWord(cut: string): string {
+export function cutMarker(cut: string): string {
   return `cut ${cut}`;
 }
 
-export function isCutWord(states: PostRecord["states"]): boolean {
+export function isCutMarker(states: LeaseRecord["states"]): boolean {
   return typeof states === "string" && states.startsWith("cut ");
 }
 
 /** Whether no node has ever run this sector. */
-export function isFresh(record: PostRecord | undefined): boolean {
-  return record === undefined || isCutWord(record.states);
+export function isFresh(record: LeaseRecord | undefined): boolean {
+  return record === undefined || isCutMarker(record.states);
 }
 
 /** A write that succeeds only if the key is still at `revision`; 0 means that the key must not exist. */
 export interface LeaseWrite {
   readonly key: string;
-  readonly value: NodeRecord | PostRecord;
+  readonly value: NodeRecord | LeaseRecord;
   readonly revision: number;
 }
 
@@ -80,10 +77,10 @@ export type LeaseWritten =
   | { readonly ok: true; readonly revision: number }
   | { readonly ok: false; readonly why: "conflict" | "unknown" };
 
-/** Key of the orchestrator role's post. Sectors are posts 0, 1, and so on. */
+/** Key of the orchestrator role's lease. Sectors have the lease ids 0, 1, and so on. */
 export const ORCHESTRATOR = "orchestrator";
 /** Key of the shared configuration. */
-export const ORDERS = "orders";
+export const CONFIG_KEY = "orders";
 
 const NODE = "node.";
 const SECTOR = "sector.";
@@ -93,7 +90,7 @@ export function nodeKey(name: string): string {
 }
 
 /** The key by which links identify one incarnation of a node. */
-export function keyOf({ node, incarnation }: Pick<PostHost, "node" | "incarnation">): string {
+export function keyOf({ node, incarnation }: Pick<LeaseHolder, "node" | "incarnation">): string {
   return `${nodeKey(node)} ${incarnation}`;
 }
 
@@ -102,13 +99,13 @@ export function nodeOf(key: string): string | undefined {
   return key.startsWith(NODE) ? key.slice(NODE.length) : undefined;
 }
 
-/** The key of a post. The post after the last sector is the orchestrator role. */
-export function postKey(post: number, sectors: number): string {
-  return post === sectors ? ORCHESTRATOR : SECTOR + (post + 1);
+/** The key of a lease. The id after the last sector is the orchestrator role. */
+export function leaseKey(leaseId: number, sectors: number): string {
+  return leaseId === sectors ? ORCHESTRATOR : SECTOR + (leaseId + 1);
 }
 
-/** The post for a key; −1 if it is not a post's key. */
-export function postOf(key: string, sectors: number): number {
+/** The lease id for a key; −1 if it is not a lease's key. */
+export function leaseIdOf(key: string, sectors: number): number {
   if (key === ORCHESTRATOR) return sectors;
   if (!key.startsWith(SECTOR)) return -1;
   const sector = Number(key.slice(SECTOR.length));
@@ -117,8 +114,8 @@ export function postOf(key: string, sectors: number): number {
 
 /** A copy of the record with `states` replaced, or removed if undefined. */
 export function recordOf(
-  { states: _, ...record }: PostRecord,
-  states: PostRecord["states"],
-): PostRecord {
+  { states: _, ...record }: LeaseRecord,
+  states: LeaseRecord["states"],
+): LeaseRecord {
   return states === undefined ? record : { ...record, states };
 }

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { assert, describe, test } from "vitest";
 import type { LeaseChange } from "./lease-change.ts";
-import type { LeaseWrite, LeaseWritten, NodeRecord, PostRecord } from "./lease-records.ts";
+import type { LeaseRecord, LeaseWrite, LeaseWritten, NodeRecord } from "./lease-records.ts";
 import { SectorLeases } from "./sector-leases.ts";
 
 const LEASE_MS = 1_000;
@@ -9,7 +9,7 @@ const TICK_MS = 50;
 
 /** The bucket: one record a key, written by compare-and-set. */
 class Bucket {
-  readonly records = new Map<string, { value?: NodeRecord | PostRecord; revision: number }>();
+  readonly records = new Map<string, { value?: NodeRecord | LeaseRecord; revision: number }>();
   readonly madeMs: number;
   #revision = 0;
 
@@ -72,12 +72,12 @@ class Node {
     this.#obey();
     for (const write of this.leases.tick(nowMs)) this.#write(write, bucket, nowMs, isLost);
     this.#obey();
-    for (const post of [...this.#leaving]) {
-      this.at.delete(post);
-      const write = this.leases.release(post);
+    for (const leaseId of [...this.#leaving]) {
+      this.at.delete(leaseId);
+      const write = this.leases.release(leaseId);
       // Its word may have been lost: it is said until it holds.
       if (write !== undefined) this.#write(write, bucket, nowMs, isLost);
-      else if (!this.leases.holds(post)) this.#leaving.delete(post);
+      else if (!this.leases.holds(leaseId)) this.#leaving.delete(leaseId);
     }
   }
 
@@ -111,18 +111,18 @@ class Node {
     for (const change of this.leases.takeChanges()) {
       this.changes.push(change);
       if (change.kind === "gained" || change.kind === "renumbered")
-        this.at.set(change.post, change.epoch);
-      else if (change.kind === "lost") this.at.delete(change.post);
-      else if (change.kind === "to-give-up") this.#leaving.add(change.post);
+        this.at.set(change.leaseId, change.epoch);
+      else if (change.kind === "lost") this.at.delete(change.leaseId);
+      else if (change.kind === "to-give-up") this.#leaving.add(change.leaseId);
     }
   }
 }
 
 /** Who works at each post, under which epoch. */
-function workers(nodes: readonly Node[], post: number): number[] {
+function workers(nodes: readonly Node[], leaseId: number): number[] {
   return nodes
-    .filter((node) => !node.gone && node.at.has(post))
-    .map((node) => node.at.get(post) ?? 0);
+    .filter((node) => !node.gone && node.at.has(leaseId))
+    .map((node) => node.at.get(leaseId) ?? 0);
 }
 
 function run(nodes: readonly Node[], bucket: Bucket, fromMs: number, toMs: number): void {
@@ -260,7 +260,7 @@ describe("leases of sectors", () => {
     bucket.spoil("sector.2");
     bucket.spoil("node.a");
     run([b], bucket, 1_000, 1_000 + TICK_MS);
-    assert.deepEqual([b.leases.hasForeign, b.leases.strangers], [true, []]);
+    assert.deepEqual([b.leases.hasForeign, b.leases.untrusted], [true, []]);
     run([b, a], bucket, 1_000 + TICK_MS, 4_000);
     assert.deepEqual([a.leases.held, b.leases.held], [3, 3]);
     assert.isFalse(a.changes.some(({ kind }) => kind === "lost"));
@@ -272,9 +272,9 @@ describe("leases of sectors", () => {
     run([a], new Bucket(), 0, 1_000);
     const bucket = new Bucket(1_000);
     run([b], bucket, 1_000, 2_000);
-    for (let post = 0; post < 6; post++) {
-      assert.isTrue(a.leases.holds(post) && b.leases.holds(post));
-      assert.isAbove(b.leases.epochOf(post), a.leases.epochOf(post));
+    for (let leaseId = 0; leaseId < 6; leaseId++) {
+      assert.isTrue(a.leases.holds(leaseId) && b.leases.holds(leaseId));
+      assert.isAbove(b.leases.epochOf(leaseId), a.leases.epochOf(leaseId));
     }
     run([a, b], bucket, 2_000, 5_000);
     assert.deepEqual([a.leases.held, b.leases.held], [3, 3]);
@@ -291,7 +291,8 @@ describe("leases of sectors", () => {
     assert.deepEqual([a.leases.held, b.leases.held], [2, 2]);
     c.cut = false;
     run(nodes, new Bucket(1_500), 1_500, 1_500 + 4 * LEASE_MS);
-    for (let post = 0; post <= 6; post++) assert.lengthOf(workers(nodes, post), 1, `post ${post}`);
+    for (let leaseId = 0; leaseId <= 6; leaseId++)
+      assert.lengthOf(workers(nodes, leaseId), 1, `post ${leaseId}`);
   });
 
   test("who was cut off while its post was taken, and given up again, has lost it", () => {
@@ -299,7 +300,7 @@ describe("leases of sectors", () => {
     run([node], new Bucket(), 0, 1_000);
     const given = { epoch: node.leases.epochOf(0) + 1 };
     node.leases.onEntry("sector.1", given, 1_000, 1_000);
-    assert.deepEqual(node.leases.takeChanges()[0], { kind: "lost", post: 0 });
+    assert.deepEqual(node.leases.takeChanges()[0], { kind: "lost", leaseId: 0 });
   });
 
   test("nodes agree on epochs, though the server came back with a clock that is behind", () => {
@@ -308,8 +309,8 @@ describe("leases of sectors", () => {
     const bucket = new Bucket(1_000);
     run([b], bucket, 1_000, 2_000);
     run([a, b], bucket, 2_000, 5_000);
-    for (let post = 0; post < 7; post++)
-      assert.deepEqual(a.leases.hostOf(post), b.leases.hostOf(post), `post ${post}`);
+    for (let leaseId = 0; leaseId < 7; leaseId++)
+      assert.deepEqual(a.leases.hostOf(leaseId), b.leases.hostOf(leaseId), `post ${leaseId}`);
   });
 
   test("who finds the way back later than others after an outage has lost nothing", () => {
@@ -379,15 +380,15 @@ describe("leases of sectors", () => {
               nodes[i].step(atMs, bucket, isLost);
             });
             for (const node of nodes)
-              for (const [post, epoch] of node.at) {
+              for (const [leaseId, epoch] of node.at) {
                 const who = `${node.leases.incarnation}`;
-                const key = `${post} ${epoch}`;
-                if (node.leases.holds(post) && !holders.has(key)) holders.set(key, who);
-                if (node.leases.holds(post)) assert.equal(holders.get(key), who, key);
+                const key = `${leaseId} ${epoch}`;
+                if (node.leases.holds(leaseId) && !holders.has(key)) holders.set(key, who);
+                if (node.leases.holds(leaseId)) assert.equal(holders.get(key), who, key);
               }
           }
-          for (let post = 0; post <= 7; post++)
-            assert.lengthOf(workers(nodes, post), 1, `post ${post}`);
+          for (let leaseId = 0; leaseId <= 7; leaseId++)
+            assert.lengthOf(workers(nodes, leaseId), 1, `post ${leaseId}`);
         },
       ),
       { seed, numRuns: 60, endOnFailure: true },

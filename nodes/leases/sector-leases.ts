@@ -2,27 +2,27 @@
  * Assigns sectors to nodes through leases in a shared bucket, written by compare-and-set. Does no I/O: the owner passes
  * in the time and the bucket's entries, and performs the returned writes.
  *
- * Each node renews one record about itself, and holds its posts (sectors and the orchestrator role) while that record
+ * Each node renews one record about itself, and holds its leases (sectors and the orchestrator role) while that record
  * is alive. Another node that sees no change for longer than a lease, by its own clock, marks that same record dead.
- * Only one of this write and the next renewal can succeed, so the owner always finds out. Only then are its posts free.
+ * Only one of this write and the next renewal can succeed, so the owner always finds out. Only then are its leases free.
  * Each is claimed under the next epoch, which fences the previous holder. Clocks are never compared.
  *
  * If the bucket is lost, the highest epoch may be unknown. Epochs in a bucket therefore start above its creation time
- * in ms, which exceeds all epochs of the previous bucket. Holders rewrite their posts under such an epoch.
+ * in ms, which exceeds all epochs of the previous bucket. Holders rewrite their leases under such an epoch.
  */
 import type { LeaseChange } from "./lease-change.ts";
 import {
   isFresh,
+  type LeaseHolder,
+  type LeaseRecord,
   type LeaseWrite,
   type LeaseWritten,
+  leaseIdOf,
+  leaseKey,
   MARGIN,
   type NodeRecord,
   nodeKey,
   nodeOf,
-  type PostHost,
-  type PostRecord,
-  postKey,
-  postOf,
   recordOf,
 } from "./lease-records.ts";
 import { LocalLease } from "./local-lease.ts";
@@ -46,7 +46,7 @@ export interface SeenNode extends NodeRecord {
   readonly name: string;
   /** When its record last changed, by this node's clock. */
   readonly changedMs: number;
-  readonly posts: number;
+  readonly sectors: number;
 }
 
 interface Seen {
@@ -55,12 +55,12 @@ interface Seen {
   changedMs: number;
 }
 
-interface Post {
-  record: PostRecord | undefined;
+interface LeaseEntry {
+  record: LeaseRecord | undefined;
   revision: number;
   /** A write by this node is in flight. */
   writing: boolean;
-  /** This node holds the post and is handing it over. */
+  /** This node holds the lease and is handing it over. */
   leaving: boolean;
   /** Since when the record has been deleted or overwritten with something else; NaN while it is intact. */
   foreignMs: number;
@@ -73,15 +73,15 @@ interface Stranger {
   readonly changes: number;
 }
 
-/** Maximum post writes in flight. */
+/** Maximum lease writes in flight. */
 const WRITES = 64;
 
 /** One node's view of the leases. */
 export class SectorLeases {
   readonly #options: LeaseOptions;
   readonly #nodes = new Map<string, Seen>();
-  readonly #strangers = new Map<string, Stranger>();
-  readonly #posts: Post[];
+  readonly #untrusted = new Map<string, Stranger>();
+  readonly #entries: LeaseEntry[];
   readonly #changes: LeaseChange[] = [];
   #incarnation: string;
   /** The bucket's creation time by the server's clock, which is a lower bound on its epochs. */
@@ -103,7 +103,7 @@ export class SectorLeases {
     this.#options = options;
     this.#incarnation = options.incarnation;
     this.#lease = new LocalLease(options.leaseMs);
-    this.#posts = Array.from({ length: options.sectors + 1 }, () => ({
+    this.#entries = Array.from({ length: options.sectors + 1 }, () => ({
       record: undefined,
       revision: 0,
       writing: false,
@@ -135,44 +135,45 @@ export class SectorLeases {
     this.#lease.hurry();
   }
 
-  /** Whether this node holds the post, as far as it knows. */
-  holds(post: number): boolean {
-    const { record } = this.#posts[post];
+  /** Whether this node holds the lease, as far as it knows. */
+  holds(leaseId: number): boolean {
+    const { record } = this.#entries[leaseId];
     return record?.node === this.name && record.incarnation === this.#incarnation;
   }
 
   /** Number of sectors held, not counting the orchestrator role. */
   get held(): number {
     let held = 0;
-    for (let post = 0; post < this.#options.sectors; post++) if (this.holds(post)) held++;
+    for (let leaseId = 0; leaseId < this.#options.sectors; leaseId++)
+      if (this.holds(leaseId)) held++;
     return held;
   }
 
-  /** The last known epoch of a post; 0 if it has never been held. */
-  epochOf(post: number): number {
-    return this.#posts[post].record?.epoch ?? 0;
+  /** The last known epoch of a lease; 0 if it has never been held. */
+  epochOf(leaseId: number): number {
+    return this.#entries[leaseId].record?.epoch ?? 0;
   }
 
-  /** Whether a record of the post has been seen. */
-  isKnown(post: number): boolean {
-    return this.#posts[post].record !== undefined;
+  /** Whether a record of the lease has been seen. */
+  isKnown(leaseId: number): boolean {
+    return this.#entries[leaseId].record !== undefined;
   }
 
   /** Where the states of a sector's agents are; undefined if there are none. */
-  statesOf(post: number): PostRecord["states"] {
-    return this.#posts[post].record?.states;
+  statesOf(leaseId: number): LeaseRecord["states"] {
+    return this.#entries[leaseId].record?.states;
   }
 
   /** The write that changes the location of a sector's states. Undefined if a write is in flight or it is not held. */
-  moveStates(post: number, states: PostRecord["states"]): LeaseWrite | undefined {
-    const { record, writing } = this.#posts[post];
-    if (record === undefined || !this.holds(post) || writing) return undefined;
-    return this.#write(post, recordOf(record, states));
+  moveStates(leaseId: number, states: LeaseRecord["states"]): LeaseWrite | undefined {
+    const { record, writing } = this.#entries[leaseId];
+    if (record === undefined || !this.holds(leaseId) || writing) return undefined;
+    return this.#write(leaseId, recordOf(record, states));
   }
 
-  /** The holder of a post; undefined if it has no live holder. */
-  hostOf(post: number): PostHost | undefined {
-    const { record } = this.#posts[post];
+  /** The holder of a lease; undefined if it has no live holder. */
+  hostOf(leaseId: number): LeaseHolder | undefined {
+    const { record } = this.#entries[leaseId];
     if (record?.node === undefined || record.incarnation === undefined) return undefined;
     if (!this.isUp(record.node, record.incarnation)) return undefined;
     return { node: record.node, incarnation: record.incarnation, epoch: record.epoch };
@@ -181,7 +182,7 @@ export class SectorLeases {
   /** The known nodes that are not dead, sorted by name. */
   get nodes(): readonly SeenNode[] {
     const counts = new Map<string, number>();
-    for (const { record } of this.#posts.slice(0, this.#options.sectors))
+    for (const { record } of this.#entries.slice(0, this.#options.sectors))
       if (record?.node !== undefined) counts.set(record.node, (counts.get(record.node) ?? 0) + 1);
     return [...this.#nodes]
       .filter(([, { record }]) => record.state !== "dead")
@@ -189,7 +190,7 @@ export class SectorLeases {
         ...record,
         name,
         changedMs,
-        posts: counts.get(name) ?? 0,
+        sectors: counts.get(name) ?? 0,
       }))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
   }
@@ -205,11 +206,11 @@ export class SectorLeases {
   }
 
   /** Handles the current value of a bucket entry. */
-  onEntry(key: string, value: NodeRecord | PostRecord, revision: number, nowMs: number): void {
+  onEntry(key: string, value: NodeRecord | LeaseRecord, revision: number, nowMs: number): void {
     const node = nodeOf(key);
     if (node !== undefined) this.#onNode(node, value as NodeRecord, revision, nowMs);
-    const post = postOf(key, this.#options.sectors);
-    if (post >= 0) this.#onPost(post, value as PostRecord, revision);
+    const leaseId = leaseIdOf(key, this.#options.sectors);
+    if (leaseId >= 0) this.#onLease(leaseId, value as LeaseRecord, revision);
   }
 
   /**
@@ -217,51 +218,51 @@ export class SectorLeases {
    * no value was known, an owner may be about to write one.
    */
   onForeign(key: string, revision: number, nowMs: number): void {
-    const post = postOf(key, this.#options.sectors);
-    if (post >= 0 && revision >= this.#posts[post].revision)
-      Object.assign(this.#posts[post], { revision, foreignMs: nowMs });
+    const leaseId = leaseIdOf(key, this.#options.sectors);
+    if (leaseId >= 0 && revision >= this.#entries[leaseId].revision)
+      Object.assign(this.#entries[leaseId], { revision, foreignMs: nowMs });
     const node = nodeOf(key);
     if (node === undefined) return;
     const seen = this.#nodes.get(node);
-    const changes = (this.#strangers.get(node)?.changes ?? 0) + 1;
-    if (seen === undefined) this.#strangers.set(node, { revision, changes });
+    const changes = (this.#untrusted.get(node)?.changes ?? 0) + 1;
+    if (seen === undefined) this.#untrusted.set(node, { revision, changes });
     else seen.revision = Math.max(seen.revision, revision);
     if (node === this.name) this.#lease.hurry();
   }
 
   /** Whether the bucket has node records that fail authentication. Those nodes may be gone. */
   get hasForeign(): boolean {
-    return this.#strangers.size > 0;
+    return this.#untrusted.size > 0;
   }
 
   /** The unauthenticated nodes that are alive. */
-  get strangers(): readonly string[] {
-    return [...this.#strangers].filter(([, { changes }]) => changes > 1).map(([name]) => name);
+  get untrusted(): readonly string[] {
+    return [...this.#untrusted].filter(([, { changes }]) => changes > 1).map(([name]) => name);
   }
 
-  /** The bucket was replaced. Holders keep their posts and rewrite their records. */
+  /** The bucket was replaced. Holders keep their leases and rewrite their records. */
   onBucket(madeMs: number, nowMs: number): void {
     this.#bucketMs = madeMs;
     for (const seen of this.#nodes.values()) {
       seen.revision = 0;
       seen.changedMs = nowMs;
     }
-    for (const post of this.#posts) {
-      post.revision = 0;
-      if (post.record !== undefined) post.foreignMs = nowMs;
+    for (const entry of this.#entries) {
+      entry.revision = 0;
+      if (entry.record !== undefined) entry.foreignMs = nowMs;
     }
-    this.#strangers.clear();
+    this.#untrusted.clear();
     this.#declared.clear();
     this.#lease.hurry();
   }
 
   /** Handles the result of a write. */
   onWritten(write: LeaseWrite, written: LeaseWritten, nowMs: number): void {
-    const post = postOf(write.key, this.#options.sectors);
-    if (post >= 0) {
+    const leaseId = leaseIdOf(write.key, this.#options.sectors);
+    if (leaseId >= 0) {
       this.#writing--;
-      this.#posts[post].writing = false;
-      if (written.ok) this.#onPost(post, write.value as PostRecord, written.revision);
+      this.#entries[leaseId].writing = false;
+      if (written.ok) this.#onLease(leaseId, write.value as LeaseRecord, written.revision);
       return;
     }
     const node = nodeOf(write.key) as string;
@@ -270,38 +271,38 @@ export class SectorLeases {
     if (written.ok) this.#onNode(node, write.value as NodeRecord, written.revision, nowMs);
   }
 
-  /** The write that releases a post after its agents have stopped. `states` says where their states are. */
-  release(post: number, states?: PostRecord["states"]): LeaseWrite | undefined {
-    const entry = this.#posts[post];
-    if (!this.holds(post) || entry.writing) return undefined;
-    return this.#write(post, recordOf({ epoch: this.epochOf(post) }, states));
+  /** The write that releases a lease after its agents have stopped. `states` says where their states are. */
+  release(leaseId: number, states?: LeaseRecord["states"]): LeaseWrite | undefined {
+    const entry = this.#entries[leaseId];
+    if (!this.holds(leaseId) || entry.writing) return undefined;
+    return this.#write(leaseId, recordOf({ epoch: this.epochOf(leaseId) }, states));
   }
 
-  /** Cancels the handover of a post for now. It is chosen again if this node still has too many. */
-  retain(post: number): void {
-    this.#posts[post].leaving = false;
+  /** Cancels the handover of a lease for now. It is chosen again if this node still has too many. */
+  retain(leaseId: number): void {
+    this.#entries[leaseId].leaving = false;
   }
 
   /** The write that sets the initial states of an unheld sector; undefined if a write is in flight. */
-  layOut(post: number, states: PostRecord["states"]): LeaseWrite | undefined {
-    if (this.#posts[post].writing) return undefined;
-    return this.#write(post, recordOf({ epoch: this.epochOf(post) + 1 }, states));
+  initialize(leaseId: number, states: LeaseRecord["states"]): LeaseWrite | undefined {
+    if (this.#entries[leaseId].writing) return undefined;
+    return this.#write(leaseId, recordOf({ epoch: this.epochOf(leaseId) + 1 }, states));
   }
 
-  /** Stops claiming posts, and hands over those that this node holds. */
+  /** Stops claiming leases, and hands over those that this node holds. */
   drain(): void {
     this.#draining = true;
     this.#lease.hurry();
   }
 
   /** The node's final write, which marks it dead. Call when it holds nothing. */
-  farewell(): LeaseWrite {
+  leaveWrite(): LeaseWrite {
     this.#left = true;
-    const value = this.#word(this.#lease.next(), "dead");
-    return { key: nodeKey(this.name), value, revision: this.#ownRevision };
+    const value = this.#nodeRecord(this.#lease.next(), "dead");
+    return { key: nodeKey(this.name), value, revision: this.#localRevision };
   }
 
-  #word(beat: number, state: NodeRecord["state"]): NodeRecord {
+  #nodeRecord(beat: number, state: NodeRecord["state"]): NodeRecord {
     return { incarnation: this.#incarnation, beat, state, leaseMs: this.#options.leaseMs };
   }
 
@@ -316,8 +317,8 @@ export class SectorLeases {
   #renewal(nowMs: number): LeaseWrite[] {
     const beat = this.#lease.renew(nowMs);
     if (beat === undefined) return [];
-    const value = this.#word(beat, this.#draining ? "draining" : "alive");
-    return [{ key: nodeKey(this.name), value, revision: this.#ownRevision }];
+    const value = this.#nodeRecord(beat, this.#draining ? "draining" : "alive");
+    return [{ key: nodeKey(this.name), value, revision: this.#localRevision }];
   }
 
   /** Declares dead the nodes whose leases have expired. A node without a valid lease declares none. */
@@ -338,14 +339,14 @@ export class SectorLeases {
     return writes;
   }
 
-  /** Rewrites the records of held posts that the bucket has lost. */
+  /** Rewrites the records of held leases that the bucket has lost. */
   #assertions(): LeaseWrite[] {
     const writes: LeaseWrite[] = [];
-    for (let post = 0; post < this.#posts.length && this.#writing < WRITES; post++) {
-      const entry = this.#posts[post];
+    for (let leaseId = 0; leaseId < this.#entries.length && this.#writing < WRITES; leaseId++) {
+      const entry = this.#entries[leaseId];
       const isThere = entry.revision > 0 && Number.isNaN(entry.foreignMs);
-      if (!isThere && !entry.writing && this.holds(post))
-        writes.push(this.#write(post, entry.record as PostRecord));
+      if (!isThere && !entry.writing && this.holds(leaseId))
+        writes.push(this.#write(leaseId, entry.record as LeaseRecord));
     }
     return writes;
   }
@@ -363,60 +364,64 @@ export class SectorLeases {
     let held = this.held;
     // Each node starts at its own offset, so that concurrent claims rarely collide.
     for (let i = 0; i < sectors && this.#writing < WRITES; i++) {
-      const post = (rank * share + i) % sectors;
-      const { record, writing } = this.#posts[post];
+      const leaseId = (rank * share + i) % sectors;
+      const { record, writing } = this.#entries[leaseId];
       if (writing) {
-        if (!this.holds(post)) held++;
+        if (!this.holds(leaseId)) held++;
         continue;
       }
-      if (this.#isTaken(post, nowMs) || held >= (isFresh(record) ? first : share)) continue;
+      if (this.#isTaken(leaseId, nowMs) || held >= (isFresh(record) ? first : share)) continue;
       if (record === undefined && this.isReturning && ttlPausesWhenFrozen) continue;
       held++;
-      writes.push(this.#claim(post));
+      writes.push(this.#claim(leaseId));
     }
-    if (!this.#isTaken(sectors, nowMs) && !this.#posts[sectors].writing)
+    if (!this.#isTaken(sectors, nowMs) && !this.#entries[sectors].writing)
       writes.push(this.#claim(sectors));
     // Hand over any sectors beyond this node's share, if another node has room.
-    if (up.some(({ posts, name }) => name !== this.name && posts < Math.floor(sectors / up.length)))
+    if (
+      up.some(
+        ({ sectors: held, name }) => name !== this.name && held < Math.floor(sectors / up.length),
+      )
+    )
       this.#giveUp(this.held - share);
     return writes;
   }
 
   #giveUp(count: number): void {
     let left = count;
-    for (const { leaving } of this.#posts) if (leaving) left--;
-    for (let post = this.#posts.length - 1; post >= 0 && left > 0; post--) {
-      const entry = this.#posts[post];
-      if (!this.holds(post) || entry.leaving || entry.writing) continue;
-      if (post === this.#options.sectors && !this.#draining) continue;
+    for (const { leaving } of this.#entries) if (leaving) left--;
+    for (let leaseId = this.#entries.length - 1; leaseId >= 0 && left > 0; leaseId--) {
+      const entry = this.#entries[leaseId];
+      if (!this.holds(leaseId) || entry.leaving || entry.writing) continue;
+      if (leaseId === this.#options.sectors && !this.#draining) continue;
       entry.leaving = true;
       left--;
-      this.#changes.push({ kind: "to-give-up", post });
+      this.#changes.push({ kind: "to-give-up", leaseId });
     }
   }
 
-  #claim(post: number): LeaseWrite {
+  #claim(leaseId: number): LeaseWrite {
     const { name: node, incarnation } = this;
-    const record = { node, incarnation, epoch: this.epochOf(post) + 1 };
-    return this.#write(post, recordOf(record, this.statesOf(post)));
+    const record = { node, incarnation, epoch: this.epochOf(leaseId) + 1 };
+    return this.#write(leaseId, recordOf(record, this.statesOf(leaseId)));
   }
 
-  #write(post: number, record: PostRecord): LeaseWrite {
-    const entry = this.#posts[post];
+  #write(leaseId: number, record: LeaseRecord): LeaseWrite {
+    const entry = this.#entries[leaseId];
     entry.writing = true;
     this.#writing++;
-    const key = postKey(post, this.#options.sectors);
+    const key = leaseKey(leaseId, this.#options.sectors);
     const epoch = Math.max(record.epoch, this.#bucketMs + 1);
     return { key, value: { ...record, epoch }, revision: entry.revision };
   }
 
-  /** Whether a live node, including this one, holds the post or may be about to rewrite its record. */
-  #isTaken(post: number, nowMs: number): boolean {
-    const { record, foreignMs } = this.#posts[post];
+  /** Whether a live node, including this one, holds the lease or may be about to rewrite its record. */
+  #isTaken(leaseId: number, nowMs: number): boolean {
+    const { record, foreignMs } = this.#entries[leaseId];
     if (record === undefined && nowMs - foreignMs < this.#options.leaseMs) return true;
     if (record?.node === undefined) return false;
-    // A holder rewrites a lost record at once. None has, so the post was released in the meantime.
-    if (!this.holds(post) && nowMs - foreignMs > 2 * this.#options.leaseMs) return false;
+    // A holder rewrites a lost record at once. None has, so the lease was released in the meantime.
+    if (!this.holds(leaseId) && nowMs - foreignMs > 2 * this.#options.leaseMs) return false;
     return this.isUp(record.node, record.incarnation as string);
   }
 
@@ -429,38 +434,39 @@ export class SectorLeases {
     return seen.record.incarnation === incarnation && seen.record.state !== "dead";
   }
 
-  get #ownRevision(): number {
-    return (this.#nodes.get(this.name) ?? this.#strangers.get(this.name))?.revision ?? 0;
+  get #localRevision(): number {
+    return (this.#nodes.get(this.name) ?? this.#untrusted.get(this.name))?.revision ?? 0;
   }
 
   #onNode(name: string, record: NodeRecord, revision: number, nowMs: number): void {
     const seen = this.#nodes.get(name);
     if (seen !== undefined && revision <= seen.revision) return;
-    // A plain renewal changes no posts. Skip the scan, because every node sees every renewal.
+    // A plain renewal changes no leases. Skip the scan, because every node sees every renewal.
     const isRenewal =
       seen?.record.incarnation === record.incarnation && seen.record.state === record.state;
-    const before = isRenewal ? [] : this.#upPosts(name);
-    this.#strangers.delete(name);
+    const before = isRenewal ? [] : this.#leasesOf(name);
+    this.#untrusted.delete(name);
     this.#nodes.set(name, { record, revision, changedMs: nowMs });
-    if (name === this.name) this.#onOwn(record);
-    for (const post of before) if (this.hostOf(post) === undefined) this.#tellOf(post);
+    if (name === this.name) this.#onLocalRecord(record);
+    for (const leaseId of before)
+      if (this.hostOf(leaseId) === undefined) this.#reportChange(leaseId);
   }
 
-  /** The posts held by the named node, if it is not this one. */
-  #upPosts(name: string): number[] {
-    const posts: number[] = [];
-    for (let post = 0; post < this.#posts.length; post++)
-      if (name !== this.name && this.hostOf(post)?.node === name) posts.push(post);
-    return posts;
+  /** The leases held by the named node, if it is not this one. */
+  #leasesOf(name: string): number[] {
+    const leaseIds: number[] = [];
+    for (let leaseId = 0; leaseId < this.#entries.length; leaseId++)
+      if (name !== this.name && this.hostOf(leaseId)?.node === name) leaseIds.push(leaseId);
+    return leaseIds;
   }
 
-  #onOwn(record: NodeRecord): void {
+  #onLocalRecord(record: NodeRecord): void {
     if (this.#left) return;
     if (record.incarnation === this.#incarnation && record.state !== "dead") {
       this.#lease.seen(record.beat);
       return;
     }
-    // A record from an earlier run. The next renewal replaces it and frees its posts.
+    // A record from an earlier run. The next renewal replaces it and frees its leases.
     if (
       this.validUntilMs === Number.NEGATIVE_INFINITY &&
       record.incarnation !== this.#incarnation
@@ -474,41 +480,42 @@ export class SectorLeases {
   /** Starts a new incarnation, because this node was declared dead or another node uses its name. */
   #beginAgain(): void {
     const held: number[] = [];
-    for (let post = 0; post < this.#posts.length; post++) if (this.holds(post)) held.push(post);
+    for (let leaseId = 0; leaseId < this.#entries.length; leaseId++)
+      if (this.holds(leaseId)) held.push(leaseId);
     this.#incarnation = `${this.#options.incarnation}-${++this.#generation}`;
     this.#lease.end();
     this.#changes.push({ kind: "declared-dead" });
-    for (const post of held) this.#lose(post);
+    for (const leaseId of held) this.#lose(leaseId);
   }
 
-  #lose(post: number): void {
-    this.#posts[post].leaving = false;
-    this.#changes.push({ kind: "lost", post });
-    this.#tellOf(post);
+  #lose(leaseId: number): void {
+    this.#entries[leaseId].leaving = false;
+    this.#changes.push({ kind: "lost", leaseId });
+    this.#reportChange(leaseId);
   }
 
-  #tellOf(post: number): void {
-    this.#changes.push({ kind: "elsewhere", post, host: this.hostOf(post) });
+  #reportChange(leaseId: number): void {
+    this.#changes.push({ kind: "elsewhere", leaseId, host: this.hostOf(leaseId) });
   }
 
-  #onPost(post: number, record: PostRecord, revision: number): void {
-    const entry = this.#posts[post];
+  #onLease(leaseId: number, record: LeaseRecord, revision: number): void {
+    const entry = this.#entries[leaseId];
     if (revision <= entry.revision) return;
     entry.foreignMs = Number.NaN;
-    const held = this.holds(post);
+    const held = this.holds(leaseId);
     const { epoch } = record;
-    const isSame = epoch === this.epochOf(post);
+    const isSame = epoch === this.epochOf(leaseId);
     entry.revision = revision;
     entry.record = record;
-    const holds = this.holds(post);
-    if (holds && !held) this.#changes.push({ kind: "gained", post, epoch });
-    else if (holds && !isSame) this.#changes.push({ kind: "renumbered", post, epoch });
+    const holds = this.holds(leaseId);
+    if (holds && !held) this.#changes.push({ kind: "gained", leaseId, epoch });
+    else if (holds && !isSame) this.#changes.push({ kind: "renumbered", leaseId, epoch });
     else if (held && !holds) {
-      // A record without a node: either this node released the post, or another took it and released it again.
+      // A record without a node: either this node released the lease, or another took it and released it again.
       const isReleased = record.node === undefined && (entry.leaving || isSame);
       entry.leaving = false;
-      if (isReleased) this.#tellOf(post);
-      else this.#lose(post);
-    } else if (!holds) this.#tellOf(post);
+      if (isReleased) this.#reportChange(leaseId);
+      else this.#lose(leaseId);
+    } else if (!holds) this.#reportChange(leaseId);
   }
 }

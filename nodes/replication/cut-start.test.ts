@@ -1,7 +1,7 @@
 import { assert, test } from "vitest";
 import type { LeaseWrite, NodeRecord } from "../leases/lease-records.ts";
 import { SectorLeases } from "../leases/sector-leases.ts";
-import { layOutAll, type StartPorts } from "./cut-start.ts";
+import { initializeAll, type StartPorts } from "./cut-start.ts";
 
 test("what a mesh has at the server is not void while it runs, though its leases are longer", async () => {
   const leases = new SectorLeases({ name: "b", incarnation: "b1", sectors: 1, leaseMs: 1_000 });
@@ -26,6 +26,6 @@ test("what a mesh has at the server is not void while it runs, though its leases
     },
     write: (write: LeaseWrite) => writes.push(write),
   };
-  assert.deepEqual(await layOutAll(undefined, ports as unknown as StartPorts), ["a"]);
+  assert.deepEqual(await initializeAll(undefined, ports as unknown as StartPorts), ["a"]);
   assert.isEmpty(writes);
 });

@@ -7,32 +7,32 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { MeshShape, SharedConfig } from "../../api/mesh/node-api.ts";
 import {
-  cutWord,
-  isCutWord,
+  cutMarker,
+  isCutMarker,
+  type LeaseRecord,
   type LeaseWrite,
   MARGIN,
-  type PostRecord,
 } from "../leases/lease-records.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
 import type { SharedConfigStore } from "./shared-config-store.ts";
 
 /** Polling interval, ms. */
-const LOOK_MS = 25;
+const POLL_MS = 25;
 /** Timeout for the whole procedure, ms. */
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** The cut that a mesh starts from. */
 export interface CutStart {
   /** Identifies the cut; the same on all nodes. */
   readonly name: string;
   /** The shared configuration stored in the cut. */
-  readonly orders: Partial<SharedConfig>;
+  readonly config: Partial<SharedConfig>;
 }
 
 /** Dependencies for writing the sectors' initial records. */
 export interface StartPorts {
   readonly leases: SectorLeases;
-  readonly orders: SharedConfigStore;
+  readonly config: SharedConfigStore;
   /** The size of this node's mesh. */
   readonly size: MeshShape;
   readonly clock: Clock;
@@ -42,58 +42,63 @@ export interface StartPorts {
 
 /** Resolves when all sectors are marked with the cut, or other nodes started from it. Rejects if another mesh runs. */
 export async function beginFromCut(start: CutStart, ports: StartPorts): Promise<void> {
-  const { orders, size } = ports;
-  const hosts = await layOutAll(cutWord(start.name), ports);
+  const { config, size } = ports;
+  const hosts = await initializeAll(cutMarker(start.name), ports);
   if (hosts.length > 0) {
-    if (orders.orders.cut === start.name) return;
+    if (config.current.cut === start.name) return;
     throw notNow(
-      `one of its name runs already, at ${hosts.join(", ")}; stop it, or use another name (nodes.mesh)`,
+      `a mesh with this name is already running on ${hosts.join(", ")}; stop it, or use another name (nodes.mesh)`,
     );
   }
-  const { orders: said } = start;
+  const { config: fromCut } = start;
   const none = { frozen: null, passing: null, paused: [], seats: [], changes: [], journals: {} };
-  await orders.begin(() => ({ ...none, ...said, cut: start.name, size }));
+  await config.begin(() => ({ ...none, ...fromCut, cut: start.name, size }));
 }
 
 /**
- * Marks all sectors as starting from the states named by `word`, or from none, overriding the bucket's old records. If
+ * Marks all sectors as starting from the states named by `states`, or from none, overriding the bucket's old records. If
  * live nodes hold sectors, stops and returns their names. With `isSudden`, writes at once when no other host is on
  * record; otherwise waits a full lease for live nodes to show up.
  */
-export async function layOutAll(
-  word: PostRecord["states"],
+export async function initializeAll(
+  states: LeaseRecord["states"],
   { leases, size, clock, wait, write }: StartPorts,
   isSudden = true,
 ): Promise<readonly string[]> {
   const beganMs = clock.nowMs();
-  const posts = Array.from({ length: size.sectors }, (_, post) => post);
+  const sectors = Array.from({ length: size.sectors }, (_, sector) => sector);
   for (;;) {
     const nowMs = clock.nowMs();
-    if (nowMs - beganMs > PATIENCE_MS)
-      throw new MeshError("MESH_NODES_APART", "nodes.join: records of sectors cannot be written");
-    const hosts = leases.nodes.filter(({ name, posts: held }) => name !== leases.name && held > 0);
+    if (nowMs - beganMs > TIMEOUT_MS)
+      throw new MeshError(
+        "MESH_NODES_APART",
+        "nodes.join: cannot write the sectors' lease records",
+      );
+    const hosts = leases.nodes.filter(
+      ({ name, sectors: held }) => name !== leases.name && held > 0,
+    );
     if (hosts.some(({ changedMs }) => changedMs > beganMs)) return hosts.map(({ name }) => name);
     const isSure = nowMs - beganMs > leases.longestMs * MARGIN;
-    const left = posts.filter((post) => leases.statesOf(post) !== word);
+    const left = sectors.filter((sector) => leases.statesOf(sector) !== states);
     if (left.length === 0 && (isSudden || isSure)) return [];
     // A host's last record may be only a moment old, so wait a full lease before presuming it dead.
     if ((isSudden && hosts.length === 0) || isSure)
-      for (const post of left) {
-        const record = leases.layOut(post, word);
+      for (const sector of left) {
+        const record = leases.initialize(sector, states);
         if (record !== undefined) write(record);
       }
-    await wait(LOOK_MS);
+    await wait(POLL_MS);
   }
 }
 
 /** Throws MESH_CUT_WANTED while sectors still start from a cut: a node without the file cannot join yet. */
 export function refuseWithoutCut(leases: SectorLeases, sectors: number): void {
-  for (let post = 0; post < sectors; post++)
-    if (isCutWord(leases.statesOf(post)))
+  for (let sector = 0; sector < sectors; sector++)
+    if (isCutMarker(leases.statesOf(sector)))
       throw new MeshError(
         "MESH_CUT_WANTED",
-        "nodes.join: this mesh is starting from a frozen one; start this node from the same file, too (--thaw FILE), " +
-          "or when the others are ready",
+        "nodes.join: this mesh is starting from a frozen file; start this node from the same file (--thaw FILE), " +
+          "or wait until the other nodes are ready",
       );
 }
 

@@ -3,14 +3,14 @@ import type { TopologySize } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { JournalFolder } from "../../persistence/journal/journal-files.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { Parcel } from "./handoff-state.ts";
+import type { Handoff } from "./handoff-state.ts";
 
 /** A sector's entry on this node's disk. */
 export interface DiskSector {
   /** Epoch of the lease under which this node last held the sector. */
   readonly epoch: number;
   /** The agents' states when the sector was released; undefined if they are in the journal. */
-  readonly left?: Parcel;
+  readonly left?: Handoff;
 }
 
 /** File name in the journal directory, so that it moves with the journal, even when that is set aside. */
@@ -38,22 +38,22 @@ export class DiskSectors {
     this.#sectors = new Map(this.#read());
   }
 
-  get all(): readonly (readonly [post: number, sector: DiskSector])[] {
+  get all(): readonly (readonly [sector: number, entry: DiskSector])[] {
     return [...this.#sectors];
   }
 
-  get(post: number): DiskSector | undefined {
-    return this.#sectors.get(post);
+  get(sector: number): DiskSector | undefined {
+    return this.#sectors.get(sector);
   }
 
   /** Resolves when the entry is on disk. */
-  set(post: number, sector: DiskSector): Promise<void> {
-    this.#sectors.set(post, sector);
+  set(sector: number, entry: DiskSector): Promise<void> {
+    this.#sectors.set(sector, entry);
     return this.#save();
   }
 
-  delete(post: number): Promise<void> {
-    return this.#sectors.delete(post) ? this.#save() : Promise.resolve();
+  delete(sector: number): Promise<void> {
+    return this.#sectors.delete(sector) ? this.#save() : Promise.resolve();
   }
 
   /** Resolves when pending writes have finished. */
@@ -86,8 +86,8 @@ export class DiskSectors {
     ];
     if (!isDeepStrictEqual(size, this.#size)) return [];
     // Earlier versions stored only the array of states.
-    return sectors.map(([post, { epoch, left }]) => [
-      post,
+    return sectors.map(([sector, { epoch, left }]) => [
+      sector,
       Array.isArray(left)
         ? { epoch, left: { chunks: left, finished: [] } }
         : { epoch, ...(left && { left }) },

@@ -20,14 +20,14 @@ export interface Fence {
   /** The journal up to that point. */
   readonly before: OrphanedJournal;
   /** Whether the senders of later messages from other nodes still have them: none was acknowledged. */
-  readonly arrivalsAreResent: boolean;
+  readonly inboundIsResent: boolean;
   /** The messages of `before` that another node has taken over. */
   readonly inherited: () => readonly LeftMessage[];
 }
 
 /** What {@link FencedTurns} needs. */
 export interface FencedTurnsPorts {
-  readonly side: NodeEndpoint;
+  readonly endpoint: NodeEndpoint;
   readonly leases: SectorLeases;
   readonly tail: JournalTail;
   readonly clock: Clock;
@@ -71,17 +71,17 @@ export class FencedTurns {
   }
 
   /** This node has stopped the agents of these sectors, and another holder continues without their last turns. */
-  lost(posts: readonly number[]): void {
-    for (const post of posts) this.#lost.add(post);
+  lost(sectors: readonly number[]): void {
+    for (const sector of sectors) this.#lost.add(sector);
   }
 
   /** A sector starts on this node again, so its turns are valid. */
-  regained(post: number): void {
-    this.#lost.delete(post);
+  regained(sector: number): void {
+    this.#lost.delete(sector);
   }
 
   /** Called several times per lease. `isSettled`: every sector known to be lost has stopped on this node. */
-  look(isSettled: boolean): void {
+  poll(isSettled: boolean): void {
     const { leases, clock, tail, log, onDone } = this.#ports;
     const fence = this.#fence;
     if (fence === undefined || this.#isAtWork) return;
@@ -100,7 +100,7 @@ export class FencedTurns {
         onDone();
       },
       (error) => {
-        log.error({ error: String(error) }, "turns of lost sectors are not rolled back yet");
+        log.error({ error: String(error) }, "could not roll back the turns of lost sectors yet");
         this.#ports.later(leases.longestMs, () => {
           this.#isAtWork = false;
         });
@@ -108,24 +108,24 @@ export class FencedTurns {
     );
   }
 
-  async #discard({ before, arrivalsAreResent, inherited }: Fence): Promise<void> {
+  async #discard({ before, inboundIsResent, inherited }: Fence): Promise<void> {
     if (this.#lost.size === 0) return;
-    const { side, tail, later, log } = this.#ports;
-    const isLost = lostAgents(side, this.#lost);
+    const { endpoint, tail, later, log } = this.#ports;
+    const isLost = lostAgents(endpoint, this.#lost);
     tail.copied(false);
-    side.discard(inherited().filter(({ target }) => isLost(target)));
+    endpoint.discard(inherited().filter(({ target }) => isLost(target)));
     for (let check = 0; check < CHECKS; check++) {
-      await side.flushed();
+      await endpoint.flushed();
       const discarded = before.openSince(tail.files).filter(
         (message) =>
-          isSentAgain(message, isLost, arrivalsAreResent) ||
+          isSentAgain(message, isLost, inboundIsResent) ||
           // Its next turn would skip the sends that are discarded here. `SplitBrainRepair` delivers it again.
           (message.hasSent && isLost(message.target)),
       );
       if (discarded.length === 0) return;
       if (check === 0)
-        log.warn({ messages: discarded.length }, "turns of lost sectors are rolled back");
-      side.discard(discarded);
+        log.warn({ messages: discarded.length }, "rolled back the turns of lost sectors");
+      endpoint.discard(discarded);
       await new Promise<void>((resolve) => later(CHECK_MS, resolve));
     }
   }
@@ -134,17 +134,17 @@ export class FencedTurns {
 /** Whether an agent was in one of these sectors. Spawned children count as lost: they end with their parents. */
 export function lostAgents(
   { topology }: NodeEndpoint,
-  posts: ReadonlySet<number>,
+  sectors: ReadonlySet<number>,
 ): (agent: number) => boolean {
-  return (agent) => agent >= topology.agents || posts.has(sectorOf(topology, agent));
+  return (agent) => agent >= topology.agents || sectors.has(sectorOf(topology, agent));
 }
 
 /** Whether a repeated turn or another node sends this message again, so that this node must not. */
 export function isSentAgain(
   { provisional, sender, target }: LaterMessage,
   isLost: (agent: number) => boolean,
-  arrivalsAreResent: boolean,
+  inboundIsResent: boolean,
 ): boolean {
   if (provisional === "turn") return isLost(sender);
-  return provisional === "node" && arrivalsAreResent && isLost(target);
+  return provisional === "node" && inboundIsResent && isLost(target);
 }

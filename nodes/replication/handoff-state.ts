@@ -7,14 +7,14 @@ import type { NodeBus } from "../transport/node-bus.ts";
 const NAMES_PER_PART = 16_384;
 
 /** The data that moves with a sector. */
-export interface Parcel {
+export interface Handoff {
   readonly chunks: readonly StateChunk[];
   /** The durable messages known to be reflected in these states. */
   readonly finished: MessageNames;
 }
 
-/** Whether starting from this parcel is the same as starting a new sector. */
-export function isEmpty({ chunks, finished }: Parcel): boolean {
+/** Whether starting from this handoff is the same as starting a new sector. */
+export function isEmpty({ chunks, finished }: Handoff): boolean {
   return finished.length === 0 && chunks.every(({ states }) => states.length === 0);
 }
 
@@ -36,34 +36,34 @@ export class HandoffState {
     this.#codec = codec;
   }
 
-  /** Stores a parcel for the sector's next holder after `epoch`. Resolves with false on failure. */
-  async leave(sector: number, epoch: number, { chunks, finished }: Parcel): Promise<boolean> {
+  /** Stores a handoff for the sector's next holder after `epoch`. Resolves with false on failure. */
+  async leave(sector: number, epoch: number, { chunks, finished }: Handoff): Promise<boolean> {
     const parts: Part[] = [...chunks];
     for (let at = 0; at < finished.length; at += NAMES_PER_PART)
       parts.push(finished.slice(at, at + NAMES_PER_PART));
     const kept = await Promise.all(
       parts.map((part, i) => this.#bus.keep(nameOf(sector, i), this.#encode([epoch, part]))),
     );
-    // The manifest commits the parcel, so write it last and only if all parts were stored.
+    // The manifest commits the handoff, so write it last and only if all parts were stored.
     if (kept.includes(false)) return false;
     return this.#bus.keep(`${sector + 1}`, this.#encode([epoch, parts.length]));
   }
 
-  /** The parcel stored under `epoch`. Rejects with StatesMissingError if it is incomplete. */
-  async fetch(sector: number, epoch: number): Promise<Parcel> {
+  /** The handoff stored under `epoch`. Rejects with StatesMissingError if it is incomplete. */
+  async fetch(sector: number, epoch: number): Promise<Handoff> {
     const manifest = await this.#read<number>(`${sector + 1}`, epoch);
     const names = Array.from({ length: manifest ?? 0 }, (_, i) => nameOf(sector, i));
     const read = await Promise.all(names.map((name) => this.#read<Part>(name, epoch)));
     const parts = read.filter((part) => part !== undefined);
     if (parts.length !== manifest)
       throw new StatesMissingError(
-        `of what was left under epoch ${epoch} the server has ${parts.length} parts`,
+        `the handoff of epoch ${epoch} is incomplete: the server has ${parts.length} parts`,
       );
     const chunks = parts.filter((part) => "states" in part);
     return { chunks, finished: parts.flatMap((part) => ("states" in part ? [] : part)) };
   }
 
-  /** Whether a parcel was stored under `epoch`. */
+  /** Whether a handoff was stored under `epoch`. */
   async has(sector: number, epoch: number): Promise<boolean> {
     return (await this.#read<number>(`${sector + 1}`, epoch)) !== undefined;
   }

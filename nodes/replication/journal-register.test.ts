@@ -5,7 +5,7 @@ import type { NodeBus } from "../transport/node-bus.ts";
 import { JournalRegister } from "./journal-register.ts";
 import { SharedConfigStore } from "./shared-config-store.ts";
 
-let orders: SharedConfigStore;
+let config: SharedConfigStore;
 let writes: number;
 /** Nodes that live, each in the incarnation of its name. */
 let alive: Set<string>;
@@ -16,7 +16,7 @@ beforeEach(() => {
   writes = 0;
   const bus = { connected: true, write: async () => ({ ok: true, revision: ++writes }) };
   const nothing = async (): Promise<void> => {};
-  orders = new SharedConfigStore(bus as unknown as NodeBus, nothing, nothing);
+  config = new SharedConfigStore(bus as unknown as NodeBus, nothing, nothing);
   alive = new Set(["a", "b", "c"]);
   inherited = [];
 });
@@ -26,7 +26,7 @@ function registerOf(name: string, takes = async (): Promise<boolean> => true): J
   const isUp = (node: string, incarnation: string): boolean =>
     alive.has(node) && node === incarnation;
   return new JournalRegister({
-    orders,
+    config,
     leases: { name, incarnation: name, validUntilMs: 1, isUp } as SectorLeases,
     clock: { nowMs: () => 0 },
     later: () => () => {},
@@ -39,21 +39,21 @@ function registerOf(name: string, takes = async (): Promise<boolean> => true): J
   });
 }
 
-async function look(...registers: JournalRegister[]): Promise<SharedConfig["journals"]> {
+async function poll(...registers: JournalRegister[]): Promise<SharedConfig["journals"]> {
   for (const register of registers) {
-    register.look();
+    register.poll();
     await new Promise((resolve) => setImmediate(resolve));
   }
-  return orders.orders.journals;
+  return config.current.journals;
 }
 
 test("the log of a lost node has one heir, and is struck out when that has it", async () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => registerOf(name));
   await a.enter("a-1");
-  await look(b, c);
+  await poll(b, c);
   expect([inherited, a.isInherited("a-1")]).toEqual([[], false]);
   alive.delete("a");
-  expect(await look(b, c)).toEqual({});
+  expect(await poll(b, c)).toEqual({});
   expect([inherited, a.isInherited("a-1")]).toEqual([["b: a-1"], true]);
 });
 
@@ -63,7 +63,7 @@ test.each([
 ])("an heir that %s is followed by another", async (_, takes) => {
   await registerOf("a").enter("a-1");
   alive.delete("a");
-  expect(await look(registerOf("b", takes), registerOf("c"))).toEqual({});
+  expect(await poll(registerOf("b", takes), registerOf("c"))).toEqual({});
   expect(inherited).toEqual(["b: a-1", "c: a-1"]);
 });
 
@@ -71,9 +71,9 @@ test("the next log of a journal takes the place of the last", async () => {
   const a = registerOf("a");
   await a.enter("a-1");
   await a.enter("a-2");
-  expect(Object.keys(orders.orders.journals ?? {})).toEqual(["a-2"]);
+  expect(Object.keys(config.current.journals ?? {})).toEqual(["a-2"]);
   await a.leave("a-2");
-  expect(orders.orders.journals).toEqual({});
+  expect(config.current.journals).toEqual({});
 });
 
 test("who was never in it writes no orders when it leaves", async () => {

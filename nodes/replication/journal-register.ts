@@ -8,12 +8,12 @@ import type { SharedConfigStore } from "./shared-config-store.ts";
 /** First and maximum retry delay, ms. */
 const BACK_OFF = { firstMs: 500, mostMs: 60_000 };
 /** Polling interval while waiting for the lease, ms. */
-const LOOK_MS = 10;
+const POLL_MS = 10;
 
 type Journals = NonNullable<SharedConfig["journals"]>;
 
 export interface JournalRegisterPorts {
-  readonly orders: SharedConfigStore;
+  readonly config: SharedConfigStore;
   readonly leases: SectorLeases;
   readonly clock: Clock;
   readonly later: Scheduler;
@@ -41,7 +41,7 @@ export class JournalRegister {
   }
 
   get #journals(): Journals {
-    return this.#ports.orders.orders.journals ?? {};
+    return this.#ports.config.current.journals ?? {};
   }
 
   get #self(): Omit<JournalKeeper, "isHeir"> {
@@ -57,7 +57,7 @@ export class JournalRegister {
   /** Whether the shared record shows this node as responsible for the log. */
   has(log: string): boolean {
     return (
-      !this.#ports.orders.isLost && this.#journals[log]?.incarnation === this.#self.incarnation
+      !this.#ports.config.isLost && this.#journals[log]?.incarnation === this.#self.incarnation
     );
   }
 
@@ -68,36 +68,39 @@ export class JournalRegister {
     // Without a valid lease, other nodes would treat the log as a dead node's.
     while (clock.nowMs() >= leases.validUntilMs) {
       if (clock.nowMs() > endMs) throw new Error("this node has no lease");
-      await new Promise<void>((resolve) => later(LOOK_MS, resolve));
+      await new Promise<void>((resolve) => later(POLL_MS, resolve));
     }
     const keeper = { ...this.#self, isHeir: false };
     await this.#change((journals) =>
-      this.has(log) ? undefined : { ...this.#withoutOwn(journals), [log]: keeper },
+      this.has(log) ? undefined : { ...this.#withoutLocal(journals), [log]: keeper },
     );
   }
 
   /** Unregisters this node's log, which must have no open messages. */
   async leave(log: string): Promise<void> {
-    await this.#change((journals) => (this.has(log) ? this.#withoutOwn(journals) : undefined));
+    await this.#change((journals) => (this.has(log) ? this.#withoutLocal(journals) : undefined));
   }
 
-  #withoutOwn(journals: Journals): Journals {
+  #withoutLocal(journals: Journals): Journals {
     const { owns } = this.#ports;
     const kept = Object.entries(journals).filter(([log, { isHeir }]) => isHeir || !owns(log));
     return Object.fromEntries(kept);
   }
 
   /** Inherits the logs that no live node is responsible for. */
-  look(): void {
-    const { clock, log, orders } = this.#ports;
-    if (orders.orders.frozen !== null || clock.nowMs() < this.#againMs) return;
+  poll(): void {
+    const { clock, log, config } = this.#ports;
+    if (config.current.frozen !== null || clock.nowMs() < this.#againMs) return;
     for (const name of Object.keys(this.#journals)) {
       if (this.#claimed.has(name) || !this.#isToInherit(name)) continue;
       this.#claimed.add(name);
       this.#inherit(name)
         .catch((error) => {
           this.#againMs = clock.nowMs() + backOffMs(BACK_OFF, ++this.#failures);
-          log.warn({ log: name, error: String(error) }, "what a lost node has left waits");
+          log.warn(
+            { log: name, error: String(error) },
+            "could not take over a lost node's journal yet",
+          );
         })
         .finally(() => this.#claimed.delete(name));
     }
@@ -128,7 +131,7 @@ export class JournalRegister {
   }
 
   async #change(change: (journals: Journals) => Journals | undefined): Promise<void> {
-    await this.#ports.orders.change(({ journals: before = {} }) => {
+    await this.#ports.config.change(({ journals: before = {} }) => {
       const journals = change(before);
       return journals && { journals };
     });

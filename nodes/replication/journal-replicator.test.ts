@@ -57,7 +57,7 @@ beforeEach(() => {
 });
 
 test("who stops while the server does not say how far the copy is does not wait for ever", async () => {
-  const going = copy.go();
+  const going = copy.replicate();
   await copy.close(false);
   last(undefined);
   await going;
@@ -68,9 +68,9 @@ test("a journal that has gone on faster than is known here is copied when that i
   tail.begin = { segment: 5, offset: 0 };
   tail.end = { segment: 4, offset: 64 };
   last(undefined);
-  await copy.go();
+  await copy.replicate();
   expect(tail.reads).toBeLessThan(10);
   tail.end = { segment: 5, offset: 0 };
-  await copy.go();
+  await copy.replicate();
   expect(tail.isAwaited).toBe(true);
 });

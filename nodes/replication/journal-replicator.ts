@@ -7,7 +7,7 @@ import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
 import type { JournalRegister } from "./journal-register.ts";
 
 /** An entry in a journal's server-side log. `madeMs` is its creation time by the writer's clock. */
-export type LogWord =
+export type LogRecord =
   | { readonly kind: "part"; readonly madeMs: number; readonly part: JournalPart }
   /**
    * A seal: the journal's owner can append nothing after it. `at` is the journal position of the seal, kept once the
@@ -31,10 +31,10 @@ interface Noted {
 /** Retry delay, ms. */
 const AGAIN_MS = 250;
 /** Timeout and polling interval for finishing the copy on close, ms. */
-const PATIENCE_MS = 10_000;
-const LOOK_MS = 10;
+const TIMEOUT_MS = 10_000;
+const POLL_MS = 10;
 
-export interface JournalCopyPorts {
+export interface JournalReplicatorPorts {
   readonly bus: NodeBus;
   readonly tail: JournalTail;
   readonly clock: Clock;
@@ -62,7 +62,7 @@ export interface JournalCopyPorts {
  * can append nothing. Its acknowledgements must then wait until it knows which sectors it still holds.
  */
 export class JournalReplicator {
-  readonly #ports: JournalCopyPorts;
+  readonly #ports: JournalReplicatorPorts;
   readonly #codec = new PayloadCodec();
   /** Incremented whenever a seal ends a log and a new one starts. */
   #generation: number;
@@ -88,7 +88,7 @@ export class JournalReplicator {
   #isWanted = false;
   #isClosed = false;
 
-  constructor(ports: JournalCopyPorts) {
+  constructor(ports: JournalReplicatorPorts) {
     this.#ports = ports;
     const { files } = ports.tail;
     const noted: Noted = files.list().includes(NOTE)
@@ -96,7 +96,7 @@ export class JournalReplicator {
       : { generation: 0, isEntered: false };
     this.#generation = noted.generation;
     this.#wasEntered = noted.isEntered;
-    ports.tail.grown = () => void this.go();
+    ports.tail.grown = () => void this.replicate();
   }
 
   /** Name of the log. */
@@ -123,8 +123,8 @@ export class JournalReplicator {
 
   /** Resolves once it is known whether other nodes continued from this journal, or that cannot be checked now. */
   async open(): Promise<void> {
-    void this.go();
-    while (this.#isAtWork && this.#at === undefined) await this.#wait(LOOK_MS);
+    void this.replicate();
+    while (this.#isAtWork && this.#at === undefined) await this.#wait(POLL_MS);
   }
 
   /** Moves on from a sealed log to the next unsealed one. */
@@ -145,10 +145,11 @@ export class JournalReplicator {
   async #resume(): Promise<boolean> {
     const { bus, tail } = this.#ports;
     const entry = await bus.last(this.name);
-    const word = entry && wordOf(this.#codec, entry);
-    if (word?.kind === "seal" || (word !== undefined && this.#ports.hasLostSeal())) return false;
+    const record = entry && decodeRecord(this.#codec, entry);
+    if (record?.kind === "seal" || (record !== undefined && this.#ports.hasLostSeal()))
+      return false;
     const reached = this.#reached;
-    this.#reached = word && behind(word.part);
+    this.#reached = record && behind(record.part);
     const isShorter = !this.#reached || (reached !== undefined && isBefore(this.#reached, reached));
     if (isShorter || this.#hasLostData) this.#ports.vanished(reached);
     this.#hasLostData = false;
@@ -156,7 +157,7 @@ export class JournalReplicator {
     // The server reuses the sequence numbers of lost entries.
     for (const [segment, first] of this.#firsts)
       if (first > this.#last) this.#firsts.delete(segment);
-    this.#at = word === undefined ? tail.begin : behind(word.part);
+    this.#at = record === undefined ? tail.begin : behind(record.part);
     return true;
   }
 
@@ -164,17 +165,17 @@ export class JournalReplicator {
   doubt(): void {
     this.#isDoubted = true;
     this.#hasLostData = true;
-    void this.go();
+    void this.replicate();
   }
 
   /** After a reconnect any stream may have lost its tail. An idle journal checks by appending an empty entry. */
   verify(): void {
     this.#isUnverified = true;
-    void this.go();
+    void this.replicate();
   }
 
   /** Copies all pending data. Only one copy loop runs at a time. */
-  async go(): Promise<void> {
+  async replicate(): Promise<void> {
     this.#isWanted = true;
     if (this.#isAtWork || this.#isClosed) return;
     this.#isAtWork = true;
@@ -221,7 +222,7 @@ export class JournalReplicator {
         return true;
       }
       if (!this.#wasEntered) this.#note(true);
-      if (!tail.isAwaited) this.#ports.log.info({}, "the journal is copied to the server");
+      if (!tail.isAwaited) this.#ports.log.info({}, "the journal is replicated to the server");
       tail.copied(true);
       return false;
     }
@@ -240,9 +241,9 @@ export class JournalReplicator {
 
   async #append(part: JournalPart): Promise<boolean> {
     const { bus, tail, clock } = this.#ports;
-    const word = encodeWord(this.#codec, { kind: "part", madeMs: clock.nowMs(), part });
+    const record = encodeRecord(this.#codec, { kind: "part", madeMs: clock.nowMs(), part });
     this.#isUnverified = false;
-    const written = await bus.append(this.name, word, this.#last);
+    const written = await bus.append(this.name, record, this.#last);
     if (!written.ok) {
       // Reread the log to learn whether the append succeeded.
       this.#at = undefined;
@@ -271,13 +272,13 @@ export class JournalReplicator {
   async seal(): Promise<void> {
     const { bus, clock } = this.#ports;
     const { name } = this;
-    const word = encodeWord(this.#codec, { kind: "seal", madeMs: clock.nowMs() });
+    const record = encodeRecord(this.#codec, { kind: "seal", madeMs: clock.nowMs() });
     // The next log takes over whether or not the seal was written.
-    await bus.append(name, word, undefined);
+    await bus.append(name, record, undefined);
     this.#isSealed = true;
     while (this.name === name && !this.#isClosed) {
-      await this.go();
-      const ms = this.#isAtWork ? LOOK_MS : AGAIN_MS;
+      await this.replicate();
+      const ms = this.#isAtWork ? POLL_MS : AGAIN_MS;
       if (this.name === name) await this.#wait(ms);
     }
   }
@@ -285,19 +286,19 @@ export class JournalReplicator {
   /** Copies the rest of the journal. Gives up if the server does not answer. */
   async #finish(): Promise<void> {
     const { bus, clock, mayCopy } = this.#ports;
-    const endMs = clock.nowMs() + PATIENCE_MS;
+    const endMs = clock.nowMs() + TIMEOUT_MS;
     while (!this.#isAtEnd && mayCopy() && bus.connected && clock.nowMs() < endMs) {
-      await this.go();
-      await this.#wait(LOOK_MS);
+      await this.replicate();
+      await this.#wait(POLL_MS);
     }
   }
 
   #fail(why: string): void {
     const { tail, later, log } = this.#ports;
     if (this.#isClosed) return;
-    if (tail.isAwaited) log.warn({ why }, "the journal is not copied: only this node has it");
+    if (tail.isAwaited) log.warn({ why }, "the journal is not replicated: only this node has it");
     tail.copied(false);
-    later(AGAIN_MS, () => void this.go());
+    later(AGAIN_MS, () => void this.replicate());
   }
 
   #wait(ms: number): Promise<void> {
@@ -321,8 +322,8 @@ export class JournalReplicator {
   /** Deletes the whole log or nothing. Otherwise the next start would continue after an entry still in flight. */
   async #forget(): Promise<void> {
     const { bus, clock } = this.#ports;
-    const endMs = clock.nowMs() + PATIENCE_MS;
-    while (this.#isAtWork && clock.nowMs() < endMs) await this.#wait(LOOK_MS);
+    const endMs = clock.nowMs() + TIMEOUT_MS;
+    while (this.#isAtWork && clock.nowMs() < endMs) await this.#wait(POLL_MS);
     if (this.#isAtWork || this.#at === undefined || this.#isSealed) return;
     const last = (await bus.entries(this.name, this.#last || undefined)).at(-1);
     // A later entry would be a seal, meaning that another node is reading the log.
@@ -340,11 +341,11 @@ export function behind({ segment, offset, bytes }: JournalPart): JournalPlace {
   return { segment, offset: offset + bytes.length };
 }
 
-export function encodeWord(codec: PayloadCodec, word: LogWord): Uint8Array {
-  const length = codec.encode(word);
+export function encodeRecord(codec: PayloadCodec, record: LogRecord): Uint8Array {
+  const length = codec.encode(record);
   return codec.bytes.slice(0, length);
 }
 
-export function wordOf(codec: PayloadCodec, { bytes }: LogEntry): LogWord {
-  return codec.decodeBytes(bytes) as LogWord;
+export function decodeRecord(codec: PayloadCodec, { bytes }: LogEntry): LogRecord {
+  return codec.decodeBytes(bytes) as LogRecord;
 }

@@ -15,30 +15,30 @@ const TRIES = 3;
 /** Finds in this node's journal the durable messages that its sectors have finished. */
 export class LocalFinished {
   readonly #tail: JournalTail;
-  readonly #side: NodeEndpoint;
+  readonly #endpoint: NodeEndpoint;
   readonly #later: Scheduler;
   readonly #log: Log;
   #reading: Promise<FinishedMessages> | undefined;
 
-  constructor(tail: JournalTail, side: NodeEndpoint, later: Scheduler, log: Log) {
+  constructor(tail: JournalTail, endpoint: NodeEndpoint, later: Scheduler, log: Log) {
     this.#tail = tail;
-    this.#side = side;
+    this.#endpoint = endpoint;
     this.#later = later;
     this.#log = log;
   }
 
   /** The finished messages of a sector whose agents are idle. Empty if the journal cannot be read. */
-  async of(post: number): Promise<MessageNames> {
-    const { agentsPerSector } = this.#side.topology;
-    const from = post * agentsPerSector;
+  async of(sector: number): Promise<MessageNames> {
+    const { agentsPerSector } = this.#endpoint.topology;
+    const from = sector * agentsPerSector;
     for (let tries = 1; ; tries++) {
       try {
-        await this.#side.flushed();
+        await this.#endpoint.flushed();
         return (await this.#read()).between(from, from + agentsPerSector);
       } catch (error) {
         if (tries < TRIES) continue;
-        const found = { sector: post + 1, error: String(error) };
-        this.#log.warn(found, "it is not known which durable messages a sector has finished");
+        const found = { sector: sector + 1, error: String(error) };
+        this.#log.warn(found, "could not determine which durable messages a sector has finished");
         return [];
       }
     }

@@ -19,23 +19,23 @@ import type { SharedConfigStore } from "./shared-config-store.ts";
 import { SplitBrainRepair } from "./split-brain-repair.ts";
 
 /** Polling interval and timeout for a sector that waits for replication, ms. */
-const LOOK_MS = 10;
-const PATIENCE_MS = 10_000;
+const POLL_MS = 10;
+const TIMEOUT_MS = 10_000;
 
-export interface OwnJournalPorts {
+export interface LocalJournalPorts {
   readonly bus: NodeBus;
-  readonly side: NodeEndpoint;
+  readonly endpoint: NodeEndpoint;
   readonly leases: SectorLeases;
-  readonly orders: SharedConfigStore;
+  readonly config: SharedConfigStore;
   readonly tail: JournalTail;
-  readonly estates: OrphanedJournals;
+  readonly orphans: OrphanedJournals;
   readonly clock: Clock;
   readonly later: Scheduler;
   readonly log: Log;
   /** Called when a new log starts. Resolves when this node's remaining sectors refer to it. */
   readonly renamed: () => Promise<void>;
   /** Called when the repair of a lost sector has finished. */
-  readonly madeGood: (post: number) => void;
+  readonly onRepaired: (sector: number) => void;
 }
 
 /**
@@ -45,8 +45,8 @@ export interface OwnJournalPorts {
 export class LocalJournal {
   readonly copy: JournalReplicator;
   readonly disk: DiskSectors;
-  readonly apart: SplitBrainRepair;
-  readonly #ports: OwnJournalPorts;
+  readonly splitBrain: SplitBrainRepair;
+  readonly #ports: LocalJournalPorts;
   readonly #register: JournalRegister;
   readonly #finished: LocalFinished;
   readonly #fenced: FencedTurns;
@@ -66,18 +66,18 @@ export class LocalJournal {
   #sealing = 0;
   #isClosed = false;
 
-  constructor(ports: OwnJournalPorts) {
+  constructor(ports: LocalJournalPorts) {
     this.#ports = ports;
-    const { side, tail, later, log } = ports;
-    this.disk = new DiskSectors(tail.files, topologySize(side.topology), later);
+    const { endpoint, tail, later, log } = ports;
+    this.disk = new DiskSectors(tail.files, topologySize(endpoint.topology), later);
     this.#hadAlone = tail.wasAlone ? this.#onDisk : [];
     this.#startedAt = tail.end;
     tail.retain(true);
-    this.apart = new SplitBrainRepair(ports);
-    this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.go() });
-    this.#fenced.lost(this.apart.posts);
-    side.isCopied = () => tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending;
-    this.#finished = new LocalFinished(tail, side, later, log);
+    this.splitBrain = new SplitBrainRepair(ports);
+    this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.replicate() });
+    this.#fenced.lost(this.splitBrain.sectors);
+    endpoint.isCopied = () => tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending;
+    this.#finished = new LocalFinished(tail, endpoint, later, log);
     this.#register = new JournalRegister({
       ...ports,
       owns: (name) => this.copy.owns(name),
@@ -102,35 +102,35 @@ export class LocalJournal {
 
   /** Sectors whose states are in the journal. */
   get #onDisk(): number[] {
-    return this.disk.all.filter(([, { left }]) => left === undefined).map(([post]) => post);
+    return this.disk.all.filter(([, { left }]) => left === undefined).map(([sector]) => sector);
   }
 
   /** Whether other nodes could recover everything that this node has acknowledged. */
   get isCopied(): boolean {
-    return this.copy.isInStep && !this.apart.isOpen;
+    return this.copy.isInStep && !this.splitBrain.isOpen;
   }
 
   /** See {@link LocalFinished.of}. */
-  finishedOf(post: number): Promise<MessageNames> {
-    return this.#finished.of(post);
+  finishedOf(sector: number): Promise<MessageNames> {
+    return this.#finished.of(sector);
   }
 
   /** Call at startup, before writing any sector record. */
-  cameBack(): void {
+  onRestart(): void {
     const { leases, tail } = this.#ports;
-    const overtaken = this.#onDisk.filter((post) => {
-      const states = leases.statesOf(post);
+    const overtaken = this.#onDisk.filter((sector) => {
+      const states = leases.statesOf(sector);
       if (typeof states === "string") return !this.copy.owns(states);
-      return states !== undefined && states > (this.disk.get(post)?.epoch ?? 0);
+      return states !== undefined && states > (this.disk.get(sector)?.epoch ?? 0);
     });
     this.#replaced = overtaken;
     this.#overtaken = tail.wasAlone ? overtaken : [];
   }
 
   /** The node was declared dead. Seals its log, and withholds durable sends until it knows what it still holds. */
-  async givenUp(): Promise<void> {
+  async onDeclaredDead(): Promise<void> {
     this.#sealing++;
-    this.#ports.side.withhold();
+    this.#ports.endpoint.withhold();
     try {
       await this.copy.seal();
     } finally {
@@ -139,38 +139,38 @@ export class LocalJournal {
   }
 
   /** Called several times per lease. `isSettled`: all lost sectors have stopped on this node. */
-  look(isSettled: boolean): void {
-    const { leases, clock, side, tail } = this.#ports;
+  poll(isSettled: boolean): void {
+    const { leases, clock, endpoint, tail } = this.#ports;
     tail.retain(!this.isCopied);
-    this.#fenced.look(isSettled);
+    this.#fenced.poll(isSettled);
     if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
-    if (!this.#register.has(this.copy.name)) void this.copy.go();
+    if (!this.#register.has(this.copy.name)) void this.copy.replicate();
     else if (this.copy.isInStep) {
       this.#hasPromised = true;
       this.#replaced = [];
-      if (side.gateway.durable?.isFailing !== true) this.#register.look();
-      if (isSettled) this.apart.look();
+      if (endpoint.gateway.durable?.isFailing !== true) this.#register.poll();
+      if (isSettled) this.splitBrain.poll();
     }
   }
 
   /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
-  lost(post: number, chunks: readonly StateChunk[]): void {
-    this.apart.lost(post, chunks);
-    this.#fenced.lost([post]);
+  lost(sector: number, chunks: readonly StateChunk[]): void {
+    this.splitBrain.lost(sector, chunks);
+    this.#fenced.lost([sector]);
   }
 
   /**
    * Call before a sector starts. Resolves when replication has caught up, after a timeout, or when the node no longer
    * `holds` the sector.
    */
-  async beforePromises(post: number, holds: () => boolean): Promise<void> {
+  async beforePromises(sector: number, holds: () => boolean): Promise<void> {
     const { tail, clock } = this.#ports;
-    const endMs = clock.nowMs() + PATIENCE_MS;
+    const endMs = clock.nowMs() + TIMEOUT_MS;
     const mustWait = (): boolean =>
       this.#fenced.isPending || (!this.copy.isInStep && clock.nowMs() < endMs);
     while (holds() && mustWait()) await this.#wait();
     if (!holds()) return;
-    this.#fenced.regained(post);
+    this.#fenced.regained(sector);
     // Record that only this disk has the sector's writes.
     if (!this.copy.isInStep) tail.copied(false);
     this.#hasPromised = true;
@@ -180,44 +180,44 @@ export class LocalJournal {
 
   /** Resolves when a lost node's open messages are in this journal and replicated, or with false on failure. */
   async #inherit(log: string): Promise<boolean> {
-    const { estates, side } = this.#ports;
-    const { estate, offsetMs } = await estates.open(log);
-    const isWritten = await side.inherit(estate.messages, offsetMs);
+    const { orphans, endpoint } = this.#ports;
+    const { orphan, offsetMs } = await orphans.open(log);
+    const isWritten = await endpoint.inherit(orphan.messages, offsetMs);
     while (isWritten && !this.copy.isInStep && !this.#isClosed) await this.#wait();
     return isWritten && !this.#isClosed;
   }
 
   /** The messages that were open when this journal's log was sealed belong to its successor node, if it has one. */
   async #onSealed(log: string): Promise<void> {
-    const { estates, side, tail } = this.#ports;
-    const { at = tail.begin, isGone, estate: copied } = await estates.open(log);
+    const { orphans, endpoint, tail } = this.#ports;
+    const { at = tail.begin, isGone, orphan: copied } = await orphans.open(log);
     this.#replaced = [];
     // The local journal still has what the server has deleted.
-    const estate = isGone ? new OrphanedJournal(tail.filesUpTo(at)) : copied;
+    const orphan = isGone ? new OrphanedJournal(tail.filesUpTo(at)) : copied;
     // No record has named this log, so others continue from the one before it.
     if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
     const { wasEntered } = this.copy;
     const inherited = (): readonly LeftMessage[] =>
-      wasEntered && this.#register.isInherited(log) ? estate.messages : [];
-    const mayHavePromised = this.#hasPromised || tail.wasAlone || this.apart.isOpen;
+      wasEntered && this.#register.isInherited(log) ? orphan.messages : [];
+    const mayHavePromised = this.#hasPromised || tail.wasAlone || this.splitBrain.isOpen;
     // The writer waits for the copy after each batch, so a copy that lacks several was cut short by the server.
     const isCutShort =
       !mayHavePromised &&
       !isGone &&
-      new OrphanedJournal(tail.filesUpTo(this.#startedAt)).nextBatch > estate.nextBatch + 1;
+      new OrphanedJournal(tail.filesUpTo(this.#startedAt)).nextBatch > orphan.nextBatch + 1;
     if (isCutShort) this.#hadAlone = this.#onDisk;
     if (mayHavePromised || isCutShort) {
-      const arrivalsAreResent = tail.copiedUpTo !== undefined && !isBefore(at, tail.copiedUpTo);
-      this.#lastFence = [{ before: estate, arrivalsAreResent, inherited }, at];
+      const inboundIsResent = tail.copiedUpTo !== undefined && !isBefore(at, tail.copiedUpTo);
+      this.#lastFence = [{ before: orphan, inboundIsResent, inherited }, at];
       this.#part(...this.#lastFence);
-      side.disown(inherited());
+      endpoint.disown(inherited());
       return;
     }
     // The last writes were never acknowledged, and the turns that sent them are repeated.
     const unpromised = new OrphanedJournal(tail.files).messages.filter(
-      ({ origin, sequence }) => !estate.isOpen(origin as number, sequence),
+      ({ origin, sequence }) => !orphan.isOpen(origin as number, sequence),
     );
-    side.disown([...inherited(), ...unpromised]);
+    endpoint.disown([...inherited(), ...unpromised]);
   }
 
   /** The server has lost the log, and any seal on it. `at` is the position that it had reached, if known. */
@@ -230,7 +230,7 @@ export class LocalJournal {
     const place = at ?? tail.copiedUpTo ?? tail.begin;
     const before = new OrphanedJournal(tail.filesUpTo(place));
     // The senders may not consider this node dead, and may be waiting for its acknowledgements.
-    this.#part({ before, arrivalsAreResent: false, inherited: () => [] }, place);
+    this.#part({ before, inboundIsResent: false, inherited: () => [] }, place);
   }
 
   /**
@@ -238,14 +238,14 @@ export class LocalJournal {
    * or those turns were repeated.
    */
   #discardUnconfirmed(): void {
-    const { side, tail } = this.#ports;
+    const { endpoint, tail } = this.#ports;
     if (this.#replaced.length === 0) return;
-    const isLost = lostAgents(side, new Set(this.#replaced));
+    const isLost = lostAgents(endpoint, new Set(this.#replaced));
     const { segment, offset } = this.#startedAt;
     // Without its last byte the last batch is torn, and left out.
     const confirmed = new OrphanedJournal(tail.filesUpTo({ segment, offset: offset - 1 }));
     const open = confirmed.openSince(tail.files);
-    side.discard(open.filter((message) => isSentAgain(message, isLost, false)));
+    endpoint.discard(open.filter((message) => isSentAgain(message, isLost, false)));
     this.#replaced = [];
   }
 
@@ -254,10 +254,10 @@ export class LocalJournal {
     const { tail, log } = this.#ports;
     tail.retain(true);
     if (tail.begin.segment > at.segment + 1)
-      log.error({}, "the journal was compacted while cut off: lost sectors may miss messages");
-    const posts = [...new Set([...this.#hadAlone, ...this.#onDisk])];
-    this.apart.begin(fence.before, { at, posts }, fence.arrivalsAreResent);
-    this.apart.had(this.#hadAlone);
+      log.error({}, "the journal was compacted while disconnected: lost sectors may miss messages");
+    const sectors = [...new Set([...this.#hadAlone, ...this.#onDisk])];
+    this.splitBrain.begin(fence.before, { at, posts: sectors }, fence.inboundIsResent);
+    this.splitBrain.had(this.#hadAlone);
     this.#fenced.lost(this.#hadAlone);
     this.#fenced.begin(fence);
     this.#hadAlone = [];
@@ -266,14 +266,14 @@ export class LocalJournal {
 
   /** Deletes the log if this node holds no sectors and no messages for other nodes. */
   async close(): Promise<void> {
-    const { leases, side } = this.#ports;
+    const { leases, endpoint } = this.#ports;
     this.#isClosed = true;
-    const isOver = leases.held === 0 && side.held === 0;
+    const isOver = leases.held === 0 && endpoint.held === 0;
     if (isOver) await this.#register.leave(this.copy.name).catch(() => {});
     await this.copy.close(isOver);
   }
 
   #wait(): Promise<void> {
-    return new Promise((resolve) => this.#ports.later(LOOK_MS, () => resolve()));
+    return new Promise((resolve) => this.#ports.later(POLL_MS, () => resolve()));
   }
 }

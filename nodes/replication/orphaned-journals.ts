@@ -7,7 +7,7 @@ import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
 import { OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
-import { behind, encodeWord, type LogWord, wordOf } from "./journal-replicator.ts";
+import { behind, decodeRecord, encodeRecord, type LogRecord } from "./journal-replicator.ts";
 
 /** How long a log that was read stays cached for other sectors of the same node, ms. */
 const KEPT_MS = 10_000;
@@ -17,7 +17,7 @@ const LEFT_MS = 600_000;
 
 /** An orphaned journal, which is no longer written. */
 export interface OpenedOrphan {
-  readonly estate: OrphanedJournal;
+  readonly orphan: OrphanedJournal;
   /** The writer's clock minus the clock of the node that sealed the log, ms. */
   readonly offsetMs: number;
   /** The journal's end position; undefined if it was always empty. */
@@ -30,7 +30,7 @@ export interface OpenedOrphan {
 interface Foreseen {
   readonly entries: readonly LogEntry[];
   /** The parsed journal. Valid if no entries follow, as is the case when the node is dead. */
-  readonly estate?: OrphanedJournal;
+  readonly orphan?: OrphanedJournal;
 }
 
 interface OrphanedJournalsPorts {
@@ -45,7 +45,7 @@ interface OrphanedJournalsPorts {
 export class OrphanedJournals {
   readonly #ports: OrphanedJournalsPorts;
   readonly #codec = new PayloadCodec();
-  readonly #callOff = new Set<() => void>();
+  readonly #cancel = new Set<() => void>();
   #isClosed = false;
   readonly #opened = new Map<string, Promise<OpenedOrphan>>();
   /** Prefetched logs, by name. */
@@ -59,11 +59,11 @@ export class OrphanedJournals {
   open(log: string): Promise<OpenedOrphan> {
     const opened = this.#opened.get(log);
     if (opened !== undefined) return opened;
-    const estate = this.#read(log);
-    this.#opened.set(log, estate);
+    const orphan = this.#read(log);
+    this.#opened.set(log, orphan);
     const forget = (): unknown => this.#opened.delete(log);
-    estate.then(() => this.#later(KEPT_MS, forget), forget);
-    return estate;
+    orphan.then(() => this.#later(KEPT_MS, forget), forget);
+    return orphan;
   }
 
   /** Prefetches the log of a node that may be lost, so that a takeover only has to read the remainder. */
@@ -80,12 +80,12 @@ export class OrphanedJournals {
     const entries = await this.#ports.bus.entries(log);
     const parts: JournalPart[] = [];
     for (const entry of entries) {
-      const word = this.#wordOf(entry);
-      if (word.kind === "seal") break;
-      parts.push(word.part);
+      const record = this.#decodeRecord(entry);
+      if (record.kind === "seal") break;
+      parts.push(record.part);
     }
-    const estate = new OrphanedJournal(filesOf(parts));
-    return { entries: entries.slice(0, parts.length), estate };
+    const orphan = new OrphanedJournal(filesOf(parts));
+    return { entries: entries.slice(0, parts.length), orphan };
   }
 
   /** Clears the caches after the server has lost its logs, because a log name may now mean different contents. */
@@ -96,20 +96,20 @@ export class OrphanedJournals {
 
   close(): void {
     this.#isClosed = true;
-    for (const callOff of this.#callOff) callOff();
+    for (const cancel of this.#cancel) cancel();
   }
 
   /** Schedules nothing after close, because a timer would keep the process alive. */
   #later(ms: number, act: () => void): void {
     if (this.#isClosed) return;
-    const callOff = this.#ports.later(ms, () => {
-      this.#callOff.delete(callOff);
+    const cancel = this.#ports.later(ms, () => {
+      this.#cancel.delete(cancel);
       act();
     });
-    this.#callOff.add(callOff);
+    this.#cancel.add(cancel);
   }
 
-  #forgetLater(log: string, seal: LogWord): void {
+  #forgetLater(log: string, seal: LogRecord): void {
     this.#later(LEFT_MS, () => {
       if (this.#ports.isOwed(log)) this.#forgetLater(log, seal);
       else this.#forget(log, seal).catch(() => {});
@@ -120,36 +120,36 @@ export class OrphanedJournals {
     const { bus, clock } = this.#ports;
     // Seal unconditionally: checking for an existing seal would take as long as reading the log.
     const seal = { kind: "seal", madeMs: clock.nowMs() } as const;
-    const sealed = await bus.append(log, encodeWord(this.#codec, seal), undefined);
-    if (!sealed.ok) throw new Error(`log ${log} is not sealed: ${sealed.why}`);
+    const sealed = await bus.append(log, encodeRecord(this.#codec, seal), undefined);
+    if (!sealed.ok) throw new Error(`could not seal log ${log}: ${sealed.why}`);
     const parts: JournalPart[] = [];
     let aheadMs = 0;
     let lastNumber: number | undefined;
     const foreseen = await this.#foreseen.get(log);
     for (const entry of await this.#entries(log, foreseen?.entries ?? [])) {
-      const word = this.#wordOf(entry);
-      const sinceMs = word.madeMs - entry.writtenMs;
-      if (word.kind === "seal") {
+      const record = this.#decodeRecord(entry);
+      const sinceMs = record.madeMs - entry.writtenMs;
+      if (record.kind === "seal") {
         // If several nodes sealed the log, the first seal counts.
         const last = parts.at(-1);
-        const at = last === undefined ? word.at : behind(last);
-        this.#forgetLater(log, { ...word, at });
+        const at = last === undefined ? record.at : behind(last);
+        this.#forgetLater(log, { ...record, at });
         const isForeseen = lastNumber === foreseen?.entries.at(-1)?.number;
-        const estate = (isForeseen && foreseen?.estate) || new OrphanedJournal(filesOf(parts));
-        if (last === undefined) return { estate, offsetMs: 0, at, isGone: true };
-        return { estate, offsetMs: aheadMs - sinceMs, at, isGone: false };
+        const orphan = (isForeseen && foreseen?.orphan) || new OrphanedJournal(filesOf(parts));
+        if (last === undefined) return { orphan, offsetMs: 0, at, isGone: true };
+        return { orphan, offsetMs: aheadMs - sinceMs, at, isGone: false };
       }
       aheadMs = sinceMs;
       lastNumber = entry.number;
-      parts.push(word.part);
+      parts.push(record.part);
     }
-    throw new Error(`log ${log} has lost its end`);
+    throw new Error(`log ${log} has lost its last entries`);
   }
 
   /** Deletes a log except for a seal, which tells its owner that the log has ended, and where. */
-  async #forget(log: string, seal: LogWord): Promise<void> {
+  async #forget(log: string, seal: LogRecord): Promise<void> {
     const { bus } = this.#ports;
-    const kept = await bus.append(log, encodeWord(this.#codec, seal), undefined);
+    const kept = await bus.append(log, encodeRecord(this.#codec, seal), undefined);
     if (kept.ok) await bus.forget(log, kept.revision);
   }
 
@@ -159,8 +159,8 @@ export class OrphanedJournals {
     return [...known.slice(0, -1), ...rest];
   }
 
-  #wordOf(entry: LogEntry): LogWord {
-    return wordOf(this.#codec, entry);
+  #decodeRecord(entry: LogEntry): LogRecord {
+    return decodeRecord(this.#codec, entry);
   }
 }
 

@@ -7,17 +7,17 @@ import { MARGIN } from "../leases/lease-records.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
 import type { StartPorts } from "./cut-start.ts";
 import type { DiskSectors } from "./disk-sectors.ts";
-import { type HandoffState, isEmpty, type Parcel } from "./handoff-state.ts";
+import { type Handoff, type HandoffState, isEmpty } from "./handoff-state.ts";
 
 /** Polling interval for a record, ms. */
-const LOOK_MS = 10;
+const POLL_MS = 10;
 /** Timeout for writing one record, ms. */
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 interface SectorReturnPorts extends Pick<StartPorts, "leases" | "clock" | "wait" | "write"> {
   readonly disk: DiskSectors;
   readonly tail: JournalTail;
-  readonly parcel: HandoffState;
+  readonly handoff: HandoffState;
   readonly topology: Topology;
   readonly log: Log;
 }
@@ -30,75 +30,75 @@ interface SectorReturnPorts extends Pick<StartPorts, "leases" | "clock" | "wait"
 export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlySet<number>> {
   const { disk, leases, topology, clock, wait, log } = ports;
   if (disk.all.length === 0) return new Set();
-  const posts = Array.from({ length: topology.sectors }, (_, post) => post);
-  const isComplete = (): boolean => posts.every((post) => leases.isKnown(post));
+  const sectors = Array.from({ length: topology.sectors }, (_, sector) => sector);
+  const isComplete = (): boolean => sectors.every((sector) => leases.isKnown(sector));
   const endMs = clock.nowMs() + leases.longestMs * MARGIN;
   // A node that runs a sector rewrites its record at once.
-  while (!isComplete() && clock.nowMs() < endMs) await wait(LOOK_MS);
-  let estate: OrphanedJournal | undefined;
-  for (const [post, { epoch, left }] of disk.all) {
-    if (!(await isLost(post, epoch, ports))) continue;
-    estate ??= new OrphanedJournal(ports.tail.files);
-    const goods = left ?? parcelOf(estate, topology, post);
+  while (!isComplete() && clock.nowMs() < endMs) await wait(POLL_MS);
+  let orphan: OrphanedJournal | undefined;
+  for (const [sector, { epoch, left }] of disk.all) {
+    if (!(await isLost(sector, epoch, ports))) continue;
+    orphan ??= new OrphanedJournal(ports.tail.files);
+    const goods = left ?? handoffOf(orphan, topology, sector);
     log.warn(
-      { sector: post + 1 },
-      "the server has lost its states: they come from this node's disk",
+      { sector: sector + 1 },
+      "the server lost a sector's states: restoring them from this node's disk",
     );
-    await layOut(post, epoch, goods, ports);
+    await initialize(sector, epoch, goods, ports);
   }
-  return new Set(posts.filter((post) => !leases.isKnown(post)));
+  return new Set(sectors.filter((sector) => !leases.isKnown(sector)));
 }
 
 /** Whether the server lacks states as recent as `epoch`. */
 async function isLost(
-  post: number,
+  sector: number,
   epoch: number,
-  { leases, parcel }: SectorReturnPorts,
+  { leases, handoff }: SectorReturnPorts,
 ): Promise<boolean> {
-  if (isOlder(post, epoch, leases)) return true;
-  // The sector's current holder may be waiting for this parcel.
-  return leases.statesOf(post) === epoch && !(await parcel.has(post, epoch));
+  if (isOlder(sector, epoch, leases)) return true;
+  // The sector's current holder may be waiting for this handoff.
+  return leases.statesOf(sector) === epoch && !(await handoff.has(sector, epoch));
 }
 
 /** Whether the sector's record is missing, or predates `epoch` and has no holder. */
-function isOlder(post: number, epoch: number, leases: SectorLeases): boolean {
-  if (!leases.isKnown(post)) return true;
-  const states = leases.statesOf(post);
-  return typeof states === "number" && states < epoch && leases.hostOf(post) === undefined;
+function isOlder(sector: number, epoch: number, leases: SectorLeases): boolean {
+  if (!leases.isKnown(sector)) return true;
+  const states = leases.statesOf(sector);
+  return typeof states === "number" && states < epoch && leases.hostOf(sector) === undefined;
 }
 
-async function layOut(
-  post: number,
+async function initialize(
+  sector: number,
   epoch: number,
-  goods: Parcel,
-  { parcel, leases, clock, wait, write }: SectorReturnPorts,
+  goods: Handoff,
+  { handoff, leases, clock, wait, write }: SectorReturnPorts,
 ): Promise<void> {
   const hasAny = !isEmpty(goods);
-  if (hasAny) await parcel.leave(post, epoch, goods);
-  const endMs = clock.nowMs() + PATIENCE_MS;
-  while (isOlder(post, epoch, leases) && clock.nowMs() < endMs) {
-    const record = leases.layOut(post, hasAny ? epoch : undefined);
+  if (hasAny) await handoff.leave(sector, epoch, goods);
+  const endMs = clock.nowMs() + TIMEOUT_MS;
+  while (isOlder(sector, epoch, leases) && clock.nowMs() < endMs) {
+    const record = leases.initialize(sector, hasAny ? epoch : undefined);
     if (record !== undefined) write(record);
-    await wait(LOOK_MS);
+    await wait(POLL_MS);
   }
 }
 
-/** Builds a sector's handoff parcel from a journal. */
-export function parcelOf(estate: OrphanedJournal, topology: Topology, post: number): Parcel {
-  const from = post * topology.agentsPerSector;
-  const finished = estate.finishedOf(from, from + topology.agentsPerSector);
-  return { chunks: statesOf(estate, topology, post), finished };
+/** Builds a sector's handoff from a journal. */
+export function handoffOf(orphan: OrphanedJournal, topology: Topology, sector: number): Handoff {
+  const from = sector * topology.agentsPerSector;
+  const finished = orphan.finishedOf(from, from + topology.agentsPerSector);
+  return { chunks: statesOf(orphan, topology, sector), finished };
 }
 
 /** The states of a sector's agents in a journal, in chunks that each fit into one message. */
 export function statesOf(
-  estate: OrphanedJournal,
+  orphan: OrphanedJournal,
   { clustersPerSector, agentsPerCluster }: Topology,
-  post: number,
+  sector: number,
 ): StateChunk[] {
   return Array.from({ length: clustersPerSector }, (_, i) => {
-    const from = (post * clustersPerSector + i) * agentsPerCluster;
+    const from = (sector * clustersPerSector + i) * agentsPerCluster;
     const to = from + agentsPerCluster;
-    return { from, to, states: estate.statesOf(from, to) };
+    return { from, to, states: orphan.statesOf(from, to) };
   });
 }

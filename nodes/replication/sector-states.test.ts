@@ -10,10 +10,10 @@ test("a node that stops without a server goes on with no sector that it was abou
   const leases = { incarnation: "a1", held: 1, holds: () => true, statesOf: () => 7 };
   const states = new SectorStates({
     bus: {} as NodeBus,
-    side: { flushed: async () => {} } as NodeEndpoint,
+    endpoint: { flushed: async () => {} } as NodeEndpoint,
     // Where the states are cannot be written.
     leases: { ...leases, moveStates: () => undefined } as unknown as SectorLeases,
-    orders: {} as SharedConfigStore,
+    config: {} as SharedConfigStore,
     patienceMs: 1_000,
     cut: undefined,
     tail: undefined,
@@ -38,9 +38,9 @@ test("the log of a silent node is read ahead, but not by one that does not hear 
     const leases = { name: "a", nodes, statesOf: () => "of-b", hostOf: () => ({ node: "b" }) };
     new SectorStates({
       bus: { entries } as unknown as NodeBus,
-      side: { topology: { sectors: 2 } } as NodeEndpoint,
+      endpoint: { topology: { sectors: 2 } } as NodeEndpoint,
       leases: leases as unknown as SectorLeases,
-      orders: {} as SharedConfigStore,
+      config: {} as SharedConfigStore,
       patienceMs: 1_000,
       cut: undefined,
       tail: undefined,
@@ -48,7 +48,7 @@ test("the log of a silent node is read ahead, but not by one that does not hear 
       clock: { nowMs: () => 1_800 },
       later: () => () => {},
       log: { debug() {}, info() {}, warn() {}, error() {} },
-    }).look();
+    }).poll();
     return logs;
   };
   expect([read(1_500), read(0)]).toEqual([["of-b"], []]);

@@ -7,7 +7,12 @@ import type { Scheduler } from "../../platform/scheduler.ts";
 import { type DurablePast, NO_PAST } from "../gateway/inbound-durable.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { SectorStart, StateChunk } from "../gateway/sector-migration.ts";
-import { cutWord, isCutWord, type LeaseWrite, type PostRecord } from "../leases/lease-records.ts";
+import {
+  cutMarker,
+  isCutMarker,
+  type LeaseRecord,
+  type LeaseWrite,
+} from "../leases/lease-records.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
 import type { NodeBus } from "../transport/node-bus.ts";
 import type { CutStart } from "./cut-start.ts";
@@ -16,27 +21,27 @@ import { HandoffState, isEmpty, StatesMissingError } from "./handoff-state.ts";
 import type { JournalReplicator } from "./journal-replicator.ts";
 import { LocalJournal } from "./local-journal.ts";
 import { OrphanedJournals } from "./orphaned-journals.ts";
-import { parcelOf, returnSectors } from "./sector-return.ts";
+import { handoffOf, returnSectors } from "./sector-return.ts";
 import type { SharedConfigStore } from "./shared-config-store.ts";
 
 /** Polling interval for a record change, and retry delay for reading or storing states, ms. */
-const LOOK_MS = 10;
+const POLL_MS = 10;
 const AGAIN_MS = 250;
-/** No lease has this epoch, so nobody continues from a parcel that is left under it. */
+/** No lease has this epoch, so nobody continues from a handoff that is left under it. */
 const TRIAL_EPOCH = 0;
 /** How long a sector waits for states that the server does not have, ms. */
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /** A node that is silent for this fraction of its lease may be lost. */
 const SILENT = 0.75;
 
-const ANEW = "the agents of a sector begin anew";
+const STATE_LOST = "a sector's agents start without state";
 
 export interface SectorStatesPorts {
   readonly bus: NodeBus;
-  readonly side: NodeEndpoint;
+  readonly endpoint: NodeEndpoint;
   readonly leases: SectorLeases;
-  readonly orders: SharedConfigStore;
+  readonly config: SharedConfigStore;
   /** How long a node that starts waits for the others, ms. */
   readonly patienceMs: number;
   /** This node's journal; undefined without a data directory. */
@@ -56,14 +61,14 @@ interface Found {
 }
 
 /**
- * Locates and fetches sector states: from the log of a lost holder, or from the parcel of one that released the sector.
+ * Locates and fetches sector states: from the log of a lost holder, or from the handoff of one that released the sector.
  * The sector's record says which. It is updated before the agents start, so that if two nodes both think they hold the
  * sector, only one continues.
  */
 export class SectorStates {
   readonly #ports: SectorStatesPorts;
-  readonly #parcel: HandoffState;
-  readonly #estates: OrphanedJournals;
+  readonly #handoff: HandoffState;
+  readonly #orphans: OrphanedJournals;
   /** Undefined without a data directory. */
   readonly journal: LocalJournal | undefined;
   /** By sector: states that this node has released and no node has started from yet. */
@@ -80,18 +85,18 @@ export class SectorStates {
 
   constructor(ports: SectorStatesPorts) {
     this.#ports = ports;
-    const { bus, tail, orders } = ports;
-    const isOwed = (log: string): boolean => orders.orders.journals?.[log] !== undefined;
-    this.#parcel = new HandoffState(bus, PayloadCodec.forwarding());
-    this.#estates = new OrphanedJournals({ ...ports, isOwed });
+    const { bus, tail, config } = ports;
+    const isOwed = (log: string): boolean => config.current.journals?.[log] !== undefined;
+    this.#handoff = new HandoffState(bus, PayloadCodec.forwarding());
+    this.#orphans = new OrphanedJournals({ ...ports, isOwed });
     this.journal =
       tail &&
       new LocalJournal({
         ...ports,
         tail,
-        estates: this.#estates,
+        orphans: this.#orphans,
         renamed: () => this.#renameAll(),
-        madeGood: (post) => this.elsewhere(post),
+        onRepaired: (sector) => this.onRemote(sector),
       });
   }
 
@@ -105,16 +110,16 @@ export class SectorStates {
 
   /** Restores from this node's disk what the server has lost. Call before claiming any sector. */
   async giveBack(): Promise<void> {
-    const { side, tail, leases, cut, clock, patienceMs } = this.#ports;
+    const { endpoint, tail, leases, cut, clock, patienceMs } = this.#ports;
     this.#patientMs = clock.nowMs() + patienceMs;
     if (this.#disk === undefined || tail === undefined || cut !== undefined) return;
-    this.journal?.cameBack();
+    this.journal?.onRestart();
     this.#unknown = await returnSectors({
       ...this.#ports,
       tail,
       disk: this.#disk,
-      parcel: this.#parcel,
-      topology: side.topology,
+      handoff: this.#handoff,
+      topology: endpoint.topology,
       wait: (ms) => this.#wait(ms),
     });
     leases.isReturning = this.#unknown.size > 0;
@@ -122,15 +127,15 @@ export class SectorStates {
 
   /** The server has lost all its data, or its last writes. */
   onBucket(): void {
-    this.#estates.forgetAll();
+    this.#orphans.forgetAll();
     this.#copy?.doubt();
     this.#leaveAgain();
   }
 
-  /** The next holder of a sector that this node gave up may be waiting for a parcel that the server has lost. */
+  /** The next holder of a sector that this node gave up may be waiting for a handoff that the server has lost. */
   #leaveAgain(): void {
-    for (const [post, { epoch, left }] of this.#left)
-      if (left !== undefined && !isEmpty(left)) void this.#parcel.leave(post, epoch, left);
+    for (const [sector, { epoch, left }] of this.#left)
+      if (left !== undefined && !isEmpty(left)) void this.#handoff.leave(sector, epoch, left);
   }
 
   /** The connection to the server was restored or lost. */
@@ -142,39 +147,40 @@ export class SectorStates {
   }
 
   /**
-   * The states that a sector's agents start with: `own` if this node's journal has them, `cut` if the cut does. Empty
+   * The states that a sector's agents start with: `local` if this node's journal has them, `cut` if the cut does. Empty
    * if they stay missing or corrupt past the timeout. Waits indefinitely for a failing server.
    */
-  async fetch(post: number, holds: () => boolean): Promise<Found> {
+  async fetch(sector: number, holds: () => boolean): Promise<Found> {
     const { leases, clock, log } = this.#ports;
     // The nodes that have the states may still be starting.
-    let endMs = Math.max(clock.nowMs() + PATIENCE_MS, this.#patientMs);
+    let endMs = Math.max(clock.nowMs() + TIMEOUT_MS, this.#patientMs);
     while (holds() && !this.#isClosed) {
-      const states = leases.statesOf(post);
+      const states = leases.statesOf(sector);
       try {
         if (states === undefined) {
-          if (this.#unknown.has(post))
-            log.warn({ sector: post + 1 }, `${ANEW}: no node has its states`);
+          if (this.#unknown.has(sector))
+            log.warn({ sector: sector + 1 }, `${STATE_LOST}: no node has its states`);
           return found([]);
         }
         if (typeof states === "number") {
-          const { chunks, finished } = await this.#parcel.fetch(post, states);
+          const { chunks, finished } = await this.#handoff.fetch(sector, states);
           return found(chunks, finished);
         }
-        if (states === this.#copy?.name) return found("own", await this.journal?.finishedOf(post));
-        if (this.#ports.cut !== undefined && states === cutWord(this.#ports.cut.name))
+        if (states === this.#copy?.name)
+          return found("own", await this.journal?.finishedOf(sector));
+        if (this.#ports.cut !== undefined && states === cutMarker(this.#ports.cut.name))
           return found("cut");
-        return await this.#inherit(post, states);
+        return await this.#inherit(sector, states);
       } catch (error) {
-        const said = { sector: post + 1, states, error: String(error) };
+        const fields = { sector: sector + 1, states, error: String(error) };
         const isGone = error instanceof StatesMissingError || error instanceof JournalCorruptError;
         if (!isGone || !this.#ports.bus.connected)
-          endMs = Math.max(endMs, clock.nowMs() + PATIENCE_MS);
+          endMs = Math.max(endMs, clock.nowMs() + TIMEOUT_MS);
         if (clock.nowMs() > endMs) {
-          log.error(said, `${ANEW}: its states cannot be had`);
+          log.error(fields, `${STATE_LOST}: its states could not be fetched`);
           return found([]);
         }
-        log.warn(said, "states cannot be had yet");
+        log.warn(fields, "could not fetch a sector's states yet");
         await this.#wait(AGAIN_MS);
       }
     }
@@ -182,9 +188,9 @@ export class SectorStates {
   }
 
   /** Called several times per lease. */
-  look(): void {
+  poll(): void {
     this.#foresee();
-    this.journal?.look(this.outdated.size === 0);
+    this.journal?.poll(this.outdated.size === 0);
   }
 
   /** Prefetches the logs of nodes that may be lost. */
@@ -195,153 +201,166 @@ export class SectorStates {
       return name !== leases.name && changedMs < nowMs - leaseMs * SILENT;
     });
     // A node that misses its own renewals knows nothing about the others, and should spend its time on its lease.
-    const isHeard = leases.nodes.some(({ name, changedMs, leaseMs }) => {
+    const isResponsive = leases.nodes.some(({ name, changedMs, leaseMs }) => {
       return name === leases.name && changedMs > nowMs - leaseMs / 2;
     });
-    if (silent.length === 0 || !isHeard) return;
-    for (let post = 0; post < this.#ports.side.topology.sectors; post++) {
-      const states = leases.statesOf(post);
-      const host = leases.hostOf(post)?.node;
+    if (silent.length === 0 || !isResponsive) return;
+    for (let sector = 0; sector < this.#ports.endpoint.topology.sectors; sector++) {
+      const states = leases.statesOf(sector);
+      const host = leases.hostOf(sector)?.node;
       if (
         typeof states === "string" &&
-        !isCutWord(states) &&
+        !isCutMarker(states) &&
         silent.some((one) => one.name === host)
       )
-        this.#estates.foresee(states);
+        this.#orphans.foresee(states);
     }
   }
 
   /** Reads a sector from the log of a lost node. */
-  async #inherit(post: number, log: string): Promise<Found> {
-    const { side } = this.#ports;
-    const { estate, offsetMs } = await this.#estates.open(log);
+  async #inherit(sector: number, log: string): Promise<Found> {
+    const { endpoint } = this.#ports;
+    const { orphan, offsetMs } = await this.#orphans.open(log);
     if (!this.#inherited.has(log)) {
       this.#inherited.add(log);
-      if (this.#copy?.owns(log) !== true) side.learnOperations(estate);
+      if (this.#copy?.owns(log) !== true) endpoint.learnOperations(orphan);
     }
-    const { topology } = side;
-    const { chunks, finished } = parcelOf(estate, topology, post);
-    const from = post * topology.agentsPerSector;
-    const open = estate.messagesFor(from, from + topology.agentsPerSector);
+    const { topology } = endpoint;
+    const { chunks, finished } = handoffOf(orphan, topology, sector);
+    const from = sector * topology.agentsPerSector;
+    const open = orphan.messagesFor(from, from + topology.agentsPerSector);
     return { states: chunks, past: { finished, open, offsetMs } };
   }
 
   /** Points the sector's record at this node's journal, once the states are in it. False if the sector was lost. */
-  async settle(post: number, holds: () => boolean): Promise<boolean> {
-    const { side, leases, log } = this.#ports;
-    await side.flushed().catch((error) => {
+  async settle(sector: number, holds: () => boolean): Promise<boolean> {
+    const { endpoint, leases, log } = this.#ports;
+    await endpoint.flushed().catch((error) => {
       // The sector starts anyway. If this node is lost too, its agents restart without state.
-      log.error({ sector: post + 1, error: String(error) }, "states are not in the journal");
+      log.error(
+        { sector: sector + 1, error: String(error) },
+        "could not journal a sector's states",
+      );
     });
-    await this.journal?.beforePromises(post, () => holds() && !this.#isClosed);
+    await this.journal?.beforePromises(sector, () => holds() && !this.#isClosed);
     if (!holds()) return false;
-    this.#left.delete(post);
-    await this.#noted(this.#disk?.set(post, { epoch: leases.epochOf(post) }));
-    return this.#say(post, () => this.#copy?.name, holds);
+    this.#left.delete(sector);
+    await this.#noted(this.#disk?.set(sector, { epoch: leases.epochOf(sector) }));
+    return this.#recordStates(sector, () => this.#copy?.name, holds);
   }
 
   /** Writes the location of a sector's states to its record. Resolves with false if `isWanted` turns false first. */
-  async #say(
-    post: number,
-    where: () => PostRecord["states"],
+  async #recordStates(
+    sector: number,
+    where: () => LeaseRecord["states"],
     isWanted: () => boolean,
   ): Promise<boolean> {
     const { leases, write } = this.#ports;
     while (isWanted() && !this.#isClosed) {
-      if (leases.statesOf(post) === where()) return true;
-      const change = leases.moveStates(post, where());
+      if (leases.statesOf(sector) === where()) return true;
+      const change = leases.moveStates(sector, where());
       if (change !== undefined) write(change);
-      await this.#wait(LOOK_MS);
+      await this.#wait(POLL_MS);
     }
     return false;
   }
 
   /** Points the records of this node's running sectors at the new log, before any write is acknowledged. */
   async #renameAll(): Promise<void> {
-    const { side, leases } = this.#ports;
-    const posts = Array.from({ length: side.topology.sectors }, (_, post) => post);
+    const { endpoint, leases } = this.#ports;
+    const sectors = Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector);
     // A sector that was lost and regained must start from the other node's states, not from those here.
-    const isOurs = (post: number): boolean =>
-      leases.holds(post) && side.isHere(post) && !this.outdated.has(post);
+    const isOurs = (sector: number): boolean =>
+      leases.holds(sector) && endpoint.isHere(sector) && !this.outdated.has(sector);
     const name = (): string | undefined => this.#copy?.name;
-    await Promise.all(posts.map((post) => this.#say(post, name, () => isOurs(post))));
+    await Promise.all(
+      sectors.map((sector) => this.#recordStates(sector, name, () => isOurs(sector))),
+    );
   }
 
   /** This node was declared dead, so its sectors do not continue from anything it writes from now on. */
-  async givenUp(): Promise<void> {
-    await this.journal?.givenUp();
-    for (const post of this.outdated) this.#ports.side.gateway.durable?.forget(post);
+  async onDeclaredDead(): Promise<void> {
+    await this.journal?.onDeclaredDead();
+    for (const sector of this.outdated) this.#ports.endpoint.gateway.durable?.forget(sector);
   }
 
   /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
-  reconcile(post: number, chunks: readonly StateChunk[]): void {
-    this.outdated.delete(post);
-    this.journal?.lost(post, chunks);
+  reconcile(sector: number, chunks: readonly StateChunk[]): void {
+    this.outdated.delete(sector);
+    this.journal?.lost(sector, chunks);
   }
 
   /**
    * Tests whether a running sector can be handed over, by storing its current states. Rejects if they cannot be read.
    */
-  async canLeave(post: number): Promise<boolean> {
-    const { side, leases, clock } = this.#ports;
-    const trial = { chunks: await side.currentStates(post), finished: [] };
+  async canLeave(sector: number): Promise<boolean> {
+    const { endpoint, leases, clock } = this.#ports;
+    const trial = { chunks: await endpoint.currentStates(sector), finished: [] };
     if (isEmpty(trial)) return true;
-    return clock.nowMs() < leases.validUntilMs && this.#parcel.leave(post, TRIAL_EPOCH, trial);
+    return clock.nowMs() < leases.validUntilMs && this.#handoff.leave(sector, TRIAL_EPOCH, trial);
   }
 
-  /** Stores the states of a released sector for its next holder. Resolves with the parcel's epoch, if there is one. */
+  /** Stores the states of a released sector for its next holder. Resolves with the handoff's epoch, if there is one. */
   async leave(
-    post: number,
+    sector: number,
     chunks: readonly StateChunk[],
     holds: () => boolean,
   ): Promise<number | undefined> {
     const { leases, clock } = this.#ports;
-    const epoch = leases.epochOf(post);
-    const left = { chunks, finished: (await this.journal?.finishedOf(post)) ?? [] };
+    const epoch = leases.epochOf(sector);
+    const left = { chunks, finished: (await this.journal?.finishedOf(sector)) ?? [] };
     // The sector stays with this node until the server has the states.
     while (!isEmpty(left)) {
       // Other nodes will use the journal instead.
       if (this.#isClosed || !holds()) return undefined;
-      // Without a valid lease this node could overwrite the current holder's parcel.
+      // Without a valid lease this node could overwrite the current holder's handoff.
       const isLeased = clock.nowMs() < leases.validUntilMs;
-      if (isLeased && (await this.#parcel.leave(post, epoch, left))) break;
+      if (isLeased && (await this.#handoff.leave(sector, epoch, left))) break;
       await this.#wait(AGAIN_MS);
     }
     const where = isEmpty(left) ? undefined : epoch;
     // Remember them first, in case the server loses them at once.
-    this.#left.set(post, { epoch, left });
+    this.#left.set(sector, { epoch, left });
     // Update the record before the journal records the agents' stop, or a node reading it would find no states.
-    if (await this.#say(post, () => where, holds)) this.#noted(this.#disk?.delete(post));
-    else this.#left.delete(post);
+    if (await this.#recordStates(sector, () => where, holds))
+      this.#noted(this.#disk?.delete(sector));
+    else this.#left.delete(sector);
     return where;
   }
 
   /** Another node holds the sector, or none does. Keeps the local copy until some node has continued from it. */
-  elsewhere(post: number): void {
+  onRemote(sector: number): void {
     const { leases } = this.#ports;
     // If this node stops before the repair is done, its disk must still show that it had the sector.
-    if (leases.holds(post) || this.outdated.has(post) || this.journal?.apart.owes(post) === true)
+    if (
+      leases.holds(sector) ||
+      this.outdated.has(sector) ||
+      this.journal?.splitBrain.owes(sector) === true
+    )
       return;
-    const { epoch } = this.#left.get(post) ?? this.#disk?.get(post) ?? {};
-    const states = leases.statesOf(post);
-    const isOwn = typeof states === "string" && this.#copy?.owns(states) === true;
-    const isOpen = states === undefined && leases.hostOf(post) === undefined;
-    if (states === epoch || isOwn || isOpen) return;
-    this.#left.delete(post);
-    this.#noted(this.#disk?.delete(post));
+    const { epoch } = this.#left.get(sector) ?? this.#disk?.get(sector) ?? {};
+    const states = leases.statesOf(sector);
+    const isLocal = typeof states === "string" && this.#copy?.owns(states) === true;
+    const isOpen = states === undefined && leases.hostOf(sector) === undefined;
+    if (states === epoch || isLocal || isOpen) return;
+    this.#left.delete(sector);
+    this.#noted(this.#disk?.delete(sector));
   }
 
   async #noted(saved: Promise<void> | undefined): Promise<void> {
     await saved?.catch((error) =>
-      this.#ports.log.error({ error: String(error) }, "it is not on disk which sectors are here"),
+      this.#ports.log.error(
+        { error: String(error) },
+        "could not record this node's sectors on disk",
+      ),
     );
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    this.#estates.close();
-    // Save parcels that no node has taken over, or the server would have the only copy.
-    for (const [post, sector] of this.#left) this.#noted(this.#disk?.set(post, sector));
+    this.#orphans.close();
+    // Save handoffs that no node has taken over, or the server would have the only copy.
+    for (const [sector, entry] of this.#left) this.#noted(this.#disk?.set(sector, entry));
     await this.#noted(this.#disk?.saved());
     await this.journal?.close();
   }

@@ -9,7 +9,7 @@ import { SharedConfigStore } from "./shared-config-store.ts";
 /** The one record of a server, and the books that watch it; what they are told waits for {@link tell}. */
 class Bucket {
   readonly books: SharedConfigStore[] = [];
-  #orders: SharedConfig | undefined;
+  #config: SharedConfig | undefined;
   #revision = 0;
   connected = true;
   /** So many writes get no answer, and only the last of them is kept. */
@@ -22,7 +22,7 @@ class Bucket {
         return { ok: false, why: "unknown" };
       }
       if (revision !== this.#revision) return { ok: false, why: "conflict" };
-      this.#orders = value as SharedConfig;
+      this.#config = value as SharedConfig;
       this.#revision++;
       if (this.electing === 1) {
         this.electing = 0;
@@ -34,12 +34,12 @@ class Bucket {
 
   tell(): void {
     for (const book of this.books)
-      if (this.#orders !== undefined) book.onEntry(this.#orders, this.#revision);
+      if (this.#config !== undefined) book.onEntry(this.#config, this.#revision);
   }
 
   /** The server comes back with nothing. */
   reset(): void {
-    this.#orders = undefined;
+    this.#config = undefined;
     this.#revision = 0;
     for (const book of this.books) book.onBucket();
   }
@@ -72,8 +72,8 @@ test("of two who change the orders at once one reads again, and both changes hol
     two.change(({ number }) => ({ frozen: number + 1 })),
   ]);
   bucket.tell();
-  expect(one.orders).toMatchObject({ number: 2, mode: "EMERGENCY", frozen: 2 });
-  expect(two.orders).toEqual(one.orders);
+  expect(one.current).toMatchObject({ number: 2, mode: "EMERGENCY", frozen: 2 });
+  expect(two.current).toEqual(one.current);
   expect(obeyed).toEqual([
     [1, 2],
     [1, 2],
@@ -88,16 +88,16 @@ test("what a server has lost is written again, and an older word does not count"
   await one.renew();
   const late = open();
   bucket.tell();
-  expect(late.orders).toMatchObject({ number: 2, mode: "EMERGENCY" });
-  one.onEntry({ ...one.orders, number: 1, mode: "FULL" }, 9);
-  expect(one.orders.mode).toBe("EMERGENCY");
+  expect(late.current).toMatchObject({ number: 2, mode: "EMERGENCY" });
+  one.onEntry({ ...one.current, number: 1, mode: "FULL" }, 9);
+  expect(one.current.mode).toBe("EMERGENCY");
 });
 
 test("while no server answers nothing is ordered, and whoever wanted it is told", async () => {
   const one = open();
   bucket.connected = false;
   await expect(one.change(() => ({ mode: "EMERGENCY" }))).rejects.toThrow(/no NATS server answers/);
-  expect([one.orders.mode, obeyed]).toEqual(["FULL", [[]]]);
+  expect([one.current.mode, obeyed]).toEqual(["FULL", [[]]]);
 });
 
 test("a mesh that begins waits for servers that are electing, and its orders are written once", async () => {
@@ -105,5 +105,5 @@ test("a mesh that begins waits for servers that are electing, and its orders are
   bucket.electing = 3;
   const size = shapeOf(createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }));
   await one.begin((said) => (said.size ? undefined : { size }));
-  expect(one.orders).toMatchObject({ number: 1, size });
+  expect(one.current).toMatchObject({ number: 1, size });
 });

@@ -1,6 +1,6 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import { NO_ORDERS, type SharedConfig } from "../../api/mesh/node-api.ts";
-import { type LeaseWritten, ORDERS } from "../leases/lease-records.ts";
+import { INITIAL_CONFIG, type SharedConfig } from "../../api/mesh/node-api.ts";
+import { CONFIG_KEY, type LeaseWritten } from "../leases/lease-records.ts";
 import type { NodeBus } from "../transport/node-bus.ts";
 
 /** Maximum attempts when other nodes keep winning the compare-and-set. */
@@ -11,7 +11,7 @@ const AGAIN_MS = 25;
 const START_TRIES = 30;
 const START_AGAIN_MS = 1_000;
 
-type Change = (orders: SharedConfig) => Partial<SharedConfig> | undefined;
+type Change = (config: SharedConfig) => Partial<SharedConfig> | undefined;
 
 /**
  * The shared configuration: one record in the lease bucket that every node applies. Changes use compare-and-set, and
@@ -20,8 +20,8 @@ type Change = (orders: SharedConfig) => Partial<SharedConfig> | undefined;
 export class SharedConfigStore {
   readonly #bus: NodeBus;
   readonly #wait: (ms: number) => Promise<void>;
-  readonly #obey: (orders: SharedConfig) => void;
-  #orders: SharedConfig = NO_ORDERS;
+  readonly #applyConfig: (config: SharedConfig) => void;
+  #config: SharedConfig = INITIAL_CONFIG;
   #revision = 0;
   #isLost = false;
   /** Number of buckets seen so far. */
@@ -30,15 +30,15 @@ export class SharedConfigStore {
   constructor(
     bus: NodeBus,
     wait: (ms: number) => Promise<void>,
-    obey: (orders: SharedConfig) => void,
+    applyConfig: (config: SharedConfig) => void,
   ) {
     this.#bus = bus;
     this.#wait = wait;
-    this.#obey = obey;
+    this.#applyConfig = applyConfig;
   }
 
-  get orders(): SharedConfig {
-    return this.#orders;
+  get current(): SharedConfig {
+    return this.#config;
   }
 
   /** Whether the bucket's record is missing or older than this node's. */
@@ -47,32 +47,32 @@ export class SharedConfigStore {
   }
 
   /** Handles the record as read from the bucket. */
-  onEntry(orders: SharedConfig, revision: number): void {
+  onEntry(config: SharedConfig, revision: number): void {
     if (revision <= this.#revision) return;
     this.#revision = revision;
     // The bucket has lost data, and this node's copy is newer.
-    this.#isLost = orders.number < this.#orders.number;
+    this.#isLost = config.number < this.#config.number;
     if (this.#isLost) return;
-    this.#orders = orders;
-    this.#obey(orders);
+    this.#config = config;
+    this.#applyConfig(config);
   }
 
   /** The record was deleted or overwritten with something else. */
   onForeign(revision: number): void {
     this.#revision = Math.max(this.#revision, revision);
-    this.#isLost = this.#orders.number > 0;
+    this.#isLost = this.#config.number > 0;
   }
 
   /** The bucket was replaced. */
   onBucket(): void {
     this.#buckets++;
     this.#revision = 0;
-    this.#isLost = this.#orders.number > 0;
+    this.#isLost = this.#config.number > 0;
   }
 
   /** Rewrites the record if the bucket has lost it. */
   async renew(): Promise<void> {
-    if (this.#isLost && this.#bus.connected) await this.#write(this.#orders);
+    if (this.#isLost && this.#bus.connected) await this.#write(this.#config);
   }
 
   /**
@@ -81,7 +81,7 @@ export class SharedConfigStore {
    */
   async change(change: Change): Promise<SharedConfig> {
     for (let tries = 0; tries < TRIES && this.#bus.connected; tries++) {
-      const before = this.#orders;
+      const before = this.#config;
       const changed = change(before);
       if (changed === undefined) return before;
       const next = { ...before, ...changed, number: before.number + 1 };
@@ -92,7 +92,7 @@ export class SharedConfigStore {
     }
     throw new MeshError(
       "MESH_NODES_APART",
-      "the other nodes cannot be told: no NATS server answers. Look at the status before you try again",
+      "cannot reach the other nodes: no NATS server answers. Check the status before you retry",
     );
   }
 
@@ -111,13 +111,13 @@ export class SharedConfigStore {
     }
   }
 
-  async #write(orders: SharedConfig): Promise<LeaseWritten> {
-    const write = { key: ORDERS, value: orders, revision: this.#revision };
+  async #write(config: SharedConfig): Promise<LeaseWritten> {
+    const write = { key: CONFIG_KEY, value: config, revision: this.#revision };
     const bucket = this.#buckets;
     const written = await this.#bus.write(write);
     // A revision from the old bucket would mask all writes to the new one.
     if (bucket !== this.#buckets) return { ok: false, why: "conflict" };
-    if (written.ok) this.onEntry(orders, written.revision);
+    if (written.ok) this.onEntry(config, written.revision);
     return written;
   }
 }

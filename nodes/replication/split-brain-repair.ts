@@ -17,27 +17,28 @@ const NAME = "apart";
 const TOGETHER_MS = 50;
 /** Polling interval and timeout for finding a sector's holder, ms. */
 const AGAIN_MS = 250;
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 /** Retry delay after a failed journal read or write, ms. */
 const RETRY_MS = 2_000;
 
 /** The journal position from which other nodes may have continued, and the sectors that this node had then. */
-interface Parting {
+interface SplitPoint {
   readonly at: JournalPlace;
+  /** The sectors. The key is stored on disk. */
   readonly posts: readonly number[];
 }
 
 /** The last local states of a sector that another node had already taken. */
-type LostSector = readonly [post: number, chunks: readonly StateChunk[], lostMs: number];
+type LostSector = readonly [sector: number, chunks: readonly StateChunk[], lostMs: number];
 
-export interface TimeApartPorts {
-  readonly side: NodeEndpoint;
+export interface SplitBrainRepairPorts {
+  readonly endpoint: NodeEndpoint;
   readonly tail: JournalTail;
   readonly clock: Clock;
   readonly later: Scheduler;
   readonly log: Log;
   /** Called after each repair attempt for a sector, which may now be complete. */
-  readonly madeGood: (post: number) => void;
+  readonly onRepaired: (sector: number) => void;
 }
 
 /**
@@ -46,26 +47,28 @@ export interface TimeApartPorts {
  * that a repeated turn or another node sends again are left out.
  */
 export class SplitBrainRepair {
-  readonly #ports: TimeApartPorts;
+  readonly #ports: SplitBrainRepairPorts;
   /** The journal at the point from which others may have continued; undefined if there is nothing to repair. */
   #before: OrphanedJournal | undefined;
   readonly #lost: LostSector[] = [];
   /** Every sector lost since then, including those already repaired. */
   readonly #everLost = new Set<number>();
-  /** See `Fence.arrivalsAreResent`; not known after a restart. */
-  #arrivalsAreResent = false;
+  /** See `Fence.inboundIsResent`; not known after a restart. */
+  #inboundIsResent = false;
   #againMs = 0;
   /** The sectors under repair. */
-  #atWork: readonly LostSector[] | undefined;
+  #underRepair: readonly LostSector[] | undefined;
 
   /** Resumes a repair that was unfinished when the node stopped. */
-  constructor(ports: TimeApartPorts) {
+  constructor(ports: SplitBrainRepairPorts) {
     this.#ports = ports;
     const { tail } = ports;
     if (!tail.files.list().includes(NAME)) return;
-    const { at, posts }: Parting = JSON.parse(new TextDecoder().decode(tail.files.read(NAME)));
+    const { at, posts: sectors }: SplitPoint = JSON.parse(
+      new TextDecoder().decode(tail.files.read(NAME)),
+    );
     this.#before = new OrphanedJournal(tail.filesUpTo(at));
-    this.had(posts);
+    this.had(sectors);
   }
 
   /** Whether this node's disk may hold work that no other node knows about. */
@@ -74,23 +77,25 @@ export class SplitBrainRepair {
   }
 
   /** Lost sectors that are not repaired yet. */
-  get posts(): number[] {
-    return [...this.#lost, ...(this.#atWork ?? [])].map(([post]) => post);
+  get sectors(): number[] {
+    return [...this.#lost, ...(this.#underRepair ?? [])].map(([sector]) => sector);
   }
 
   /** Whether a sector was lost and is not repaired yet. */
-  owes(post: number): boolean {
-    return this.posts.includes(post);
+  owes(sector: number): boolean {
+    return this.sectors.includes(sector);
   }
 
   /**
    * A log has ended at the end of `before`. Of several in a row the first counts, as no node continued from the rest.
    */
-  begin(before: OrphanedJournal, parting: Parting, arrivalsAreResent: boolean): void {
-    this.#arrivalsAreResent = arrivalsAreResent && (this.#arrivalsAreResent || !this.isOpen);
+  begin(before: OrphanedJournal, splitPoint: SplitPoint, inboundIsResent: boolean): void {
+    this.#inboundIsResent = inboundIsResent && (this.#inboundIsResent || !this.isOpen);
     if (this.isOpen) return;
     this.#before = before;
-    this.#note((files) => files.replace(NAME, new TextEncoder().encode(JSON.stringify(parting))));
+    this.#note((files) =>
+      files.replace(NAME, new TextEncoder().encode(JSON.stringify(splitPoint))),
+    );
   }
 
   /** Failure is only logged: a disk that rejects this also rejects journal writes, so nothing is acknowledged. */
@@ -99,66 +104,66 @@ export class SplitBrainRepair {
     try {
       change(tail.files);
     } catch (error) {
-      log.warn({ error: String(error) }, "it is not on disk what this node has to make good");
+      log.warn({ error: String(error) }, "could not record the pending split-brain repair on disk");
     }
   }
 
   /** Queues for repair the sectors that the node held when it stopped. */
-  had(posts: readonly number[]): void {
-    const { side, tail } = this.#ports;
-    if (posts.length === 0) return;
-    const estate = new OrphanedJournal(tail.files);
-    for (const post of posts) this.lost(post, statesOf(estate, side.topology, post));
+  had(sectors: readonly number[]): void {
+    const { endpoint, tail } = this.#ports;
+    if (sectors.length === 0) return;
+    const orphan = new OrphanedJournal(tail.files);
+    for (const sector of sectors) this.lost(sector, statesOf(orphan, endpoint.topology, sector));
   }
 
   /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
-  lost(post: number, chunks: readonly StateChunk[]): void {
-    this.#everLost.add(post);
-    if (!this.#lost.some(([other]) => other === post))
-      this.#lost.push([post, chunks, this.#ports.clock.nowMs()]);
+  lost(sector: number, chunks: readonly StateChunk[]): void {
+    this.#everLost.add(sector);
+    if (!this.#lost.some(([other]) => other === sector))
+      this.#lost.push([sector, chunks, this.#ports.clock.nowMs()]);
   }
 
   /** Call once the node knows which sectors it holds, and the lost ones have stopped. */
-  look(): void {
-    const { clock, later, log, madeGood } = this.#ports;
-    if (this.#atWork !== undefined || clock.nowMs() < this.#againMs) return;
+  poll(): void {
+    const { clock, later, log, onRepaired } = this.#ports;
+    if (this.#underRepair !== undefined || clock.nowMs() < this.#againMs) return;
     if (this.#lost.length === 0) {
       if (this.isOpen) this.#note((files) => files.remove(NAME));
       this.#before = undefined;
       this.#everLost.clear();
       return;
     }
-    this.#atWork = [];
+    this.#underRepair = [];
     later(TOGETHER_MS, async () => {
       const lost = this.#lost.splice(0);
-      this.#atWork = lost;
+      this.#underRepair = lost;
       try {
-        await this.#makeGood(lost);
+        await this.#repair(lost);
       } catch (error) {
-        log.error({ error: String(error) }, "what was done meanwhile is not made good yet");
+        log.error({ error: String(error) }, "split-brain repair failed and will be retried");
         this.#againMs = clock.nowMs() + RETRY_MS;
         this.#lost.push(...lost);
       }
-      this.#atWork = undefined;
-      for (const [post] of lost) madeGood(post);
+      this.#underRepair = undefined;
+      for (const [sector] of lost) onRepaired(sector);
     });
   }
 
-  async #makeGood(lost: readonly LostSector[]): Promise<void> {
-    const { side, tail, log } = this.#ports;
-    const estate = this.#before;
-    if (estate === undefined) return;
-    await side.flushed();
-    const isLost = lostAgents(side, this.#everLost);
-    const handled = estate.handledSince(
+  async #repair(lost: readonly LostSector[]): Promise<void> {
+    const { endpoint, tail, log } = this.#ports;
+    const orphan = this.#before;
+    if (orphan === undefined) return;
+    await endpoint.flushed();
+    const isLost = lostAgents(endpoint, this.#everLost);
+    const handled = orphan.handledSince(
       tail.files,
-      (message) => !isSentAgain(message, isLost, this.#arrivalsAreResent),
+      (message) => !isSentAgain(message, isLost, this.#inboundIsResent),
     );
-    const { agentsPerSector } = side.topology;
-    const told = lost.map(async ([post, chunks, lostMs]) => {
-      const from = post * agentsPerSector;
+    const { agentsPerSector } = endpoint.topology;
+    const repairs = lost.map(async ([sector, chunks, lostMs]) => {
+      const from = sector * agentsPerSector;
       const to = from + agentsPerSector;
-      const before = new Map(estate.statesOf(from, to));
+      const before = new Map(orphan.statesOf(from, to));
       const changed = chunks
         .flatMap(({ states }) => states)
         .filter(([agent, state]) => !isDeepStrictEqual(before.get(agent), state));
@@ -167,21 +172,24 @@ export class SplitBrainRepair {
         ({ target, createdMs }) => target >= from && target < to && createdMs < lostMs,
       );
       // Report the states first. After the messages are redelivered, every state would differ.
-      const isTold = changed.length === 0 || (await this.#tell(post, changed));
-      if (!(await side.inherit(repeated, 0))) throw new Error("the journal cannot be written");
-      if (!isTold)
-        log.error({ sector: post + 1 }, "nobody has it: what was done meanwhile is not told");
+      const isReported = changed.length === 0 || (await this.#sendStates(sector, changed));
+      if (!(await endpoint.inherit(repeated, 0))) throw new Error("the journal cannot be written");
+      if (!isReported)
+        log.error(
+          { sector: sector + 1 },
+          "no node runs this sector: its split-brain state changes were not reported",
+        );
     });
     // Wait for all sectors, even if one fails.
-    await Promise.allSettled(told);
-    await Promise.all(told);
+    await Promise.allSettled(repairs);
+    await Promise.all(repairs);
   }
 
   /** Sends the changed states once the sector's holder is known. Resolves with false on timeout. */
-  async #tell(post: number, changed: readonly SavedState[]): Promise<boolean> {
-    const { side, clock, later } = this.#ports;
-    const endMs = clock.nowMs() + PATIENCE_MS;
-    while (!side.reconcile(post, changed)) {
+  async #sendStates(sector: number, changed: readonly SavedState[]): Promise<boolean> {
+    const { endpoint, clock, later } = this.#ports;
+    const endMs = clock.nowMs() + TIMEOUT_MS;
+    while (!endpoint.reconcile(sector, changed)) {
       if (clock.nowMs() > endMs) return false;
       await new Promise<void>((resolve) => later(AGAIN_MS, resolve));
     }

@@ -164,7 +164,7 @@ export function localRoles(roles: Roles, nodes: NodeClient): Roles {
     if (host === undefined) return address;
     throw new MeshError(
       "MESH_OTHER_NODE",
-      `roles: ${address} is run by node ${host}: ask there, or inspect it`,
+      `roles: ${address} is run by node ${host}: call it on that node, or use inspect`,
     );
   };
   return {

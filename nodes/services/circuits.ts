@@ -15,14 +15,14 @@ export class DistributedCircuits implements Circuits {
   readonly #gossip: Gossip;
   readonly #nodes: NodeClient;
 
-  constructor(own: MeshCircuits, nodes: NodeClient, news: Gossip) {
-    this.#local = own;
-    this.#gossip = news;
+  constructor(local: MeshCircuits, nodes: NodeClient, gossip: Gossip) {
+    this.#local = local;
+    this.#gossip = gossip;
     this.#nodes = nodes;
     nodes.handle({
-      "circuits.trip": (address, reason) => own.trip(address, reason),
-      "circuits.fail": (failure) => own.take(failure),
-      "circuits.reset": (address) => own.reset(address),
+      "circuits.trip": (address, reason) => local.trip(address, reason),
+      "circuits.fail": (failure) => local.take(failure),
+      "circuits.reset": (address) => local.reset(address),
     });
   }
 
@@ -33,12 +33,12 @@ export class DistributedCircuits implements Circuits {
     this.#nodes.ask(host, "circuits.fail", [failure]).catch(() => {});
   }
 
-  /** Applies the other nodes' breaker states, about once a second. `leads`: this node controls the global breaker. */
-  tick(leads: boolean): void {
+  /** Applies the other nodes' breaker states, about once a second. `isLeader`: this node controls the global breaker. */
+  tick(isLeader: boolean): void {
     const others = this.#gossip.circuits();
     const open = others.filter(({ level, state }) => level === "sector" && state === "OPEN");
     this.#local.setElsewhere(open.length);
-    this.#local.follow(leads ? undefined : others.find(({ level }) => level === "global"));
+    this.#local.follow(isLeader ? undefined : others.find(({ level }) => level === "global"));
   }
 
   list(): readonly CircuitStatus[] {
@@ -46,8 +46,8 @@ export class DistributedCircuits implements Circuits {
   }
 
   state(address: string): CircuitStatus {
-    const own = this.#local.state(address);
-    return this.#gossip.circuits().find(({ target }) => target === own.target) ?? own;
+    const local = this.#local.state(address);
+    return this.#gossip.circuits().find(({ target }) => target === local.target) ?? local;
   }
 
   trip(address: string, reason?: string): Promise<CircuitStatus> {

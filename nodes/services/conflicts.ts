@@ -24,15 +24,15 @@ export class DistributedConflicts implements Conflicts {
   readonly #isShared: boolean;
 
   /** `isShared`: this node's log also has the conflicts of all other nodes. */
-  constructor(own: Conflicts, nodes: NodeClient, isShared: boolean) {
+  constructor(local: Conflicts, nodes: NodeClient, isShared: boolean) {
     this.#isShared = isShared;
-    this.#local = own;
+    this.#local = local;
     this.#nodes = nodes;
     nodes.handle({
-      "conflicts.list": (filter) => own.list(filter),
-      "conflicts.get": (conflictId) => own.get(conflictId),
-      "conflicts.verify": (expected) => own.verify(expected),
-      "conflicts.resolve": (conflictId, options) => own.resolve(conflictId, options),
+      "conflicts.list": (filter) => local.list(filter),
+      "conflicts.get": (conflictId) => local.get(conflictId),
+      "conflicts.verify": (expected) => local.verify(expected),
+      "conflicts.resolve": (conflictId, options) => local.resolve(conflictId, options),
     });
   }
 
@@ -48,13 +48,13 @@ export class DistributedConflicts implements Conflicts {
   }
 
   async get(conflictId: string): Promise<ConflictHistory | undefined> {
-    const own = await this.#local.get(conflictId);
-    return own ?? (await this.#find(conflictId));
+    const local = await this.#local.get(conflictId);
+    return local ?? (await this.#find(conflictId));
   }
 
   async resolve(conflictId: string, options: ResolveOptions = {}): Promise<Resolution> {
-    const own = await this.#local.get(conflictId);
-    const isHere = own !== undefined && own.elsewhere === undefined;
+    const local = await this.#local.get(conflictId);
+    const isHere = local !== undefined && local.elsewhere === undefined;
     const recorder = isHere ? undefined : (await this.#find(conflictId))?.elsewhere;
     return this.#nodes.askOwner(recorder, "conflicts.resolve", [conflictId, options]);
   }
@@ -74,17 +74,17 @@ export class DistributedConflicts implements Conflicts {
    * only to this node.
    */
   async verify(expected: LogExpectation = {}): Promise<Verification> {
-    const own = await this.#local.verify(expected);
-    if (this.#isShared) return own;
+    const local = await this.#local.verify(expected);
+    if (this.#isShared) return local;
     const ofOthers = expected.signers === undefined ? {} : { signers: expected.signers };
     const others = await this.#nodes.askOthers("conflicts.verify", [ofOthers]);
-    const all = [{ node: this.#nodes.name, value: own, error: undefined }, ...others];
+    const all = [{ node: this.#nodes.name, value: local, error: undefined }, ...others];
     const faults = all.flatMap(({ node, value, error }) => {
       const fault = error?.message ?? value?.fault;
       return fault === undefined ? [] : [`${node}: ${fault}`];
     });
     return {
-      ...own,
+      ...local,
       ok: faults.length === 0 && all.every(({ value }) => value?.ok === true),
       entries: all.reduce((sum, { value }) => sum + (value?.entries ?? 0), 0),
       chains: all.flatMap(({ node, value }) =>

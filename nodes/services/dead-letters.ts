@@ -9,32 +9,32 @@ export class DistributedDeadLetters implements DeadLetters {
   readonly #local: DeadLetterStore;
   readonly #gossip: Gossip;
 
-  constructor(own: DeadLetterStore, nodes: NodeClient, news: Gossip) {
+  constructor(local: DeadLetterStore, nodes: NodeClient, gossip: Gossip) {
     this.#nodes = nodes;
-    this.#local = own;
-    this.#gossip = news;
-    nodes.handle({ replay: (id) => own.replay(id) });
+    this.#local = local;
+    this.#gossip = gossip;
+    nodes.handle({ replay: (id) => local.replay(id) });
   }
 
   list(options: Parameters<DeadLetters["list"]>[0] = {}): readonly DeadLetter[] {
     const { reason, target, limit = 100 } = options;
     const node = this.#nodes.name;
-    const own = this.#local.list(options).map((letter) => ({ ...letter, node }));
+    const local = this.#local.list(options).map((letter) => ({ ...letter, node }));
     const others = this.#gossip
       .letters()
       .filter((letter) => reason === undefined || letter.reason === reason)
       .filter((letter) => target === undefined || letter.target === target);
-    return [...own, ...others].sort((one, other) => other.atMs - one.atMs).slice(0, limit);
+    return [...local, ...others].sort((one, other) => other.atMs - one.atMs).slice(0, limit);
   }
 
   summary(of: "mesh" | "node" = "mesh"): ReturnType<DeadLetters["summary"]> {
-    const own = this.#local.summary();
-    if (of === "node") return own;
-    const all = [own, ...this.#gossip.letterCounts()];
+    const local = this.#local.summary();
+    if (of === "node") return local;
+    const all = [local, ...this.#gossip.letterCounts()];
     return {
       total: sum(all.map(({ total }) => total)),
       window: sum(all.map(({ window }) => window)),
-      windowMs: own.windowMs,
+      windowMs: local.windowMs,
     };
   }
 

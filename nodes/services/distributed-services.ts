@@ -63,7 +63,7 @@ export class DistributedServices implements MeshServices {
 
   constructor(ports: DistributedPorts) {
     const { local, endpoint, later, log } = ports;
-    const nodes = new NodeClient(endpoint.questions);
+    const nodes = new NodeClient(endpoint.rpc);
     this.nodes = nodes;
     this.events = new DistributedEvents(local.events);
     const gossip = openGossip({ ...ports, events: this.events, name: () => nodes.name });
@@ -85,7 +85,7 @@ export class DistributedServices implements MeshServices {
     this.threats = new DistributedThreats(local.threats, nodes, gossip);
     this.route = new DistributedRoutes(local.route, nodes, log);
     this.operations = new DistributedOperations({ ...ports, nodes });
-    this.traces = new DistributedTraces(local, nodes, endpoint.gateway.arrivals);
+    this.traces = new DistributedTraces(local, nodes, endpoint.gateway.inbound);
     this.tasks = new DistributedTasks(local.tasks, nodes, endpoint.gateway);
     this.actors = new DistributedActors(local, nodes, gossip);
     this.roles = localRoles(local.roles, nodes);

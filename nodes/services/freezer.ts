@@ -20,12 +20,12 @@ import { answered, type NodeClient, type Reply } from "./node-client.ts";
 
 const ALL = "all";
 /** How long a freeze or thaw waits for the workers of all nodes, ms. */
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 /** Extra time for a node to reply, ms. */
-const MORE_MS = 2_000;
+const GRACE_MS = 2_000;
 /** Time allowed for messages in flight between nodes to arrive after all have paused, ms. */
 const SETTLE_MS = 5_000;
-const LOOK_MS = 5;
+const POLL_MS = 5;
 /** Chunk size for sending a node's cut to the node that writes the file, bytes. */
 const PIECE_BYTES = 256 * 1024;
 
@@ -46,8 +46,8 @@ export interface DistributedFreezerPorts {
 export class DistributedFreezer implements MeshFreezer {
   readonly #ports: DistributedFreezerPorts;
   /** This node's freeze, with the configuration number that requested it. */
-  #standing: { readonly number: number; readonly result: Promise<FreezeResult> } | undefined;
-  #going: Promise<unknown> = Promise.resolve();
+  #pause: { readonly number: number; readonly result: Promise<FreezeResult> } | undefined;
+  #resuming: Promise<unknown> = Promise.resolve();
   /** Number of live cuts that this node is taking or finishing. */
   #passing = 0;
   /** This node's encoded cut, while another node fetches it. */
@@ -57,7 +57,7 @@ export class DistributedFreezer implements MeshFreezer {
   constructor(ports: DistributedFreezerPorts) {
     this.#ports = ports;
     ports.nodes.handle({
-      "freeze.stands": (number) => this.#stands(number),
+      "freeze.stands": (number) => this.#untilPaused(number),
       "freeze.settled": () => this.#settled(),
       "freeze.cut": () => this.#encode(),
       "freeze.piece": (piece) => this.#piece(piece),
@@ -72,23 +72,26 @@ export class DistributedFreezer implements MeshFreezer {
   }
 
   get isFrozen(): boolean {
-    const { frozen, passing } = this.#ports.nodes.joined.orders;
+    const { frozen, passing } = this.#ports.nodes.joined.config;
     return frozen !== null && !passing;
   }
 
   /** Called about once a second. The leading node resumes a mesh that is paused for the live cut of a lost node. */
   tick(): void {
     const { joined } = this.#ports.nodes;
-    const { frozen, passing } = joined.orders;
+    const { frozen, passing } = joined.config;
     if (frozen === null || !passing || this.#passing > 0) return;
     // A node also retries for its own cut if it could not tell the others to resume.
-    const isOwn = passing === joined.key;
-    const isLeft = joined.leads && ![...joined.others.values()].includes(passing);
-    if (!isOwn && !isLeft) return;
+    const isLocal = passing === joined.key;
+    const isOrphaned = joined.isLeader && ![...joined.others.values()].includes(passing);
+    if (!isLocal && !isOrphaned) return;
     this.#passing++;
-    this.#passOn(frozen)
+    this.#endLiveCut(frozen)
       .catch((error) => {
-        this.#ports.log.warn({ error: String(error) }, "the mesh stands for a cut that has ended");
+        this.#ports.log.warn(
+          { error: String(error) },
+          "could not resume the mesh after a live cut",
+        );
       })
       .finally(() => {
         this.#passing--;
@@ -96,56 +99,58 @@ export class DistributedFreezer implements MeshFreezer {
   }
 
   /** Applies the shared configuration. Called on each change, and about once a second. */
-  obey({ frozen }: SharedConfig): void {
+  applyConfig({ frozen }: SharedConfig): void {
     const { freezer, log } = this.#ports;
-    if (frozen !== null && this.#standing === undefined) {
+    if (frozen !== null && this.#pause === undefined) {
       // A previous thaw may still be in progress.
-      const result = this.#going.catch(() => {}).then(() => freezer.stand());
-      this.#standing = { number: frozen, result };
+      const result = this.#resuming.catch(() => {}).then(() => freezer.stand());
+      this.#pause = { number: frozen, result };
       result.catch((error) => {
         // Retry on the next tick. A mesh that is still starting, for example, cannot pause yet.
-        if (!freezer.standsStill && this.#standing?.result === result) this.#standing = undefined;
-        log.warn({ error: String(error) }, "this node does not stand still as it should");
+        if (!freezer.standsStill && this.#pause?.result === result) this.#pause = undefined;
+        log.warn({ error: String(error) }, "could not freeze this node");
       });
     }
     // The mesh may have been thawed and frozen again before this node saw the thaw.
-    if (frozen !== null && this.#standing !== undefined)
-      this.#standing = { ...this.#standing, number: frozen };
-    if (frozen === null && this.#standing !== undefined) {
-      const { result } = this.#standing;
-      this.#standing = undefined;
+    if (frozen !== null && this.#pause !== undefined)
+      this.#pause = { ...this.#pause, number: frozen };
+    if (frozen === null && this.#pause !== undefined) {
+      const { result } = this.#pause;
+      this.#pause = undefined;
       this.#cut = undefined;
       this.#bytes = Buffer.alloc(0);
-      this.#going = result.catch(() => {}).then(() => freezer.thaw());
-      this.#going.catch((error) => log.warn({ error: String(error) }, "this node does not go on"));
+      this.#resuming = result.catch(() => {}).then(() => freezer.thaw());
+      this.#resuming.catch((error) =>
+        log.warn({ error: String(error) }, "could not thaw this node"),
+      );
     }
   }
 
-  /** Like `obey`, but waits for the pause. A failure is only logged. */
-  async obeyed(orders: SharedConfig): Promise<void> {
-    this.obey(orders);
-    await this.#standing?.result.catch(() => {});
+  /** Like `applyConfig`, but waits for the pause. A failure is only logged. */
+  async applyConfigAndWait(config: SharedConfig): Promise<void> {
+    this.applyConfig(config);
+    await this.#pause?.result.catch(() => {});
   }
 
   async freeze(scope: string = ALL, options: FreezeOptions = {}): Promise<FreezeResult> {
     const { freezer, nodes, dataDir } = this.#ports;
     if (scope !== ALL) {
-      await this.#passed();
+      await this.#untilNoLiveCut();
       const host = await this.#hostOf(scope);
       if (host === undefined) return freezer.freeze(scope, options);
-      const waitsMs = (options.timeoutMs ?? PATIENCE_MS) + MORE_MS;
+      const waitsMs = (options.timeoutMs ?? TIMEOUT_MS) + GRACE_MS;
       return await nodes.ask(host, "freeze.part", [scope, options], waitsMs);
     }
     if (typeof options.file === "string") await mustBeFree(options.file);
     if (this.isFrozen) freezer.mustGo("freeze");
-    const timeoutMs = options.timeoutMs ?? PATIENCE_MS;
+    const timeoutMs = options.timeoutMs ?? TIMEOUT_MS;
     // Two concurrent freezes wait for the same pause.
-    const { frozen } = await nodes.joined.order(({ number, frozen: by }) => ({
+    const { frozen } = await nodes.joined.updateConfig(({ number, frozen: by }) => ({
       frozen: by ?? number + 1,
       // Tells a live cut in progress not to resume the mesh.
       passing: null,
     }));
-    const result = await this.#allStand(frozen as number, timeoutMs);
+    const result = await this.#pauseAll(frozen as number, timeoutMs);
     if (result.late.length > 0) return result;
     const cut = await this.#joined();
     this.#cut = cut;
@@ -170,25 +175,25 @@ export class DistributedFreezer implements MeshFreezer {
 
   async thaw(scope?: string): Promise<ThawResult> {
     const { freezer, nodes } = this.#ports;
-    await this.#passed();
+    await this.#untilNoLiveCut();
     if (scope !== undefined && scope !== ALL) {
       const host = await this.#hostOf(scope);
       if (host === undefined) return freezer.thaw(scope);
-      const waitsMs = PATIENCE_MS + MORE_MS;
+      const waitsMs = TIMEOUT_MS + GRACE_MS;
       return await nodes.ask(host, "freeze.thaw-part", [scope], waitsMs);
     }
-    if (nodes.joined.orders.frozen === null) return this.#thawParts();
+    if (nodes.joined.config.frozen === null) return this.#thawParts();
     await this.#mayThaw();
     // Also clears partial freezes in sectors that have no host yet.
     const all = { frozen: null, passing: null, paused: [] };
-    return this.#allGo(await nodes.joined.order(() => all));
+    return this.#resumeAll(await nodes.joined.updateConfig(() => all));
   }
 
   /** A cut of all nodes, whether or not they are frozen; see `Mesh.liveCut`. */
   async liveCut(): Promise<LiveCut> {
     const { freezer, nodes } = this.#ports;
-    await this.#passed();
-    if (nodes.joined.orders.frozen !== null)
+    await this.#untilNoLiveCut();
+    if (nodes.joined.config.frozen !== null)
       return { cut: this.#cut ?? (await this.#joined()), stoodMs: 0 };
     const replies = await this.#ports.nodes.askOthers("freeze.frozen", []);
     const remote = replies.flatMap(({ value = [] }) => value);
@@ -196,25 +201,25 @@ export class DistributedFreezer implements MeshFreezer {
     let isFirst = false;
     this.#passing++;
     try {
-      const { frozen } = await nodes.joined.order((orders) => {
-        isFirst = orders.frozen === null;
-        return isFirst ? { frozen: orders.number + 1, passing: nodes.joined.key } : undefined;
+      const { frozen } = await nodes.joined.updateConfig((config) => {
+        isFirst = config.frozen === null;
+        return isFirst ? { frozen: config.number + 1, passing: nodes.joined.key } : undefined;
       });
-      if (isFirst) return await this.#cutOnTheWay(frozen as number);
+      if (isFirst) return await this.#takeLiveCut(frozen as number);
     } finally {
       this.#passing--;
     }
     return this.liveCut();
   }
 
-  async #cutOnTheWay(frozen: number): Promise<LiveCut> {
+  async #takeLiveCut(frozen: number): Promise<LiveCut> {
     try {
-      const { late } = await this.#allStand(frozen, PATIENCE_MS);
+      const { late } = await this.#pauseAll(frozen, TIMEOUT_MS);
       if (late.length > 0) throw new MeshError("MESH_FREEZE_LATE", `cut: ${sentenceOf(late)}`);
       const cut = await this.#joined();
-      return { cut, stoodMs: await this.#passOn(frozen) };
+      return { cut, stoodMs: await this.#endLiveCut(frozen) };
     } catch (error) {
-      await this.#passOn(frozen).catch(() => {});
+      await this.#endLiveCut(frozen).catch(() => {});
       throw error;
     }
   }
@@ -223,23 +228,23 @@ export class DistributedFreezer implements MeshFreezer {
    * Resumes all nodes after a live cut. Returns how long this node was paused, ms, or 0 if the mesh stays frozen.
    * Rejects if the mesh had already resumed.
    */
-  async #passOn(frozen: number): Promise<number> {
-    const mayGo = await this.#mayThaw().then(
+  async #endLiveCut(frozen: number): Promise<number> {
+    const mayResume = await this.#mayThaw().then(
       () => true,
       // Ignore silent nodes: one with a reason to stay frozen would have requested its own freeze.
       ({ code }) => code === "MESH_NODE_SILENT",
     );
     let goes = false;
-    const orders = await this.#ports.nodes.joined.order((now) => {
+    const config = await this.#ports.nodes.joined.updateConfig((now) => {
       // Another caller may have frozen the mesh in the meantime.
-      goes = mayGo && Boolean(now.passing) && now.frozen === frozen;
+      goes = mayResume && Boolean(now.passing) && now.frozen === frozen;
       return now.frozen === frozen ? { frozen: goes ? null : frozen, passing: null } : undefined;
     });
-    if (goes) return (await this.#allGo(orders)).stoodMs;
-    if (orders.frozen === frozen) return 0;
+    if (goes) return (await this.#resumeAll(config)).stoodMs;
+    if (config.frozen === frozen) return 0;
     throw new MeshError(
       "MESH_NOT_PRESERVED",
-      "cut: the mesh has gone on before all of it was there; try it again",
+      "cut: the mesh resumed before the cut was complete; try again",
     );
   }
 
@@ -253,35 +258,35 @@ export class DistributedFreezer implements MeshFreezer {
   }
 
   /** Resolves when no node is taking a live cut, or after a timeout in case that node has died. */
-  async #passed(): Promise<void> {
+  async #untilNoLiveCut(): Promise<void> {
     const { joined } = this.#ports.nodes;
-    await this.#until(() => !joined.orders.passing, 2 * PATIENCE_MS).catch(() => {});
+    await this.#until(() => !joined.config.passing, 2 * TIMEOUT_MS).catch(() => {});
   }
 
-  async #allStand(frozen: number, timeoutMs: number): Promise<FreezeResult> {
-    const own = await this.#stands(frozen);
+  async #pauseAll(frozen: number, timeoutMs: number): Promise<FreezeResult> {
+    const local = await this.#untilPaused(frozen);
     const replies = await this.#ports.nodes.askOthers(
       "freeze.stands",
       [frozen],
-      timeoutMs + MORE_MS,
+      timeoutMs + GRACE_MS,
     );
     // A node that has left in the meantime, and had nothing to freeze, is not late.
     const { nodes, unhosted } = this.#ports.nodes.joined.status();
     const hasSome = (name: string): boolean =>
       unhosted > 0 || nodes.some((one) => one.name === name && one.sectors > 0);
     const others = replies.filter(({ node, error }) => error === undefined || hasSome(node));
-    const late = [...own.late, ...others.flatMap(lateOf)];
+    const late = [...local.late, ...others.flatMap(lateOf)];
     const suspended = others.reduce(
       (sum, { value }) => sum + (value?.suspended ?? 0),
-      own.suspended,
+      local.suspended,
     );
-    return { ...own, late, suspended };
+    return { ...local, late, suspended };
   }
 
-  async #allGo({ number }: SharedConfig): Promise<ThawResult> {
-    const own = (await this.#goes(number)) as ThawResult;
-    await this.#ports.nodes.askOthers("freeze.goes", [number], PATIENCE_MS + MORE_MS);
-    return own;
+  async #resumeAll({ number }: SharedConfig): Promise<ThawResult> {
+    const local = (await this.#goes(number)) as ThawResult;
+    await this.#ports.nodes.askOthers("freeze.goes", [number], TIMEOUT_MS + GRACE_MS);
+    return local;
   }
 
   /**
@@ -290,12 +295,12 @@ export class DistributedFreezer implements MeshFreezer {
    */
   async #hostOf(scope: string): Promise<string | undefined> {
     const { nodes } = this.#ports;
-    await this.#until(() => this.#isRun(scope), PATIENCE_MS, `${scope} is run by no node`);
+    await this.#until(() => this.#isHosted(scope), TIMEOUT_MS, `no node took over ${scope}`);
     return nodes.remoteHostOf(scope);
   }
 
   /** Whether some node runs a part, as far as this one knows. True for a scope outside any sector. */
-  #isRun(scope: string): boolean {
+  #isHosted(scope: string): boolean {
     const { nodes, endpoint } = this.#ports;
     const sector = endpoint.sectorOf(scope);
     const host = nodes.joined.hostOf(scope);
@@ -304,19 +309,19 @@ export class DistributedFreezer implements MeshFreezer {
 
   /** Thaws all partial freezes on all nodes. Rejects with MESH_NOT_FROZEN if there are none. */
   async #thawParts(): Promise<ThawResult> {
-    const { paused } = this.#ports.nodes.joined.orders;
+    const { paused } = this.#ports.nodes.joined.config;
     // Wait for moving sectors: the next holder starts them frozen, and only then can thaw them.
-    const areRun = (): boolean => paused.every(({ subject }) => this.#isRun(subject));
-    await this.#until(areRun, PATIENCE_MS, "not all that is frozen is run by some node");
+    const areHosted = (): boolean => paused.every(({ subject }) => this.#isHosted(subject));
+    await this.#until(areHosted, TIMEOUT_MS, "not every frozen part was taken over by a node");
     const replies = await this.#ports.nodes.askOthers(
       "freeze.thaw-parts",
       [],
-      PATIENCE_MS + MORE_MS,
+      TIMEOUT_MS + GRACE_MS,
     );
     const thawed = answered(replies).map(({ value }) => value);
-    const own = this.#ports.freezer.thaw();
-    if (thawed.length === 0) return own;
-    await own.then(
+    const local = this.#ports.freezer.thaw();
+    if (thawed.length === 0) return local;
+    await local.then(
       (result) => thawed.push(result),
       () => {},
     );
@@ -331,24 +336,24 @@ export class DistributedFreezer implements MeshFreezer {
     if (this.#cut !== undefined) return this.#cut;
     throw new MeshError(
       "MESH_NOT_FROZEN",
-      "cut: expected a mesh that was frozen as a whole, by way of this node",
+      "cut: expected a mesh that was frozen as a whole, through this node",
     );
   }
 
-  async #stands(number: number): Promise<FreezeResult> {
-    await this.#until(() => (this.#standing?.number ?? 0) >= number, PATIENCE_MS);
-    return (this.#standing as { result: Promise<FreezeResult> }).result;
+  async #untilPaused(number: number): Promise<FreezeResult> {
+    await this.#until(() => (this.#pause?.number ?? 0) >= number, TIMEOUT_MS);
+    return (this.#pause as { result: Promise<FreezeResult> }).result;
   }
 
   async #goes(number: number): Promise<unknown> {
-    await this.#until(() => this.#ports.nodes.joined.orders.number >= number, PATIENCE_MS);
-    return this.#going;
+    await this.#until(() => this.#ports.nodes.joined.config.number >= number, TIMEOUT_MS);
+    return this.#resuming;
   }
 
   /** Resolves when everything that this node sent has arrived, and every held message is with a node. */
   async #settled(): Promise<void> {
     const { nodes, endpoint } = this.#ports;
-    await this.#until(() => !nodes.joined.isTalking && endpoint.isSettled, SETTLE_MS);
+    await this.#until(() => !nodes.joined.isSending && endpoint.isSettled, SETTLE_MS);
   }
 
   async #joined(): Promise<Cut> {
@@ -398,21 +403,21 @@ export class DistributedFreezer implements MeshFreezer {
   }
 
   async #until(
-    isSo: () => boolean,
+    condition: () => boolean,
     timeoutMs: number,
-    otherwise = "not all nodes stand still",
+    otherwise = "not all nodes paused",
   ): Promise<void> {
-    for (let waitedMs = 0; !isSo(); waitedMs += LOOK_MS) {
+    for (let waitedMs = 0; !condition(); waitedMs += POLL_MS) {
       if (waitedMs >= timeoutMs)
         throw new MeshError("MESH_NODE_SILENT", `${otherwise} within ${timeoutMs} ms`);
-      await new Promise<void>((resolve) => void this.#ports.later(LOOK_MS, resolve));
+      await new Promise<void>((resolve) => void this.#ports.later(POLL_MS, resolve));
     }
   }
 }
 
 /** The workers of another node that have not paused, or the node itself if it did not answer. */
 function lateOf({ node, value, error }: Reply<FreezeResult>): readonly LateWorker[] {
-  if (error !== undefined) return [{ worker: node, sinceMs: PATIENCE_MS }];
+  if (error !== undefined) return [{ worker: node, sinceMs: TIMEOUT_MS }];
   return value.late.map((late) => ({
     ...late,
     worker: `${node}/${late.worker}`,

@@ -6,10 +6,10 @@ import type { DistributedEvents } from "./events.ts";
 import type { LocalServices } from "./local-services.ts";
 
 /** Maximum circuit breakers in a node's gossip. */
-const MOST_CIRCUITS = 200;
+const MAX_CIRCUITS = 200;
 /** Maximum threats and delegated tasks in a node's gossip. */
-const MOST_THREATS = 20;
-const MOST_TASKS = 200;
+const MAX_THREATS = 20;
+const MAX_TASKS = 200;
 
 type Sources = Pick<
   LocalServices,
@@ -31,18 +31,18 @@ export interface GossipPorts {
 /** Sets up the exchange of status gossip with other nodes. */
 export function openGossip({ local, endpoint, events, clock, name, origin }: GossipPorts): Gossip {
   const { incidents, deadLetters, scores } = local;
-  const news = new Gossip({
+  const gossip = new Gossip({
     name,
     origin,
     counts: () => countsOf(local),
     incidents,
     letters: deadLetters,
-    kpis: (since, most) => scores.changes(since, clock.nowMs(), most),
-    events: events.tape,
-    heard: (node, told) => events.heard(node, told),
+    kpis: (since, max) => scores.changes(since, clock.nowMs(), max),
+    events: events.recent,
+    heard: (node, remote) => events.heard(node, remote),
   });
-  endpoint.news = news;
-  return news;
+  endpoint.gossip = gossip;
+  return gossip;
 }
 
 function countsOf(local: Sources): NodeCounts {
@@ -56,9 +56,9 @@ function countsOf(local: Sources): NodeCounts {
     lost,
     restarts,
     workers,
-    circuits: local.circuits.list().slice(0, MOST_CIRCUITS),
-    threatList: local.threats.list().slice(0, MOST_THREATS),
-    tasks: { open: open.slice(0, MOST_TASKS), finished },
+    circuits: local.circuits.list().slice(0, MAX_CIRCUITS),
+    threatList: local.threats.list().slice(0, MAX_THREATS),
+    tasks: { open: open.slice(0, MAX_TASKS), finished },
     ...(threats !== undefined && { threats }),
     ...(frozen !== undefined && { frozen }),
     ...(conflictsLastHour !== undefined && { conflictsLastHour }),

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Log } from "../../api/actor/ports.ts";
-import type { SeatedPart, SharedConfig } from "../../api/mesh/node-api.ts";
+import type { SectorPopulation, SharedConfig } from "../../api/mesh/node-api.ts";
 import { sectorAddress } from "../../coordination/address.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { SectorListener } from "../gateway/sector-migration.ts";
@@ -36,8 +36,8 @@ export class DistributedHandover implements SectorListener {
   async publish(): Promise<void> {
     try {
       const { joined } = this.#nodes;
-      if (this.#changed(joined.orders) !== undefined)
-        await joined.order((orders) => this.#changed(orders));
+      if (this.#changed(joined.config) !== undefined)
+        await joined.updateConfig((config) => this.#changed(config));
     } catch (error) {
       this.#log.warn(
         { error: String(error) },
@@ -46,39 +46,39 @@ export class DistributedHandover implements SectorListener {
     }
   }
 
-  coming(sector: number): void {
-    const entry = this.#nodes.joined.orders.seats?.find(
+  beforeArrival(sector: number): void {
+    const entry = this.#nodes.joined.config.seats?.find(
       ({ subject }) => subject === sectorAddress(sector),
     );
     if (entry !== undefined) this.#local.scale.population.seat(sector, entry.seats);
   }
 
-  came(sector: number): void {
-    const { isolated, paused } = this.#nodes.joined.orders;
+  onArrival(sector: number): void {
+    const { isolated, paused } = this.#nodes.joined.config;
     const isInSector = ({ subject }: Part): boolean => this.#endpoint.sectorOf(subject) === sector;
     this.#local.threats.inherit(isolated.filter(isInSector));
     this.#local.freezer.parts.inherit(paused.filter(isInSector));
   }
 
-  went(sector: number): void {
+  onDeparture(sector: number): void {
     this.#local.threats.pass(sector);
     this.#local.freezer.parts.pass(sector);
   }
 
   /** The change to publish; undefined if the shared configuration is up to date. */
-  #changed(orders: SharedConfig): Partial<SharedConfig> | undefined {
+  #changed(config: SharedConfig): Partial<SharedConfig> | undefined {
     const { threats, freezer } = this.#local;
-    const isolated = this.#with(orders.isolated, threats.isolated());
-    const paused = this.#with(orders.paused, freezer.parts.paused());
-    const { seats: published = [] } = orders;
-    const seats = this.#with(published, this.#seated(published));
+    const isolated = this.#with(config.isolated, threats.isolated());
+    const paused = this.#with(config.paused, freezer.parts.paused());
+    const { seats: published = [] } = config;
+    const seats = this.#with(published, this.#populations(published));
     const isCurrent =
-      isolated === orders.isolated && paused === orders.paused && seats === published;
+      isolated === config.isolated && paused === config.paused && seats === published;
     return isCurrent ? undefined : { isolated, paused, seats };
   }
 
   /** The populations of local sectors that differ from the initial one, or are already in the configuration. */
-  #seated(published: readonly SeatedPart[]): readonly SeatedPart[] {
+  #populations(published: readonly SectorPopulation[]): readonly SectorPopulation[] {
     const { population } = this.#local.scale;
     const { topology } = this.#endpoint;
     const subjects = new Set(published.map(({ subject }) => subject));
@@ -95,8 +95,8 @@ export class DistributedHandover implements SectorListener {
       const sector = this.#endpoint.sectorOf(subject);
       return sector >= 0 && this.#endpoint.isHere(sector);
     };
-    const own = held.filter(isHere);
-    if (isDeepStrictEqual(published.filter(isHere), own)) return published;
-    return [...published.filter((part) => !isHere(part)), ...own];
+    const local = held.filter(isHere);
+    if (isDeepStrictEqual(published.filter(isHere), local)) return published;
+    return [...published.filter((part) => !isHere(part)), ...local];
   }
 }

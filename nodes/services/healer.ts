@@ -9,46 +9,48 @@ const PLAN_MS = 3_000;
 const HEAL_MS = 300_000;
 
 /** The name of a worker as seen from another node. */
-const WORKER_ELSEWHERE = /^([^/]+)\/(worker-\d+)$/;
+const REMOTE_WORKER = /^([^/]+)\/(worker-\d+)$/;
 
 /** Heals the whole mesh. Each node repairs its own sectors and workers, and the calling node merges the results. */
 export class DistributedHealer {
   readonly #local: MeshServices["healer"];
   readonly #nodes: NodeClient;
 
-  constructor(own: MeshServices["healer"], nodes: NodeClient) {
-    this.#local = own;
+  constructor(local: MeshServices["healer"], nodes: NodeClient) {
+    this.#local = local;
     this.#nodes = nodes;
-    nodes.handle({ heal: (target, dryRun) => own.heal(target, { dryRun }) });
+    nodes.handle({ heal: (target, dryRun) => local.heal(target, { dryRun }) });
   }
 
   async heal(given = "auto", { dryRun, onPlan }: HealOptions = {}): Promise<HealResult> {
     const { name, others } = this.#nodes;
-    const [, named, worker] = WORKER_ELSEWHERE.exec(given) ?? [];
+    const [, named, worker] = REMOTE_WORKER.exec(given) ?? [];
     const target = worker ?? given.toLowerCase();
-    const isWhole = WHOLE_MESH.has(target);
-    const nodes = isWhole ? [name, ...others] : [named ?? this.#nodes.remoteHostOf(target) ?? name];
+    const isMeshWide = WHOLE_MESH.has(target);
+    const nodes = isMeshWide
+      ? [name, ...others]
+      : [named ?? this.#nodes.remoteHostOf(target) ?? name];
     const plans = await Promise.all(nodes.map((node) => this.#at(node, target, true)));
-    const unhosted = isWhole ? this.#unhosted() : [];
-    const planned = together([...plans, ...unhosted], true);
+    const unhosted = isMeshWide ? this.#unhosted() : [];
+    const planned = merged([...plans, ...unhosted], true);
     onPlan?.(planned.plan);
     if (dryRun === true) return planned;
     // Skip the repair on a node that failed to return a plan.
     const healed = nodes.map((node, i) =>
       plans[i].failed.length > 0 ? plans[i] : this.#at(node, target, false),
     );
-    return together([...(await Promise.all(healed)), ...unhosted], false);
+    return merged([...(await Promise.all(healed)), ...unhosted], false);
   }
 
   async #at(node: string, target: string, dryRun: boolean): Promise<HealResult> {
     if (node === this.#nodes.name) return this.#local.heal(target, { dryRun });
     try {
       const timeoutMs = dryRun ? PLAN_MS : HEAL_MS;
-      return inNameOf(node, await this.#nodes.ask(node, "heal", [target, dryRun], timeoutMs));
+      return withNodeName(node, await this.#nodes.ask(node, "heal", [target, dryRun], timeoutMs));
     } catch (error) {
       const { code, message } = error as { readonly code?: string; readonly message: string };
       if (code !== "MESH_NODE_SILENT") throw error;
-      return awaited(
+      return unreachable(
         WHOLE_MESH.has(target) ? "mesh" : target,
         `node ${node}`,
         `is not healed: ${message}`,
@@ -59,12 +61,12 @@ export class DistributedHealer {
   #unhosted(): HealResult[] {
     const { unhosted } = this.#nodes.joined.status();
     const subject = unhosted === 1 ? "1 sector" : `each of ${unhosted} sectors`;
-    return unhosted === 0 ? [] : [awaited("mesh", subject, "is run by no node yet")];
+    return unhosted === 0 ? [] : [unreachable("mesh", subject, "has no node yet")];
   }
 }
 
 /** The result for a part that is unreachable until its node returns or another takes it over. */
-function awaited(target: string, subject: string, why: string): HealResult {
+function unreachable(target: string, subject: string, why: string): HealResult {
   const plan: HealFinding[] = [{ subject, problem: "offline", remedy: "wait" }];
   const done = {
     restarted: 0,
@@ -79,7 +81,7 @@ function awaited(target: string, subject: string, why: string): HealResult {
 }
 
 /** Prefixes worker names with the node's name. */
-function inNameOf(node: string, result: HealResult): HealResult {
+function withNodeName(node: string, result: HealResult): HealResult {
   const named = (subject: string): string =>
     subject.startsWith("worker-") ? `${node}/${subject}` : subject;
   return {
@@ -91,7 +93,7 @@ function inNameOf(node: string, result: HealResult): HealResult {
   };
 }
 
-function together(all: readonly HealResult[], dryRun: boolean): HealResult {
+function merged(all: readonly HealResult[], dryRun: boolean): HealResult {
   const sum = (of: "found" | "restarted" | "replaced"): number =>
     all.reduce((total, result) => total + result[of], 0);
   return {

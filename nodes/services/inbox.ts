@@ -11,7 +11,7 @@ import type { InboxEnding } from "./calls.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /** Polling interval while waiting for the decision on a remote item, ms. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /** Maximum ids per request. */
 const MAX_IDS = 1_000;
 
@@ -34,19 +34,19 @@ export class DistributedInbox implements HumanInbox {
   readonly #nodes: NodeClient;
   readonly #later: Scheduler;
   /** Keys of the nodes already asked for decisions on the items that are open here. */
-  readonly #met = new Set<string>();
+  readonly #caughtUp = new Set<string>();
 
-  constructor(own: HumanInbox, nodes: NodeClient, later: Scheduler) {
-    this.#local = own;
+  constructor(local: HumanInbox, nodes: NodeClient, later: Scheduler) {
+    this.#local = local;
     this.#nodes = nodes;
     this.#later = later;
     nodes.handle({
-      "inbox.list": (options) => own.list(options),
-      "inbox.show": (itemId) => own.show(itemId),
-      "inbox.approve": (itemId, decision) => own.approve(itemId, decision),
-      "inbox.deny": (itemId, decision) => own.deny(itemId, decision),
-      "inbox.close": (itemId, decision) => own.close(itemId, decision),
-      "inbox.comment": (itemId, text, options) => own.comment(itemId, text, options),
+      "inbox.list": (options) => local.list(options),
+      "inbox.show": (itemId) => local.show(itemId),
+      "inbox.approve": (itemId, decision) => local.approve(itemId, decision),
+      "inbox.deny": (itemId, decision) => local.deny(itemId, decision),
+      "inbox.close": (itemId, decision) => local.close(itemId, decision),
+      "inbox.comment": (itemId, text, options) => local.comment(itemId, text, options),
       "inbox.endings": (itemIds) => this.#endings(itemIds),
     });
   }
@@ -60,7 +60,7 @@ export class DistributedInbox implements HumanInbox {
     for (const { node, value } of lists) {
       for (const item of value) {
         const known = firsts.get(item.itemId);
-        if (known === undefined || inOrder({ node, item }, known) < 0)
+        if (known === undefined || byAuthority({ node, item }, known) < 0)
           firsts.set(item.itemId, { node, item });
       }
     }
@@ -111,7 +111,7 @@ export class DistributedInbox implements HumanInbox {
     let [first] = await this.#copies(itemId);
     while (first !== undefined) {
       if (first.item.state !== "open") return first.item;
-      await new Promise<void>((resolve) => void this.#later(LOOK_MS, resolve));
+      await new Promise<void>((resolve) => void this.#later(POLL_MS, resolve));
       const { node } = first;
       const item = await this.#nodes.ask(node, "inbox.show", [itemId]).catch((error) => {
         // This mesh has stopped. The item stays open, and its answer goes to the next caller that asks.
@@ -130,15 +130,15 @@ export class DistributedInbox implements HumanInbox {
   }
 
   /** Asks new nodes for decisions on items that are open here. `nodes` maps live nodes' names to per-start keys. */
-  async meet(nodes: ReadonlyMap<string, string>): Promise<void> {
+  async catchUpWith(nodes: ReadonlyMap<string, string>): Promise<void> {
     for (const [node, key] of nodes) {
-      if (this.#met.has(key)) continue;
-      this.#met.add(key);
+      if (this.#caughtUp.has(key)) continue;
+      this.#caughtUp.add(key);
       try {
         await this.#catchUp(node);
       } catch (error) {
         // Retry on the next tick.
-        this.#met.delete(key);
+        this.#caughtUp.delete(key);
         throw error;
       }
     }
@@ -191,7 +191,7 @@ export class DistributedInbox implements HumanInbox {
   async #copies(itemId: string): Promise<readonly Copy[]> {
     return (await this.#nodes.askAll("inbox.show", [itemId]))
       .flatMap(({ node, value }) => (value == null ? [] : [{ node, item: value }]))
-      .sort(inOrder);
+      .sort(byAuthority);
   }
 }
 
@@ -203,7 +203,7 @@ function endingOf(item: InboxItem): InboxEnding[] {
 }
 
 /** Orders decided copies before open ones, then by opening time. */
-function inOrder(a: Copy, b: Copy): number {
+function byAuthority(a: Copy, b: Copy): number {
   const open = ({ item }: Copy): number => (item.state === "open" ? 1 : 0);
   return open(a) - open(b) || a.item.openedMs - b.item.openedMs || (a.node < b.node ? -1 : 1);
 }

@@ -20,11 +20,11 @@ export type Reply<T> =
  * {@link askOwner}, {@link askAll} and {@link askHolder}.
  */
 export class NodeClient {
-  readonly #rpc: Pick<NodeRpc, "ask" | "answers">;
+  readonly #rpc: Pick<NodeRpc, "ask" | "handlers">;
   #member: JoinedNode | undefined;
   #name = "";
 
-  constructor(rpc: Pick<NodeRpc, "ask" | "answers">) {
+  constructor(rpc: Pick<NodeRpc, "ask" | "handlers">) {
     this.#rpc = rpc;
   }
 
@@ -47,7 +47,10 @@ export class NodeClient {
   /** Like {@link member}, but throws MESH_NOT_JOINED. */
   get joined(): JoinedNode {
     if (this.#member !== undefined) return this.#member;
-    throw new MeshError("MESH_NOT_JOINED", "nodes: expected a mesh that has joined, and runs");
+    throw new MeshError(
+      "MESH_NOT_JOINED",
+      "nodes: expected a running mesh that has joined the other nodes",
+    );
   }
 
   /** This node's name. */
@@ -73,7 +76,7 @@ export class NodeClient {
 
   /** Registers this node's handlers of some calls. */
   handle(handlers: Handlers): void {
-    Object.assign(this.#rpc.answers, handlers);
+    Object.assign(this.#rpc.handlers, handlers);
   }
 
   /** Asks another node. Rejects with MESH_NODE_SILENT if it is gone or times out, or with its handler's error. */
@@ -85,7 +88,7 @@ export class NodeClient {
   ): Promise<Result<C>> {
     const key = this.joined.others.get(node);
     if (key === undefined)
-      throw new MeshError("MESH_NODE_SILENT", `${node}: expected the name of a node that lives`);
+      throw new MeshError("MESH_NODE_SILENT", `${node}: expected the name of a live node`);
     return this.#rpc.ask(key, call, args, timeoutMs) as Promise<Result<C>>;
   }
 
@@ -97,7 +100,7 @@ export class NodeClient {
     timeoutMs?: number,
   ): Promise<Result<C>> {
     if (owner !== undefined && owner !== this.#name) return this.ask(owner, call, args, timeoutMs);
-    return this.#rpc.answers[call](...(args as never[])) as Result<C>;
+    return this.#rpc.handlers[call](...(args as never[])) as Result<C>;
   }
 
   /** Asks all nodes, and returns this node's answer first. Other nodes that fail are left out; a local error rejects. */

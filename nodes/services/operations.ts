@@ -58,9 +58,14 @@ export class DistributedOperations {
 
   /** Called about once a second. */
   tick(): void {
-    const { leads, orders, others } = this.#ports.nodes.joined;
+    const { isLeader, config, others } = this.#ports.nodes.joined;
     const { lost } = this.#ports.endpoint.operations;
-    if (this.#isResuming || !leads || orders.frozen !== null || !this.#ports.endpoint.isWhole)
+    if (
+      this.#isResuming ||
+      !isLeader ||
+      config.frozen !== null ||
+      !this.#ports.endpoint.isFullyHosted
+    )
       return;
     // A node that is back was only briefly unreachable.
     for (const node of others.values()) lost.delete(node);
@@ -71,7 +76,10 @@ export class DistributedOperations {
       .then(() => lost.delete(node))
       .catch((error) => {
         // A node did not answer. Retry on the next tick.
-        this.#ports.log.warn({ node, error: String(error) }, "operations of a lost node wait");
+        this.#ports.log.warn(
+          { node, error: String(error) },
+          "could not resume a lost node's operations yet",
+        );
       })
       .finally(() => {
         this.#isResuming = false;

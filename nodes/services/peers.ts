@@ -19,11 +19,11 @@ export class DistributedPeers implements Peers {
   }
 
   isLeader(): boolean {
-    return this.#services?.nodes.member?.leads ?? true;
+    return this.#services?.nodes.member?.isLeader ?? true;
   }
 
   publishMode(mode: OperatingMode, forced: boolean): Promise<unknown> | undefined {
-    return this.#services?.nodes.joined.order(() => ({ mode, forced }));
+    return this.#services?.nodes.joined.updateConfig(() => ({ mode, forced }));
   }
 
   hostOfSector(sector: number): string {

@@ -14,15 +14,15 @@ export class DistributedQuarantine implements Quarantine {
   readonly #local: Quarantine;
   readonly #nodes: NodeClient;
 
-  constructor(own: Quarantine, nodes: NodeClient) {
-    this.#local = own;
+  constructor(local: Quarantine, nodes: NodeClient) {
+    this.#local = local;
     this.#nodes = nodes;
     nodes.handle({
-      "quarantine.list": (limit) => own.list(limit),
-      "quarantine.show": (conflictId) => own.show(conflictId),
-      "quarantine.holds": async (conflictId) => (await own.show(conflictId)) !== undefined,
-      "quarantine.release": (conflictId, options) => own.release(conflictId, options),
-      "quarantine.discard": (conflictId, options) => own.discard(conflictId, options),
+      "quarantine.list": (limit) => local.list(limit),
+      "quarantine.show": (conflictId) => local.show(conflictId),
+      "quarantine.holds": async (conflictId) => (await local.show(conflictId)) !== undefined,
+      "quarantine.release": (conflictId, options) => local.release(conflictId, options),
+      "quarantine.discard": (conflictId, options) => local.discard(conflictId, options),
     });
   }
 
@@ -34,9 +34,9 @@ export class DistributedQuarantine implements Quarantine {
   }
 
   async show(conflictId: string): Promise<QuarantinedData | undefined> {
-    const own = await this.#local.show(conflictId);
-    const node = own === undefined ? await this.#hostOf(conflictId) : undefined;
-    return node === undefined ? own : this.#nodes.ask(node, "quarantine.show", [conflictId]);
+    const local = await this.#local.show(conflictId);
+    const node = local === undefined ? await this.#hostOf(conflictId) : undefined;
+    return node === undefined ? local : this.#nodes.ask(node, "quarantine.show", [conflictId]);
   }
 
   async release(

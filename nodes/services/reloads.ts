@@ -7,7 +7,7 @@ import type { NodeClient } from "./node-client.ts";
 
 const WINDOW_MS = 2_000;
 /** Time beyond the window for a node to load and switch, ms. Also how long a node waits for the overall verdict. */
-const MORE_MS = 30_000;
+const GRACE_MS = 30_000;
 
 /** A version on trial here, until all nodes have tried it. */
 interface Trial {
@@ -26,13 +26,13 @@ export class DistributedReloads {
   readonly #trials = new Map<string, Trial>();
   #number = 0;
 
-  constructor(own: LocalReloads, nodes: NodeClient, later: Scheduler) {
-    this.#local = own;
+  constructor(local: LocalReloads, nodes: NodeClient, later: Scheduler) {
+    this.#local = local;
     this.#nodes = nodes;
     this.#later = later;
     nodes.handle({
       "reload.try": (trial, name, position, options) =>
-        this.#try(trial, own.filesOf(name)[position] ?? name, options),
+        this.#try(trial, local.filesOf(name)[position] ?? name, options),
       "reload.end": (trial, why) => this.#end(trial, why ?? undefined),
     });
   }
@@ -46,16 +46,16 @@ export class DistributedReloads {
   async #reload(file: string, options: ReloadOptions): Promise<ReloadResult> {
     const { name, others } = this.#nodes;
     const trial = `${name} ${++this.#number}`;
-    const patienceMs = (options.windowMs ?? WINDOW_MS) + MORE_MS;
+    const waitMs = (options.windowMs ?? WINDOW_MS) + GRACE_MS;
     // Directories may differ between nodes, so files with the same name are matched by position.
     const position = this.#local.filesOf(basename(file)).indexOf(file);
     const tried = await Promise.all([
       this.#try(trial, file, options),
       ...others.map((node) =>
         this.#nodes
-          .ask(node, "reload.try", [trial, basename(file), position, options], patienceMs)
+          .ask(node, "reload.try", [trial, basename(file), position, options], waitMs)
           .then(
-            (value) => inNameOf(node, value),
+            (value) => withNodeName(node, value),
             (error: Error): TrialResult => (this.#hasLeft(node) ? {} : { why: error.message }),
           ),
       ),
@@ -64,7 +64,7 @@ export class DistributedReloads {
     const ended = await Promise.all([
       this.#end(trial, why),
       ...others.map((node) =>
-        this.#nodes.ask(node, "reload.end", [trial, why ?? null], MORE_MS).catch(() => []),
+        this.#nodes.ask(node, "reload.end", [trial, why ?? null], GRACE_MS).catch(() => []),
       ),
     ]);
     const all = ended.flat();
@@ -92,16 +92,18 @@ export class DistributedReloads {
       const decided = new Promise<string | undefined>((settle) => {
         decide = settle;
       });
-      let callOff = (): void => {};
+      let cancel = (): void => {};
       const results = this.#local.reload(module, options, async (why) => {
         resolve(why === undefined ? {} : { why });
-        callOff = this.#later(MORE_MS, () => decide("the node that reloads it is silent"));
+        cancel = this.#later(GRACE_MS, () =>
+          decide("the node that started the reload stopped responding"),
+        );
         return why ?? (await decided);
       });
       this.#trials.set(trial, { results, decide });
       results
         .then(([{ why }]) => resolve(why === undefined ? {} : { why }), reject)
-        .finally(() => callOff());
+        .finally(() => cancel());
     });
   }
 
@@ -113,6 +115,6 @@ export class DistributedReloads {
   }
 }
 
-function inNameOf(node: string, { why }: TrialResult): TrialResult {
+function withNodeName(node: string, { why }: TrialResult): TrialResult {
   return why === undefined ? {} : { why: `node ${node}: ${why}` };
 }

@@ -15,18 +15,18 @@ export class DistributedRoutes implements Routes {
   readonly #nodes: NodeClient;
   readonly #log: Log;
   /** The avoided routes in the last applied configuration. */
-  #ordered: readonly AvoidedRoute[] = [];
+  #applied: readonly AvoidedRoute[] = [];
 
-  constructor(own: MeshRoutes, nodes: NodeClient, log: Log) {
-    this.#local = own;
+  constructor(local: MeshRoutes, nodes: NodeClient, log: Log) {
+    this.#local = local;
     this.#nodes = nodes;
     this.#log = log;
   }
 
   /** Applies the shared configuration. */
-  obey({ avoided }: SharedConfig): void {
-    const before = this.#ordered;
-    this.#ordered = avoided;
+  applyConfig({ avoided }: SharedConfig): void {
+    const before = this.#applied;
+    this.#applied = avoided;
     for (const { target, ...options } of before)
       if (!has(avoided, target, options)) this.#local.allow(target, options);
     this.#local.adopt(avoided.filter(({ target, ...options }) => !has(before, target, options)));
@@ -35,7 +35,7 @@ export class DistributedRoutes implements Routes {
   avoid(target: string, options: Options = {}): void {
     this.#local.avoid(target, options);
     const sinceMs = this.list().find((route) => isSame(route, target, options))?.sinceMs ?? 0;
-    this.#order((avoided) => [
+    this.#updateConfig((avoided) => [
       ...without(avoided, target, options),
       { target, ...options, sinceMs },
     ]);
@@ -43,8 +43,8 @@ export class DistributedRoutes implements Routes {
 
   allow(target: string, options: Options = {}): boolean {
     const allowed = this.#local.allow(target, options);
-    if (has(this.#nodes.joined.orders.avoided, target, options))
-      this.#order((avoided) => without(avoided, target, options));
+    if (has(this.#nodes.joined.config.avoided, target, options))
+      this.#updateConfig((avoided) => without(avoided, target, options));
     return allowed;
   }
 
@@ -56,10 +56,15 @@ export class DistributedRoutes implements Routes {
     return this.#local.revoked();
   }
 
-  #order(change: (avoided: readonly AvoidedRoute[]) => readonly AvoidedRoute[]): void {
-    const written = this.#nodes.joined.order((orders) => ({ avoided: change(orders.avoided) }));
+  #updateConfig(change: (avoided: readonly AvoidedRoute[]) => readonly AvoidedRoute[]): void {
+    const written = this.#nodes.joined.updateConfig((config) => ({
+      avoided: change(config.avoided),
+    }));
     written.catch((error) => {
-      this.#log.warn({ error: String(error) }, "the other nodes do not know whom to go around");
+      this.#log.warn(
+        { error: String(error) },
+        "could not publish the avoided routes to the other nodes",
+      );
     });
   }
 }

@@ -15,7 +15,7 @@ import type { DistributedHandover } from "./handover.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /** Extra time for a node beyond its agents' own timeout, ms. */
-const MORE_MS = 120_000;
+const GRACE_MS = 120_000;
 
 /** The results from the nodes that answered, and the errors of the others. */
 interface Done<T> {
@@ -57,28 +57,28 @@ export class DistributedScale implements Scale {
   }
 
   async add(count: number, options: GrowOptions = {}): Promise<GrowResult> {
-    const own = this.#local;
-    const planned = await own.add(count, { ...options, dryRun: true });
+    const local = this.#local;
+    const planned = await local.add(count, { ...options, dryRun: true });
     if (options.dryRun === true) return planned;
-    const agents = own.joiners(count, options.within).flatMap((cluster) => cluster.agents);
+    const agents = local.joiners(count, options.within).flatMap((cluster) => cluster.agents);
     const done = await this.#share("scale.add", agents, options);
-    own.remember(agents);
+    local.remember(agents);
     return grown(planned, done);
   }
 
   async admit(options: GrowOptions = {}): Promise<GrowResult> {
-    const own = this.#local;
-    const planned = await own.admit({ ...options, dryRun: true });
+    const local = this.#local;
+    const planned = await local.admit({ ...options, dryRun: true });
     if (options.dryRun === true) return planned;
-    const agents = own.outsiders(options.within);
+    const agents = local.outsiders(options.within);
     return grown(planned, await this.#share("scale.admit", agents, options));
   }
 
   async remove(count: number, options: ShrinkOptions = {}): Promise<ShrinkResult> {
-    const own = this.#local;
-    const planned = await own.remove(count, { ...options, dryRun: true });
+    const local = this.#local;
+    const planned = await local.remove(count, { ...options, dryRun: true });
     if (options.dryRun === true) return planned;
-    const agents = own.leavers(count, options.within).flatMap((cluster) => cluster.agents);
+    const agents = local.leavers(count, options.within).flatMap((cluster) => cluster.agents);
     const done = await this.#share("scale.remove", agents, options);
     const removed = sum(done.parts, (part) => part.removed);
     return {
@@ -96,10 +96,10 @@ export class DistributedScale implements Scale {
     agents: readonly number[],
     { onProgress: _, within: __, ...options }: GrowOptions & ShrinkOptions,
   ): Promise<Done<Result<C>>> {
-    const patienceMs = (options.timeoutMs ?? options.drainMs ?? 600_000) + MORE_MS;
+    const waitMs = (options.timeoutMs ?? options.drainMs ?? 600_000) + GRACE_MS;
     const results = await Promise.allSettled(
       [...this.#byNode(agents)].map(([node, chosen]) =>
-        this.#nodes.askOwner(node, call, [chosen, options] as Args<C>, patienceMs),
+        this.#nodes.askOwner(node, call, [chosen, options] as Args<C>, waitMs),
       ),
     );
     const failed = results.filter((one) => one.status === "rejected");
@@ -116,7 +116,7 @@ export class DistributedScale implements Scale {
       const address = addressOf(this.#topology, agent);
       const node = this.#nodes.hostOf(address);
       if (node === undefined)
-        throw new MeshError("MESH_NODE_SILENT", `scale: nobody runs the sector of ${address}`);
+        throw new MeshError("MESH_NODE_SILENT", `scale: no node runs the sector of ${address}`);
       const chosen = byNode.get(node);
       if (chosen === undefined) byNode.set(node, [agent]);
       else chosen.push(agent);

@@ -5,7 +5,7 @@ import type { NodeClient } from "./node-client.ts";
 
 /** Default timeout of reassigned tasks, and the extra time allowed for a node to reply, ms. */
 const TASK_MS = 60_000;
-const MORE_MS = 5_000;
+const GRACE_MS = 5_000;
 
 type Options = Parameters<Tasks["reassign"]>[1];
 
@@ -49,8 +49,8 @@ export class DistributedTasks implements Tasks {
   }
 
   async reassign(agents: readonly string[], options: Options = {}): Promise<ReassignResult> {
-    const patienceMs = (options.timeoutMs ?? TASK_MS) + MORE_MS;
-    const all = await this.#nodes.askAll("tasks.reassign", [agents, options], patienceMs);
+    const waitMs = (options.timeoutMs ?? TASK_MS) + GRACE_MS;
+    const all = await this.#nodes.askAll("tasks.reassign", [agents, options], waitMs);
     return {
       tasks: all.flatMap(({ value }) => value.tasks),
       released: [...new Set(all.flatMap(({ value }) => value.released))],

@@ -13,15 +13,18 @@ export class DistributedThreats implements Threats {
   readonly #gossip: Gossip;
   readonly #nodes: NodeClient;
 
-  constructor(own: ThreatResponder, nodes: NodeClient, news: Gossip) {
-    this.#local = own;
-    this.#gossip = news;
+  constructor(local: ThreatResponder, nodes: NodeClient, gossip: Gossip) {
+    this.#local = local;
+    this.#gossip = gossip;
     this.#nodes = nodes;
     nodes.handle({
       "threats.lift": (id, options) => {
         // This threat can be lifted only locally, on the machine where it was found.
         if (this.#local.show(id)?.kind === "orchestrator_compromise")
-          throw new MeshError("MESH_NOT_HERE", `${id} is lifted at the console of its node`);
+          throw new MeshError(
+            "MESH_NOT_HERE",
+            `${id} can be lifted only at the console of its node`,
+          );
         return this.#local.lift(id, options);
       },
     });
@@ -46,9 +49,9 @@ export class DistributedThreats implements Threats {
   }
 
   async lift(id: string, options: LiftOptions): Promise<Threat> {
-    const [node, ownId] = id.split("/");
-    if (ownId === undefined) return this.#local.lift(id, options);
-    return this.#nodes.ask(node, "threats.lift", [ownId, options]);
+    const [node, localId] = id.split("/");
+    if (localId === undefined) return this.#local.lift(id, options);
+    return this.#nodes.ask(node, "threats.lift", [localId, options]);
   }
 
   act(act: Parameters<Threats["act"]>[0]): void {
@@ -65,8 +68,8 @@ export class DistributedThreats implements Threats {
     this.#local.sign(sign);
   }
 
-  enrol(...words: Parameters<Threats["enrol"]>): void {
-    this.#local.enrol(...words);
+  enrol(...args: Parameters<Threats["enrol"]>): void {
+    this.#local.enrol(...args);
   }
 }
 

@@ -14,7 +14,7 @@ import type { LocalServices } from "./local-services.ts";
 import { answered, type NodeClient } from "./node-client.ts";
 
 /** Maximum node crossings followed in one trace. */
-const MOST_STEPS = 100;
+const MAX_STEPS = 100;
 /** Default number of operations listed. */
 const DEFAULT_LIMIT = 50;
 
@@ -22,21 +22,21 @@ const DEFAULT_LIMIT = 50;
 export class DistributedTraces implements Traces {
   readonly #local: MessageTraces;
   readonly #past: PastOperations;
-  readonly #arrivals: InboundMessages;
+  readonly #inbound: InboundMessages;
   readonly #nodes: NodeClient;
   /** Whether the history is in a store that all nodes share. */
   readonly #isShared: boolean;
 
-  constructor(local: LocalServices, nodes: NodeClient, arrivals: InboundMessages) {
+  constructor(local: LocalServices, nodes: NodeClient, inbound: InboundMessages) {
     this.#local = local.traces;
     this.#past = local.past;
-    this.#arrivals = arrivals;
+    this.#inbound = inbound;
     this.#nodes = nodes;
     this.#isShared = local.hasSharedStore();
     nodes.handle({
       "traces.of": (target) => this.#localPart(target),
       "traces.effects": (messageId, sender) =>
-        local.traces.effectsOf(messageId, arrivals.placeOf(sender)),
+        local.traces.effectsOf(messageId, inbound.placeOf(sender)),
       "traces.operation": (id, options) => local.traces.operation(id, options),
       "traces.history": (limit) => this.#history(limit),
     });
@@ -45,7 +45,7 @@ export class DistributedTraces implements Traces {
   async of(target: string): Promise<Trace> {
     const found = await this.#find(target);
     let { before, ...trace } = found.trace;
-    for (let steps = 0; before !== undefined && steps < MOST_STEPS; steps++) {
+    for (let steps = 0; before !== undefined && steps < MAX_STEPS; steps++) {
       // If that node has forgotten the message, return the trace as far as it is known.
       const earlier = await this.#at(before.node, before.messageId).catch(() => undefined);
       if (earlier === undefined) break;
@@ -64,7 +64,7 @@ export class DistributedTraces implements Traces {
     const last = hops.at(-1);
     const host = last && this.#nodes.hostOf(last.to);
     if (last === undefined || host === undefined || host === from) return [];
-    if (host === name) return this.#local.effectsOf(last.messageId, this.#arrivals.placeOf(from));
+    if (host === name) return this.#local.effectsOf(last.messageId, this.#inbound.placeOf(from));
     const effects = await this.#nodes
       .ask(host, "traces.effects", [last.messageId, from])
       .catch(() => []);
@@ -98,7 +98,7 @@ export class DistributedTraces implements Traces {
 
   async #localPart(target: string): Promise<TracePart> {
     const { before, ...trace }: NodeTrace = await this.#local.of(target);
-    const node = before && this.#arrivals.nodeAt(before.place);
+    const node = before && this.#inbound.nodeAt(before.place);
     return node === undefined
       ? trace
       : { ...trace, before: { node, messageId: before?.messageId ?? "" } };
@@ -114,24 +114,24 @@ export class DistributedTraces implements Traces {
   /** Prefers the coordinating node's trace, because other nodes know only their parts. */
   async operation(id: string, options: OperationTraceOptions = {}): Promise<OperationTrace> {
     const others = this.#nodes.askOthers("traces.operation", [id, options]);
-    const own = await this.#local.operation(id, options).then(
+    const local = await this.#local.operation(id, options).then(
       (trace) => ({ trace }),
       (error: unknown) => ({ error }),
     );
     const all = answered(await others).map(({ value }) => value);
-    if ("trace" in own) all.push(own.trace);
-    else if (all.length === 0) throw own.error;
+    if ("trace" in local) all.push(local.trace);
+    else if (all.length === 0) throw local.error;
     const rank = ({ isPart, createdMs }: OperationTrace): number =>
       isPart === true ? createdMs - Number.MAX_SAFE_INTEGER : createdMs;
     return all.reduce((best, trace) => (rank(trace) > rank(best) ? trace : best));
   }
 
   async history(limit?: number): Promise<readonly RecordedOperation[]> {
-    const own = await this.#history(limit);
-    if (this.#isShared) return own.operations;
+    const local = await this.#history(limit);
+    if (this.#isShared) return local.operations;
     const histories = [
       ...answered(await this.#nodes.askOthers("traces.history", [limit])),
-      { node: undefined, value: own },
+      { node: undefined, value: local },
     ];
     const byId = new Map<string, { readonly isPart: boolean; readonly one: RecordedOperation }>();
     for (const { node, value } of histories)

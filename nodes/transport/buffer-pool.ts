@@ -1,7 +1,7 @@
 /** Minimum size of a buffer worth pooling, bytes. */
 const LARGE = 64 * 1024;
 /** Maximum pooled buffers; about the usual number of frames in flight. */
-const MOST = 16;
+const MAX_BUFFERS = 16;
 /** Bytes reserved at the front of a buffer for the link header, signature and certificates. */
 const HEADROOM = 1_024;
 
@@ -26,7 +26,7 @@ export class BufferPool {
 
   /** Returns a result of {@link join} to the pool. It must no longer be in use. */
   takeBack(joined: Uint8Array): void {
-    if (hasHeadroom(joined) && this.#spare.length < MOST)
+    if (hasHeadroom(joined) && this.#spare.length < MAX_BUFFERS)
       this.#spare.push(new Uint8Array(joined.buffer));
   }
 }

@@ -42,7 +42,7 @@ import { CARRIED } from "./node-message.ts";
  */
 const SHAPES_AT = FRAME_HASH;
 /** Maximum payloads per block whose shapes other payloads can refer to. */
-const MOST_SHAPES = 16;
+const MAX_SHAPES = 16;
 const BEFORE_WORDS = 4;
 const BEFORE_BYTES = BEFORE_WORDS * 4;
 const FIRST_BYTES = 64 * 1024;
@@ -57,7 +57,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
   /** Word offset of the frame whose body {@link copyTo} copies. */
   frame = 0;
   /** Word offsets of the payloads that were written with their shapes. */
-  readonly #shapes = new Int32Array(MOST_SHAPES);
+  readonly #shapes = new Int32Array(MAX_SHAPES);
   #shapesCount = 0;
 
   /** The block's content. Valid until the block is reused. */
@@ -112,7 +112,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
       while (same < count && words[at + same] === source[from + same]) same++;
       if (same === count) return at;
     }
-    if (this.#shapesCount < MOST_SHAPES) this.#shapes[this.#shapesCount++] = body;
+    if (this.#shapesCount < MAX_SHAPES) this.#shapes[this.#shapesCount++] = body;
     return 0;
   }
 
@@ -146,7 +146,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
   faultAt(word: number, rows: number): string | undefined {
     const { words } = this;
     const left = this.length - word * 4;
-    if (left < FRAME_BYTES) return `${left} bytes in place of a frame`;
+    if (left < FRAME_BYTES) return `${left} bytes instead of a frame`;
     const length = words[word + FRAME_LENGTH];
     const behind = length - FRAME_BYTES - words[word + FRAME_PAYLOAD] - FIRST_NAME_BYTES;
     if (!this.#findsShapes(word)) return `shapes at word ${words[word + SHAPES_AT]}`;

@@ -35,7 +35,7 @@ const WRONG_REVISION = 10_071;
 const NO_STREAM = 10_059;
 
 /** A NATS cluster does not answer during a leader election. Requests are retried after this time, ms. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /** Replicas in a NATS cluster. */
 const CLUSTER = 3;
@@ -171,7 +171,7 @@ class NatsBus implements NodeBus {
   }
 
   async open(): Promise<void> {
-    const most = this.#replicas === 1 ? START_TRIES : ELECTION_MS / AGAIN_MS;
+    const max = this.#replicas === 1 ? START_TRIES : ELECTION_MS / AGAIN_MS;
     for (let tries = 1; ; tries++) {
       try {
         await this.#openBucket();
@@ -179,7 +179,7 @@ class NatsBus implements NodeBus {
         await this.#openFrames();
         break;
       } catch (error) {
-        if (tries >= most) throw error;
+        if (tries >= max) throw error;
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
       }
     }
@@ -226,11 +226,11 @@ class NatsBus implements NodeBus {
         isRefused = true;
         this.#log.error(
           { error: wordsOf(status.error) },
-          "the NATS server refuses this node's login: it goes on trying",
+          "the NATS server refuses this node's login; retrying",
         );
       } else if (type === "disconnect") {
         this.#connected = false;
-        this.#log.warn({}, "the NATS server does not answer: this node carries on alone");
+        this.#log.warn({}, "the NATS server does not answer: this node continues alone");
         this.#listener?.onConnection(false);
       } else if (type === "reconnect") {
         isRefused = false;
@@ -253,7 +253,7 @@ class NatsBus implements NodeBus {
     this.#isReopening = true;
     while (!this.#closed) {
       try {
-        await whileItMoves(LOOK_MS, async (moved) => {
+        await withIdleTimeout(POLL_MS, async (moved) => {
           await this.#openBucket();
           await this.#watch(moved);
         });
@@ -288,7 +288,7 @@ class NatsBus implements NodeBus {
 
   /** Recreates the frame stream whenever it is lost. Nothing waits for this, because retries bypass the stream. */
   async #keepFrames(): Promise<void> {
-    for (let isMissed = false; !this.#closed; await sleep(LOOK_MS, undefined, { ref: false })) {
+    for (let isMissed = false; !this.#closed; await sleep(POLL_MS, undefined, { ref: false })) {
       if (!this.#connected) continue;
       try {
         await this.#openFrames();
@@ -297,7 +297,10 @@ class NatsBus implements NodeBus {
       } catch (error) {
         const found = { error: wordsOf(error) };
         if (!isMissed && !this.#closed)
-          this.#log.warn(found, "JetStream has no stream for frames: they come late, by core NATS");
+          this.#log.warn(
+            found,
+            "JetStream has no stream for frames: they are delayed and sent over core NATS",
+          );
         isMissed = true;
       }
     }
@@ -327,7 +330,7 @@ class NatsBus implements NodeBus {
           // Any client of the server can publish malformed data here.
           this.#log.error(
             { subject, error: wordsOf(reason) },
-            "what was said there makes no sense",
+            "could not handle a message on this subject",
           );
         }
         this.#litter.add(READ_COPIES * message.data.length);
@@ -348,7 +351,7 @@ class NatsBus implements NodeBus {
       // Check for lost writes: in a cluster, the server that lost them may not be the one this node is connected to.
       if (revisionIn(error) < revision && !this.#isReopening) void this.#reopen();
       if (isConflict(error)) return { ok: false, why: "conflict" };
-      this.#log.warn({ key, error: wordsOf(error) }, "a record was not written");
+      this.#log.warn({ key, error: wordsOf(error) }, "could not write a record");
       return { ok: false, why: "unknown" };
     }
   }
@@ -374,18 +377,21 @@ class NatsBus implements NodeBus {
       if (entry !== null) entries.push(entry);
     }
     if (this.#seen.compare(before, entries.map(versionOf))) {
-      this.#log.warn({}, "the NATS server has lost its last writes: this node repeats its own");
+      this.#log.warn(
+        {},
+        "the NATS server has lost its last writes: this node rewrites its records",
+      );
       this.#listener?.onBucket(this.#madeMs);
     }
-    for (const entry of entries) if (entry.operation === "PUT") this.#tell(entry);
+    for (const entry of entries) if (entry.operation === "PUT") this.#notify(entry);
     const changes = await bucket.watch();
     const follow = async (): Promise<void> => {
       for await (const entry of changes) {
         if (watching !== this.#watching || this.#closed) break;
-        this.#tell(entry);
+        this.#notify(entry);
       }
     };
-    follow().catch((error) => this.#log.debug({ error: wordsOf(error) }, "a watch has ended"));
+    follow().catch((error) => this.#log.debug({ error: wordsOf(error) }, "the bucket watch ended"));
   }
 
   /** Gets all keys in one request. The client's key listing can miss the last key and hang. */
@@ -396,7 +402,7 @@ class NatsBus implements NodeBus {
     return Object.keys(info?.state.subjects ?? {}).map((subject) => subject.slice(prefix.length));
   }
 
-  #tell(entry: Entry): void {
+  #notify(entry: Entry): void {
     const version = versionOf(entry);
     this.#seen.note(version.key, version.revision, version.writtenMs);
     if (entry.operation !== "PUT" || this.#seen.isStale(version)) {
@@ -407,7 +413,7 @@ class NatsBus implements NodeBus {
     try {
       value = JSON.parse(new TextDecoder().decode(entry.value));
     } catch {
-      this.#log.warn({ key: entry.key }, "a record that is no JSON");
+      this.#log.warn({ key: entry.key }, "a record is not valid JSON");
       this.#listener?.onForeign(entry.key, entry.revision);
       return;
     }
@@ -419,7 +425,7 @@ class NatsBus implements NodeBus {
       await this.#withStates((bucket) => bucket.put(name, bytes));
       return true;
     } catch (error) {
-      this.#log.warn({ name, error: wordsOf(error) }, "states could not be kept");
+      this.#log.warn({ name, error: wordsOf(error) }, "could not store agent states");
       return false;
     }
   }
@@ -428,7 +434,7 @@ class NatsBus implements NodeBus {
     return (await this.#withStates((bucket) => bucket.get(name)))?.value;
   }
 
-  /** States use a separate, unwatched bucket. A sector's parcel stays there until the next one replaces it. */
+  /** States use a separate, unwatched bucket. A sector's handoff stays there until the next one replaces it. */
   async #withStates<T>(act: (bucket: Bucket) => Promise<T>): Promise<T> {
     const manager = new this.#kv.Kvm(this.#connection);
     this.#opened ??= manager.create(`${this.#name}-states`, this.#bucketOptions);
@@ -464,7 +470,7 @@ class NatsBus implements NodeBus {
       return { ok: true, revision: (await js.publish(this.#subjectOf(log), bytes, options)).seq };
     } catch (error) {
       if (isConflict(error)) return { ok: false, why: "conflict" };
-      this.#log.debug({ log, error: wordsOf(error) }, "an entry of a log was not written");
+      this.#log.debug({ log, error: wordsOf(error) }, "could not append a log entry");
       return { ok: false, why: "unknown" };
     }
   }
@@ -487,16 +493,17 @@ class NatsBus implements NodeBus {
     });
     const messages = await consumer.consume({ max_messages: ENTRIES_AT_ONCE });
     // The client recreates a lost consumer, which would wait forever if the log is lost too.
-    const patience = setTimeout(() => messages.close(), WRITE_MS);
+    const timer = setTimeout(() => messages.close(), WRITE_MS);
     for await (const { seq, data, timestampNanos } of messages) {
-      patience.refresh();
+      timer.refresh();
       entries.push({ number: seq, writtenMs: Number(timestampNanos) / 1e6, bytes: data });
       if (seq >= last.number) break;
     }
-    clearTimeout(patience);
+    clearTimeout(timer);
     await messages.close();
     await consumer.delete();
-    if (entries.at(-1)?.number !== last.number) throw new Error(`log ${log} has lost its end`);
+    if (entries.at(-1)?.number !== last.number)
+      throw new Error(`log ${log} has lost its last entries`);
     return entries;
   }
 
@@ -515,7 +522,10 @@ class NatsBus implements NodeBus {
 }
 
 /** Runs `act`, and rejects if it does not call `moved` for `ms`. `act` is not cancelled and may finish later. */
-async function whileItMoves(ms: number, act: (moved: () => void) => Promise<void>): Promise<void> {
+async function withIdleTimeout(
+  ms: number,
+  act: (moved: () => void) => Promise<void>,
+): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const stuck = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new Error(`no answer within ${ms} ms`)), ms);

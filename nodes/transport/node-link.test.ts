@@ -1,11 +1,11 @@
 import * as fc from "fast-check";
 import { assert, test } from "vitest";
-import { type LinkWord, NodeLink } from "./node-link.ts";
+import { type LinkPacket, NodeLink } from "./node-link.ts";
 
 interface OnItsWay {
   readonly atMs: number;
   readonly to: 0 | 1;
-  readonly word: LinkWord<number[]>;
+  readonly packet: LinkPacket<number[]>;
 }
 
 test("two nodes get all that the other says, once and in order, though the network loses and doubles", () => {
@@ -27,23 +27,27 @@ test("two nodes get all that the other says, once and in order, though the netwo
         const die = (): number => dice[thrown++ % dice.length];
         const clock = (node: number, atMs: number): number =>
           1e9 + atMs + (node === 1 ? offsetMs : 0);
-        const send = (from: number, atMs: number, words: readonly LinkWord<number[]>[]): void => {
-          for (const word of words) {
+        const send = (
+          from: number,
+          atMs: number,
+          packets: readonly LinkPacket<number[]>[],
+        ): void => {
+          for (const packet of packets) {
             const isCut = atMs >= cut.fromMs && atMs < cut.fromMs + cut.forMs;
             // A whole round of the dice without a hit would lose all, for ever.
             if (isCut || (atMs < 8_000 && die() < lossPercent)) continue;
             const to = from === 0 ? 1 : 0;
-            way.push({ atMs: atMs + 1 + (die() % 30), to, word });
-            if (die() < 10) way.push({ atMs: atMs + 5 + die(), to, word });
+            way.push({ atMs: atMs + 1 + (die() % 30), to, packet });
+            if (die() < 10) way.push({ atMs: atMs + 5 + die(), to, packet });
           }
         };
         for (let atMs = 0; atMs < 40_000; atMs += 10) {
           const due = way.filter((each) => each.atMs <= atMs);
           way = way.filter((each) => each.atMs > atMs);
-          for (const { to, word } of due) {
-            const { words, payloads } = links[to].take(word, clock(to, atMs));
+          for (const { to, packet } of due) {
+            const { packets, payloads } = links[to].take(packet, clock(to, atMs));
             heard[to].push(...payloads.flat());
-            send(to, atMs, words);
+            send(to, atMs, packets);
           }
           for (const node of [0, 1]) {
             const nowMs = clock(node, atMs);

@@ -11,7 +11,7 @@ const PING_MS = 1_000;
 const FIRST_PING_MS = 100;
 
 /** A message on a link; `T` is the frame payload. Times are in ms, by the clock of the node that wrote them. */
-export type LinkWord<T> =
+export type LinkPacket<T> =
   | { readonly kind: "frame"; readonly frame: LinkFrame<T>; readonly ack: Acknowledgement | null }
   | { readonly kind: "ack"; readonly ack: Acknowledgement }
   | { readonly kind: "ping"; readonly t0Ms: number }
@@ -23,7 +23,7 @@ export class NodeLink<T> {
   readonly #receiver = new LinkReceiver<T>();
   readonly #clock = new ClockOffset();
   /** Number of frames received but not yet acknowledged. */
-  #untold = 0;
+  #unacknowledged = 0;
   #pingAtMs = 0;
 
   /** `arrived` is called when the other end acknowledges a payload. */
@@ -42,8 +42,8 @@ export class NodeLink<T> {
   }
 
   /** Number of frames received but not yet acknowledged. */
-  get untold(): number {
-    return this.#untold;
+  get unacknowledged(): number {
+    return this.#unacknowledged;
   }
 
   /** Whether the window has room for another frame. */
@@ -52,63 +52,64 @@ export class NodeLink<T> {
   }
 
   /** Returns the pings and retransmissions that are due. */
-  tick(nowMs: number): LinkWord<T>[] {
-    const words: LinkWord<T>[] = [];
+  tick(nowMs: number): LinkPacket<T>[] {
+    const packets: LinkPacket<T>[] = [];
     if (nowMs >= this.#pingAtMs) {
       this.#pingAtMs = nowMs + (this.#clock.reading === undefined ? FIRST_PING_MS : PING_MS);
-      words.push({ kind: "ping", t0Ms: nowMs });
+      packets.push({ kind: "ping", t0Ms: nowMs });
     }
-    for (const frame of this.#sender.retry(nowMs)) words.push({ kind: "frame", frame, ack: null });
-    return words;
+    for (const frame of this.#sender.retry(nowMs))
+      packets.push({ kind: "frame", frame, ack: null });
+    return packets;
   }
 
   /**
    * Builds frames from `next` until it is exhausted or the window is full. A pending acknowledgement goes in the first
-   * frame, or alone if there is none. Call this soon whenever {@link untold} is above 0.
+   * frame, or alone if there is none. Call this soon whenever {@link unacknowledged} is above 0.
    */
-  pump(nowMs: number, next: () => T | undefined): LinkWord<T>[] {
-    const words: LinkWord<T>[] = [];
+  pump(nowMs: number, next: () => T | undefined): LinkPacket<T>[] {
+    const packets: LinkPacket<T>[] = [];
     while (this.#sender.hasRoom) {
       const payload = next();
       if (payload === undefined) break;
       const frame = this.#sender.send(payload, nowMs) as LinkFrame<T>;
-      words.push({ kind: "frame", frame, ack: this.owedWord() });
+      packets.push({ kind: "frame", frame, ack: this.takeAck() });
     }
-    const ack = this.owedWord();
-    if (ack !== null) words.push({ kind: "ack", ack });
-    return words;
+    const ack = this.takeAck();
+    if (ack !== null) packets.push({ kind: "ack", ack });
+    return packets;
   }
 
   /** Takes the pending acknowledgement, which the caller must send; null if there is none. */
-  owedWord(): Acknowledgement | null {
-    if (this.#untold === 0) return null;
-    this.#untold = 0;
+  takeAck(): Acknowledgement | null {
+    if (this.#unacknowledged === 0) return null;
+    this.#unacknowledged = 0;
     return this.#receiver.acknowledgement;
   }
 
   /** Handles a message from the other end. Returns the replies to send now, and the delivered payloads in order. */
-  take(word: LinkWord<T>, nowMs: number): { words: LinkWord<T>[]; payloads: readonly T[] } {
-    switch (word.kind) {
+  take(packet: LinkPacket<T>, nowMs: number): { packets: LinkPacket<T>[]; payloads: readonly T[] } {
+    switch (packet.kind) {
       case "ping":
         return {
-          words: [{ kind: "pong", t0Ms: word.t0Ms, t1Ms: nowMs, t2Ms: nowMs }],
+          packets: [{ kind: "pong", t0Ms: packet.t0Ms, t1Ms: nowMs, t2Ms: nowMs }],
           payloads: [],
         };
       case "pong":
-        this.#clock.observe(word.t0Ms, word.t1Ms, word.t2Ms, nowMs);
-        return { words: [], payloads: [] };
+        this.#clock.observe(packet.t0Ms, packet.t1Ms, packet.t2Ms, nowMs);
+        return { packets: [], payloads: [] };
       case "ack":
-        this.#sender.acknowledge(word.ack, nowMs);
-        return { words: [], payloads: [] };
+        this.#sender.acknowledge(packet.ack, nowMs);
+        return { packets: [], payloads: [] };
       case "frame":
-        if (word.ack !== null) this.#sender.acknowledge(word.ack, nowMs);
+        if (packet.ack !== null) this.#sender.acknowledge(packet.ack, nowMs);
         // Drop the frame. By the time it is resent, its timestamps can be converted.
-        if (this.#clock.reading === undefined) return { words: [], payloads: [] };
-        this.#untold++;
-        return { words: [], payloads: this.#receiver.take(word.frame) };
+        if (this.#clock.reading === undefined) return { packets: [], payloads: [] };
+        this.#unacknowledged++;
+        return { packets: [], payloads: this.#receiver.take(packet.frame) };
       default:
-        word satisfies never;
-        return { words: [], payloads: [] };
+        packet satisfies never;
+        return { packets: [], payloads: [] };
     }
   }
 }

@@ -29,11 +29,11 @@ export const NodeKind = {
   /** An operation has ended, even if some sectors have not reported. */
   OVER: 10,
   /** Status gossip. */
-  NEWS: 11,
+  GOSSIP: 11,
   /** An RPC request. */
-  QUESTION: 12,
+  REQUEST: 12,
   /** An RPC response. */
-  TOLD: 13,
+  RESPONSE: 13,
   /** The sender's state of an agent that it ran during a split brain, and that the receiver now has. */
   DIVERGED: 14,
   /** The remaining data needed to resume an operation if the sender is lost. */
@@ -41,7 +41,7 @@ export const NodeKind = {
   /** The sender takes over an operation of a lost node. */
   SUCCESSOR: 16,
   /** The progress of a sector's part of that operation at the sender. */
-  STANDS: 17,
+  PROGRESS: 17,
   /** Parts that the sender cannot accept yet, because their sectors are still moving to it. */
   UNTAKEN: 18,
 } as const;
@@ -50,7 +50,7 @@ export const NodeKind = {
  * Maximum size of one protocol message, bytes. A frame holds half of the server's limit plus the message that crosses
  * that mark. With its keys spelled out, a value can be many times larger than on the threads, which use a shape table.
  */
-export const MOST_BYTES: number = 400 * 1024;
+export const MAX_MESSAGE_BYTES: number = 400 * 1024;
 
 /** The frame flags that keep their meaning on another node. */
 export const CARRIED: number =
@@ -88,7 +88,7 @@ export interface SentAbout extends GatherAbout {
 }
 
 /** The agents that an operation addresses in a sector: a bitmap, or null for all. */
-export type WhomTuple = readonly [sector: number, map: Uint8Array | null];
+export type TargetTuple = readonly [sector: number, map: Uint8Array | null];
 
 export type NodeMessage =
   | readonly [tag: typeof NodeKind.MESSAGES, block: Uint8Array]
@@ -120,12 +120,12 @@ export type NodeMessage =
   | readonly [tag: typeof NodeKind.CONFIRMED, operation: number, sectors: readonly number[]]
   | readonly [tag: typeof NodeKind.GATE, operation: number, state: number]
   | readonly [tag: typeof NodeKind.OVER, operation: number]
-  | readonly [tag: typeof NodeKind.NEWS, news: Uint8Array]
-  | readonly [tag: typeof NodeKind.QUESTION, id: number, question: string, words: Uint8Array]
+  | readonly [tag: typeof NodeKind.GOSSIP, gossip: Uint8Array]
+  | readonly [tag: typeof NodeKind.REQUEST, id: number, call: string, args: Uint8Array]
   | readonly [
-      tag: typeof NodeKind.TOLD,
+      tag: typeof NodeKind.RESPONSE,
       id: number,
-      error: readonly [code: string, sentence: string] | null,
+      error: readonly [code: string, text: string] | null,
       value: Uint8Array | null,
     ]
   | readonly [tag: typeof NodeKind.DIVERGED, agent: number, state: Uint8Array]
@@ -133,11 +133,11 @@ export type NodeMessage =
       tag: typeof NodeKind.RECORD,
       operation: number,
       about: SentAbout,
-      whom: readonly WhomTuple[],
+      whom: readonly TargetTuple[],
     ]
   | readonly [tag: typeof NodeKind.SUCCESSOR, from: string, operation: number, number: number]
   | readonly [
-      tag: typeof NodeKind.STANDS,
+      tag: typeof NodeKind.PROGRESS,
       operation: number,
       sector: number,
       maps: Uint8Array,
@@ -151,19 +151,19 @@ export function sizeOf(message: NodeMessage): number {
     case NodeKind.OPERATION:
       return message[3].length + message[4].reduce((sum, [, , map]) => sum + 8 * map.length, 0);
     case NodeKind.REPORT:
-    case NodeKind.STANDS:
+    case NodeKind.PROGRESS:
       return message[3].length;
     case NodeKind.RECORD:
       return message[3].reduce((sum, [, map]) => sum + 8 + (map?.length ?? 0), FRAME_BYTES);
-    case NodeKind.NEWS:
+    case NodeKind.GOSSIP:
       return message[1].length;
     case NodeKind.ANSWER:
     case NodeKind.VALUE:
       return FRAME_BYTES + message[4].length;
     case NodeKind.DIVERGED:
       return FRAME_BYTES + message[2].length;
-    case NodeKind.QUESTION:
-    case NodeKind.TOLD:
+    case NodeKind.REQUEST:
+    case NodeKind.RESPONSE:
       return FRAME_BYTES + (message[3]?.length ?? 0);
     default:
       return FRAME_BYTES;

@@ -9,9 +9,9 @@ test("a question that nobody has answered does not outlive the mesh that asked i
     timers.add(timer);
     return () => void timers.delete(timer);
   };
-  const questions = new NodeRpc({ later, say() {} });
-  const asked = questions.ask("two", "who?", []).catch((error) => error);
-  questions.close();
+  const rpc = new NodeRpc({ later, send() {} });
+  const asked = rpc.ask("two", "who?", []).catch((error) => error);
+  rpc.close();
   assert.instanceOf(await asked, MeshStoppedError);
   assert.equal(timers.size, 0);
 });

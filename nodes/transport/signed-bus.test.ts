@@ -29,7 +29,7 @@ class Server {
   readonly said: { readonly subject: string; readonly bytes: Uint8Array }[] = [];
   #revision = 0;
 
-  say(subject: string, bytes: Uint8Array): void {
+  send(subject: string, bytes: Uint8Array): void {
     this.said.push({ subject, bytes });
     for (const listener of this.listeners) listener(subject, bytes.slice());
   }
@@ -52,7 +52,7 @@ class Server {
     return {
       connected: true,
       maxBytes: 1024 * 1024,
-      publish: (subject, bytes) => this.say(subject, bytes),
+      publish: (subject, bytes) => this.send(subject, bytes),
       subscribe: (subject, listener) =>
         this.listeners.push((at, bytes) => {
           if (at.startsWith(subject)) listener(bytes, at);
@@ -127,53 +127,53 @@ class Node {
     return this;
   }
 
-  say(text: string, subject = "link.a.b"): void {
+  send(text: string, subject = "link.a.b"): void {
     this.bus.publish(subject, Buffer.from(text));
   }
 }
 
 describe("words between nodes", () => {
   test("are heard by those of the same root, and by nobody else", () => {
-    const [a, b, stranger] = [new Node(), new Node(root, 60_000), new Node(passingRoot())];
-    a.say("one");
-    a.say("");
-    b.say("back");
-    stranger.say("let me in");
+    const [a, b, untrustedNode] = [new Node(), new Node(root, 60_000), new Node(passingRoot())];
+    a.send("one");
+    a.send("");
+    b.send("back");
+    untrustedNode.send("let me in");
     assert.deepEqual(b.heard, ["one", "", "back"]);
     assert.deepEqual(a.heard, b.heard);
-    assert.deepEqual(stranger.heard, ["let me in"]);
+    assert.deepEqual(untrustedNode.heard, ["let me in"]);
     assert.deepEqual(b.refused, ["certificate: link.a.b"]);
   });
 
   test("are heard though very many at another subject have overtaken them", () => {
     const a = new Node();
-    a.say("through a stream", "link.a.b.stream");
+    a.send("through a stream", "link.a.b.stream");
     const [late] = server.said;
     const b = new Node();
-    for (let i = 0; i < 1_100; i++) a.say("at once");
-    for (let i = 0; i < 2; i++) server.say(late.subject, late.bytes);
+    for (let i = 0; i < 1_100; i++) a.send("at once");
+    for (let i = 0; i < 2; i++) server.send(late.subject, late.bytes);
     assert.deepEqual(b.heard.slice(1_100), ["through a stream"]);
     assert.deepEqual(b.refused, ["replay: link.a.b.stream"]);
   });
 
   test("are heard once, at their own subject, and whole: no bit of one can be another", () => {
     const [a, b] = [new Node(), new Node()];
-    a.say("pay 1");
+    a.send("pay 1");
     const [{ bytes }] = server.said;
-    server.say("link.a.b", bytes);
-    server.say("link.a.c", bytes);
+    server.send("link.a.b", bytes);
+    server.send("link.a.c", bytes);
     assert.deepEqual(b.refused.splice(0), ["replay: link.a.b", "signature: link.a.c"]);
     // Nobody has heard it yet: it is for another subject all the same.
     const late = new Node();
-    server.say("link.a.c", bytes);
+    server.send("link.a.c", bytes);
     assert.deepEqual(late.refused, ["signature: link.a.c"]);
     // It knows the key by now, and has not heard this word.
-    a.say("pay 2");
+    a.send("pay 2");
     for (let at = 0; at < bytes.length; at++) {
       const bent = new Uint8Array(bytes);
       bent[at] ^= 1 << (at & 7);
       late.nowMs += 10;
-      server.say("link.a.b", bent);
+      server.send("link.a.b", bent);
     }
     assert.lengthOf(late.refused, bytes.length + 1);
     assert.notInclude(late.refused, "throttled: link.a.b");
@@ -183,14 +183,14 @@ describe("words between nodes", () => {
   test("that are anything at all are refused, and harm nobody", () => {
     const b = new Node();
     const a = new Node();
-    a.say("true");
+    a.send("true");
     const [{ bytes }] = server.said;
     const seed = randomBytes(4).readUInt32LE();
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 700 }), fc.nat(600), (noise, at) => {
-        server.say("link.x", noise);
+        server.send("link.x", noise);
         const spliced = Buffer.concat([bytes.subarray(0, at), noise]);
-        server.say("link.x", spliced);
+        server.send("link.x", spliced);
       }),
       { numRuns: 500, seed },
     );
@@ -201,15 +201,15 @@ describe("words between nodes", () => {
   test("need the session of a node: the key of a worker or a conductor does not do, nor one that has ended", () => {
     const [a, b] = [new Node(), new Node()];
     const word = { about: "link.a.b", number: 7, bytes: Buffer.from("as conductor") };
-    server.say("link.a.b", signWord(a.trust.lastingKey(), root.meshId, word));
-    a.say("in time");
+    server.send("link.a.b", signWord(a.trust.lastingKey(), root.meshId, word));
+    a.send("in time");
     b.nowMs += HOUR_MS;
     const [, { bytes }] = server.said;
-    server.say("link.a.b", bytes);
+    server.send("link.a.b", bytes);
     assert.deepEqual(b.refused, ["certificate: link.a.b", "expired: link.a.b"]);
     // Both go on with other sessions by themselves.
     a.nowMs += HOUR_MS;
-    a.say("an hour later");
+    a.send("an hour later");
     assert.deepEqual(b.heard, ["in time", "an hour later"]);
     const certificates = server.said.map(({ bytes }) => readWord(bytes, "")?.certificates.at(-1));
     assert.notDeepEqual(certificates.at(-1), certificates[1]);
@@ -217,36 +217,36 @@ describe("words between nodes", () => {
 });
 
 test("a flood of unknown keys has few of them verified, and an honest node is heard in the midst of it", () => {
-  const [b, stranger, late] = [new Node(), new Node(passingRoot()), new Node()];
-  stranger.say("let me in");
+  const [b, untrustedNode, late] = [new Node(), new Node(passingRoot()), new Node()];
+  untrustedNode.send("let me in");
   const [{ bytes }] = server.said;
   let said = 0;
   for (; !b.heard.includes("me too") && said < 5_000; said++) {
     b.nowMs += 0.1;
-    if (said > 1_000 && said % 7 === 0) late.say("me too");
-    server.say("link.a.b", bytes);
+    if (said > 1_000 && said % 7 === 0) late.send("me too");
+    server.send("link.a.b", bytes);
   }
   assert.isBelow(said, 5_000);
-  const verified = b.refused.filter((sentence) => sentence.startsWith("certificate")).length;
+  const verified = b.refused.filter((text) => text.startsWith("certificate")).length;
   assert.isAtMost(verified, 32 + said / 100 + 1);
 });
 
 describe("records of nodes", () => {
-  const post = (epoch: number): BucketWrite["value"] => ({ node: "a", incarnation: "i", epoch });
+  const leaseId = (epoch: number): BucketWrite["value"] => ({ node: "a", incarnation: "i", epoch });
 
   test("are those that a node of the mesh has written; whatever else stands there is foreign", async () => {
     const [a, b] = [await new Node().watch(), await new Node().watch()];
-    const first = await a.bus.write({ key: "sector.1", value: post(1), revision: 0 });
+    const first = await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 0 });
     assert.deepEqual(first, { ok: true, revision: 1 });
-    assert.deepEqual(b.records, [["sector.1", post(1), 1]]);
+    assert.deepEqual(b.records, [["sector.1", leaseId(1), 1]]);
     const { value: old } = server.records.get("sector.1") ?? {};
     assert.isDefined(old);
-    await b.bus.write({ key: "sector.1", value: post(2), revision: 1 });
+    await b.bus.write({ key: "sector.1", value: leaseId(2), revision: 1 });
     const signed = server.records.get("sector.1")?.value;
     const attempts: [string, object][] = [
       ["sector.1", { ...signed, epoch: 9 }],
-      ["sector.1", post(9)],
-      ["sector.1", { ...post(9), seal: 7 }],
+      ["sector.1", leaseId(9)],
+      ["sector.1", { ...leaseId(9), seal: 7 }],
       ["sector.2", signed ?? {}],
       // One that held once is put back.
       ["sector.1", old ?? {}],
@@ -258,23 +258,23 @@ describe("records of nodes", () => {
     assert.lengthOf(b.records, 2);
     assert.deepEqual(b.foreign, ["sector.1", "sector.1", "sector.1", "sector.2", "sector.1"]);
     assert.deepEqual(
-      b.refused.map((sentence) => sentence.split(":")[0]),
+      b.refused.map((text) => text.split(":")[0]),
       ["signature", "form", "form", "signature", "replay"],
     );
     // Whose it is writes it again, over what stands there.
     const revision = server.records.get("sector.1")?.revision ?? 0;
-    await a.bus.write({ key: "sector.1", value: post(3), revision });
-    assert.deepEqual(b.records.at(-1), ["sector.1", post(3), revision + 1]);
+    await a.bus.write({ key: "sector.1", value: leaseId(3), revision });
+    assert.deepEqual(b.records.at(-1), ["sector.1", leaseId(3), revision + 1]);
   });
 
   test("are written again when the key that signed them is followed by another: later nodes believe them", async () => {
     const a = await new Node().watch();
-    await a.bus.write({ key: "sector.1", value: post(1), revision: 0 });
+    await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 0 });
     a.nowMs += 20 * DAY_MS;
     a.office.succeed(passingConductor(a.nowMs, root));
-    await a.bus.write({ key: "node.a", value: post(1), revision: 0 });
+    await a.bus.write({ key: "node.a", value: leaseId(1), revision: 0 });
     assert.deepEqual(a.foreign, ["sector.1"]);
-    await a.bus.write({ key: "sector.1", value: post(1), revision: 1 });
+    await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 1 });
     const late = new Node(root, 40 * DAY_MS);
     await late.watch();
     assert.lengthOf(late.records, 2);

@@ -27,13 +27,13 @@ export interface SignedBusPorts {
 }
 
 /** A verified key and its replay windows. */
-interface Heard extends BelievedKey {
+interface VerifiedKey extends BelievedKey {
   /** One window per signed subject, because streamed messages can lag far behind direct ones. */
   readonly windows: Map<string, ReplayWindow>;
 }
 
 /** A record in the bucket that this node has signed. */
-interface OwnRecord {
+interface SignedRecord {
   readonly revision: number;
   readonly certificate: Uint8Array;
 }
@@ -46,12 +46,12 @@ interface OwnRecord {
 export class SignedBus implements NodeBus {
   readonly #ports: SignedBusPorts;
   /** Verified keys, by certificate chain. */
-  readonly #heard = new Map<string, Heard>();
+  readonly #verified = new Map<string, VerifiedKey>();
   /** Limits verification of unknown certificates, which costs three signature checks whatever their source. */
   readonly #budget = new VerificationBudget(Number.POSITIVE_INFINITY);
   /** The last seen revision of each record. */
   readonly #revisions = new Map<string, number>();
-  readonly #own = new Map<string, OwnRecord>();
+  readonly #signedHere = new Map<string, SignedRecord>();
   #listener: RecordListener | undefined;
   #number = 0;
 
@@ -76,8 +76,8 @@ export class SignedBus implements NodeBus {
 
   subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void {
     this.#ports.bus.subscribe(subject, (sealed, at) => {
-      const word = this.#open(sealed, at, false);
-      if (word !== undefined) listener(word.bytes, at);
+      const message = this.#open(sealed, at, false);
+      if (message !== undefined) listener(message.bytes, at);
     });
   }
 
@@ -86,24 +86,25 @@ export class SignedBus implements NodeBus {
     const { key, value, revision } = write;
     const by = trust.lastingKey();
     const bytes = bytesOf(value);
-    const word = this.#sign(by, { about: recordName(key), number: revision, bytes });
-    const seal = Buffer.from(word.subarray(0, word.length - bytes.length)).toString("base64");
+    const message = this.#sign(by, { about: recordName(key), number: revision, bytes });
+    const seal = Buffer.from(message.subarray(0, message.length - bytes.length)).toString("base64");
     const signed = { ...value, seal };
     const written = await bus.write({ ...write, value: signed });
     if (written.ok) {
       const [certificate] = by.certificates;
-      this.#own.set(key, { revision: written.revision, certificate });
-      this.#renewOwn(certificate);
+      this.#signedHere.set(key, { revision: written.revision, certificate });
+      this.#renewSigned(certificate);
     }
     return written;
   }
 
   /** Has records that were signed with a superseded key rewritten, because that key will expire. */
-  #renewOwn(certificate: Uint8Array): void {
-    for (const [key, own] of this.#own) {
-      if (own.certificate === certificate) continue;
-      this.#own.delete(key);
-      if (this.#revisions.get(key) === own.revision) this.#listener?.onForeign(key, own.revision);
+  #renewSigned(certificate: Uint8Array): void {
+    for (const [key, signedHere] of this.#signedHere) {
+      if (signedHere.certificate === certificate) continue;
+      this.#signedHere.delete(key);
+      if (this.#revisions.get(key) === signedHere.revision)
+        this.#listener?.onForeign(key, signedHere.revision);
     }
   }
 
@@ -116,12 +117,12 @@ export class SignedBus implements NodeBus {
         this.#revisions.set(key, revision);
         const { seal, ...record } = value as typeof value & { readonly seal?: unknown };
         const head = Buffer.from(typeof seal === "string" ? seal : "", "base64");
-        const word = this.#open(Buffer.concat([head, bytesOf(record)]), recordName(key), true);
+        const message = this.#open(Buffer.concat([head, bytesOf(record)]), recordName(key), true);
         // Each record signs the revision that it replaces, so a replayed old record does not follow the last one.
-        if (word !== undefined && word.number >= last)
+        if (message !== undefined && message.number >= last)
           listener.onEntry(key, record as typeof value, revision);
         else {
-          if (word !== undefined) this.#refuse("replay", recordName(key));
+          if (message !== undefined) this.#refuse("replay", recordName(key));
           listener.onForeign(key, revision);
         }
       },
@@ -131,7 +132,7 @@ export class SignedBus implements NodeBus {
       },
       onBucket: (madeMs) => {
         this.#revisions.clear();
-        this.#own.clear();
+        this.#signedHere.clear();
         listener.onBucket(madeMs);
       },
       onConnection: (connected) => listener.onConnection(connected),
@@ -155,17 +156,17 @@ export class SignedBus implements NodeBus {
 
   append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
     const { bus, trust } = this.#ports;
-    const word = { about: logName(log), number: after ?? ANYWHERE, bytes };
-    return bus.append(log, this.#sign(trust.lastingKey(), word), after);
+    const message = { about: logName(log), number: after ?? ANYWHERE, bytes };
+    return bus.append(log, this.#sign(trust.lastingKey(), message), after);
   }
 
   async last(log: string): Promise<LogEntry | undefined> {
     const { bus } = this.#ports;
     const last = await bus.last(log);
     if (last === undefined) return undefined;
-    const own = (await this.entries(log)).at(-1);
+    const signedHere = (await this.entries(log)).at(-1);
     // The next append must follow the log's true last entry, even a foreign one.
-    if (own !== undefined) return { ...own, number: last.number };
+    if (signedHere !== undefined) return { ...signedHere, number: last.number };
     await bus.forget(log, last.number + 1);
     return undefined;
   }
@@ -175,11 +176,12 @@ export class SignedBus implements NodeBus {
     const entries: LogEntry[] = [];
     let before: number | undefined;
     for (const entry of await this.#ports.bus.entries(log, from)) {
-      const word = this.#open(entry.bytes, logName(log), true);
-      const follows = word?.number === ANYWHERE || before === undefined || word?.number === before;
+      const message = this.#open(entry.bytes, logName(log), true);
+      const follows =
+        message?.number === ANYWHERE || before === undefined || message?.number === before;
       before = entry.number;
-      if (word === undefined) continue;
-      if (follows) entries.push({ ...entry, bytes: word.bytes });
+      if (message === undefined) continue;
+      if (follows) entries.push({ ...entry, bytes: message.bytes });
       else this.#refuse("replay", logName(log));
     }
     return entries;
@@ -193,33 +195,37 @@ export class SignedBus implements NodeBus {
     return this.#ports.bus.close();
   }
 
-  #sign(key: WordKey, word: Word, join?: Join): Uint8Array {
+  #sign(key: WordKey, message: Word, join?: Join): Uint8Array {
     const { trust } = this.#ports;
     trust.count("signed");
-    return signWord(key, trust.meshId, word, join);
+    return signWord(key, trust.meshId, message, join);
   }
 
   /** Checks, in order: format, certificates, expiry, replay, signature. */
   #open(sealed: Uint8Array, about: string, lasting: boolean): SignedMessage | undefined {
     const { trust, clock } = this.#ports;
-    const word = readWord(sealed, about);
-    if (word === undefined) return this.#refuse("form", about);
-    const key = this.#believe(word.certificates, lasting, clock.nowMs());
+    const message = readWord(sealed, about);
+    if (message === undefined) return this.#refuse("form", about);
+    const key = this.#believe(message.certificates, lasting, clock.nowMs());
     if (typeof key === "string") return this.#refuse(key, about);
     const window = lasting ? undefined : (key.windows.get(about) ?? new ReplayWindow());
-    if (window?.has(word.number)) return this.#refuse("replay", about);
-    if (!isSignedBy(key.verifier, trust.meshId, word)) return this.#refuse("signature", about);
+    if (window?.has(message.number)) return this.#refuse("replay", about);
+    if (!isSignedBy(key.verifier, trust.meshId, message)) return this.#refuse("signature", about);
     if (window !== undefined) {
-      window.add(word.number);
+      window.add(message.number);
       key.windows.set(about, window);
     }
     trust.count("verified");
-    return word;
+    return message;
   }
 
-  #believe(certificates: readonly Uint8Array[], lasting: boolean, nowMs: number): Heard | Refusal {
+  #believe(
+    certificates: readonly Uint8Array[],
+    lasting: boolean,
+    nowMs: number,
+  ): VerifiedKey | Refusal {
     const name = String(lasting) + certificates.map(textOf).join("");
-    const known = this.#heard.get(name);
+    const known = this.#verified.get(name);
     if (known !== undefined) return nowMs < known.notAfterMs ? known : "expired";
     // A legitimate node sends often enough to get through among any number of forgers.
     if (this.#budget.state(nowMs) !== "open") return "throttled";
@@ -229,11 +235,11 @@ export class SignedBus implements NodeBus {
       return believed;
     }
     // Evict expired keys. Their certificates are rejected from now on.
-    for (const [other, { notAfterMs }] of this.#heard)
-      if (nowMs >= notAfterMs) this.#heard.delete(other);
-    const heard = { ...believed, windows: new Map() };
-    this.#heard.set(name, heard);
-    return heard;
+    for (const [other, { notAfterMs }] of this.#verified)
+      if (nowMs >= notAfterMs) this.#verified.delete(other);
+    const verified = { ...believed, windows: new Map() };
+    this.#verified.set(name, verified);
+    return verified;
   }
 
   #refuse(refusal: Refusal, about: string): undefined {

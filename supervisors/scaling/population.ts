@@ -140,7 +140,7 @@ export class Population {
     return true;
   }
 
-  /** The occupied slots of a sector, as a bitmap: see `SeatedPart`. */
+  /** The occupied slots of a sector, as a bitmap: see `SectorPopulation`. */
   seatsOf(sector: number): string {
     const places = this.#placesOf(sector);
     const bits = Buffer.alloc(Math.ceil(places.length / 8));
@@ -149,7 +149,7 @@ export class Population {
     return bits.toString("base64url");
   }
 
-  /** Sets the occupied slots of a sector that is about to start here: see `SeatedPart`. */
+  /** Sets the occupied slots of a sector that is about to start here: see `SectorPopulation`. */
   seat(sector: number, seats: string): void {
     const { state } = this.#ports.view.registry;
     const bits = Buffer.from(seats, "base64url");

@@ -97,7 +97,7 @@ describe("a question to a person", () => {
     await until("it is open at b", async () => (await listed(b)).length === 1);
     await b.inbox.approve("pay", { by: "anna", comment: "seen" });
     nodes.alive.add("a");
-    await a.inbox.meet(new Map([["b", "b, started once"]]));
+    await a.inbox.catchUpWith(new Map([["b", "b, started once"]]));
     const item = await waiting;
     assert.deepInclude(item, { state: "approved", decidedBy: "anna" });
     assert.equal(item.comments.at(-1)?.text, "seen");

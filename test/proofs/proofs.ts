@@ -1,7 +1,7 @@
 // The proofs that `npm run prove` runs, each as rows of fault, count and outcome.
 
+import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { DEFAULT_LEASE_MS } from "../../nodes/leases/lease-records.ts";
 import { journalStorm } from "../../simulator/journal-storm.ts";
 import { nodeStorm } from "../../simulator/node-storm.ts";
 import { randomOf } from "../support/mesh.ts";

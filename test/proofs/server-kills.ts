@@ -1,12 +1,13 @@
 // NATS servers of one cluster are killed with their disks under nodes that go on talking, and come back.
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
+import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { FrameTransport, Incident, MeshStatus } from "../../index.ts";
-import { DEFAULT_LEASE_MS } from "../../nodes/leases/lease-records.ts";
 import { type Kept, LoadedFleet } from "../support/loaded-fleet.ts";
 import { pause, until } from "../support/mesh.ts";
 import { sectorsOf } from "../support/mesh-node.ts";

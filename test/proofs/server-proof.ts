@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FRAME_WAYS, type FrameTransport } from "../../api/mesh/node-api.ts";
+import { FRAME_TRANSPORTS, type FrameTransport } from "../../api/mesh/node-api.ts";
 import { randomOf, startMesh } from "../support/mesh.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { count, type Proof, type Row } from "./proof.ts";
@@ -17,7 +17,7 @@ export const serverKills: Proof = {
     const outageMs = full ? 30_000 : 2_000;
     const rows: Row[] = [];
     for (const trial of [
-      ...FRAME_WAYS.flatMap((frames) => [
+      ...FRAME_TRANSPORTS.flatMap((frames) => [
         () => natsRow("one", outageMs, frames),
         () => natsRow("all", outageMs, frames),
       ]),

@@ -8,9 +8,9 @@ import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
 import type { SectorLeases } from "../../nodes/leases/sector-leases.ts";
 import {
-  encodeWord,
+  decodeRecord,
+  encodeRecord,
   JournalReplicator,
-  wordOf,
 } from "../../nodes/replication/journal-replicator.ts";
 import { OrphanedJournals } from "../../nodes/replication/orphaned-journals.ts";
 import { SectorStates } from "../../nodes/replication/sector-states.ts";
@@ -69,7 +69,7 @@ beforeEach(async () => {
     vanished: (at) => void (at && events.push(`vanished at ${at.offset}`)),
     register: { has: (log) => registered.has(log), enter: async (log) => void registered.add(log) },
   });
-  copy.go();
+  copy.replicate();
   await pass(10);
 });
 
@@ -106,9 +106,9 @@ function write(segment: number, text: string): void {
 function textOf(log: string): string {
   let text = "";
   for (const entry of server.logs.get(log) ?? []) {
-    const word = wordOf(codec, entry);
-    if (word.kind === "seal") return `${text}|`;
-    text += Buffer.from(word.part.bytes).toString();
+    const record = decodeRecord(codec, entry);
+    if (record.kind === "seal") return `${text}|`;
+    text += Buffer.from(record.part.bytes).toString();
   }
   return text;
 }
@@ -180,7 +180,7 @@ describe("the copy of a journal", () => {
     await pass(10);
     assert.equal(copied(), -1);
     line.reconnect();
-    copy.go();
+    copy.replicate();
     await pass(600);
     assert.deepEqual([textOf("j"), copied()], ["one two", 2]);
   });
@@ -188,7 +188,7 @@ describe("the copy of a journal", () => {
   test("takes nothing more once it is sealed: what is promised then waits for the next log", async () => {
     write(1, "one ");
     await pass(10);
-    const seal = encodeWord(codec, { kind: "seal", madeMs: 0 });
+    const seal = encodeRecord(codec, { kind: "seal", madeMs: 0 });
     server.append("j", seal, undefined);
     write(1, "two");
     await pass(600);
@@ -213,7 +213,7 @@ describe("the copy of a journal", () => {
     const again = new JournalTail("j", files, control, { segment: 1, offset: 4 });
     const ports = { bus: line, tail: again, clock: time, later: time.later, log: LOG };
     const next = new JournalReplicator({ ...ports, ...DEAF });
-    next.go();
+    next.replicate();
     await pass(10);
     assert.equal(server.logs.get("j")?.length, entries);
     assert.isTrue(next.isInStep);
@@ -229,7 +229,7 @@ test("the log of who may be lost is read ahead: then only what has come since", 
     desk.pump();
     const bytes = desk.files.read(segmentName(1)).slice(offset);
     const part = { segment: 1, offset, bytes };
-    server.append("ill", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
+    server.append("ill", encodeRecord(codec, { kind: "part", madeMs: 0, part }), undefined);
     offset += bytes.length;
   };
   const asked: number[] = [];
@@ -247,8 +247,8 @@ test("the log of who may be lost is read ahead: then only what has come since", 
   grow(4);
   const opened = orphans.open("ill");
   await pass(20);
-  const { estate } = await opened;
-  const open = [1, 2, 3, 4, 5].filter((sequence) => estate.isOpen(256, sequence));
+  const { orphan } = await opened;
+  const open = [1, 2, 3, 4, 5].filter((sequence) => orphan.isOpen(256, sequence));
   assert.deepEqual(open, [1, 2, 3, 4]);
   // The last that was known, what has come since, and the seal.
   assert.deepEqual(asked, [3, 3]);
@@ -266,7 +266,7 @@ test("a segment that is compacted while half copied is not in what a successor r
   tail.written({ segment: 1, offset: 100, batches: 1 });
   await pass(20);
   line.cut();
-  copy.go();
+  copy.replicate();
   await pass(20);
   rmSync(join(folder, segmentName(1)));
   writeFileSync(join(folder, segmentName(2)), second);
@@ -275,7 +275,7 @@ test("a segment that is compacted while half copied is not in what a successor r
   await pass(20);
   const opened = orphansOf().open("j");
   await pass(20);
-  assert.isTrue((await opened).estate.isOpen(256, 2));
+  assert.isTrue((await opened).orphan.isOpen(256, 2));
 });
 
 test("the log of who is dead is gone through before it is sealed, and not again", async () => {
@@ -284,22 +284,22 @@ test("the log of who is dead is gone through before it is sealed, and not again"
   desk.publish(0);
   desk.pump();
   const part = { segment: 1, offset: 0, bytes: desk.files.read(segmentName(1)) };
-  server.append("dead", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
+  server.append("dead", encodeRecord(codec, { kind: "part", madeMs: 0, part }), undefined);
   const orphans = orphansOf();
   orphans.foresee("dead");
   await pass(20);
   // A second scan would find nothing.
   const empty = { ...part, bytes: new Uint8Array() };
   const [entry] = server.logs.get("dead") ?? [];
-  Object.assign(entry, { bytes: encodeWord(codec, { kind: "part", madeMs: 0, part: empty }) });
+  Object.assign(entry, { bytes: encodeRecord(codec, { kind: "part", madeMs: 0, part: empty }) });
   const opened = orphans.open("dead");
   await pass(20);
-  assert.isTrue((await opened).estate.isOpen(256, 1));
+  assert.isTrue((await opened).orphan.isOpen(256, 1));
 });
 
 test("what a lost node has left goes after ten minutes, but for the word that it was given up", async () => {
   const part = { segment: 1, offset: 0, bytes: Uint8Array.of(1, 2, 3) };
-  server.append("lost", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
+  server.append("lost", encodeRecord(codec, { kind: "part", madeMs: 0, part }), undefined);
   const orphans = orphansOf();
   const opened = orphans.open("lost");
   await pass(20);
@@ -312,7 +312,7 @@ test("what a lost node has left goes after ten minutes, but for the word that it
 
 test("but not before it has a successor", async () => {
   const part = { segment: 1, offset: 0, bytes: Buffer.from("open") };
-  server.append("lost", encodeWord(codec, { kind: "part", madeMs: 0, part }), undefined);
+  server.append("lost", encodeRecord(codec, { kind: "part", madeMs: 0, part }), undefined);
   let isOwed = true;
   orphansOf(() => isOwed).open("lost");
   for (const left of ["open|", "|"]) {
@@ -334,7 +334,7 @@ test("a log that is read to its end after the node has ended leaves no timer beh
 
 test("a node that was cut off until its log had gone tells what it has done since, and nothing of before", async () => {
   const desk = new JournalHarness(undefined, 1 << 20);
-  const own = new JournalTail("own", openJournalFiles(folder), control, {
+  const local = new JournalTail("own", openJournalFiles(folder), control, {
     segment: 1,
     offset: 0,
   });
@@ -345,7 +345,7 @@ test("a node that was cut off until its log had gone tells what it has done sinc
     desk.pump();
     const bytes = desk.files.read(segmentName(1));
     writeFileSync(join(folder, segmentName(1)), bytes);
-    own.written({ segment: 1, offset: bytes.length, batches: ++batches });
+    local.written({ segment: 1, offset: bytes.length, batches: ++batches });
   };
   const told: number[] = [];
   // The line learns which bucket it writes to.
@@ -353,7 +353,7 @@ test("a node that was cut off until its log had gone tells what it has done sinc
   await pass(10);
   const states = new SectorStates({
     bus: line,
-    side: {
+    endpoint: {
       topology: createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 }),
       isHere: () => false,
       gateway: {},
@@ -373,14 +373,14 @@ test("a node that was cut off until its log had gone tells what it has done sinc
       holds: () => false,
       statesOf: () => 1,
     } as unknown as SectorLeases,
-    orders: new SharedConfigStore(
+    config: new SharedConfigStore(
       line,
       async () => {},
       () => {},
     ),
     patienceMs: 0,
     cut: undefined,
-    tail: own,
+    tail: local,
     write() {},
     clock: time,
     later: time.later,
@@ -389,7 +389,7 @@ test("a node that was cut off until its log had gone tells what it has done sinc
   states.journal?.copy.open();
   handle(1);
   await pass(40);
-  states.look();
+  states.poll();
   orphansOf().open("own");
   await pass(20);
   time.jumpTo(time.currentMs + 600_000);
@@ -398,9 +398,9 @@ test("a node that was cut off until its log had gone tells what it has done sinc
   await pass(600);
   states.reconcile(0, []);
   // The first look rolls back, the second finds the new log copied.
-  states.look();
+  states.poll();
   await pass(100);
-  states.look();
+  states.poll();
   await pass(600);
   assert.deepEqual(told, [2]);
 });

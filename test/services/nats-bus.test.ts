@@ -53,5 +53,5 @@ test("a log whose end is lost while it is read is not waited for", async () => {
   expect(entries.map(({ bytes }) => Buffer.from(bytes).toString())).toEqual(["one", "two"]);
   const last = await bus.last("log");
   bus.last = async () => last && { ...last, number: last.number + 1 };
-  await expect(bus.entries("log")).rejects.toThrow(/lost its end/);
+  await expect(bus.entries("log")).rejects.toThrow(/lost its last entries/);
 }, 30_000);

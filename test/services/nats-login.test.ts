@@ -82,7 +82,7 @@ test("who is refused for a while comes back when it is let in again, and says on
   await server.kill();
   await server.start();
   await until("it is back", async () => bus.connected);
-  assert.deepEqual(said, ["the NATS server refuses this node's login: it goes on trying"]);
+  assert.deepEqual(said, ["the NATS server refuses this node's login; retrying"]);
   await bus.close();
   await server.stop();
 }, 30_000);

@@ -111,7 +111,7 @@ describe("nodes that begin from one file", () => {
       () => "ready",
       (error: Error) => error.message,
     );
-    assert.match(refused, /one of its name runs already, at a, b;/);
+    assert.match(refused, /a mesh with this name is already running on a, b;/);
     assert.equal((await count(a, LAST)).total, 1_500);
   });
 });

@@ -144,7 +144,7 @@ describe("at the server of another mesh", () => {
     const refused = await start("b", wider).catch(String);
     assert.match(
       String(refused),
-      /MESH_OTHER_SIZE.*4 × 2 × 5 agents.* at a, got 4 × 2 × 6 agents/s,
+      /MESH_OTHER_SIZE.*4 × 2 × 5 agents.* on a, got 4 × 2 × 6 agents/s,
     );
     assert.deepEqual(await countAll(a), [2, 2, 2, 2]);
     const topology = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5, growth: 20 };
@@ -164,7 +164,7 @@ describe("at the server of another mesh", () => {
     const [b] = await start("b", { fresh: true });
     assert.deepEqual(await countAll(b), [4, 4, 4, 4]);
     const incidents = await b.do<{ error: string }[]>("incidents");
-    assert.isTrue(incidents.some(({ error }) => /afresh while the mesh runs at a/.test(error)));
+    assert.isTrue(incidents.some(({ error }) => /fresh start was ignored .* on a/.test(error)));
     await stop([nodes[0], b]);
     const [again] = await start("ab", { fresh: true });
     assert.deepEqual(await countAll(again), [0, 0, 0, 0]);

@@ -205,7 +205,7 @@ describe("joining", () => {
     const other = start("c", { nodes: { ...nodes, secret: "what nodes of other meshes share" } });
     const silent = start("d", { nodes: { ...nodes, name: "d" }, trust: "off" });
     for (const sentence of await Promise.all([other, silent].map(refused)))
-      assert.match(sentence, /do not believe each other: .*the same join secret/);
+      assert.match(sentence, /cannot authenticate each other: .*the same join secret/);
     assert.equal(await total(a, inB), 300);
   });
 });

@@ -15,11 +15,11 @@ export class LinkedNodes {
 
   join(name: string): NodeClient {
     const { alive } = this;
-    const answers = {};
-    this.#handlers.set(name, answers);
+    const handlers = {};
+    this.#handlers.set(name, handlers);
     alive.add(name);
     const client = new NodeClient({
-      answers,
+      handlers,
       ask: async (node, call, args) => {
         const answer = await this.#handlers.get(node)?.[call](...args);
         this.#onAnswer(answer);
