@@ -1,4 +1,5 @@
 import type { FailureClass } from "../../api/mesh/failure-api.ts";
+import { setNewest } from "../../coordination/bounded-map.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Hooks } from "../hooks.ts";
 
@@ -36,10 +37,7 @@ export class AbuseCounter {
     let known = this.#refused.get(sender);
     if (known === undefined || nowMs - known.sinceMs > WINDOW_MS) {
       known = { count: 0, sinceMs: nowMs };
-      this.#refused.delete(sender);
-      this.#refused.set(sender, known);
-      if (this.#refused.size > MOST_SENDERS)
-        this.#refused.delete(this.#refused.keys().next().value as number);
+      setNewest(this.#refused, sender, known, MOST_SENDERS);
     }
     known.count++;
     if (known.count % REFUSALS_AN_ANOMALY !== 0) return;

@@ -1,4 +1,5 @@
 import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
+import { setNewest } from "../../coordination/bounded-map.ts";
 import { FRAME_LENGTH } from "../../mailbox/frame.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
@@ -149,9 +150,7 @@ export class InboundOperations {
     const key = `${node} ${root}`;
     const known = this.#roots.get(key);
     if (known !== undefined) return known;
-    if (this.#roots.size >= MAX_ROOTS)
-      this.#roots.delete(this.#roots.keys().next().value as string);
-    this.#roots.set(key, localId);
+    setNewest(this.#roots, key, localId, MAX_ROOTS);
     return localId;
   }
 

@@ -1,3 +1,4 @@
+import { evictOldest } from "../../coordination/bounded-map.ts";
 import { FRAME_CREATED_F64, FRAME_OPERATION_F64 } from "../../mailbox/frame.ts";
 import {
   OperationFlag,
@@ -311,8 +312,7 @@ export class RelayedOperations implements GatherRelay {
   /** Records that a node or its link is lost. The node with the orchestrator role finds out which. */
   gone(node: string): void {
     this.lost.add(node);
-    const [oldest] = this.lost;
-    if (this.lost.size > MAX_LOST) this.lost.delete(oldest);
+    evictOldest(this.lost, MAX_LOST);
   }
 
   /** Resends the unfinished parts of a moved sector to its new host, with their reported progress. */
