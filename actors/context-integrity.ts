@@ -34,7 +34,7 @@ export class ContextIntegrity {
       this.#reloading.delete(cell.self);
       return true;
     }
-    this.#mend(cell.self, known, hash);
+    this.#repair(cell.self, known, hash);
     return false;
   }
 
@@ -44,7 +44,7 @@ export class ContextIntegrity {
     this.#reloading.delete(agent);
   }
 
-  #mend(agent: number, known: number, hash: number): void {
+  #repair(agent: number, known: number, hash: number): void {
     const { supervisor, lifecycle } = this.#hooks;
     const what = `the hash of its context is ${hexOf(hash)}, expected ${hexOf(known)}`;
     if (this.#reloading.delete(agent)) {

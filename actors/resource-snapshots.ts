@@ -114,9 +114,9 @@ export class ResourceSnapshots {
     return from !== undefined && this.#keep({ kind: "child", child: self, parent, ...from });
   }
 
-  #keep(belonging: ActorResource): boolean {
+  #keep(resource: ActorResource): boolean {
     const { view, counters } = this.#thread;
-    const slot = keepResource(view.custody, belonging, counters.cycle);
+    const slot = keepResource(view.custody, resource, counters.cycle);
     if (slot === FULL) return false;
     this.#slots.push(slot);
     return true;
@@ -132,27 +132,27 @@ export class ResourceSnapshots {
   adopt(slots: readonly number[]): void {
     this.#slots = [];
     for (const slot of slots) {
-      const belonging = resourceIn(this.#thread.view.custody, slot);
-      if (belonging.kind === "sent") {
-        this.#deduplicator.adopt(slot, belonging);
+      const resource = resourceIn(this.#thread.view.custody, slot);
+      if (resource.kind === "sent") {
+        this.#deduplicator.adopt(slot, resource);
         continue;
       }
       this.#slots.push(slot);
-      switch (belonging.kind) {
+      switch (resource.kind) {
         case "timer": {
-          const others = this.#timers.get(belonging.agent);
-          if (others === undefined) this.#timers.set(belonging.agent, [belonging]);
-          else others.push(belonging);
+          const others = this.#timers.get(resource.agent);
+          if (others === undefined) this.#timers.set(resource.agent, [resource]);
+          else others.push(resource);
           break;
         }
         case "child":
-          this.#children.set(belonging.child, belonging);
+          this.#children.set(resource.child, resource);
           break;
         case "watch":
-          this.#watches.push(belonging);
+          this.#watches.push(resource);
           break;
         default:
-          belonging satisfies never;
+          resource satisfies never;
       }
     }
   }

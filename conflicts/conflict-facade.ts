@@ -13,7 +13,7 @@ import type { OperationEntry } from "../coordination/conflict-entry.ts";
 import type { Incidents } from "../inspection/incidents.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
-import type { ConflictNewsItem } from "./conflict-reporter.ts";
+import type { ConflictReport } from "./conflict-reporter.ts";
 import { ConflictReviews } from "./conflict-reviews.ts";
 import { ConflictService } from "./conflict-service.ts";
 import { QuestionInbox } from "./human-inbox.ts";
@@ -50,7 +50,7 @@ export class ConflictFacade {
   readonly quarantine: Quarantine;
   readonly inbox: HumanInbox;
   readonly #ports: ConflictPorts;
-  readonly #desk: ConflictService;
+  readonly #service: ConflictService;
   readonly #questions: QuestionInbox;
   readonly #store: QuarantineStore;
   readonly #recorder: ConflictRecorder;
@@ -81,7 +81,7 @@ export class ConflictFacade {
     this.#questions = new QuestionInbox({ log, recorder, nowMs, newId });
     this.#store = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell });
     const resolver = new ConflictResolver({ ...ports, log });
-    this.#desk = new ConflictService({
+    this.#service = new ConflictService({
       ...ports,
       topology: ports.view.topology,
       newId,
@@ -91,8 +91,8 @@ export class ConflictFacade {
       resolver,
       reviews: new ConflictReviews(this.#questions, log),
     });
-    this.#questions.on("decided", (item) => this.#desk.onReviewed(item));
-    this.conflicts = this.#desk;
+    this.#questions.on("decided", (item) => this.#service.onReviewed(item));
+    this.conflicts = this.#service;
     this.quarantine = this.#store;
     this.inbox = this.#questions;
   }
@@ -117,7 +117,7 @@ export class ConflictFacade {
     this.#recorder.begin(head.count);
     await this.#store.resetCounts();
     await this.#questions.begin();
-    await this.#desk.adopt();
+    await this.#service.adopt();
   }
 
   async #openOwn(): Promise<ConflictLog> {
@@ -129,8 +129,8 @@ export class ConflictFacade {
         onOpen: ({ node, takenOver }) => {
           this.#node = node;
           if (takenOver === undefined) return;
-          const sentence = "unsigned and adopted without verification; later entries are signed";
-          this.#tell(`entries up to ${takenOver}: ${sentence}`);
+          const message = "unsigned and adopted without verification; later entries are signed";
+          this.#tell(`entries up to ${takenOver}: ${message}`);
         },
         onLink: (error) => {
           this.#unreachable = error === undefined ? undefined : { sinceMs: nowMs(), error };
@@ -180,16 +180,16 @@ export class ConflictFacade {
 
   /** Processes the queued conflicts. Called when the mesh starts or resumes. */
   goOn(): void {
-    this.#desk.goOn();
+    this.#service.goOn();
   }
 
-  receive(agent: number, news: unknown): void {
-    this.#desk.receive(agent, news as ConflictNewsItem);
+  receive(agent: number, report: unknown): void {
+    this.#service.receive(agent, report as ConflictReport);
   }
 
   /** Called by main's timer. */
   tick(): void {
-    this.#desk.tick();
+    this.#service.tick();
     this.#questions.tick();
   }
 
@@ -207,17 +207,17 @@ export class ConflictFacade {
     );
   }
 
-  #trouble(sentence: string): void {
-    this.#broken = { sinceMs: this.#ports.nowMs(), error: sentence };
-    this.#tell(sentence);
+  #trouble(message: string): void {
+    this.#broken = { sinceMs: this.#ports.nowMs(), error: message };
+    this.#tell(message);
   }
 
-  #tell(sentence: string): void {
+  #tell(message: string): void {
     const { incidents, nowMs } = this.#ports;
     incidents.add({
       atMs: nowMs(),
       subject: "conflict-log",
-      error: sentence,
+      error: message,
       decision: "escalate",
       delayMs: 0,
     });

@@ -18,7 +18,7 @@ import type { ThreadContext } from "../thread/context.ts";
 import { causationIdOf } from "../thread/message-id.ts";
 
 /** A shard's report to main of a turn that ended in CONFLICT. */
-export interface ConflictNewsItem {
+export interface ConflictReport {
   readonly atMs: number;
   readonly detail: ConflictDetail;
   readonly via: "tell" | "ask" | "operation";
@@ -44,7 +44,7 @@ export interface ConflictNewsItem {
 
 /** The agent that a report from `reporter` is about. Only a capability mismatch may name another agent. */
 export function agentInConflict(report: unknown, reporter: number): number {
-  const { agent, detail } = report as Partial<ConflictNewsItem>;
+  const { agent, detail } = report as Partial<ConflictReport>;
   return agent !== undefined && detail?.type === "CAPABILITY_MISMATCH" ? agent : reporter;
 }
 
@@ -115,7 +115,7 @@ export class ConflictReporter implements ConflictSink {
 
   #record(
     agent: number,
-    facts: ConflictNewsItem,
+    facts: ConflictReport,
     message: { readonly message: unknown } | { readonly missing: string },
   ): void {
     const { type } = facts.detail;
@@ -136,7 +136,7 @@ export class ConflictReporter implements ConflictSink {
   }
 
   /** Whether the report was sent; undefined if it is too long or cannot be encoded. */
-  #tell(agent: number, item: ConflictNewsItem): boolean | undefined {
+  #tell(agent: number, item: ConflictReport): boolean | undefined {
     const { ports, view } = this.#thread;
     try {
       if (view.thread === 0) ports.sink?.onConflict(agent, item);
@@ -148,7 +148,7 @@ export class ConflictReporter implements ConflictSink {
     }
   }
 
-  #factsOf(agent: number, slot: number, detail: ConflictDetail): ConflictNewsItem {
+  #factsOf(agent: number, slot: number, detail: ConflictDetail): ConflictReport {
     const { view, nowMs } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;

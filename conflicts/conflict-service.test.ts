@@ -44,7 +44,7 @@ async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> =
     return strategy();
   };
   const incidents = new Incidents(lines, () => {});
-  const desk = new ConflictService({
+  const service = new ConflictService({
     ...ports,
     recorder,
     topology: createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 }),
@@ -59,15 +59,15 @@ async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> =
     },
     mayBegin: () => state.mayBegin,
   });
-  inbox.on("decided", (item) => desk.onReviewed(item));
-  await desk.adopt();
+  inbox.on("decided", (item) => service.onReviewed(item));
+  await service.adopt();
   const begin = (): void => {
     state.mayBegin = true;
-    desk.tick();
+    service.tick();
   };
   const wordsOn = (n: number): string[] =>
     (memory.get(`conflict-${n}`)?.resolutions ?? []).map(({ by, outcome }) => `${by}: ${outcome}`);
-  return { desk, inbox, state, begin, wordsOn, incidents };
+  return { service, inbox, state, begin, wordsOn, incidents };
 }
 
 function logWith(...entries: Parameters<MemoryLog["append"]>[0]): MemoryLog {
@@ -79,9 +79,9 @@ function logWith(...entries: Parameters<MemoryLog["append"]>[0]): MemoryLog {
 describe("a conflict that waits for its strategy", () => {
   test("is left alone once somebody has resolved it, here or at another node", async () => {
     const memory = logWith(conflict(1), conflict(2), conflict(3));
-    const { desk, begin, state, wordsOn } = await serviceOver(memory);
-    await desk.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
-    assert.equal(desk.counts().queued, 2);
+    const { service, begin, state, wordsOn } = await serviceOver(memory);
+    await service.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
+    assert.equal(service.counts().queued, 2);
     memory.append([resolved(2)]);
     begin();
     await until("the third is resolved", () => wordsOn(3).length === 1);
@@ -92,9 +92,9 @@ describe("a conflict that waits for its strategy", () => {
 
   test("is told of when its time is over, all of one moment in one incident", async () => {
     const late = [conflict(1, { dueMs: 0 }), conflict(2, { dueMs: 0, priority: 3 }), conflict(3)];
-    const { desk, incidents } = await serviceOver(logWith(...late));
-    desk.tick();
-    desk.tick();
+    const { service, incidents } = await serviceOver(logWith(...late));
+    service.tick();
+    service.tick();
     assert.lengthOf(incidents.list(), 1);
     assert.match(incidents.list()[0].error, /\(conflict-2\) is overdue, and so are 1 more/);
   });
@@ -102,8 +102,8 @@ describe("a conflict that waits for its strategy", () => {
   test("and has found no room in the queue gets its turn when that is empty", async () => {
     const memory = new MemoryLog();
     memory.append(Array.from({ length: MAX_QUEUED + 5 }, (_, n) => conflict(n)));
-    const { desk, begin, state } = await serviceOver(memory);
-    assert.equal(desk.counts().queued, MAX_QUEUED);
+    const { service, begin, state } = await serviceOver(memory);
+    assert.equal(service.counts().queued, MAX_QUEUED);
     // People have been quicker with those: their strategies would take the test's time.
     memory.append(Array.from({ length: MAX_QUEUED }, (_, n) => resolved(n + 5)));
     await until("the others are resolved, too", () => {
@@ -114,13 +114,13 @@ describe("a conflict that waits for its strategy", () => {
   });
 
   test("goes on waiting while the log cannot be read", async () => {
-    const { desk, begin, state, wordsOn } = await serviceOver(logWith(conflict(1)));
+    const { service, begin, state, wordsOn } = await serviceOver(logWith(conflict(1)));
     state.isReadable = false;
     begin();
-    await until("it is back in the queue", () => desk.counts().queued === 1);
+    await until("it is back in the queue", () => service.counts().queued === 1);
     assert.equal(state.strategies, 0);
     state.isReadable = true;
-    desk.tick();
+    service.tick();
     await until("it is resolved", () => wordsOn(1).length === 1);
   });
 });
@@ -140,21 +140,21 @@ describe("a conflict of high priority", () => {
 
   test("has its strategy run while those of others take their time", async () => {
     const others = [11, 12, 13, 14, 15].map((n) => conflict(n));
-    const { desk, begin, state } = await serviceOver(
+    const { service, begin, state } = await serviceOver(
       logWith(...others),
       () => new Promise(() => {}),
     );
     begin();
     await until("the others are at work", () => state.strategies === 4);
-    desk.receive(agent, damaged);
+    service.receive(agent, damaged);
     await until("it is at work", () => state.strategies === 5);
-    assert.equal(desk.counts().queued, 1);
+    assert.equal(service.counts().queued, 1);
   });
 
   test("has who sent what was damaged held before any strategy may begin, and after a restart", async () => {
     const memory = logWith();
-    const { desk, state } = await serviceOver(memory);
-    desk.receive(agent, damaged);
+    const { service, state } = await serviceOver(memory);
+    service.receive(agent, damaged);
     await until("its source is held", () => state.held.size === 1);
     assert.equal(state.strategies, 0);
     assert.equal((await serviceOver(memory)).state.held.size, 1);
@@ -163,9 +163,9 @@ describe("a conflict of high priority", () => {
 
 describe("words about one conflict", () => {
   test("that are said at once each become an entry, and each is told its own", async () => {
-    const { desk, wordsOn } = await serviceOver(logWith(conflict(1)));
+    const { service, wordsOn } = await serviceOver(logWith(conflict(1)));
     const said = ["anna", "bert", "carl"].map((by) =>
-      desk.resolve("conflict-1", { outcome: `as ${by} says`, by }),
+      service.resolve("conflict-1", { outcome: `as ${by} says`, by }),
     );
     const told = (await Promise.all(said)).map(({ by, outcome }) => `${by}: ${outcome}`);
     assert.deepEqual(told, ["anna: as anna says", "bert: as bert says", "carl: as carl says"]);
@@ -178,10 +178,10 @@ describe("words about one conflict", () => {
     const found = new Promise<Finding>((resolve) => {
       end = resolve;
     });
-    const { desk, begin, state, inbox, wordsOn } = await serviceOver(memory, () => found);
+    const { service, begin, state, inbox, wordsOn } = await serviceOver(memory, () => found);
     begin();
     await until("both strategies run", () => state.strategies === 2);
-    const word = desk.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
+    const word = service.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
     memory.append([resolved(2)]);
     end(FOR_PEOPLE);
     await word;
@@ -191,14 +191,14 @@ describe("words about one conflict", () => {
   });
 
   test("have no strategy run that somebody wanted before they were said", async () => {
-    const { desk, state } = await serviceOver(logWith(conflict(1)));
-    const word = desk.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
-    const order = await desk.resolve("conflict-1", { by: "bert" }).catch((error) => error);
+    const { service, state } = await serviceOver(logWith(conflict(1)));
+    const word = service.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
+    const order = await service.resolve("conflict-1", { by: "bert" }).catch((error) => error);
     assert.equal(order.code, "MESH_DECIDED");
     assert.match(order.message, /resolved meanwhile by anna: done by hand/);
     await word;
     assert.equal(state.strategies, 0);
-    assert.equal((await desk.resolve("conflict-1", { by: "bert" })).outcome, DONE.outcome);
+    assert.equal((await service.resolve("conflict-1", { by: "bert" })).outcome, DONE.outcome);
   });
 });
 

@@ -33,7 +33,7 @@ import type { Incidents } from "../inspection/incidents.ts";
 import { isOutside, messageIdOf } from "../thread/message-id.ts";
 import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
-import type { ConflictNewsItem } from "./conflict-reporter.ts";
+import type { ConflictReport } from "./conflict-reporter.ts";
 import { type ConflictReviews, reviewedConflict } from "./conflict-reviews.ts";
 import type { QuarantineStore } from "./quarantine-store.ts";
 import { recordableDetail } from "./recordable.ts";
@@ -91,7 +91,7 @@ export class ConflictService implements Conflicts {
   }
 
   /** Handles a shard's report of a turn that ended in conflict. Runs on main, so no agent input may make it throw. */
-  receive(agent: number, item: ConflictNewsItem): void {
+  receive(agent: number, item: ConflictReport): void {
     this.#reported += 1 + (item.unnamed ?? 0);
     const { quarantine, recorder } = this.#ports;
     const held = quarantine.take(item.detail, item.message, "message" in item);
@@ -114,7 +114,7 @@ export class ConflictService implements Conflicts {
     if (record.priority >= SECTOR_PRIORITY) this.#escalate(record);
   }
 
-  #recordOf(agent: number, item: ConflictNewsItem): ConflictRecord {
+  #recordOf(agent: number, item: ConflictReport): ConflictRecord {
     const { topology, newId } = this.#ports;
     const { detail, atMs, source, sequence, operationId } = item;
     const messageId = operationId ?? messageIdOf(topology, source, sequence);
@@ -437,7 +437,7 @@ function isWord(options: ResolveOptions): boolean {
 function valuesOf({
   detail,
   requires,
-}: ConflictNewsItem): Pick<
+}: ConflictReport): Pick<
   ConflictRecord,
   | "type"
   | "about"

@@ -34,11 +34,11 @@ export class UnfinishedOperations {
     if (from !== undefined)
       for (const { gather, shares } of carriedOperations(from, topology).operations)
         this.carryOn(gather, shares, nowMs - from.takenMs);
-    this.#journal?.goOn(nowMs, (each) => this.#goOnWith(each));
+    this.#journal?.goOn(nowMs, (each) => this.#resumeOperation(each));
   }
 
   /** Resumes a journaled operation, unless another node has already done so. */
-  async #goOnWith(journaled: UnfinishedOperation): Promise<void> {
+  async #resumeOperation(journaled: UnfinishedOperation): Promise<void> {
     if (await this.#peers.hasOperation(journaled.messageId))
       this.#journal?.forget(journaled.operation);
     else await this.#orchestrator.goOn(journaled);

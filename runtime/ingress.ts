@@ -21,7 +21,7 @@ import type { ScatterGather } from "../operations/orchestrator/scatter-gather.ts
 import type { Selector } from "../operations/orchestrator/selection.ts";
 import { DELEGATE_MS, type Delegations, SAMPLE } from "../operations/tasks/delegations.ts";
 import type { Span } from "../platform/telemetry.ts";
-import type { MeshModes, Wish } from "../supervisors/safeguards/modes.ts";
+import type { MeshModes, OperationRequest } from "../supervisors/safeguards/modes.ts";
 
 /** Default timeout, ms. The operating mode may extend it. */
 const USUAL_MS = 5_000;
@@ -54,7 +54,7 @@ export class Ingress {
     if (typeof target !== "object") {
       const refusal = modes.refusalOf(options?.priority ?? 1);
       if (refusal !== undefined) return Promise.reject(refusal);
-      return delegations.ask(target, message, modes.patient(options, USUAL_MS));
+      return delegations.ask(target, message, modes.withScaledTimeout(options, USUAL_MS));
     }
     const { sample = SAMPLE, select, capability } = target;
     const needs = capability === undefined ? [] : [capability];
@@ -63,7 +63,7 @@ export class Ingress {
       agents: () => Math.min(sample, this.#count(select, needs)),
     };
     return this.#run("mesh ask sample", wish, () =>
-      delegations.askMany(target, message, modes.patient(options, USUAL_MS)),
+      delegations.askMany(target, message, modes.withScaledTimeout(options, USUAL_MS)),
     );
   }
 
@@ -96,7 +96,7 @@ export class Ingress {
     const needs = options?.requiresCapabilities ?? [];
     const wish = this.#wish("broadcast", options, options?.select, needs);
     return this.#run("mesh broadcast", wish, () =>
-      orchestrator.broadcast(message, modes.patient(options, USUAL_MS)),
+      orchestrator.broadcast(message, modes.withScaledTimeout(options, USUAL_MS)),
     );
   }
 
@@ -104,7 +104,7 @@ export class Ingress {
     const { modes, delegations } = this.#ports;
     const wish = { ...this.#wish("delegate", options, undefined, []), agents: () => 1 };
     return this.#run("mesh delegate", wish, () =>
-      delegations.delegate<V>(task, modes.patient(options, DELEGATE_MS)),
+      delegations.delegate<V>(task, modes.withScaledTimeout(options, DELEGATE_MS)),
     );
   }
 
@@ -116,14 +116,14 @@ export class Ingress {
     const { modes, delegations } = this.#ports;
     const wish = { ...this.#wish("pipeline", options, undefined, []), agents: () => stages.length };
     return this.#run("mesh pipeline", wish, () =>
-      delegations.pipeline<V>(message, stages, modes.patient(options, USUAL_MS)),
+      delegations.pipeline<V>(message, stages, modes.withScaledTimeout(options, USUAL_MS)),
     );
   }
 
   /** Runs the task when the mode allows it, in a span that includes the wait. */
   #run<T>(
     name: string,
-    wish: Wish,
+    wish: OperationRequest,
     task: () => Promise<T>,
     annotate?: (span: Span, result: T) => void,
   ): Promise<T> {
@@ -146,7 +146,11 @@ export class Ingress {
     if (!quorum.achieved) this.#ports.spans.telemetry?.failed(span, quorum.reason);
   }
 
-  #operation(name: string, operation: Operation, options: GatherOptions | undefined): Wish {
+  #operation(
+    name: string,
+    operation: Operation,
+    options: GatherOptions | undefined,
+  ): OperationRequest {
     // The orchestrator reports an invalid operation.
     const { priority, requiresCapabilities = [] } = operation ?? {};
     const { select, signal } = options ?? {};
@@ -159,7 +163,7 @@ export class Ingress {
     options: { readonly priority?: number; readonly signal?: AbortSignal } | undefined,
     select: string | undefined,
     needs: readonly string[],
-  ): Wish {
+  ): OperationRequest {
     const { priority = 1, signal } = options ?? {};
     const agents = (): number => this.#count(select, needs);
     return { operation, priority, signal, agents, scatters: true };

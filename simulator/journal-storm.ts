@@ -326,7 +326,7 @@ class JournalStorm {
   async #begin(): Promise<void> {
     const found = recoverJournal(this.#disk);
     const { read, live } = found;
-    if (read.stillborn !== undefined) this.#disk.remove(read.stillborn);
+    if (read.headerless !== undefined) this.#disk.remove(read.headerless);
     const cut = live.isEmpty ? undefined : cutOfJournal(found, "arrival", this.#nowMs);
     const run = ++this.#run;
     const plan = planOf(run, cut !== undefined);

@@ -52,18 +52,18 @@ export class Spans {
     this.#payloads = payloads;
   }
 
-  /** Runs `task` in a new span that ends when it settles; `told` records the result on the span. */
+  /** Runs `task` in a new span that ends when it settles; `annotate` records the result on the span. */
   run<T>(
     start: SpanStart,
     task: () => Promise<T>,
-    told?: (span: Span, result: T) => void,
+    annotate?: (span: Span, result: T) => void,
   ): Promise<T> {
     const { telemetry } = this;
     if (telemetry === undefined) return task();
     const span = telemetry.begin(start);
     return telemetry.within(telemetry.contextWith(span), task).then(
       (result) => {
-        told?.(span, result);
+        annotate?.(span, result);
         span.end();
         return result;
       },

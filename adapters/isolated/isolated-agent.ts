@@ -16,7 +16,7 @@ import type { AgentHost, IsolatedAgentOptions } from "../../api/mesh/agent-api.t
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { isolatedCommand } from "./isolated-command.ts";
-import type { Order, Saying, Who } from "./isolated-messages.ts";
+import type { ChildMessage, Order, Who } from "./isolated-messages.ts";
 import { IsolatedProcess } from "./isolated-process.ts";
 
 const MEMBERS: readonly (keyof IsolatedAgentOptions | "mesh")[] = [
@@ -93,7 +93,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
       const { self, address, impedanceClass, clock } = ctx;
       const who = { self, address, impedanceClass, nowMs: clock.nowMs(), seed: seedOf(self) };
       const asks = new Map<number, AbortController>();
-      const say = (childMessage: Saying): void =>
+      const say = (childMessage: ChildMessage): void =>
         carryOut(childMessage, ctx, program, isCritical, asks);
       program.begin((turn) => make(turn, who), { resolve, reject, say, signal });
     });
@@ -153,7 +153,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
   }) as Behavior;
 }
 
-type Done = Extract<Saying, { kind: "done" }>;
+type Done = Extract<ChildMessage, { kind: "done" }>;
 
 function cleanupOrder(turn: number, who: Who, { reason, error }: CleanupReason): Order {
   const details = error === undefined ? undefined : withoutInternals(describeError(error));
@@ -176,7 +176,7 @@ function ignoreSignal(): void {}
 
 /** Performs a request from the process on behalf of the current agent. An invalid one throws and kills the process. */
 function carryOut(
-  childMessage: Saying,
+  childMessage: ChildMessage,
   ctx: ActorContext,
   program: IsolatedProcess,
   isCritical: boolean,

@@ -16,14 +16,14 @@ import { exportsOf } from "../../platform/module-exports.ts";
 import { PendingRequests } from "../../platform/pending-requests.ts";
 import { catchStrayErrors, reportStrayError } from "../../platform/stray-errors.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
-import type { Order, Saying } from "./isolated-messages.ts";
+import type { ChildMessage, Order } from "./isolated-messages.ts";
 
 const pipe = new Socket({ fd: 3, readable: true, writable: true });
 const write = (bytes: Uint8Array): void => void pipe.write(bytes);
 /** Replaced, like the codec, once the value mode of the mesh is known. */
 let writer = new FrameWriter(write);
 const reader = new FrameReader();
-const say = (saying: Saying): void => writer.send(saying);
+const say = (childMessage: ChildMessage): void => writer.send(childMessage);
 /** Encodes snapshots, which only this module's processes decode. */
 let codec = new PayloadCodec();
 const states = new Map<number, unknown>();

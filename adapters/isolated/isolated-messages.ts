@@ -50,7 +50,7 @@ export interface Who {
 }
 
 /** A message from the process to the worker. */
-export type Saying =
+export type ChildMessage =
   | { readonly kind: "ready"; readonly snapshots: boolean; readonly cleansUp: boolean }
   /** An unhandled rejection, or an exception outside any turn. */
   | { readonly kind: "stray"; readonly error: ErrorDetails }
@@ -88,7 +88,7 @@ export type Saying =
 const MAX_TEXT = 1_000;
 
 /** Validates a message from the process; undefined if it is malformed. */
-export function readSaying(given: unknown): Saying | undefined {
+export function readChildMessage(given: unknown): ChildMessage | undefined {
   if (typeof given !== "object" || given === null) return undefined;
   const { kind, turn, call, to, message, options, text, state, value, snapshot, snapshots } =
     given as Readonly<Record<string, unknown>>;

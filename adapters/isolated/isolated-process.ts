@@ -12,7 +12,7 @@ import { PendingRequests } from "../../platform/pending-requests.ts";
 import { reportStrayError, STRAYS_PER_WINDOW } from "../../platform/stray-errors.ts";
 import { isolatedCommand, type Reach } from "./isolated-command.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
-import { type Order, readSaying, type Saying } from "./isolated-messages.ts";
+import { type ChildMessage, type Order, readChildMessage } from "./isolated-messages.ts";
 import { checkExpansion, checkValues } from "./isolated-values.ts";
 
 /** Resource limits of the process. */
@@ -30,10 +30,10 @@ export interface IsolationLimits {
 
 /** Callbacks that receive a turn's messages on behalf of its agent. */
 export interface TurnEnd {
-  readonly resolve: (done: Extract<Saying, { kind: "done" }>) => void;
+  readonly resolve: (done: Extract<ChildMessage, { kind: "done" }>) => void;
   readonly reject: (error: Error) => void;
   /** Handles a `tell`, an `ask` or a log line. If it throws, the process is killed. */
-  readonly say: (saying: Saying) => void;
+  readonly say: (childMessage: ChildMessage) => void;
   /** Its abort is passed on to the turn's `ctx.signal` in the process. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -46,7 +46,7 @@ interface OpenTurn extends TurnEnd {
 /** Baseline memory of a Node process, MiB. */
 const BASE_MIB = 160;
 /** Maximum messages from the process in one turn; more count as a flood. */
-const SAYINGS_PER_TURN = 10_000;
+const MESSAGES_PER_TURN = 10_000;
 /** Burst limit for stray errors. Each memory check allows one more, a rate that a well-behaved host stays under. */
 const STRAYS_AT_ONCE = 10 * STRAYS_PER_WINDOW;
 /** Interval between memory checks, ms. */
@@ -151,18 +151,18 @@ export class IsolatedProcess {
       };
       const hear = (said: unknown): void => {
         checkExpansion(said);
-        const saying = readSaying(said);
-        if (saying === undefined) throw new RangeError("it sent an invalid protocol message");
-        if (saying.kind === "unloadable")
-          throw new Error(`it cannot load its module: ${saying.text}`);
-        if (saying.kind === "stray") {
+        const childMessage = readChildMessage(said);
+        if (childMessage === undefined) throw new RangeError("it sent an invalid protocol message");
+        if (childMessage.kind === "unloadable")
+          throw new Error(`it cannot load its module: ${childMessage.text}`);
+        if (childMessage.kind === "stray") {
           if (--this.#strays < 0) throw new RangeError("too many unhandled errors");
-          reportStrayError(reviveError(saying.error));
-        } else if (saying.kind !== "ready") this.#hear(saying);
+          reportStrayError(reviveError(childMessage.error));
+        } else if (childMessage.kind !== "ready") this.#hear(childMessage);
         else {
           clearTimeout(timer);
-          this.snapshots = saying.snapshots;
-          this.cleansUp = saying.cleansUp;
+          this.snapshots = childMessage.snapshots;
+          this.cleansUp = childMessage.cleansUp;
           resolve();
         }
       };
@@ -193,21 +193,21 @@ export class IsolatedProcess {
     });
   }
 
-  #hear(saying: Exclude<Saying, { kind: "ready" | "unloadable" | "stray" }>): void {
-    const turn = this.#turns.get(saying.turn);
+  #hear(childMessage: Exclude<ChildMessage, { kind: "ready" | "unloadable" | "stray" }>): void {
+    const turn = this.#turns.get(childMessage.turn);
     // The process may send only in an open turn, and therefore only as that turn's agent.
     if (turn === undefined) throw new RangeError("it sent a message outside a turn");
-    if (++turn.said > SAYINGS_PER_TURN)
-      throw new RangeError(`more than ${SAYINGS_PER_TURN} protocol messages in a turn`);
-    if (saying.kind !== "done" && saying.kind !== "failed") {
-      turn.say(saying);
+    if (++turn.said > MESSAGES_PER_TURN)
+      throw new RangeError(`more than ${MESSAGES_PER_TURN} protocol messages in a turn`);
+    if (childMessage.kind !== "done" && childMessage.kind !== "failed") {
+      turn.say(childMessage);
       return;
     }
     // Before the turn is closed: should this throw, the turn fails with the process.
-    const error = saying.kind === "failed" ? reviveError(saying.error) : undefined;
-    this.#turns.take(saying.turn);
+    const error = childMessage.kind === "failed" ? reviveError(childMessage.error) : undefined;
+    this.#turns.take(childMessage.turn);
     this.#deaths = 0;
-    if (saying.kind === "done") turn.resolve(saying);
+    if (childMessage.kind === "done") turn.resolve(childMessage);
     else turn.reject(error as Error);
   }
 

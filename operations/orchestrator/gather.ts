@@ -169,10 +169,10 @@ export class SectorShare {
   }
 
   /** Reads the progress directly from custody, for a sector that has not sent its final report. */
-  standIn(part: SectorOperation): void {
+  hedge(part: SectorOperation): void {
     for (let map = 0; map < PROGRESS_MAPS; map++) {
       for (let i = 0; i < this.map.length; i++)
-        this.maps[map * this.map.length + i] = part.toldWord(map, i);
+        this.maps[map * this.map.length + i] = part.reportedWord(map, i);
     }
   }
 
@@ -266,7 +266,7 @@ export class Gather {
   finals = 0;
   timer = 0;
   /** The reason, if the mesh rather than the caller cancelled the operation before T. */
-  calledOff: Error | undefined;
+  cancelled: Error | undefined;
 
   constructor(
     operation: number,
@@ -327,11 +327,11 @@ export class Gather {
   }
 
   /** Counts the progress in custody of a sector whose final report will not arrive in time. */
-  standIn(part: SectorOperation): void {
+  hedge(part: SectorOperation): void {
     const share = this.shares.get(part.sector);
     if (share === undefined || share.final) return;
     this.#count(share, -1);
-    share.standIn(part);
+    share.hedge(part);
     this.#count(share, 1);
   }
 

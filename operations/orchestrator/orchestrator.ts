@@ -357,7 +357,7 @@ export class Orchestrator {
       let quorumMs: number | undefined;
       let fault: { readonly error: unknown } | undefined;
       let gather: Gather;
-      let callOffTier: (() => void) | undefined;
+      let cancelTier: (() => void) | undefined;
       const abort = (): void => gathers.end(gather, "aborted");
       const look = (): void => {
         quorumMs ??= this.#quorumSince(gather, settings, startedMs);
@@ -369,7 +369,7 @@ export class Orchestrator {
         }
       };
       const onEnd = (ended: Gather, end: GatherEnd): void => {
-        callOffTier?.();
+        cancelTier?.();
         settings.signal?.removeEventListener("abort", abort);
         const failure = this.#failureOf(attempt, ended, end);
         if (failure !== undefined) {
@@ -410,7 +410,7 @@ export class Orchestrator {
       settings.signal?.addEventListener("abort", abort, { once: true });
       // An event loop timer is enough here, rather than the wheel: the timeout concerns only this thread.
       const fail = (): unknown => gathers.failGate(gather);
-      if (attempt.isWave) callOffTier = limitSectorTier(thread.plan, later, fail);
+      if (attempt.isWave) cancelTier = limitSectorTier(thread.plan, later, fail);
     });
   }
 
@@ -429,7 +429,7 @@ export class Orchestrator {
 
   /** Why there is no result; undefined when there is one. */
   #failureOf(attempt: Attempt, gather: Gather, end: GatherEnd): unknown {
-    if (end === "aborted") return gather.calledOff ?? attempt.settings.signal?.reason;
+    if (end === "aborted") return gather.cancelled ?? attempt.settings.signal?.reason;
     return end === "mesh-stopped" ? new MeshStoppedError() : undefined;
   }
 

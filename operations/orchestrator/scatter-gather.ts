@@ -403,7 +403,7 @@ export class ScatterGather {
       view.gates.cancel(gather.gate);
       view.lanes.wakeAll();
     }
-    if (end === "timeout") this.#standIn(gather);
+    if (end === "timeout") this.#hedge(gather);
     for (const watcher of this.#watchers) watcher.ended(gather, end);
     this.relay?.ended(gather, end);
     const { about } = entry.listener;
@@ -415,14 +415,14 @@ export class ScatterGather {
   }
 
   /** Reads progress from custody for sectors that have not reported because their threads hang or are down. */
-  #standIn(gather: Gather): void {
+  #hedge(gather: Gather): void {
     const { view, plan } = this.#thread;
     const silent = new Set<number>();
     for (const share of gather.shares.values())
       if (!share.final) silent.add(view.placement[coordinatorOf(view.topology, share.sector)]);
     for (const thread of silent) {
       for (const part of new CustodyReader(plan, view.topology, thread).parts())
-        if (part.operation === gather.operation) gather.standIn(part);
+        if (part.operation === gather.operation) gather.hedge(part);
     }
     gather.giveUpHeld((agent) => this.#heldActs.has(agent));
   }
@@ -433,7 +433,7 @@ export class ScatterGather {
     for (const { gather } of [...this.#gathers.values()]) {
       // A part of another node's operation ends when that operation does.
       if (gather.plan.arrivalMs <= nowMs || gather.plan.isPart === true) continue;
-      gather.calledOff = reason;
+      gather.cancelled = reason;
       this.end(gather, "aborted");
     }
   }

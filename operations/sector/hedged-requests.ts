@@ -3,7 +3,7 @@ import type { TurnRunner } from "../../actors/turn-runner.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { SectorCoordinator } from "./sector-coordinator.ts";
-import type { SectorOperation, StandIn } from "./sector-operation.ts";
+import type { Hedge, SectorOperation } from "./sector-operation.ts";
 
 /** Delay after T before a straggler is hedged, and the interval between checks, ms. */
 const LOOK_MS = 10;
@@ -35,12 +35,12 @@ export class HedgedRequests implements TimerTarget {
   begin(part: SectorOperation): void {
     const { wheel, nowMs } = this.#thread;
     if (part.open > 0 && !part.closed)
-      part.standInTimer = wheel.schedule(nowMs + LOOK_MS, this, part.slot);
+      part.hedgeTimer = wheel.schedule(nowMs + LOOK_MS, this, part.slot);
   }
 
   end(part: SectorOperation): void {
-    if (part.standInTimer !== 0) this.#thread.wheel.cancel(part.standInTimer);
-    part.standInTimer = 0;
+    if (part.hedgeTimer !== 0) this.#thread.wheel.cancel(part.hedgeTimer);
+    part.hedgeTimer = 0;
   }
 
   onTimer(slot: number): void {
@@ -50,7 +50,7 @@ export class HedgedRequests implements TimerTarget {
       const isStraggler = part.waitsFor(bit) && !part.helped.has(bit);
       const peer = isStraggler ? this.#idlePeer(part, bit) : -1;
       if (peer < 0) continue;
-      part.standIns.set(peer, { straggler: bit, acts: false });
+      part.hedges.set(peer, { straggler: bit, acts: false });
       part.helped.add(bit);
       this.#operations.enqueue(part, part.firstAgent + peer, part.priority);
     }
@@ -58,11 +58,11 @@ export class HedgedRequests implements TimerTarget {
   }
 
   /** Has a READY hedging agent act for its straggler; false if it has nothing more to do. */
-  act(part: SectorOperation, peer: number, standIn: StandIn): boolean {
+  act(part: SectorOperation, peer: number, hedge: Hedge): boolean {
     const agent = part.firstAgent + peer;
-    if (standIn.acts || !part.holds) return false;
+    if (hedge.acts || !part.holds) return false;
     if (this.#cells.cellOf(agent)?.behavior.act === undefined) return false;
-    standIn.acts = true;
+    hedge.acts = true;
     this.#operations.enqueue(part, agent, 3);
     return true;
   }
@@ -79,7 +79,7 @@ export class HedgedRequests implements TimerTarget {
       if (
         part.progress.trinary(peer) === 1 &&
         (!part.holds || !part.progress.isHolding(peer)) &&
-        !part.standIns.has(peer) &&
+        !part.hedges.has(peer) &&
         mailboxes.depth[agent] === 0 &&
         !this.#turnRunner.isBusy(agent) &&
         routes.isRoutable(agent) &&

@@ -47,7 +47,7 @@ export class OperationGates {
   }
 
   /** Those of `parts` that were aborted before their T; empty if nothing was aborted since the last check. */
-  calledOff(parts: Iterable<SectorOperation>): readonly SectorOperation[] {
+  cancelled(parts: Iterable<SectorOperation>): readonly SectorOperation[] {
     const { gates } = this.#thread.view;
     const { cancellations } = gates;
     if (cancellations === this.#cancellations) return [];

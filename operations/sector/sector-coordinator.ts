@@ -23,7 +23,7 @@ import { OperationGates } from "./operation-gates.ts";
 import { OperationSlots } from "./operation-slots.ts";
 import { OutcomeRecorder } from "./outcome-recorder.ts";
 import { PendingActs } from "./pending-acts.ts";
-import { SectorOperation, type StandIn } from "./sector-operation.ts";
+import { type Hedge, SectorOperation } from "./sector-operation.ts";
 import { SectorReports } from "./sector-reports.ts";
 
 /** A release is scheduled under its slot times this, plus its agent's bit. */
@@ -61,10 +61,10 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   /** The custody slots of the parts. */
   readonly slots: OperationSlots;
   readonly #reports: SectorReports;
-  readonly #standIns: HedgedRequests;
+  readonly #hedges: HedgedRequests;
   readonly #gates: OperationGates;
   readonly #heldActs: PendingActs;
-  readonly #standings: OutcomeRecorder;
+  readonly #outcomes: OutcomeRecorder;
   readonly #attempts = new Attempts();
   readonly #parts = new Map<number, SectorOperation>();
   #last: SectorOperation | undefined;
@@ -90,10 +90,10 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#arrivalPlanner = arrivalPlanner;
     this.slots = new OperationSlots(thread);
     this.#reports = new SectorReports(thread, hooks, outbox);
-    this.#standIns = new HedgedRequests(thread, cells, turnRunner, this);
+    this.#hedges = new HedgedRequests(thread, cells, turnRunner, this);
     this.#gates = new OperationGates(thread);
     this.#heldActs = new PendingActs(thread, cells);
-    this.#standings = new OutcomeRecorder(thread, hooks);
+    this.#outcomes = new OutcomeRecorder(thread, hooks);
   }
 
   /** Number of unfinished parts on this thread. */
@@ -118,9 +118,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (!this.hasNewsFromGates) return 0;
     const passed = this.#gates.passed();
     for (const part of passed) if (this.#parts.get(part.slot) === part) this.#start(part);
-    const calledOff = this.#gates.calledOff(this.#parts.values());
-    for (const part of calledOff) this.#callOff(part);
-    return passed.length + calledOff.length;
+    const cancelled = this.#gates.cancelled(this.#parts.values());
+    for (const part of cancelled) this.#callOff(part);
+    return passed.length + cancelled.length;
   }
 
   get hasNewsFromGates(): boolean {
@@ -190,7 +190,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       this.#release(part, bit);
     } else {
       part.scheduled++;
-      this.#standings.mark(part, bit, MARK_PLANNED);
+      this.#outcomes.mark(part, bit, MARK_PLANNED);
       part.releases.push(releases.schedule(sendAtMs, this.#onRelease, part.slot * BITS + bit));
     }
   }
@@ -215,12 +215,12 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   #noteSkipped(part: SectorOperation, bit: number): void {
     part.progress.noteSkipped(bit, this.#thread.counters.cycle);
-    this.#standings.mark(part, bit, MARK_SKIPPED);
+    this.#outcomes.mark(part, bit, MARK_SKIPPED);
   }
 
   #release(part: SectorOperation, bit: number): void {
     this.#arrivalPlanner.released(part, bit, this.#thread.nowMs);
-    this.#standings.mark(part, bit, MARK_SENT);
+    this.#outcomes.mark(part, bit, MARK_SENT);
     this.enqueue(part, part.firstAgent + bit, part.priority);
   }
 
@@ -290,7 +290,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   respondentOf(slot: number, agent: number, result: Result): number {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
-    const whose = part.standIns.get(bit)?.straggler ?? bit;
+    const whose = part.hedges.get(bit)?.straggler ?? bit;
     const isActing = part.isActing(bit);
     // Only the first outcome counts, and never the conflict of a hedging agent.
     if (!part.waitsFor(whose) && !isActing) return -1;
@@ -301,7 +301,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   /** Whether the agent's turn is a hedged attempt on behalf of another agent. */
   isStandIn(slot: number, agent: number): boolean {
     const part = this.#parts.get(slot);
-    return part?.standIns.has(agent - part.firstAgent) === true;
+    return part?.hedges.has(agent - part.firstAgent) === true;
   }
 
   /** True if no turn is needed: its work was done elsewhere, or it is an `act` that was aborted after T. */
@@ -309,17 +309,17 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
     const isActing = part.isActing(bit);
-    const standIn = part.standIns.get(bit);
-    const isInVain = standIn !== undefined && !part.waitsFor(standIn.straggler);
+    const hedge = part.hedges.get(bit);
+    const isInVain = hedge !== undefined && !part.waitsFor(hedge.straggler);
     if (isActing && (isInVain || !this.isOpen(part))) {
       this.skip(slot, agent);
       return true;
     }
-    if (standIn !== undefined) return false;
+    if (hedge !== undefined) return false;
     if (isActing) {
       if (part.known?.hasActed(bit) !== true) return false;
       part.holding--;
-      this.#standings.acted(part, bit);
+      this.#outcomes.acted(part, bit);
     } else if (!part.waitsFor(bit) || !this.#recall(part, bit)) {
       // The agent still has to be asked, or a hedging agent has done its work in this attempt.
       return false;
@@ -337,7 +337,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // Read it first: settling records the agent as merely READY again.
     const hasActed = known?.hasActed(bit) === true;
     this.#settleAs(part, bit, trinary);
-    if (hasActed) this.#standings.acted(part, bit);
+    if (hasActed) this.#outcomes.acted(part, bit);
     else if (trinary === 1 && part.holds) this.#hold(part, bit);
     return true;
   }
@@ -348,9 +348,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const bit = agent - part.firstAgent;
     const { nowMs } = this.#thread;
     part.standing--;
-    const standIn = part.standIns.get(bit);
-    if (standIn !== undefined) {
-      this.#stoodIn(part, bit, standIn, trinary);
+    const hedge = part.hedges.get(bit);
+    if (hedge !== undefined) {
+      this.#onHedgeAnswer(part, bit, hedge, trinary);
       return;
     }
     if (part.progress.isDone(bit) && !part.isHolding(bit)) {
@@ -362,30 +362,30 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       if (part.closed) part.late = true;
       part.holding--;
       if (trinary === 1) {
-        this.#standings.acted(part, bit);
+        this.#outcomes.acted(part, bit);
       } else {
-        this.#standings.done(part, bit, trinary);
-        this.#standings.journal(part, bit, trinary);
+        this.#outcomes.done(part, bit, trinary);
+        this.#outcomes.journal(part, bit, trinary);
       }
     } else {
       this.#done(part, bit, trinary);
       if (trinary !== 0) this.#arrivalPlanner.arrived(part, bit, nowMs);
-      this.#standings.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
+      this.#outcomes.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
       if (trinary === 1 && part.holds) this.#hold(part, bit);
     }
     this.#settle(part);
   }
 
   /** A hedged turn has ended. Only READY counts, and only once its `act` is done too. */
-  #stoodIn(part: SectorOperation, peer: number, standIn: StandIn, trinary: number): void {
-    const { straggler } = standIn;
+  #onHedgeAnswer(part: SectorOperation, peer: number, hedge: Hedge, trinary: number): void {
+    const { straggler } = hedge;
     const counts = trinary === 1 && part.waitsFor(straggler);
-    if (counts && this.#standIns.act(part, peer, standIn)) return;
-    part.standIns.delete(peer);
+    if (counts && this.#hedges.act(part, peer, hedge)) return;
+    part.hedges.delete(peer);
     if (counts) {
       this.#settleAs(part, straggler, 1);
       // The straggler itself has nothing to act on.
-      if (part.holds) this.#standings.acted(part, straggler);
+      if (part.holds) this.#outcomes.acted(part, straggler);
     }
     this.#settle(part);
   }
@@ -394,14 +394,14 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   #settleAs(part: SectorOperation, bit: number, trinary: number): void {
     this.#done(part, bit, trinary);
     part.row(bit, ROW_READY_ERROR, this.#thread.nowMs - (part.arrivalMs || part.createdMs));
-    this.#standings.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
+    this.#outcomes.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
   }
 
   /** Records an agent's outcome, whether on time or late. */
   #done(part: SectorOperation, bit: number, trinary: number): void {
     if (part.closed) part.late = true;
     else if (part.isOverdue) part.leaveOut(bit);
-    this.#standings.done(part, bit, trinary);
+    this.#outcomes.done(part, bit, trinary);
     part.waitNoMoreFor(bit);
   }
 
@@ -440,7 +440,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       return;
     }
     part.holding--;
-    if (!isInVain) this.#standings.acted(part, bit);
+    if (!isInVain) this.#outcomes.acted(part, bit);
     else if (acts) part.leaveOut(bit);
   }
 
@@ -452,7 +452,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     for (let bit = 0; bit < part.agents && part.holding > 0; bit++) {
       if (part.addresses(bit) && part.progress.isHolding(bit)) this.#act(part, bit);
     }
-    if (part.has(OperationFlag.HEDGE)) this.#standIns.begin(part);
+    if (part.has(OperationFlag.HEDGE)) this.#hedges.begin(part);
     this.#settle(part);
     if (!part.closed) this.#reports.send(part, 0);
   }
@@ -465,7 +465,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const bit = agent - part.firstAgent;
     part.standing--;
     const isDone = part.progress.isDone(bit) && !part.isHolding(bit);
-    if (part.standIns.delete(bit) || isDone || goesOn) {
+    if (part.hedges.delete(bit) || isDone || goesOn) {
       this.#settle(part);
       return;
     }
@@ -548,7 +548,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   #end(part: SectorOperation): void {
     if (!this.#parts.delete(part.slot)) return;
-    this.#standIns.end(part);
+    this.#hedges.end(part);
     this.#attempts.end(part, this.#thread.nowMs);
     this.#deduplicator.forgetOperation(part.root);
     this.#last = undefined;

@@ -32,7 +32,7 @@ import type { PriorOutcomes } from "./attempts.ts";
 import { SectorProgress } from "./sector-progress.ts";
 
 /** An agent that makes a hedged attempt on behalf of a straggler. */
-export interface StandIn {
+export interface Hedge {
   readonly straggler: number;
   /** It was READY, and acts for the straggler too. */
   acts: boolean;
@@ -81,7 +81,7 @@ export class SectorOperation {
   /** The outcomes of all attempts; undefined while there is only one. */
   known: PriorOutcomes | undefined;
   /** Hedged attempts, by the bit of the agent that makes them. */
-  readonly standIns: Map<number, StandIn> = new Map();
+  readonly hedges: Map<number, Hedge> = new Map();
   /** Stragglers that have or had a hedged attempt. */
   readonly helped: Set<number> = new Set();
   /** The final report has been sent. */
@@ -100,7 +100,7 @@ export class SectorOperation {
   readonly releases: TimerId[] = [];
   /** T has come, or there is none, so READY agents act. */
   arrived: boolean;
-  standInTimer = 0;
+  hedgeTimer = 0;
   /** The close time has passed; the part waits only for agents that were READY by then to act. */
   isOverdue = false;
   readonly #words: Int32Array;
@@ -177,7 +177,7 @@ export class SectorOperation {
 
   /** Whether the agent's turn is, or would be, an `act`: its own or a straggler's. */
   isActing(bit: number): boolean {
-    return this.standIns.get(bit)?.acts ?? this.isHolding(bit);
+    return this.hedges.get(bit)?.acts ?? this.isHolding(bit);
   }
 
   /** Whether the outcome of agent `bit` is pending. */
@@ -211,7 +211,7 @@ export class SectorOperation {
   }
 
   /** Word `index` of a progress bitmap as it is reported, without the agents that are left out. */
-  toldWord(map: number, index: number): number {
+  reportedWord(map: number, index: number): number {
     return this.progress.word(map, index) & ~(this.#leftOut?.[index] ?? 0);
   }
 

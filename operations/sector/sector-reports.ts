@@ -75,7 +75,7 @@ export class SectorReports {
       this.#doubles[REPORT_TAKEN_F64 - BODY / 2] = part.takenMs;
       for (let map = 0; map < PROGRESS_MAPS; map++) {
         const at = MAPS + map * count;
-        for (let i = 0; i < count; i++) words[at + i] = part.toldWord(map, first + i);
+        for (let i = 0; i < count; i++) words[at + i] = part.reportedWord(map, first + i);
       }
       // Rows are sent only with the final report, when they are complete.
       const rows = (flags & ReportFlag.FINAL) === 0 ? 0 : this.#writeRows(part, first, count);

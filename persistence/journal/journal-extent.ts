@@ -80,8 +80,8 @@ export class ExtentFile {
     const recorded = this.#read();
     if (recorded === undefined) {
       // Without a record (0.1.0 wrote none), only a journal with no readable header is known to be damaged.
-      if (read.segments.length === 0 && read.stillborn !== undefined)
-        throw truncated(folder, `${read.stillborn} is empty or has no header`, undefined);
+      if (read.segments.length === 0 && read.headerless !== undefined)
+        throw truncated(folder, `${read.headerless} is empty or has no header`, undefined);
       return;
     }
     // Another journal was put in its place, such as one that had been set aside.
@@ -105,14 +105,14 @@ export class ExtentFile {
 }
 
 function lossOf(
-  { segments, stillborn }: ReadJournal,
+  { segments, headerless }: ReadJournal,
   { first, last, bytes }: JournalExtent,
 ): string | undefined {
   if (last === 0) return undefined;
   const name = segmentName(last);
   const newest = segments.at(-1);
   if (newest === undefined || newest.number < last)
-    return stillborn === name ? `${name} is empty or has no header` : `${name} is missing`;
+    return headerless === name ? `${name} is empty or has no header` : `${name} is missing`;
   // A version that keeps no record has run since. The newer segment's header says how long this one must be.
   if (newest.number > last) return undefined;
   if (newest.bytes < bytes)

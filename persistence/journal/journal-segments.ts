@@ -64,7 +64,7 @@ export interface ReadJournal {
   readonly sequence: number;
   readonly ordinal: number;
   /** The name of a last segment that was created without a complete header; the caller removes it. */
-  readonly stillborn: string | undefined;
+  readonly headerless: string | undefined;
 }
 
 /**
@@ -73,7 +73,7 @@ export interface ReadJournal {
  */
 export function readJournal(files: JournalReader, visit: EntryVisitor): ReadJournal {
   const numbers = segmentNumbers(files.list());
-  const stillborn = findHeaderless(files, numbers);
+  const headerless = findHeaderless(files, numbers);
   const segments: ReadSegment[] = [];
   let next: Due = { sequence: 1, ordinal: undefined };
   let memory = numbers.length === 0 ? undefined : readMemory(files, segmentName(numbers[0]));
@@ -95,7 +95,7 @@ export function readJournal(files: JournalReader, visit: EntryVisitor): ReadJour
     segments.push({ number, header, bytes: read.bytes, tornBytes });
     next = read.next;
   }
-  return { segments, sequence: next.sequence, ordinal: next.ordinal ?? 1, stillborn };
+  return { segments, sequence: next.sequence, ordinal: next.ordinal ?? 1, headerless };
 }
 
 /** The expected next batch and entry numbers. The oldest remaining segment may begin with any entry. */

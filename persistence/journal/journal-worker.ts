@@ -32,7 +32,7 @@ export interface JournalWritten extends JournalPlace {
 }
 
 /** A message from the writer's thread to main. `failed` is the positive errno with which writes began to fail. */
-export type JournalNews =
+export type JournalWorkerEvent =
   | JournalWritten
   | { readonly failed: number }
   | { readonly recovered: true };
@@ -97,7 +97,7 @@ function serve(task: JournalTask): void {
   writer.stop();
 }
 
-function tellMain(event: JournalNews): void {
+function tellMain(event: JournalWorkerEvent): void {
   parentPort?.postMessage(event);
 }
 

@@ -69,7 +69,7 @@ describe("a journal that was cut off", () => {
     const second = files.read(segmentName(2));
     for (let bytes = 0; bytes < 64; bytes++) {
       const cut = files.with(segmentName(2), second.slice(0, bytes));
-      expect(recoverJournal(cut).read.stillborn).toBe(segmentName(2));
+      expect(recoverJournal(cut).read.headerless).toBe(segmentName(2));
       expect(foundIn(cut)).toEqual(found[2]);
     }
   });

@@ -45,7 +45,7 @@ import {
   recoverJournal,
 } from "./journal-recovery.ts";
 import { JournalTail } from "./journal-tail.ts";
-import type { JournalNews, JournalTask } from "./journal-worker.ts";
+import type { JournalTask, JournalWorkerEvent } from "./journal-worker.ts";
 import { JOURNAL_RETRY_MS } from "./journal-writer.ts";
 import { entriesOfLetter } from "./letter-entries.ts";
 import { inheritedEntries } from "./seed-entries.ts";
@@ -146,8 +146,8 @@ export class MeshJournal implements Journal {
       if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#folder);
       this.cut = live.isEmpty ? undefined : cutOfJournal(recovered, settings.predictor, nowMs);
       // Main holds the lock, so no other process can be writing this segment.
-      if (read.stillborn !== undefined) {
-        files.remove(read.stillborn);
+      if (read.headerless !== undefined) {
+        files.remove(read.headerless);
         files.syncFolder();
       }
       this.#restored = {
@@ -213,10 +213,10 @@ export class MeshJournal implements Journal {
     });
     const alarm = new JournalAlarm(log, onIncident);
     this.#alarm = alarm;
-    this.#worker.on("message", (news: JournalNews) => {
-      if ("failed" in news) alarm.failing(diskError(news.failed), JOURNAL_RETRY_MS);
-      else if ("recovered" in news) alarm.recovered();
-      else this.tail?.written(news);
+    this.#worker.on("message", (event: JournalWorkerEvent) => {
+      if ("failed" in event) alarm.failing(diskError(event.failed), JOURNAL_RETRY_MS);
+      else if ("recovered" in event) alarm.recovered();
+      else this.tail?.written(event);
     });
     this.#worker.on("error", (error) => {
       Atomics.store(this.#control, JOURNAL_STATE, JournalState.FAILING);

@@ -517,13 +517,13 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
     this.onCorrupt(this.#lane.ring, `${refusal} (${frames} frames)`);
   }
 
-  onCorrupt(ring: Ring, sentence: string): void {
+  onCorrupt(ring: Ring, message: string): void {
     this.thread.counters.counts[Count.CORRUPT]++;
     this.thread.touch();
     const from = this.#lane.id >>> 1;
     this.ports.log.error(
       { lane: this.#lane.id, from, accepted: ring.accepted },
-      `frame from thread ${from} refused: ${sentence}`,
+      `frame from thread ${from} refused: ${message}`,
     );
   }
 }

@@ -39,8 +39,8 @@ export function tellMain(
       sink?.onIncidents(payloadReader.decodeAt(words, bytes, word) as readonly unknown[]);
       return true;
     case FrameKind.CONFLICT: {
-      const news = payloadReader.decodeAt(words, bytes, word);
-      sink?.onConflict(agentInConflict(news, words[word + FRAME_SOURCE]), news);
+      const report = payloadReader.decodeAt(words, bytes, word);
+      sink?.onConflict(agentInConflict(report, words[word + FRAME_SOURCE]), report);
       return true;
     }
     case FrameKind.DEAD_LETTER: {

@@ -34,6 +34,6 @@ export class AdapterServices {
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.#services.map((desk) => desk.close?.()));
+    await Promise.all(this.#services.map((service) => service.close?.()));
   }
 }

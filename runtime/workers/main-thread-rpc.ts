@@ -59,17 +59,17 @@ export class MainThreadRpc {
 /** Main's end: answers the calls of one incarnation of a thread, once the services are open. */
 export function serveAdapterServices(
   port: MessagePort,
-  desks: Promise<readonly AdapterService[]>,
+  services: Promise<readonly AdapterService[]>,
   own: AdapterService = {},
 ): void {
   port.on("message", async ({ kind, id, module, request }: Call) => {
     if (kind !== "call") return;
     let reply: Reply;
     try {
-      const desk = module === MAIN_DESK ? own : (await desks)[module];
-      if (desk?.call === undefined)
+      const service = module === MAIN_DESK ? own : (await services)[module];
+      if (service?.call === undefined)
         throw new MeshError("MESH_NO_DESK", `module ${module} has no main-thread handler`);
-      reply = { kind: "reply", id, value: await desk.call(request) };
+      reply = { kind: "reply", id, value: await service.call(request) };
     } catch (error) {
       const { code = "MESH_DESK", message } = error as MeshError;
       reply = { kind: "reply", id, error: { code, sentence: message } };

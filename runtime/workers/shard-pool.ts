@@ -83,7 +83,7 @@ export class ShardPool {
   readonly #logOptions: Omit<LogOptions, "thread">;
   readonly #listener: PoolListener;
   /** The main-thread services, by module. */
-  readonly #desks: Promise<readonly AdapterService[]>;
+  readonly #services: Promise<readonly AdapterService[]>;
   /** The module versions that a new worker starts with. */
   readonly #versions: ModuleVersions;
   /** Whether the threads warm up the JIT. */
@@ -104,7 +104,7 @@ export class ShardPool {
     logOptions: Omit<LogOptions, "thread">,
     log: Log,
     listener: PoolListener,
-    desks: Promise<readonly AdapterService[]>,
+    services: Promise<readonly AdapterService[]>,
     versions: ModuleVersions,
     openSession?: SessionOpener,
     call?: OwnService,
@@ -116,7 +116,7 @@ export class ShardPool {
     this.#log = log;
     this.#logOptions = logOptions;
     this.#listener = listener;
-    this.#desks = desks;
+    this.#services = services;
     this.#versions = versions;
     this.#practises = agents / (plan.threads - 1) >= PRACTISING_AGENTS;
     const workers = plan.threads - 1;
@@ -315,7 +315,7 @@ export class ShardPool {
     const call = this.#call;
     serveAdapterServices(
       port1,
-      this.#desks,
+      this.#services,
       call && { call: (asked) => call(shard.thread, asked) },
     );
     port1.on("message", (said: { readonly kind: string; readonly text: string }) => {
@@ -349,8 +349,8 @@ export class ShardPool {
       const how = { transferList: [port2], signal: shard.abort.signal };
       const { unloadable } = (await this.#pool.run(task, how)) as ShardEnd;
       if (unloadable === undefined) return undefined;
-      const { code, sentence, cause } = unloadable;
-      return new MeshError(code, sentence, cause && { cause: reviveError(cause) });
+      const { code, sentence: message, cause } = unloadable;
+      return new MeshError(code, message, cause && { cause: reviveError(cause) });
     } catch (error) {
       if (Atomics.load(shard.control, CONTROL_STATE) === ThreadState.STARTING) shard.failures++;
       else {

@@ -292,9 +292,9 @@ export class MeshCircuits implements Circuits {
     const targetId = this.#addressOf(change);
     if (to === "CLOSED") this.#byHand.delete(targetId);
     const timestamp = new Date(atMs).toISOString();
-    const sentence = `circuit of ${targetId}: ${change.from} → ${to}`;
+    const message = `circuit of ${targetId}: ${change.from} → ${to}`;
     const event = `CIRCUIT_BREAKER_${to}`;
-    log.warn({ event, scope: level, [`${level}_id`]: targetId, timestamp, reason }, sentence);
+    log.warn({ event, scope: level, [`${level}_id`]: targetId, timestamp, reason }, message);
     onEvent({ type: "CIRCUIT", action: ACTIONS[to], scope: level, targetId, reason, atMs });
   }
 

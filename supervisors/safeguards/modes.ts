@@ -37,7 +37,7 @@ export interface ModePorts {
 }
 
 /** A request to start an operation. */
-export interface Wish {
+export interface OperationRequest {
   readonly operation: string;
   /** Counts the agents that it addresses; called only when needed. */
   readonly agents: () => number;
@@ -48,7 +48,7 @@ export interface Wish {
 }
 
 interface Waiting {
-  readonly wish: Wish;
+  readonly wish: OperationRequest;
   readonly begin: () => void;
   readonly refuse: (error: unknown) => void;
   readonly forget: () => void;
@@ -144,7 +144,10 @@ export class MeshModes implements Modes {
   }
 
   /** Scales the default timeout for the current mode. A timeout that the caller chose is left alone. */
-  patient<O extends { readonly timeoutMs?: number }>(options: O | undefined, usualMs: number): O {
+  withScaledTimeout<O extends { readonly timeoutMs?: number }>(
+    options: O | undefined,
+    usualMs: number,
+  ): O {
     const { patience } = this.limits;
     if (patience === 1 || options?.timeoutMs !== undefined) return options as O;
     return { ...options, timeoutMs: usualMs * patience } as O;
@@ -172,7 +175,7 @@ export class MeshModes implements Modes {
   }
 
   /** Starts the work when the mode allows it: immediately, later, after human approval, or never (MESH_MODE). */
-  async run<T>(wish: Wish, work: () => Promise<T>): Promise<T> {
+  async run<T>(wish: OperationRequest, work: () => Promise<T>): Promise<T> {
     if (this.mode === "FULL") return work();
     if (this.#stopped) throw new MeshStoppedError();
     const { maxScatter, leastPriority, approval, halted } = this.limits;
@@ -208,11 +211,11 @@ export class MeshModes implements Modes {
     return this.#ports.thread.ports.clock.nowMs();
   }
 
-  #refusal(sentence: string): MeshError {
-    return new MeshError("MESH_MODE", `${sentence} in mode ${this.mode}`);
+  #refusal(message: string): MeshError {
+    return new MeshError("MESH_MODE", `${message} in mode ${this.mode}`);
   }
 
-  #waitForBetter(wish: Wish): Promise<void> {
+  #waitForBetter(wish: OperationRequest): Promise<void> {
     if (this.#queue.length >= MAX_QUEUED)
       throw this.#refusal(`${wish.operation}: ${MAX_QUEUED} operations wait already`);
     wish.signal?.throwIfAborted();
@@ -230,7 +233,7 @@ export class MeshModes implements Modes {
 
   /** Waits for human approval; false if the mode changes first. Rejects with MESH_APPROVAL if it is refused. */
   async #isApproved(
-    { operation, priority, signal: wanted }: Wish,
+    { operation, priority, signal: wanted }: OperationRequest,
     agents: number,
   ): Promise<boolean> {
     wanted?.throwIfAborted();
@@ -271,10 +274,10 @@ export class MeshModes implements Modes {
     this.#markSectors();
     const activeRate = this.#activeRate;
     const alert = rank >= SEVERE;
-    const sentence = `mode: ${from} → ${to}`;
+    const message = `mode: ${from} → ${to}`;
     const facts = { event: "OPERATIONAL_MODE", from, to, activeRate, forced: this.#forced };
-    if (alert) log.error(facts, `${sentence}; operators are needed`);
-    else log.warn(facts, sentence);
+    if (alert) log.error(facts, `${message}; operators are needed`);
+    else log.warn(facts, message);
     const restrictions = restrictionsOf(rank);
     onEvent({ from, to, atMs, activeRate, forced: this.#forced, restrictions, alert });
     // With several nodes, only one raises the alert.

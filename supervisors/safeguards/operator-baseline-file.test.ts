@@ -18,7 +18,7 @@ function begin(at: { nowMs: number }): OperatorGuard {
   const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
   const nowMs = (): number => at.nowMs;
   return new OperatorGuard({
-    book: new ThreatLog({ log, nowMs, onIncident: ignore, onThreat: ignore }),
+    threatLog: new ThreatLog({ log, nowMs, onIncident: ignore, onThreat: ignore }),
     later: () => ignore,
     nowMs,
     freeze: async () => {},

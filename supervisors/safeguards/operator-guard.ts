@@ -14,7 +14,7 @@ const AGAIN_MS = 5;
 
 /** The parts of the mesh that the guard uses. */
 export interface OperatorGuardPorts {
-  readonly book: ThreatLog;
+  readonly threatLog: ThreatLog;
   readonly later: Scheduler;
   readonly nowMs: () => number;
   /** Freezes the whole mesh and saves its state; rejects when that is not possible yet. */
@@ -127,9 +127,9 @@ export class OperatorGuard {
   }
 
   #answer(who: Operator, { rule, why, freezes }: OperatorAlarm, last: string): void {
-    const { book } = this.#ports;
+    const { threatLog } = this.#ports;
     const subject = `${who.name} (${who.origin})`;
-    const { threat, isNew } = book.enter({
+    const { threat, isNew } = threatLog.enter({
       kind: "orchestrator_compromise",
       subject,
       rule,
@@ -138,7 +138,11 @@ export class OperatorGuard {
     });
     if (!freezes) {
       if (isNew)
-        book.respond(threat.id, "reported only: this is the owner, who has no credential", true);
+        threatLog.respond(
+          threat.id,
+          "reported only: this is the owner, who has no credential",
+          true,
+        );
       return;
     }
     if (this.#suspended.get(who.name) === threat.id) return;
@@ -146,18 +150,18 @@ export class OperatorGuard {
     if (who.local) this.#local.add(who.name);
     evictOldest(this.#suspended, MOST_SUSPENDED);
     this.#holds.add(threat.id);
-    book.respond(threat.id, `${who.name} is suspended`, false);
+    threatLog.respond(threat.id, `${who.name} is suspended`, false);
     this.#freeze(threat.id);
   }
 
   /** Retries until the mesh is frozen. Another freeze or thaw may be in progress, or a sector may be moving. */
   #freeze(id: string): void {
-    const { book, freeze, standsStill, isRunning, later } = this.#ports;
+    const { threatLog, freeze, standsStill, isRunning, later } = this.#ports;
     const done = (): void => {
       this.#freezing = false;
       for (const hold of this.#holds) {
-        if (book.get(hold)?.answeredMs === undefined)
-          book.respond(hold, "the mesh is frozen, and its state is saved if possible", true);
+        if (threatLog.get(hold)?.answeredMs === undefined)
+          threatLog.respond(hold, "the mesh is frozen, and its state is saved if possible", true);
       }
     };
     if (this.#freezing) return;
@@ -174,7 +178,7 @@ export class OperatorGuard {
       freeze().then(done, (error: unknown) => {
         if (standsStill()) {
           // Frozen but not saved. Report that, and keep the mesh frozen.
-          book.respond(id, String((error as Error).message), false);
+          threatLog.respond(id, String((error as Error).message), false);
           done();
         } else if (isRunning()) later(AGAIN_MS, attempt);
         else this.#freezing = false;

@@ -69,7 +69,7 @@ export interface Traffic {
 /** Detects, responds to and reports the six kinds of threat (`ThreatKind`), on main. */
 export class ThreatResponder implements Threats {
   readonly #ports: ThreatResponderPorts;
-  readonly #book: ThreatLog;
+  readonly #threatLog: ThreatLog;
   readonly #operators: OperatorGuard;
   readonly #anomalies: AnomalyTree;
   readonly #impedance: ImpedanceWatch;
@@ -87,11 +87,11 @@ export class ThreatResponder implements Threats {
     const { topology } = ports.thread.view;
     const nowMs = (): number => this.#nowMs();
     const { log, onIncident, onThreat } = ports;
-    const book = new ThreatLog({ log, nowMs, onIncident, onThreat });
-    this.#book = book;
+    const threatLog = new ThreatLog({ log, nowMs, onIncident, onThreat });
+    this.#threatLog = threatLog;
     const { later, freeze, standsStill, isRunning, usual } = ports;
     this.#operators = new OperatorGuard({
-      book,
+      threatLog,
       later,
       nowMs,
       freeze,
@@ -105,8 +105,8 @@ export class ThreatResponder implements Threats {
 
   status(): ThreatStatus {
     return {
-      open: this.#book.openOnes().length,
-      found: this.#book.found,
+      open: this.#threatLog.openOnes().length,
+      found: this.#threatLog.found,
       weightsLocked: this.#ports.thread.view.routes.areWeightsLocked,
       held: this.#operators.holds,
       suspended: this.#operators.suspended,
@@ -115,14 +115,14 @@ export class ThreatResponder implements Threats {
 
   /** The open threats, for a cut. Floods are left out: they end on their own and do not apply to another process. */
   carried(): Pick<CutGuards, "threats" | "suspended"> {
-    const threats = this.#book.openOnes().filter(({ kind }) => kind !== "denial_of_service");
+    const threats = this.#threatLog.openOnes().filter(({ kind }) => kind !== "denial_of_service");
     return { threats, suspended: this.#operators.carried() };
   }
 
   /** Restores the threats of a cut and reapplies their responses. */
   adopt(threats: CutGuards["threats"], suspended: CutGuards["suspended"]): void {
     for (const threat of threats) {
-      this.#book.adopt(threat);
+      this.#threatLog.adopt(threat);
       const { id, kind, subject } = threat;
       if (kind === "timing_attack") this.#ports.routes.lockWeights(true);
       const place = this.#placeOf(threat);
@@ -137,7 +137,7 @@ export class ThreatResponder implements Threats {
   isolated(): readonly IsolatedPart[] {
     const { state } = this.#ports.thread.view.registry;
     return [...this.#places].flatMap(([id, { level, index }]) => {
-      const threat = this.#book.get(id);
+      const threat = this.#threatLog.get(id);
       if (threat === undefined || (level === "agent" && state[index] !== QUARANTINED)) return [];
       const { kind, subject, evidence } = threat;
       return [{ kind, subject, evidence: evidence[0] }];
@@ -154,7 +154,7 @@ export class ThreatResponder implements Threats {
       if (place.level !== "agent") this.#isolate(threat, place);
       else if (state[place.index] !== VACANT_SEAT) state[place.index] = QUARANTINED;
       this.#places.set(threat.id, place);
-      this.#book.respond(
+      this.#threatLog.respond(
         threat.id,
         "its sector came from another node, and it stays isolated",
         true,
@@ -166,13 +166,13 @@ export class ThreatResponder implements Threats {
   pass(sector: number): void {
     const { topology } = this.#ports.thread.view;
     for (const { kind, subject } of this.isolated()) {
-      const threat = this.#book.open(kind, subject);
+      const threat = this.#threatLog.open(kind, subject);
       if (threat === undefined) continue;
       if (sectorOf(topology, indexOfAddress(topology, subject)) !== sector) continue;
       this.#places.delete(threat.id);
       this.#ports.circuits.pass(subject);
       const reason = "its sector runs on another node, which isolates it";
-      this.#book.close(threat, { state: "over", liftedMs: this.#nowMs(), reason });
+      this.#threatLog.close(threat, { state: "over", liftedMs: this.#nowMs(), reason });
     }
   }
 
@@ -190,15 +190,15 @@ export class ThreatResponder implements Threats {
 
   /** True if no threat has ever been found. */
   get isClear(): boolean {
-    return this.#book.list().length === 0;
+    return this.#threatLog.list().length === 0;
   }
 
   list(): readonly Threat[] {
-    return this.#book.list();
+    return this.#threatLog.list();
   }
 
   show(id: string): Threat | undefined {
-    return this.#book.get(id);
+    return this.#threatLog.get(id);
   }
 
   act(act: OperatorAct): void {
@@ -219,7 +219,7 @@ export class ThreatResponder implements Threats {
   }
 
   async lift(id: string, { by, reason }: LiftOptions): Promise<Threat> {
-    const threat = this.#book.get(id);
+    const threat = this.#threatLog.get(id);
     if (threat?.state !== "open")
       throw new MeshError("MESH_NO_THREAT", `no threat ${id} is open; see the list of threats`);
     if (by.trim() === "")
@@ -228,7 +228,7 @@ export class ThreatResponder implements Threats {
         `${id}: expected the name of the person lifting it, got nothing`,
       );
     this.#operators.mustBeTrusted(by);
-    const closed = this.#book.close(threat, {
+    const closed = this.#threatLog.close(threat, {
       state: "lifted",
       liftedMs: this.#nowMs(),
       liftedBy: by,
@@ -271,11 +271,15 @@ export class ThreatResponder implements Threats {
       decision: thread === 0 ? "escalate" : "replace-worker",
     });
     if (thread === 0) {
-      this.#book.respond(threat.id, "reported only: the process itself cannot be replaced", true);
+      this.#threatLog.respond(
+        threat.id,
+        "reported only: the process itself cannot be replaced",
+        true,
+      );
       return;
     }
     this.#ports.replace(thread, `${threat.id}: its signatures failed verification`);
-    this.#book.respond(threat.id, "replaced by another thread with another session key", true);
+    this.#threatLog.respond(threat.id, "replaced by another thread with another session key", true);
   }
 
   /** Checks for timing attacks and floods; called about once a second while the mesh runs. */
@@ -304,7 +308,7 @@ export class ThreatResponder implements Threats {
         const { threat } = this.#enter({ kind, subject, evidence });
         this.#places.set(threat.id, escalation);
         // The shard reported the quarantine, so it has already happened.
-        this.#book.respond(threat.id, `quarantined; heal ${subject} replaces it`, true);
+        this.#threatLog.respond(threat.id, `quarantined; heal ${subject} replaces it`, true);
         return;
       }
       case "cluster": {
@@ -313,7 +317,7 @@ export class ThreatResponder implements Threats {
         if (!isNew) return;
         this.#isolate(threat, escalation);
         this.#retire(leadOf(topology, index));
-        this.#book.respond(threat.id, "another of its agents leads it, in a new term", true);
+        this.#threatLog.respond(threat.id, "another of its agents leads it, in a new term", true);
         return;
       }
       case "sector": {
@@ -322,21 +326,21 @@ export class ThreatResponder implements Threats {
         if (!isNew) return;
         this.#isolate(threat, escalation);
         this.#retire(coordinatorOf(topology, index));
-        this.#book.respond(threat.id, "its coordinator is retired: a new term begins", true);
+        this.#threatLog.respond(threat.id, "its coordinator is retired: a new term begins", true);
         return;
       }
     }
   }
 
   #enter(found: Found): { threat: Threat; isNew: boolean } {
-    return this.#book.enter(found);
+    return this.#threatLog.enter(found);
   }
 
   /** Blocks all messages into and out of the part until a person lifts the threat. */
   #isolate({ id, kind, subject }: Threat, place: Escalation): void {
     this.#places.set(id, place);
     this.#ports.circuits.hold(subject, `THREAT ${id}: ${kind}`);
-    this.#book.respond(id, `its circuit is open and stays so`, false);
+    this.#threatLog.respond(id, `its circuit is open and stays so`, false);
   }
 
   /** Removes the role's holder. Its decisions that have not been carried out become void. */
@@ -370,7 +374,7 @@ export class ThreatResponder implements Threats {
     const { threat } = this.#enter({ ...what, decision: "lock-weights" });
     routes.lockWeights(true);
     const response = "impedance weights are locked: self-reported timings are ignored";
-    this.#book.respond(threat.id, response, true);
+    this.#threatLog.respond(threat.id, response, true);
   }
 
   #lookAtTraffic(traffic: Traffic): void {
@@ -382,10 +386,10 @@ export class ThreatResponder implements Threats {
     this.#refused += refused;
     const alert = this.#rate.look(traffic.sent + traffic.shed, this.#refused, this.#nowMs());
     if (alert === undefined) return;
-    const threat = this.#book.open("denial_of_service", "mesh");
+    const threat = this.#threatLog.open("denial_of_service", "mesh");
     if (alert.state === "ends") {
       if (threat !== undefined)
-        this.#book.close(threat, { state: "over", liftedMs: this.#nowMs() });
+        this.#threatLog.close(threat, { state: "over", liftedMs: this.#nowMs() });
       return;
     }
     const { rate, usual } = alert;
@@ -397,7 +401,7 @@ export class ThreatResponder implements Threats {
       const entered = this.#enter({ ...what, decision: "shed" });
       const response =
         "when mailboxes are full, low priorities and the heaviest senders are refused first";
-      this.#book.respond(entered.threat.id, response, true);
+      this.#threatLog.respond(entered.threat.id, response, true);
     }
   }
 }

@@ -59,7 +59,7 @@ export class JournalHarness {
       );
     this.#rings = rings();
     const { read, live } = recoverJournal(files);
-    if (read.stillborn !== undefined) files.remove(read.stillborn);
+    if (read.headerless !== undefined) files.remove(read.headerless);
     this.writer = new JournalWriter(
       {
         files,

@@ -2,7 +2,7 @@
 // do to real threads in time, such as changing their memory between two steps.
 
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ConflictNewsItem } from "../../conflicts/conflict-reporter.ts";
+import type { ConflictReport } from "../../conflicts/conflict-reporter.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import { createTopology, type TopologyOptions } from "../../coordination/topology.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
@@ -24,7 +24,7 @@ export interface TwoThreads {
   readonly shards: readonly Dispatcher[];
   readonly gathers: ScatterGather;
   /** What main was told of turns that ended in conflict, in the order of coming. */
-  readonly conflicts: readonly { readonly agent: number; readonly news: ConflictNewsItem }[];
+  readonly conflicts: readonly { readonly agent: number; readonly news: ConflictReport }[];
   /** The mesh clock; each reading moves it by a tenth of a millisecond. */
   readonly clock: { nowMs: number };
   /** Cycles all, or those that are given, until none has anything to do now. */
@@ -96,7 +96,7 @@ export async function twoThreads(
   const topology = createTopology(options);
   const clock = { nowMs: 1_000_000 };
   let gathers: ScatterGather | undefined;
-  const conflicts: { agent: number; news: ConflictNewsItem }[] = [];
+  const conflicts: { agent: number; news: ConflictReport }[] = [];
   const dispatcherOf = (thread: number): Dispatcher => {
     const view = viewMemory(plan, thread, 1);
     view.control[CONTROL_EPOCH] = 1;
@@ -110,7 +110,7 @@ export async function twoThreads(
           gathers?.onResponse(agent, operation, trinary, value),
         onIncidents() {},
         onDeadLetter() {},
-        onConflict: (agent, news) => conflicts.push({ agent, news: news as ConflictNewsItem }),
+        onConflict: (agent, news) => conflicts.push({ agent, news: news as ConflictReport }),
         ...heard,
       },
     });

@@ -31,13 +31,13 @@ export interface TrustServicePorts {
 
 /** Handles an agent's request to delegate a token. Throws MESH_TOKEN if trust is off. */
 export function passOn(
-  desk: TrustService | undefined,
+  service: TrustService | undefined,
   thread: number,
   request: unknown,
 ): Uint8Array {
-  if (desk === undefined)
+  if (service === undefined)
     throw new MeshError("MESH_TOKEN", "tokens need a trust level other than off");
-  return desk.passOn(thread, request as PassOnRequest);
+  return service.passOn(thread, request as PassOnRequest);
 }
 
 /** The trust service of a mesh whose trust level is not `off`. */
