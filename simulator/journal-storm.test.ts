@@ -64,8 +64,8 @@ const MUTANTS: readonly Mutant[] = [
     name: "a failure that deletes the stored state",
     found: /^stored/,
     sabotage: {
-      thread: ({ agents }) => {
-        agents.checkpoints.survivesFailure = () => false;
+      thread: ({ checkpoints }) => {
+        checkpoints.survivesFailure = () => false;
       },
     },
   },
@@ -73,8 +73,8 @@ const MUTANTS: readonly Mutant[] = [
     name: "a rollback that keeps the changes of its turn",
     found: /^stored/,
     sabotage: {
-      thread: ({ agents }) => {
-        agents.reloadState = () => {};
+      thread: ({ lifecycle }) => {
+        lifecycle.reloadState = () => {};
       },
     },
   },
@@ -82,8 +82,8 @@ const MUTANTS: readonly Mutant[] = [
     name: "a repeated turn that sends again what it had sent",
     found: /^once/,
     sabotage: {
-      thread: ({ sends }) => {
-        sends.repeats = () => false;
+      thread: ({ deduplicator }) => {
+        deduplicator.repeats = () => false;
       },
     },
   },
@@ -112,7 +112,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "a thread that rejects a message and leaves it in the journal",
     found: /^rejected/,
     sabotage: {
-      thread: ({ journal, codec }) => {
+      thread: ({ journal, thread: { codec } }) => {
         if (journal === undefined) return;
         journal.acceptOrWithdraw = (header, length, _, then, fail) => {
           const isTaken = journal.accept(header, codec, length);

@@ -2,9 +2,10 @@ import { assert, describe, test } from "vitest";
 import { createRegistry } from "../../coordination/registry.ts";
 import { createTopology } from "../../coordination/topology.ts";
 import { emptyHeader } from "../../mailbox/header.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { createMemory, planLanes } from "../../thread/memory.ts";
 import type { AgentCell } from "../cell.ts";
+import type { Hooks } from "../hooks.ts";
 import { BackpressureDeadlocks } from "./backpressure-deadlocks.ts";
 
 /** Cells of the first agents of a mesh that has just been made, and what holds their turns. */
@@ -14,7 +15,10 @@ function agentsOf(count: number): { cells: readonly AgentCell[]; held: Backpress
   const registry = createRegistry(memory.registry, topology.rows);
   const ended: AgentCell[] = [];
   const turns = { onSendsDone: (cell: AgentCell) => ended.push(cell) };
-  const held = new BackpressureDeadlocks({ view: { registry }, turns } as unknown as Dispatcher);
+  const held = new BackpressureDeadlocks(
+    { view: { registry } } as ThreadContext,
+    { turns } as unknown as Hooks,
+  );
   const cells = Array.from({ length: count }, (_, self) => ({ self, sendsWaiting: 1 }));
   return { cells: cells as unknown as readonly AgentCell[], held };
 }

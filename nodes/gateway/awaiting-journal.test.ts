@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { assert, test } from "vitest";
 import type { ThreadJournal } from "../../persistence/journal/thread-journal.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import type { ThreadContext } from "../../thread/context.ts";
 import { journalBytes, journalRing } from "../../thread/journal-memory.ts";
 import { AwaitingJournal } from "./awaiting-journal.ts";
 
@@ -15,11 +15,11 @@ function gateway() {
   const rings = Array.from({ length: WORKERS }, (_, worker) => journalRing(plan, worker + 1));
   const timers: { onTimer(): void }[] = [];
   const wheel = { schedule: (_atMs: number, timer: { onTimer(): void }) => timers.push(timer) };
-  const dispatcher = { plan: { threads: WORKERS + 1, journal: plan }, wheel, nowMs: 0 };
+  const thread = { plan: { threads: WORKERS + 1, journal: plan }, wheel, nowMs: 0 };
   const journal: { fault?: string } = {};
   const gone: number[] = [];
   const sends = new AwaitingJournal(
-    dispatcher as unknown as Dispatcher,
+    thread as unknown as ThreadContext,
     journal as unknown as ThreadJournal,
     () => true,
     (id) => gone.push(id),

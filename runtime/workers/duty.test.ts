@@ -6,14 +6,12 @@ import { runDuty } from "./duty.ts";
 const NEVER = { nextDueMs: () => Number.POSITIVE_INFINITY, size: 0 };
 
 /** A thread in which nothing happens, but for what is said otherwise. */
-function dispatcherWith(more: object): Parameters<typeof runDuty>[0] {
+function dispatcherWith(more: object, releases: object = NEVER): Parameters<typeof runDuty>[0] {
   return {
-    nowMs: systemClock.nowMs(),
+    thread: { nowMs: systemClock.nowMs(), wheel: NEVER, releases },
     busy: false,
     cycle: () => false,
     view: { control: new Int32Array(new SharedArrayBuffer(1024)), lanes: { empty: true } },
-    wheel: NEVER,
-    releases: NEVER,
     ports: { clock: systemClock },
     ...more,
   } as unknown as Parameters<typeof runDuty>[0];
@@ -45,7 +43,7 @@ test("what is young is collected once before many releases, and before a few it 
     let turns = 0;
     // Due after the next wake-up, again and again: each time the thread has nothing else to do.
     const releases = { nextDueMs: () => 20, size };
-    await runDuty(dispatcherWith({ releases }), () => ++turns > 8);
+    await runDuty(dispatcherWith({}, releases), () => ++turns > 8);
     await new Promise((resolve) => setTimeout(resolve, 50));
     return forced;
   };

@@ -154,7 +154,7 @@ describe("errors", () => {
       "faulty.mjs",
       `export default {
         init() {},
-        receive: (_, kind, ctx) => void setTimeout(kind === "misuse" ? ctx.stop : ctx.dispatcher.commit),
+        receive: (_, kind, ctx) => void setTimeout(kind === "misuse" ? ctx.stop : ctx.host.thread.touch),
       };`,
     );
     await using mesh = await createMesh({ ...TINY, agent });

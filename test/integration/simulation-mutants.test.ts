@@ -3,7 +3,6 @@ import { assert, describe, test } from "vitest";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_PARKED } from "../../mailbox/layout.ts";
 import { REPORT_MAPS } from "../../mailbox/operation-frame.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import type { MainServices } from "../../runtime/main-services.ts";
 import type { FaultProfile } from "../../simulator/faults.ts";
 import type { Invariant } from "../../simulator/oracle.ts";
@@ -36,9 +35,9 @@ function atAnotherTime(mainServices: MainServices, timeOf: (nowMs: number) => nu
   for (const part of [guards.circuits, guards.modes]) {
     const tick = part.tick.bind(part) as (...counts: number[]) => void;
     part.tick = (...counts: number[]) => {
-      (dispatcher as { ports: Dispatcher["ports"] }).ports = wrong;
+      Object.assign(dispatcher.thread, { ports: wrong });
       tick(...counts);
-      (dispatcher as { ports: Dispatcher["ports"] }).ports = ports;
+      Object.assign(dispatcher.thread, { ports: ports });
     };
   }
 }
@@ -50,8 +49,8 @@ const MUTANTS: readonly Mutant[] = [
     name: "a failure that deletes the agent's snapshot",
     found: ["stored"],
     sabotage: {
-      thread: ({ agents }) => {
-        agents.checkpoints.survivesFailure = () => false;
+      thread: ({ checkpoints }) => {
+        checkpoints.survivesFailure = () => false;
       },
     },
     faults: { ...profile("none"), crashes: 0.2 },
@@ -89,7 +88,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "a successor that skips the first message that it should deliver again",
     found: ["lost", "settles"],
     sabotage: {
-      thread: ({ inbox, epoch }) => {
+      thread: ({ inbox, thread: { epoch } }) => {
         const deliver = inbox.deliver.bind(inbox);
         let skips = epoch > 1 ? 1 : 0;
         inbox.deliver = (slot) => {
@@ -118,7 +117,7 @@ const MUTANTS: readonly Mutant[] = [
       thread: (dispatcher) => {
         const { clock } = dispatcher.ports;
         const slow = { nowMs: () => clock.nowMs() - 20 };
-        (dispatcher as { ports: Dispatcher["ports"] }).ports = { ...dispatcher.ports, clock: slow };
+        Object.assign(dispatcher.thread, { ports: { ...dispatcher.ports, clock: slow } });
       },
     },
     options: {
@@ -135,10 +134,10 @@ const MUTANTS: readonly Mutant[] = [
     name: "a commit that now and then leaves its counts behind",
     found: ["conservation", "monotone"],
     sabotage: {
-      thread: ({ ledger }) => {
-        const prepare = ledger.prepare.bind(ledger);
+      thread: ({ thread: { counters } }) => {
+        const prepare = counters.prepare.bind(counters);
         const forgets = every(50);
-        ledger.prepare = () => {
+        counters.prepare = () => {
           if (!forgets()) prepare();
         };
       },
@@ -165,7 +164,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "a mailbox that lets a message pass those before it",
     found: ["order"],
     sabotage: {
-      thread: ({ mailboxes }) => {
+      thread: ({ thread: { mailboxes } }) => {
         const push = mailboxes.push.bind(mailboxes);
         mailboxes.push = (agent, priority, slot, bytes) =>
           mailboxes.depth[agent] > 0
@@ -187,7 +186,7 @@ const MUTANTS: readonly Mutant[] = [
     name: "a snapshot that is not taken at every turn",
     found: ["lost", "once", "order"],
     sabotage: {
-      thread: ({ agents: { checkpoints } }) => {
+      thread: ({ checkpoints }) => {
         const commit = checkpoints.commit.bind(checkpoints);
         const forgets = every(5);
         checkpoints.commit = (agent, slot, durably) => {
@@ -214,9 +213,9 @@ const MUTANTS: readonly Mutant[] = [
     name: "a restart that only ends what it should start again",
     found: ["healing"],
     sabotage: {
-      thread: ({ agents }) => {
-        agents.restart = (agent) => {
-          agents.suspend(agent);
+      thread: ({ lifecycle }) => {
+        lifecycle.restart = (agent) => {
+          lifecycle.suspend(agent);
           return undefined;
         };
       },
@@ -228,8 +227,8 @@ const MUTANTS: readonly Mutant[] = [
     name: "a new lead that forgets who waits to be started again",
     found: ["healing"],
     sabotage: {
-      thread: ({ roles, agents: { failures } }) => {
-        roles.loseLead = (cluster) => failures.forgetLead(cluster);
+      thread: ({ roles, supervisionTree }) => {
+        roles.loseLead = (cluster) => supervisionTree.forgetLead(cluster);
       },
     },
     faults: { ...profile("none"), crashes: 0.2, leadDeathsAnHour: 7200 },

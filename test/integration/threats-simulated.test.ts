@@ -93,7 +93,7 @@ test("a compromised operator: twelve playbooks at their own pace, each frozen wi
 test("rogue agents: one is found within a second, three with their cluster within two", async () => {
   await quiet(600, async (mesh) => {
     const { mainServices, inflict, pause } = mesh;
-    const { guards, entrance, dispatcher } = mainServices;
+    const { guards, ingress, dispatcher } = mainServices;
     const { topology } = dispatcher.view;
     // Three of a cluster of five.
     const all = Array.from({ length: topology.agents }, (_, agent) => agent);
@@ -105,7 +105,7 @@ test("rogue agents: one is found within a second, three with their cluster withi
     );
     const operation = { payload: QUESTION, requiresCapabilities: ["elsewhere"] };
     const ask = (): Promise<unknown> =>
-      entrance.scatterGather(operation, { oneTruth: true, quorum: 0.1 });
+      ingress.scatterGather(operation, { oneTruth: true, quorum: 0.1 });
     const found = (kind: Threat["kind"], count: number, withinMs: number): Promise<number> =>
       until(mesh, () => only(guards.threats.list(), kind).length >= count, withinMs);
     inflict({ kind: "corrupt", agents: [first] });
@@ -128,7 +128,7 @@ test("a sector with three compromised clusters is cut off within 5 s, and gets a
   const places = { sectors: 4, clustersPerSector: 5, agentsPerCluster: 10, spawnCapacity: 0 };
   const cutOff = async (mesh: MeshInUse): Promise<void> => {
     const { mainServices, inflict } = mesh;
-    const { guards, entrance, dispatcher, interventions } = mainServices;
+    const { guards, ingress, dispatcher, interventions } = mainServices;
     const { roles } = interventions;
     const { topology } = dispatcher.view;
     const sector = 2;
@@ -138,7 +138,7 @@ test("a sector with three compromised clusters is cut off within 5 s, and gets a
     const operation = { payload: QUESTION, requiresCapabilities: ["elsewhere"] };
     const before = roles.coordinator("sector-3").term;
     inflict({ kind: "corrupt", agents });
-    await entrance.scatterGather(operation, { oneTruth: true, quorum: 0.1 });
+    await ingress.scatterGather(operation, { oneTruth: true, quorum: 0.1 });
     const found = (): Threat | undefined => only(guards.threats.list(), "sector_compromise")[0];
     await until(mesh, () => found()?.answeredMs !== undefined, 5000);
     expect(only(guards.threats.list(), "cluster_compromise").length).toBeGreaterThanOrEqual(3);

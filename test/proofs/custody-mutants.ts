@@ -8,7 +8,7 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "runtime/dispatch/dispatcher.js",
-        from: "custody.stamp(slot, SlotState.DONE, this.ledger.cycle)",
+        from: "custody.stamp(slot, SlotState.DONE, this.thread.counters.cycle)",
         to: "custody.stamp(slot, SlotState.DONE, 0)",
       },
     ],
@@ -19,7 +19,7 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "actors/checkpoints.js",
-        from: "SlotState.CHECKPOINT, ledger.cycle)",
+        from: "SlotState.CHECKPOINT, counters.cycle)",
         to: "SlotState.CHECKPOINT, 0)",
       },
     ],
@@ -30,7 +30,7 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "actors/messaging/inbox.js",
-        from: "SlotState.QUEUED, ledger.cycle)",
+        from: "SlotState.QUEUED, counters.cycle)",
         to: "SlotState.QUEUED, 0)",
       },
     ],
@@ -40,7 +40,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 0,
     edits: [
       {
-        file: "runtime/dispatch/dispatcher.js",
+        file: "thread/context.js",
         from: "this.#done[this.#doneCount++] = slot;",
         to: "this.view.custody.free(slot);",
       },
@@ -100,7 +100,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 0,
     edits: [
       {
-        file: "runtime/dispatch/dispatcher.js",
+        file: "thread/context.js",
         from: "copyWords(source,",
         to: "custody.stamp(slot, SlotState.QUEUED, 0); copyWords(source,",
       },
@@ -112,7 +112,7 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "runtime/dispatch/crash-recovery.js",
-        from: "ledger.counts[Count.ACCEPTED]++;",
+        from: "counters.counts[Count.ACCEPTED]++;",
         to: ";",
       },
     ],

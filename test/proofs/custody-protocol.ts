@@ -4,7 +4,7 @@
 //   lane, filled before ──▶ worker (thread 1) ──replies──▶ reader (thread 0)      monitor: reads the counts
 //
 // Run for real are `Custody`, `CycleCounters`, `Lanes`, `Checkpoints`, `Inbox.accept` and `acceptLocal`, `recoverThread`, and of
-// the dispatcher `drainLanes`, `onFrame`, `takeIntoCustody`, `finish`, `giveBack`, `busy` and `commit`. A turn is
+// the thread's `drainLanes`, `onFrame`, `takeIntoCustody`, `finish`, `giveBack`, `busy` and `commit`. A turn is
 // the one below.
 // Steps are all accesses to the words by which lanes, doorbells and counts are shared, and of custody the writes of
 // all but message bodies: of these only the last word is one, for a slot is looked at when its stamp says so.
@@ -52,8 +52,9 @@ const LOADED = [
   "mailbox/custody.js",
   "coordination/agent-state.js",
   "thread/commit-size.js",
+  "thread/context.js",
   "runtime/dispatch/dispatcher.js",
-  "actors/messaging/gateway.js",
+  "actors/messaging/ack-batcher.js",
   "actors/messaging/inbox.js",
   "actors/checkpoints.js",
   "runtime/dispatch/crash-recovery.js",
@@ -170,8 +171,12 @@ function dispatcherOf(parts: Parts): Module {
   const epoch = stepper.read(control, code.CONTROL_EPOCH) + 1;
   stepper.write(control, code.CONTROL_EPOCH, epoch);
   const dispatcher = Object.create(code.Dispatcher.prototype);
+  const thread = Object.create(code.ThreadContext.prototype);
+  const hooks = { cycle: dispatcher };
+  dispatcher.thread = thread;
+  dispatcher.hooks = hooks;
   const column = (): Int32Array => new Int32Array(2);
-  dispatcher.view = {
+  thread.view = {
     thread: 1,
     control,
     controlDoubles: code.controlDoublesOf(parts.control, 1),
@@ -192,13 +197,14 @@ function dispatcherOf(parts: Parts): Module {
       flags: column(),
     },
   };
-  dispatcher.ledger = new code.CycleCounters(dispatcher.view.controlDoubles);
-  dispatcher.plan = { maxDeliveries: 3, maxPayloadBytes: 1024 };
-  dispatcher.outbox = { dirty: false, retry: () => 0, hold() {}, letGo() {}, adopt() {} };
+  thread.counters = new code.CycleCounters(thread.view.controlDoubles);
+  thread.plan = { maxDeliveries: 3, maxPayloadBytes: 1024 };
+  thread.dirty = false;
+  dispatcher.outbox = { retry: () => 0, hold() {}, letGo() {}, adopt() {} };
   // Nothing comes from other nodes.
-  dispatcher.receipts = { write() {} };
+  dispatcher.ackBatcher = { write() {} };
   // Without a journal nothing is sent durably.
-  dispatcher.sends = {
+  dispatcher.deduplicator = {
     write() {},
     end() {},
     adopt() {},
@@ -206,33 +212,36 @@ function dispatcherOf(parts: Parts): Module {
     forget() {},
     isOpen: () => false,
   };
-  dispatcher.wheel = { stop: () => {}, go: () => {} };
-  dispatcher.releases = dispatcher.wheel;
-  dispatcher.runQueue = { length: 0 };
-  dispatcher.operations = { hasNewsFromGates: false };
+  thread.wheel = { stop: () => {}, go: () => {} };
+  thread.releases = thread.wheel;
+  thread.runQueue = { length: 0 };
+  dispatcher.sectorCoordinator = { hasNewsFromGates: false };
   dispatcher.deadLetterRouter = {};
-  dispatcher.ports = { log: { error: () => {}, warn: () => {} } };
-  dispatcher.nowMs = 0;
-  dispatcher.lamport = 0;
-  dispatcher._touched = false;
-  dispatcher._done = new Int32Array(16);
-  dispatcher._doneCount = 0;
-  dispatcher._lane = dispatcher.view.lanes.incoming[0];
-  dispatcher.codec = {
+  thread.ports = { log: { error: () => {}, warn: () => {} } };
+  thread.nowMs = 0;
+  thread.lamport = 0;
+  thread._touched = false;
+  thread._done = new Int32Array(16);
+  thread._doneCount = 0;
+  dispatcher._lane = thread.view.lanes.incoming[0];
+  thread.codec = {
     encode: () => 4,
     copyTo: ({ words }: { words: Int32Array }, at: number) =>
       stepper.write(words, at, dispatcher.cell.state),
     decode: (words: Int32Array, _bytes: Uint8Array, at: number) => stepper.read(words, at),
   };
   dispatcher.cell = { self: AGENT, state: 0, behavior: { snapshot: same, restore: same } };
-  dispatcher.agents = {
-    checkpoints: new code.Checkpoints(dispatcher),
-    holdForRestore: () => false,
-  };
+  dispatcher.checkpoints = new code.Checkpoints(thread, hooks);
+  dispatcher.lifecycle = { holdForRestore: () => false };
   dispatcher.inbox = new code.Inbox(dispatcher);
   // Its one agent has neither timers nor children.
-  dispatcher.belongings = { adopt() {}, brings: () => false, keep() {}, letGo() {} };
-  dispatcher.freezeBarrier = new code.FreezeBarrier(dispatcher);
+  dispatcher.resourceSnapshots = { adopt() {}, brings: () => false, keep() {}, letGo() {} };
+  dispatcher.freezeBarrier = new code.FreezeBarrier(
+    thread,
+    hooks,
+    dispatcher.outbox,
+    dispatcher.resourceSnapshots,
+  );
   dispatcher.queue = [];
   dispatcher.suspended = [];
   dispatcher.inbox.deliver = (slot: number) => dispatcher.queue.push(slot);
@@ -246,7 +255,8 @@ function same(value: unknown): unknown {
 /** The end of a turn: its effect, its reply, its snapshot, and its message is done. See `actors/turn-runner.ts`. */
 function complete(parts: Parts, dispatcher: Module, slot: number): void {
   const { code, stepper } = parts;
-  const { view, ledger, cell, agents, inbox } = dispatcher;
+  const { thread, cell, checkpoints, inbox } = dispatcher;
+  const { view, counters } = thread;
   const { words } = view.custody;
   const number = stepper.read(words, slot + code.SLOT_FRAME + NUMBER);
   const origin = number % LOCAL;
@@ -258,7 +268,7 @@ function complete(parts: Parts, dispatcher: Module, slot: number): void {
     if (sent === code.FULL) stepper.fail("custody is full");
     writeFrame(parts, words, sent + code.SLOT_FRAME, number + LOCAL);
     view.custody.describe(sent, AGENT, -1, 0);
-    ledger.counts[code.Count.SENT]++;
+    counters.counts[code.Count.SENT]++;
     inbox.acceptLocal(sent);
   } else {
     if ((cell.state & (1 << origin)) !== 0) stepper.fail(`message ${number} had its effect twice`);
@@ -267,11 +277,11 @@ function complete(parts: Parts, dispatcher: Module, slot: number): void {
     const word = lane.tryClaim(64);
     if (word === code.FULL) stepper.fail("no room for a reply");
     writeFrame(parts, lane.ring.words, word, origin);
-    ledger.counts[code.Count.SENT]++;
-    dispatcher.outbox.dirty = true;
+    counters.counts[code.Count.SENT]++;
+    thread.dirty = true;
   }
-  agents.checkpoints.take(cell);
-  ledger.counts[code.Count.HANDLED]++;
+  checkpoints.take(cell);
+  counters.counts[code.Count.HANDLED]++;
   dispatcher.finish(slot);
 }
 
@@ -280,10 +290,10 @@ function worker(parts: Parts): Role {
   const create = (): { state: object; run: Operation[] } => {
     const dispatcher = dispatcherOf(parts);
     const me = { dispatcher, turns: 0 };
-    const { view, cell, queue, suspended, agents, freezeBarrier } = dispatcher;
+    const { thread, view, cell, queue, suspended, checkpoints, freezeBarrier } = dispatcher;
     const succeed = (): number => {
       const estate = code.recoverThread(dispatcher, { blameless: true, current: 0 });
-      if (agents.checkpoints.has(AGENT)) cell.state = agents.checkpoints.restore(cell);
+      if (checkpoints.has(AGENT)) cell.state = checkpoints.restore(cell);
       estate.redeliver();
       return 4;
     };
@@ -296,7 +306,7 @@ function worker(parts: Parts): Role {
       if (freezeBarrier.obey()) return freezeBarrier.cycle() ? 1 : 3;
       dispatcher.drainLanes();
       if (queue.length > 0) return 2;
-      return dispatcher._touched ? 4 : 3;
+      return thread._touched ? 4 : 3;
     };
     const turn = (): number => {
       const slot = queue.shift();

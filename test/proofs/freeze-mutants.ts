@@ -20,7 +20,7 @@ export const freezeMutants: readonly Mutant[] = [
     on: 0,
     edits: [
       { file: FILE, from: "lanes.empty ? this.#number : -this.#number", to: "this.#number" },
-      { file: FILE, from: "const taken = dispatcher.drainLanes();", to: "const taken = 0;" },
+      { file: FILE, from: "const taken = this.#hooks.cycle.drainLanes();", to: "const taken = 0;" },
     ],
   },
   {

@@ -147,9 +147,9 @@ export const ringMutants: readonly Mutant[] = [
       {
         file: "runtime/dispatch/dispatcher.js",
         from:
-          'ledger.commit();\n        ports.failpoint?.("commit-done");\n' +
+          'counters.commit();\n        ports.failpoint?.("commit-done");\n' +
           "        journal?.publish();\n        view.lanes.publish();",
-        to: "view.lanes.publish(); ledger.commit();",
+        to: "view.lanes.publish(); counters.commit();",
       },
     ],
   },
@@ -160,9 +160,9 @@ export const ringMutants: readonly Mutant[] = [
       {
         file: "runtime/dispatch/dispatcher.js",
         from:
-          "prepare(ledger.cycle);\n        journal?.prepare(ledger.cycle);\n" +
-          '        ports.failpoint?.("commit-prepared");\n        ledger.commit();',
-        to: "incoming; ledger.commit(); view.lanes.prepare(ledger.committed);",
+          "prepare(counters.cycle);\n        journal?.prepare(counters.cycle);\n" +
+          '        ports.failpoint?.("commit-prepared");\n        counters.commit();',
+        to: "incoming; counters.commit(); view.lanes.prepare(counters.committed);",
       },
     ],
   },

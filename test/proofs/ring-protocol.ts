@@ -38,6 +38,7 @@ const LOADED = [
   "mailbox/doorbell.js",
   "mailbox/lanes.js",
   "mailbox/cycle-counters.js",
+  "thread/context.js",
   "runtime/dispatch/dispatcher.js",
 ];
 
@@ -110,17 +111,21 @@ function viewOf({ code, control, lanes, sizes }: Parts, thread: number, epoch: n
 
 /** A dispatcher with only what `commit` needs. */
 function dispatcherOf({ code }: Parts, view: Module): Module {
-  const dispatcher = Object.create(code.Dispatcher.prototype);
-  dispatcher.view = view;
-  dispatcher.ledger = new code.CycleCounters(view.controlDoubles);
-  dispatcher.ports = {};
-  dispatcher.lamport = 0;
-  dispatcher.outbox = { dirty: false };
-  dispatcher.sends = { write() {} };
-  dispatcher.receipts = { write() {} };
-  dispatcher._touched = false;
-  dispatcher._doneCount = 0;
-  return dispatcher;
+  const thread = Object.assign(Object.create(code.ThreadContext.prototype), {
+    view,
+    counters: new code.CycleCounters(view.controlDoubles),
+    ports: {},
+    lamport: 0,
+    dirty: false,
+    _touched: false,
+    _doneCount: 0,
+  });
+  return Object.assign(Object.create(code.Dispatcher.prototype), {
+    thread,
+    outbox: { unseen: 0 },
+    deduplicator: { write() {} },
+    ackBatcher: { write() {} },
+  });
 }
 
 function producer(parts: Parts): Role {
@@ -135,7 +140,7 @@ function producer(parts: Parts): Role {
     const view = viewOf(parts, 1, epoch);
     const me = { view, dispatcher: dispatcherOf(parts, view), epoch, next: 0, open: 0 };
     const recover = (): number => {
-      const { committed } = me.dispatcher.ledger;
+      const { committed } = me.dispatcher.thread.counters;
       view.lanes.recoverProducer(committed);
       me.next = committed === 0 ? 0 : stepper.read(beyond, SENT_AT + committed);
       // As `runtime/workers/shard.ts` does before an incarnation begins its work.
@@ -156,7 +161,7 @@ function producer(parts: Parts): Role {
       return me.open === batch ? 2 : 1;
     };
     const commit = (): number => {
-      const { cycle } = me.dispatcher.ledger;
+      const { cycle } = me.dispatcher.thread.counters;
       stepper.write(beyond, SENT_AT + cycle, me.next);
       for (let n = me.next - me.open; n < me.next; n++)
         stepper.write(beyond, EPOCH_AT + n, me.epoch);
