@@ -180,7 +180,7 @@ test("thaw is offered while something is frozen, and freeze while not all is", a
   await reads("#status", /FROZENall, 24 agents/);
   assert.isTrue(await page.locator("#freeze").isHidden());
   await page.click("#thaw");
-  await reads("#dialog-body", /resume where they stopped, with 10 messages/);
+  await reads("#dialog-body", /resume where they stopped, with 10 queued messages/);
 });
 
 describe("the newest operation", () => {
