@@ -15,6 +15,7 @@ import type { PayloadCodec } from "../mailbox/payload.ts";
 import type { FrameMemory } from "../mailbox/ring.ts";
 import type { AgentCell, CellHost } from "./cell.ts";
 import type { Gateway } from "./messaging/gateway.ts";
+import type { NamedRouter } from "./messaging/named-router.ts";
 import type { WriteAhead } from "./messaging/write-ahead.ts";
 
 /**
@@ -40,6 +41,8 @@ export class Hooks {
   journal: JournalHooks | undefined = undefined;
   /** The route to other nodes; set only on main in a multi-node mesh. */
   gateway: Gateway | undefined = undefined;
+  /** The directory of named agents; set only on the workers of a mesh with kinds. */
+  named: NamedRouter | undefined = undefined;
 }
 
 /** The thread's duty cycle. Implemented by `Dispatcher`. */

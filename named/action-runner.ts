@@ -56,7 +56,7 @@ export class ActionRunner {
       return refuse("MESH_NOT_A_CALL", `${name} takes only calls: use mesh.get`);
     if (kind === undefined || (message[0] !== name && message[0] !== kind.name))
       return this.#misdirected(activation, message, cell);
-    activation.usedMs = this.#thread.nowMs;
+    activation.usedMs = this.#thread.context.nowMs;
     activation.isLeaving = false;
     if (activation.isLoaded) return this.#run(activation, kind, message, cell);
     return this.#after(
@@ -138,7 +138,7 @@ export class ActionRunner {
   #commit(transaction: Transaction, message: Call, result: unknown): unknown {
     const { activation, cell } = transaction;
     transaction.isOver = true;
-    activation.usedMs = this.#thread.nowMs;
+    activation.usedMs = this.#thread.context.nowMs;
     try {
       if (isRefusal(result)) throw result;
       const outcome = this.#resultOutcome(cell, result);
@@ -173,7 +173,7 @@ export class ActionRunner {
   #fail(transaction: Transaction, message: Call, error: unknown): unknown {
     const { activation, kind, cell, hasState } = transaction;
     transaction.isOver = true;
-    activation.usedMs = this.#thread.nowMs;
+    activation.usedMs = this.#thread.context.nowMs;
     if (hasState) activation.rollBack();
     this.#parts.committer.endRead(activation, cell);
     if (message.length > 1) {

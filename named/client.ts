@@ -140,11 +140,8 @@ export class NamedClient implements NamedAgents {
       while (target < coordinatorOf(topology, to) && placement[target] !== i + 1) target++;
       if (target === coordinatorOf(topology, to)) return;
       if (
-        (await this.#main.requests.ask(
-          target,
-          { verb: "flush-named", isFinal } as never,
-          timeoutMs,
-        )) === undefined
+        (await this.#main.requests.ask(target, { verb: "flush-named", isFinal }, timeoutMs)) ===
+        undefined
       )
         throw new MeshError(
           "MESH_TIMEOUT",

@@ -89,9 +89,9 @@ export class Committer {
 
   /** Notes that the journal may not have the agent's snapshot on disk yet. */
   watchDisk(activation: Activation): void {
-    const { journal, ledger } = this.#thread;
+    const { journal, counters } = this.#thread;
     if (journal === undefined) return;
-    const { cycle } = ledger;
+    const { cycle } = counters;
     activation.writtenIn = cycle;
     if (this.#watchedCycle === cycle) return;
     this.#watchedCycle = cycle;

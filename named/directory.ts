@@ -146,7 +146,7 @@ export class Directory {
     const { table, catalog, codec } = this.#parts;
     const name = table.nameOf(row) as string;
     const kind = catalog.find(kindOfName(name));
-    const activation = new Activation(row, name, kind, codec, this.#thread.nowMs);
+    const activation = new Activation(row, name, kind, codec, this.#thread.context.nowMs);
     const previous = this.#activations.get(row);
     if (previous !== undefined) activation.continueFrom(previous);
     this.#activations.set(row, activation);
@@ -177,13 +177,13 @@ export class Directory {
   }
 
   #routeToNew(slot: number, name: string): boolean {
-    const { view, agents, deadLetterRouter } = this.#thread;
+    const { view, lifecycle, deadLetterRouter } = this.#thread;
     const rows = this.#sectors.get(sectorOfHash(hashOf(name), view.topology.sectors));
     const isName =
       name.includes(":") && name.isWellFormed() && Buffer.byteLength(name) <= MAX_NAME_BYTES;
     if (rows === undefined || !isName || this.#parts.catalog.find(kindOfName(name)) === undefined)
       return false;
-    if (agents.stoppedCode === DeadLetterCode.MESH_STOPPING) {
+    if (lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) {
       deadLetterRouter.deadLetter(slot, DeadLetterCode.MESH_STOPPING);
     } else if (rows.free.length > 0 && rows.waiting.size === 0) {
       this.#deliver(slot, this.#activate(name, rows));
@@ -200,13 +200,13 @@ export class Directory {
     this.#rows.set(name, row);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
     profiles.clear(row);
-    this.#thread.agents.join(row);
+    this.#thread.lifecycle.join(row);
     this.#parts.onDemand(false);
     return row;
   }
 
   #deliver(slot: number, row: number): void {
-    const { view, inbox, answers, ledger, plan } = this.#thread;
+    const { view, inbox, replyRouter, counters, plan } = this.#thread;
     const asker = this.#retarget(slot, row);
     const cycle = asker < 0 ? undefined : view.waits.findCycle(asker, row);
     if (cycle === undefined) {
@@ -216,9 +216,13 @@ export class Directory {
     const path = [...cycle, asker].map(
       (each) => this.#parts.table.nameOf(each) ?? addressOf(view.topology, each),
     );
-    answers.answer(slot, ready(errorReply(new AskCycleError(path), plan.maxPayloadBytes)), false);
-    ledger.counts[Count.HANDLED]++;
-    this.#thread.finish(slot, true);
+    replyRouter.answer(
+      slot,
+      ready(errorReply(new AskCycleError(path), plan.maxPayloadBytes)),
+      false,
+    );
+    counters.counts[Count.HANDLED]++;
+    this.#thread.cycle.finish(slot, true);
   }
 
   /** Changes the target of a frame, and of its edge in the wait graph. Returns the agent that waits, or −1. */
@@ -251,7 +255,7 @@ export class Directory {
 
   /** Ends an agent's incarnation and frees its row. Its record must be in the store. */
   unload({ row }: Activation): void {
-    this.#thread.agents.leave(row);
+    this.#thread.lifecycle.leave(row);
     this.#unbind(row);
     this.#sectors.get(sectorOf(this.#thread.view.topology, row))?.free.push(row);
   }
@@ -266,7 +270,7 @@ export class Directory {
 
   /** Gives a sector's free rows to the calls that have waited longest. */
   admit(rows: SectorRows): void {
-    if (this.#thread.agents.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
+    if (this.#thread.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
     for (const [name, slots] of rows.waiting) {
       if (rows.free.length === 0) return;
       rows.waiting.delete(name);

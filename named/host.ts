@@ -14,7 +14,7 @@ import { Profiles } from "./profiles.ts";
 import { StateCodec } from "./state-codec.ts";
 import type { StoreAccess } from "./store.ts";
 import { Stubs } from "./stubs.ts";
-import type { NamedThread } from "./thread.ts";
+import { type NamedThread, namedThread, type ThreadParts } from "./thread.ts";
 import { Unloader } from "./unloader.ts";
 import { Wakeups } from "./wakeups.ts";
 import { WriteBehind } from "./write-behind.ts";
@@ -30,7 +30,7 @@ export interface NamedHostOptions {
 
 /** The behavior of named rows, and the last of a mesh's behaviors. A shard calls `attach` before any agent starts. */
 export interface NamedBehavior extends Behavior {
-  attach(thread: NamedThread): void;
+  attach(parts: ThreadParts): void;
 }
 
 /** Assembles the parts that run named agents on one incarnation of a worker. */
@@ -59,11 +59,12 @@ export class NamedHost implements NamedRouter {
       // The context of a topology agent is its cell.
       receive: (state, message, ctx) =>
         this.#runner.receive(state as Activation, message, ctx as AgentCell) as undefined,
-      attach: (thread) => this.#attach(thread),
+      attach: (parts) => this.#attach(parts),
     };
   }
 
-  #attach(thread: NamedThread): void {
+  #attach(parts: ThreadParts): void {
+    const thread = namedThread(parts);
     const { plan, view } = thread;
     const { topology } = view;
     const { store } = this.#options;
@@ -89,12 +90,12 @@ export class NamedHost implements NamedRouter {
     this.#committer = committer;
     this.#unloader = new Unloader({ thread, catalog, directory, writeBehind, wakeups });
     this.#runner = new ActionRunner({ thread, catalog, stubs, codec, loader, committer, wakeups });
-    Object.assign(thread.inbox, { named: this });
+    parts.hooks.named = this;
     const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
     for (let sector = from; sector < to; sector++)
       if (view.placement[coordinatorOf(topology, sector)] === view.thread)
         directory.open(sector, true);
-    directory.readdress(view.custody.survey(thread.ledger.committed).messages);
+    directory.readdress(view.custody.survey(thread.counters.committed).messages);
     this.#begin();
   }
 

@@ -49,7 +49,7 @@ export class Unloader implements TimerTarget {
   #schedule(timer: number, delayMs: number): void {
     if (this.#isScheduled[timer]) return;
     this.#isScheduled[timer] = true;
-    this.#thread.wheel.schedule(this.#thread.nowMs + delayMs, this, timer);
+    this.#thread.wheel.schedule(this.#thread.context.nowMs + delayMs, this, timer);
   }
 
   onTimer(timer: number, nowMs: number): void {
@@ -74,7 +74,7 @@ export class Unloader implements TimerTarget {
       if (this.#isIdle(activation) && !writeBehind.isBehind(activation)) this.#unload(activation);
     }
     for (const rows of directory.sectors) directory.admit(rows);
-    this.#thread.nudge();
+    this.#thread.context.nudge();
   }
 
   #sweep(nowMs: number): void {
@@ -105,10 +105,12 @@ export class Unloader implements TimerTarget {
 
   /** A quarantined agent keeps its row, so that it stays quarantined. */
   #isIdle({ row, pins }: Activation): boolean {
-    const { view, mailboxes, turns } = this.#thread;
+    const { view, mailboxes, turnRunner } = this.#thread;
     const state = view.registry.state[row];
     if (pins > 0 || mailboxes.depth[row] > 0) return false;
-    return state === STOPPED || ((state === ACTIVE || state === DEGRADED) && !turns.isBusy(row));
+    return (
+      state === STOPPED || ((state === ACTIVE || state === DEGRADED) && !turnRunner.isBusy(row))
+    );
   }
 
   #release(activation: Activation): void {

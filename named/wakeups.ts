@@ -62,7 +62,7 @@ export class Wakeups implements TimerTarget {
 
   /** Sets an active agent's timer from its `dueMs`. */
   arm(activation: Activation): void {
-    const { wheel, nowMs } = this.#thread;
+    const { wheel, nowMs } = this.#thread.context;
     if (activation.timer !== 0) wheel.cancel(activation.timer);
     const { dueMs, wokenMs, row } = activation;
     const atMs = wokenMs === 0 ? dueMs : Math.max(dueMs, wokenMs + REPEAT_MS);
@@ -105,7 +105,7 @@ export class Wakeups implements TimerTarget {
     if (this.#scanTimer !== 0) wheel.cancel(this.#scanTimer);
     this.#scanMs = atMs;
     this.#scanTimer = wheel.schedule(atMs, this, SCAN);
-    this.#thread.nudge();
+    this.#thread.context.nudge();
   }
 
   async #scan(): Promise<void> {
@@ -172,6 +172,6 @@ export class Wakeups implements TimerTarget {
     const coordinator = coordinatorOf(topology, sectorOfHash(hashOf(name), topology.sectors));
     if (this.#isStopped || placement[coordinator] !== thread) return;
     outbox.tell(coordinator, coordinator, [name], undefined, undefined);
-    this.#thread.nudge();
+    this.#thread.context.nudge();
   }
 }

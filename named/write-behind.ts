@@ -169,8 +169,8 @@ export class WriteBehind {
     return new Promise((resolve, reject) => {
       if (thread.journal === undefined) resolve();
       else thread.journal.onDisk(resolve, reject);
-      thread.commitBetweenCycles();
-      thread.nudge();
+      thread.cycle.commitBetweenCycles();
+      thread.context.nudge();
     });
   }
 
@@ -187,6 +187,6 @@ export class WriteBehind {
       activation.isUnsaved = false;
       checkpoints.forget(activation.row);
     }
-    this.#thread.commitBetweenCycles();
+    this.#thread.cycle.commitBetweenCycles();
   }
 }

@@ -65,6 +65,7 @@ interface StatesRequest {
 export type Request =
   | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
   | { readonly verb: "inspect" }
+  | { readonly verb: "flush-named"; readonly isFinal: boolean }
   | RestartRequest
   | AbortRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }

@@ -19,7 +19,7 @@ const MAX_EXPECTED = 65_536;
 /** The collaborators of {@link Aborts}. */
 export interface AbortsParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "freezeGate">;
+  readonly hooks: Pick<Hooks, "freezeGate" | "named">;
   readonly cells: CellTable;
   readonly outbox: Outbox;
   readonly deadLetterRouter: DeadLetterRouter;
@@ -28,7 +28,7 @@ export interface AbortsParts {
 /** Delivers the abort of an ask to its agent: a waiting message expires, and a running turn's signal aborts. */
 export class Aborts {
   readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "freezeGate">;
+  readonly #hooks: Pick<Hooks, "freezeGate" | "named">;
   readonly #cells: CellTable;
   readonly #outbox: Outbox;
   readonly #deadLetterRouter: DeadLetterRouter;
@@ -62,24 +62,30 @@ export class Aborts {
   }
 
   /** The agent's side. Only the ask's own sender can abort it. */
-  receive(asker: number, agent: number, { sequence, createdMs }: AbortRequest): void {
-    const { mailboxes } = this.#thread;
-    const key = keyOf(asker, sequence, createdMs);
+  receive(asker: number, target: number, { sequence, createdMs }: AbortRequest): void {
     const isIt = (slot: number): boolean => {
       const name = this.#nameOf(slot);
       return name?.[1] === sequence && name[2] === createdMs && name[0] === asker;
     };
+    for (const agent of this.#hooks.named?.rowsBehind(target) ?? [target])
+      if (this.#abortAt(agent, isIt)) return;
+    this.#expect(keyOf(asker, sequence, createdMs));
+  }
+
+  /** False if the agent does not have the ask. */
+  #abortAt(agent: number, isIt: (slot: number) => boolean): boolean {
+    const { mailboxes } = this.#thread;
     const cell = this.#cells.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
       // Reading `signal` creates it, for a turn that reads it only later.
       if (!cell.signal.aborted) cell.more.controller?.abort(abortError());
-      return;
+      return true;
     }
     const stash = cell?.extras?.stash ?? [];
     const stashed = stash.findIndex(isIt);
     const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isIt);
     if (slot !== EMPTY) this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
-    else this.#expect(key);
+    return slot !== EMPTY;
   }
 
   /** Whether the message that has just arrived is an ask whose abort came first. */

@@ -98,6 +98,8 @@ export class ControlHandler {
       case "abort":
         this.#dispatcher.aborts.receive(asker, target, request);
         return undefined;
+      case "flush-named":
+        return this.#dispatcher.hooks.named?.flush(request.isFinal);
       case "renew":
         deathWatch.renew(request.thread);
         return undefined;

@@ -1,6 +1,7 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
+import type { NamedBehavior } from "../../named/host.ts";
 import type { SavedState } from "../../thread/control-requests.ts";
 import { type Death, recoverThread } from "../dispatch/crash-recovery.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
@@ -24,6 +25,8 @@ export async function bootShard(
     from: sectors.from * topology.agentsPerSector,
     to: sectors.to * topology.agentsPerSector,
   };
+  // Before the agents start: it decides which named rows have one.
+  if (topology.named > 0) (behaviors.at(-1) as NamedBehavior).attach(dispatcher);
   dispatcher.arrivalPlanner.begin();
   await dispatcher.lifecycle.boot(behaviors, range);
   // Before any delivery: a coordinator must hold its role before it reports.
