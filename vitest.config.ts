@@ -1,12 +1,11 @@
 import type { TestProjectInlineConfiguration, ViteUserConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/longest-first.ts";
 
-/** Slow, but need only Node. The simulator's storms take minutes. */
+/** Slow, but need only Node. */
 const INTEGRATION = [
   "test/integration/*.test.ts",
   "console/what-if.test.ts",
   "simulator/simulation.test.ts",
-  "simulator/*-storm.test.ts",
 ];
 
 const EACH: TestProjectInlineConfiguration["test"] = {

@@ -1,4 +1,4 @@
-import type { SimulatedMesh } from "../simulator/simulated-mesh.ts";
+import type { SimulatedMesh } from "../test/support/simulated-mesh.ts";
 import { type Used, usedBy } from "./used.ts";
 
 /**

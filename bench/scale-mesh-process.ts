@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { LoadAgents, loadTask } from "../simulator/load-agents.ts";
 import { shapeOf } from "../simulator/shape.ts";
-import { meshWorld, passUntil, SimulatedMesh } from "../simulator/simulated-mesh.ts";
+import { LoadAgents, loadTask } from "../test/support/load-agents.ts";
+import { meshWorld, passUntil, SimulatedMesh } from "../test/support/simulated-mesh.ts";
 import { MainShare } from "./main-share.ts";
 import { answer, question } from "./processes.ts";
 import { liveBytes, usedBy } from "./used.ts";

@@ -2,9 +2,9 @@
 
 import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { journalStorm } from "../../simulator/journal-storm.ts";
-import { nodeStorm } from "../../simulator/node-storm.ts";
+import { journalStorm } from "../support/journal-storm.ts";
 import { randomOf } from "../support/mesh.ts";
+import { nodeStorm } from "../support/node-storm.ts";
 import { containers } from "./container-proof.ts";
 import { killDurable } from "./durable-kills.ts";
 import { conflictLog, durableSubjects, hastyLog } from "./durable-subjects.ts";

@@ -18,10 +18,10 @@ import { SharedConfigStore } from "../../nodes/replication/shared-config-store.t
 import { openJournalFiles } from "../../persistence/journal/journal-files.ts";
 import { segmentName } from "../../persistence/journal/journal-segments.ts";
 import { isCopied, JournalTail } from "../../persistence/journal/journal-tail.ts";
-import { type NodeLine, NodeServer } from "../../simulator/node-network.ts";
 import { SeededRandom } from "../../simulator/random.ts";
 import { VirtualTime } from "../../simulator/virtual-time.ts";
 import { JournalHarness } from "../support/journal-desk.ts";
+import { type NodeLine, NodeServer } from "../support/node-network.ts";
 
 const LOG = { debug() {}, info() {}, warn() {}, error() {} };
 const DEAF = {

@@ -30,7 +30,7 @@ const LONGEST: readonly string[] = [
   "test/integration/freeze.test.ts",
   "test/services/nats-cluster.test.ts",
   "test/integration/examples.test.ts",
-  "simulator/durable-storm.test.ts",
+  "test/integration/durable-storm.test.ts",
 ];
 
 function rankOf({ moduleId }: TestSpecification): number {

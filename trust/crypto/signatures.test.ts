@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { assert, describe, test } from "vitest";
+import { portableSignatures } from "../../test/support/portable-signatures.ts";
 import { nativeSignatures } from "./native-signatures.ts";
-import { portableSignatures } from "./portable-signatures.ts";
 import { isWeakKey, type Signatures } from "./signatures.ts";
 
 const portable = portableSignatures((message) => createHash("sha512").update(message).digest());

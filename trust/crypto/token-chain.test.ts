@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import fc from "fast-check";
 import { assert, describe, test } from "vitest";
+import { portableSignatures } from "../../test/support/portable-signatures.ts";
 import { MAX_TOKEN_LINKS, TOKEN_LIFETIME_MS } from "./capability-token.ts";
 import { issueRoot, issueSector } from "./identity.ts";
 import { nativeSignatures } from "./native-signatures.ts";
-import { portableSignatures } from "./portable-signatures.ts";
 import { NOTHING_REVOKED, revoke } from "./revocation.ts";
 import type { Signer } from "./signatures.ts";
 import {

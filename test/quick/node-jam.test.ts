@@ -1,10 +1,10 @@
 // Agents of two nodes that send each other more than there is room for: none of them waits for ever.
 import { expect, test } from "vitest";
-import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
-import { REJECTED } from "../api/actor/receipt.ts";
-import type { ActorRef } from "../api/actor/ref.ts";
-import { NodeFleet } from "./node-fleet.ts";
-import { shapeOf } from "./shape.ts";
+import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
+import { REJECTED } from "../../api/actor/receipt.ts";
+import type { ActorRef } from "../../api/actor/ref.ts";
+import { shapeOf } from "../../simulator/shape.ts";
+import { NodeFleet } from "../support/node-fleet.ts";
 
 /** Two sectors, one for each node. */
 const AGENTS = 20;

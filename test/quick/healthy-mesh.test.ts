@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { CONTROL_PULSE_F64 } from "../mailbox/layout.ts";
-import { runHealthyMesh } from "./healthy-mesh.ts";
+import { CONTROL_PULSE_F64 } from "../../mailbox/layout.ts";
+import { runHealthyMesh } from "../support/healthy-mesh.ts";
 
 const SEEDS = [1, 2, 3, 4, 5, 6];
 const workersOf = (mesh) => [1, 2].map((thread) => mesh.threads.dispatcherOf(thread));

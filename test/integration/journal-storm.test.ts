@@ -1,8 +1,12 @@
 // Main dies with its machine, its worker dies, its disk fails: what was said to be on disk has its effect, once.
 import { describe, expect, test } from "vitest";
-import type { JournalFile } from "../persistence/journal/journal-files.ts";
-import { printedSeed } from "../test/support/mesh.ts";
-import { type JournalSabotage, type JournalStormOutcome, journalStorm } from "./journal-storm.ts";
+import type { JournalFile } from "../../persistence/journal/journal-files.ts";
+import {
+  type JournalSabotage,
+  type JournalStormOutcome,
+  journalStorm,
+} from "../support/journal-storm.ts";
+import { printedSeed } from "../support/mesh.ts";
 
 const SEEDS = Number(process.env.JOURNAL_STORMS ?? 15);
 const FIRST = 1;

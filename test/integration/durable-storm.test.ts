@@ -1,8 +1,8 @@
 // Nodes with journals in virtual time: what one has promised is in the state of its agent, whichever node dies.
 import { expect, test } from "vitest";
-import type { NodeEndpoint } from "../nodes/gateway/node-endpoint.ts";
-import { printedSeed } from "../test/support/mesh.ts";
-import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "./node-storm.ts";
+import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
+import { printedSeed } from "../support/mesh.ts";
+import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "../support/node-storm.ts";
 
 const SEEDS = Number(process.env.NODE_STORMS ?? 12);
 

@@ -1,7 +1,7 @@
 // Several nodes run one mesh in virtual time, while they die, pause, are partitioned and lose their shared store.
 import { expect, test } from "vitest";
-import { printedSeed } from "../test/support/mesh.ts";
-import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "./node-storm.ts";
+import { printedSeed } from "../support/mesh.ts";
+import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "../support/node-storm.ts";
 
 const SEEDS = Number(process.env.NODE_STORMS ?? 6);
 const FOR_MS = 5_000;

@@ -1,10 +1,10 @@
-import type { Behavior } from "../api/actor/behavior.ts";
-import { DEFAULT_LEASE_MS } from "../api/mesh/node-api.ts";
-import { createTopology } from "../coordination/topology.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
+import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
+import { createTopology } from "../../coordination/topology.ts";
+import { SeededRandom } from "../../simulator/random.ts";
+import type { Shape } from "../../simulator/shape.ts";
 import { addTraffic, NO_TRAFFIC, type Traffic } from "./line-traffic.ts";
 import { NodeServer } from "./node-network.ts";
-import { SeededRandom } from "./random.ts";
-import type { Shape } from "./shape.ts";
 import { signedLines } from "./signed-lines.ts";
 import { type MeshWorld, meshWorld, passUntil } from "./simulated-mesh.ts";
 import { SimulatedNode } from "./simulated-node.ts";

@@ -1,12 +1,12 @@
-import type { NodeEndpoint } from "../nodes/gateway/node-endpoint.ts";
-import { Membership } from "../nodes/membership.ts";
-import { DistributedEvents } from "../nodes/services/events.ts";
-import { openGossip } from "../nodes/services/gossip-sources.ts";
-import type { NodeBus } from "../nodes/transport/node-bus.ts";
-import { localServices } from "../runtime/local-services.ts";
+import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
+import { Membership } from "../../nodes/membership.ts";
+import { DistributedEvents } from "../../nodes/services/events.ts";
+import { openGossip } from "../../nodes/services/gossip-sources.ts";
+import type { NodeBus } from "../../nodes/transport/node-bus.ts";
+import { localServices } from "../../runtime/local-services.ts";
+import { SILENT } from "../../simulator/simulation.ts";
 import type { NodeLine, NodeServer } from "./node-network.ts";
 import { type MeshWorld, SimulatedMesh, type SimulatedMeshOptions } from "./simulated-mesh.ts";
-import { SILENT } from "./simulation.ts";
 
 const TIMEOUT_MS = 2_000;
 const DRAIN_MS = 100;

@@ -1,25 +1,25 @@
-import type { Cut } from "../api/mesh/cut.ts";
-import { createTopology, topologySize } from "../coordination/topology.ts";
-import { ringDoorbell } from "../mailbox/doorbell.ts";
-import { controlOf } from "../mailbox/lanes.ts";
-import { JOURNAL_BATCHES } from "../mailbox/layout.ts";
-import type { Ring } from "../mailbox/ring.ts";
-import type { RunningJournal } from "../persistence/journal/journal.ts";
-import { LiveEntries } from "../persistence/journal/journal-live.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
+import { createTopology, topologySize } from "../../coordination/topology.ts";
+import { ringDoorbell } from "../../mailbox/doorbell.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { JOURNAL_BATCHES } from "../../mailbox/layout.ts";
+import type { Ring } from "../../mailbox/ring.ts";
+import type { RunningJournal } from "../../persistence/journal/journal.ts";
+import { LiveEntries } from "../../persistence/journal/journal-live.ts";
 import {
   cutOfJournal,
   type RecoveredJournal,
   recoverJournal,
-} from "../persistence/journal/journal-recovery.ts";
-import { isCopied, JournalTail } from "../persistence/journal/journal-tail.ts";
-import { highestEpoch, JournalWriter } from "../persistence/journal/journal-writer.ts";
-import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import { journalBytes, journalControl, journalRing } from "../thread/journal-memory.ts";
-import type { JournalPlan } from "../thread/memory.ts";
+} from "../../persistence/journal/journal-recovery.ts";
+import { isCopied, JournalTail } from "../../persistence/journal/journal-tail.ts";
+import { highestEpoch, JournalWriter } from "../../persistence/journal/journal-writer.ts";
+import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { SeededRandom } from "../../simulator/random.ts";
+import type { VirtualTime } from "../../simulator/virtual-time.ts";
+import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
+import type { JournalPlan } from "../../thread/memory.ts";
 import type { JournalDisk } from "./journal-disk.ts";
-import { SeededRandom } from "./random.ts";
 import type { MeshWorld, SimulatedMeshOptions } from "./simulated-mesh.ts";
-import type { VirtualTime } from "./virtual-time.ts";
 
 const RING_BYTES = 1024 * 1024;
 /** Small, so that segments are closed and compacted constantly. */

@@ -1,19 +1,19 @@
-import type { Behavior } from "../api/actor/behavior.ts";
-import { createCapabilityTable } from "../coordination/capability.ts";
-import { placeSectors } from "../coordination/placement.ts";
-import { createTopology, sectorOf, type TopologyOptions } from "../coordination/topology.ts";
-import { NodeEndpoint } from "../nodes/gateway/node-endpoint.ts";
-import type { Scheduler } from "../platform/scheduler.ts";
-import { MainServices } from "../runtime/main-services.ts";
-import type { MeshPlan } from "../thread/memory.ts";
-import { EventTrace } from "./event-trace.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
+import { createCapabilityTable } from "../../coordination/capability.ts";
+import { placeSectors } from "../../coordination/placement.ts";
+import { createTopology, sectorOf, type TopologyOptions } from "../../coordination/topology.ts";
+import { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import { MainServices } from "../../runtime/main-services.ts";
+import { EventTrace } from "../../simulator/event-trace.ts";
+import { Oracle } from "../../simulator/oracle.ts";
+import { SeededRandom } from "../../simulator/random.ts";
+import { planOf, SILENT } from "../../simulator/simulation.ts";
+import { Threads } from "../../simulator/threads.ts";
+import { VirtualTime } from "../../simulator/virtual-time.ts";
+import type { MeshPlan } from "../../thread/memory.ts";
 import type { JournalDisk } from "./journal-disk.ts";
-import { Oracle } from "./oracle.ts";
-import { SeededRandom } from "./random.ts";
 import { SimulatedJournal } from "./simulated-journal.ts";
-import { planOf, SILENT } from "./simulation.ts";
-import { Threads } from "./threads.ts";
-import { VirtualTime } from "./virtual-time.ts";
 
 /** Microtask turns after each step. */
 const SETTLE_TURNS = 8;

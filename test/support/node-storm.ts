@@ -1,16 +1,16 @@
-import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
-import { ready } from "../api/actor/result.ts";
-import { createTopology, sectorOf } from "../coordination/topology.ts";
-import type { Membership } from "../nodes/membership.ts";
-import type { MainServices } from "../runtime/main-services.ts";
+import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
+import { ready } from "../../api/actor/result.ts";
+import { createTopology, sectorOf } from "../../coordination/topology.ts";
+import type { Membership } from "../../nodes/membership.ts";
+import type { MainServices } from "../../runtime/main-services.ts";
+import type { Oracle, Violation } from "../../simulator/oracle.ts";
+import { SeededRandom } from "../../simulator/random.ts";
+import type { VirtualTime } from "../../simulator/virtual-time.ts";
 import { bookkeeper, DurableBooks, type Entry, type Send } from "./durable-books.ts";
 import { JournalDisk } from "./journal-disk.ts";
 import { NodeServer } from "./node-network.ts";
-import type { Oracle, Violation } from "./oracle.ts";
-import { SeededRandom } from "./random.ts";
 import { type MeshWorld, meshWorld, passUntil } from "./simulated-mesh.ts";
 import { SimulatedNode } from "./simulated-node.ts";
-import type { VirtualTime } from "./virtual-time.ts";
 
 const TOPOLOGY = { sectors: 5, clustersPerSector: 1, agentsPerCluster: 3, spawnCapacity: 8 };
 const WORKERS = 2;

@@ -1,8 +1,8 @@
 // Several nodes in one virtual time where nothing goes wrong: what crosses their lines adds up.
 import { expect, test } from "vitest";
-import { LoadAgents, loadTask } from "./load-agents.ts";
-import { NodeFleet } from "./node-fleet.ts";
-import { shapeOf } from "./shape.ts";
+import { shapeOf } from "../../simulator/shape.ts";
+import { LoadAgents, loadTask } from "../support/load-agents.ts";
+import { NodeFleet } from "../support/node-fleet.ts";
 
 const NODES = 3;
 const AGENTS = 90;

@@ -2,12 +2,12 @@
  * Checks the invariant `safeguards`: a mesh of healthy agents gets bursts of asks, heavy cascades and pauses of the
  * whole process, and no safeguard may act. Turns take virtual time here, so workers really fall behind.
  */
-import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
-import { ready } from "../api/actor/result.ts";
-import type { ArrivalTime } from "../coordination/arrival-time.ts";
-import { Watchdog } from "../supervisors/watchdog.ts";
-import type { Violation } from "./oracle.ts";
-import { SeededRandom } from "./random.ts";
+import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
+import { ready } from "../../api/actor/result.ts";
+import type { ArrivalTime } from "../../coordination/arrival-time.ts";
+import type { Violation } from "../../simulator/oracle.ts";
+import { SeededRandom } from "../../simulator/random.ts";
+import { Watchdog } from "../../supervisors/watchdog.ts";
 import { type MeshWorld, meshWorld, passUntil, SimulatedMesh } from "./simulated-mesh.ts";
 
 /** Class A has the strictest score: one point a millisecond. */

@@ -3,12 +3,12 @@ import type {
   LeaseWrite,
   LeaseWritten,
   NodeRecord,
-} from "../nodes/leases/lease-records.ts";
-import type { Join, LogEntry, NodeBus, RecordListener } from "../nodes/transport/node-bus.ts";
-import { SeenRecords } from "../nodes/transport/seen-records.ts";
+} from "../../nodes/leases/lease-records.ts";
+import type { Join, LogEntry, NodeBus, RecordListener } from "../../nodes/transport/node-bus.ts";
+import { SeenRecords } from "../../nodes/transport/seen-records.ts";
+import type { SeededRandom } from "../../simulator/random.ts";
+import type { VirtualTime } from "../../simulator/virtual-time.ts";
 import { LineMeter, type Words } from "./line-traffic.ts";
-import type { SeededRandom } from "./random.ts";
-import type { VirtualTime } from "./virtual-time.ts";
 
 /** Range of the one-way delay between a node and the server, ms. */
 const WAY_FROM_MS = 0.1;
