@@ -96,7 +96,7 @@ async function run({ messages, ...traffic }: Traffic, way?: Way): Promise<Outcom
 function trustOf({ level, from }: Way): NonNullable<TrustData["trust"]> {
   const conductor = passingConductor(nowMs());
   const memory = new SharedArrayBuffer(TrustMemory.bytes(THREADS, ROWS));
-  const office = new SessionIssuer(new TrustMemory(memory, THREADS, ROWS), conductor);
+  const sessionIssuer = new SessionIssuer(new TrustMemory(memory, THREADS, ROWS), conductor);
   const plan: TrustPlan = {
     level,
     meshId: conductor.meshId,
@@ -104,7 +104,7 @@ function trustOf({ level, from }: Way): NonNullable<TrustData["trust"]> {
     memory,
     tap: new SharedArrayBuffer(EvidenceTap.bytes),
   };
-  return { plan, session: office.open(from, 1, nowMs()) };
+  return { plan, session: sessionIssuer.open(from, 1, nowMs()) };
 }
 
 /** Every batch that was signed was verified; `boundary` signs those of main alone. */

@@ -179,8 +179,8 @@ export class ConflictFacade {
   }
 
   /** Processes the queued conflicts. Called when the mesh starts or resumes. */
-  goOn(): void {
-    this.#service.goOn();
+  resumePending(): void {
+    this.#service.resumePending();
   }
 
   receive(agent: number, report: unknown): void {

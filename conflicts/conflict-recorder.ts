@@ -78,7 +78,7 @@ export class ConflictRecorder {
   /** Starts writing, now that the log is open with `length` entries. */
   begin(length: number): void {
     this.#length = length;
-    this.#goOn();
+    this.#resumePending();
   }
 
   /** Entries recorded (in memory without a data directory), waiting, and dropped while the log was failing. */
@@ -124,7 +124,7 @@ export class ConflictRecorder {
       this.#bytes += bytes;
       this.#waiting.push({ append, bytes, done });
     }
-    this.#goOn();
+    this.#resumePending();
   }
 
   /** Queues an entry, and resolves when it is recorded. */
@@ -154,7 +154,7 @@ export class ConflictRecorder {
     return waiting;
   }
 
-  #goOn(): void {
+  #resumePending(): void {
     const isFree = this.#flushing === undefined && this.#retry === undefined && !this.#closed;
     if (isFree && this.#length >= 0 && this.#waiting.length + this.#lost > 0) this.#begin();
   }
@@ -165,7 +165,7 @@ export class ConflictRecorder {
       .then(() => this.#flush())
       .finally(() => {
         this.#flushing = undefined;
-        this.#goOn();
+        this.#resumePending();
       });
   }
 
@@ -232,7 +232,7 @@ export class ConflictRecorder {
     }
     this.#listener.onRefusal(error);
     done(error);
-    this.#goOn();
+    this.#resumePending();
   }
 
   #failed(error: Error): void {

@@ -157,7 +157,7 @@ export class ConflictService implements Conflicts {
     this.#listeners.emit("recorded", record);
     if (isDamaged(record)) this.#ports.holds.hold(record.source, record.conflictId);
     this.#queue.push(record);
-    this.goOn();
+    this.resumePending();
   }
 
   /**
@@ -207,7 +207,7 @@ export class ConflictService implements Conflicts {
   /**
    * Starts queued strategies as far as the mode allows. Called when the mesh starts to run, and about once a second.
    */
-  goOn(): void {
+  resumePending(): void {
     const { mayBegin } = this.#ports;
     // A strategy's delegated tasks can take a minute, so urgent conflicts get extra slots.
     const hasPlace = (priority: number): boolean =>
@@ -227,7 +227,7 @@ export class ConflictService implements Conflicts {
     const turn = (this.#working.get(conflictId) ?? Promise.resolve()).then(act);
     const end = (): void => {
       if (this.#working.get(conflictId) === ended) this.#working.delete(conflictId);
-      this.goOn();
+      this.resumePending();
     };
     const ended = turn.then(end, end);
     this.#working.set(conflictId, ended);
@@ -390,7 +390,7 @@ export class ConflictService implements Conflicts {
   /** Starts the strategies that the mode now allows, and reports overdue conflicts. Called by main's timer. */
   tick(): void {
     this.#isBlind = false;
-    this.goOn();
+    this.resumePending();
     this.#reportOverdue();
     if (!this.#queue.hasLeftOut || this.#queue.size > 0) return;
     this.#queue.hasLeftOut = false;

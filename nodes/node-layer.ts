@@ -108,7 +108,7 @@ export class NodeLayer implements Nodes {
   /** Publishes the revocations and renewals in this node's key store, so that all nodes apply them. */
   #publishKeyOrders(): void {
     const { trust, log } = this.#ports;
-    if (trust?.revoked.isUntold !== true) return;
+    if (trust?.revoked.isUnreported !== true) return;
     this.#nodes.joined
       .updateConfig(({ keyOrders = [] }) => ({ keyOrders: trust.revoked.added(keyOrders) }))
       .catch((error) => {

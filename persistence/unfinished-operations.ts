@@ -29,19 +29,19 @@ export class UnfinishedOperations {
   }
 
   /** Resumes the operations of the starting cut and of the journal. */
-  goOn(from: Cut | undefined, nowMs: number): void {
+  resumePending(from: Cut | undefined, nowMs: number): void {
     const { topology } = this.#thread.view;
     if (from !== undefined)
       for (const { gather, shares } of carriedOperations(from, topology).operations)
         this.carryOn(gather, shares, nowMs - from.takenMs);
-    this.#journal?.goOn(nowMs, (each) => this.#resumeOperation(each));
+    this.#journal?.resumePending(nowMs, (each) => this.#resumeOperation(each));
   }
 
   /** Resumes a journaled operation, unless another node has already done so. */
   async #resumeOperation(journaled: UnfinishedOperation): Promise<void> {
     if (await this.#peers.hasOperation(journaled.messageId))
       this.#journal?.forget(journaled.operation);
-    else await this.#orchestrator.goOn(journaled);
+    else await this.#orchestrator.resumePending(journaled);
   }
 
   /** Resumes an operation whose timestamps come from a clock that is `shiftMs` behind. */

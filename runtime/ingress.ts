@@ -42,7 +42,7 @@ export class Ingress {
 
   constructor(ports: IngressPorts) {
     this.#ports = ports;
-    ports.modes.callOff = (reason) => ports.gathers.callOff(reason);
+    ports.modes.cancelScheduled = (reason) => ports.gathers.cancelScheduled(reason);
   }
 
   ask(
@@ -58,21 +58,21 @@ export class Ingress {
     }
     const { sample = SAMPLE, select, capability } = target;
     const needs = capability === undefined ? [] : [capability];
-    const wish = {
-      ...this.#wish("ask", options, select, needs),
+    const request = {
+      ...this.#request("ask", options, select, needs),
       agents: () => Math.min(sample, this.#count(select, needs)),
     };
-    return this.#run("mesh ask sample", wish, () =>
+    return this.#run("mesh ask sample", request, () =>
       delegations.askMany(target, message, modes.withScaledTimeout(options, USUAL_MS)),
     );
   }
 
   scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
     const { modes, orchestrator } = this.#ports;
-    const wish = this.#operation("scatter", operation, options);
+    const request = this.#operation("scatter", operation, options);
     return this.#run(
       "mesh scatter-gather",
-      wish,
+      request,
       () => orchestrator.scatterGather(operation, options, USUAL_MS * modes.limits.patience),
       (span, result) => this.#tell(span, result),
     );
@@ -82,10 +82,10 @@ export class Ingress {
     const { modes, orchestrator } = this.#ports;
     // A parallel cascade reaches all agents at once with no gate, so the mode treats it as a scatter-gather.
     const scatters = options?.strategy === "parallel";
-    const wish = { ...this.#operation("cascade", operation, options), scatters };
+    const request = { ...this.#operation("cascade", operation, options), scatters };
     return this.#run(
       "mesh cascade",
-      wish,
+      request,
       () => orchestrator.cascade(operation, options, USUAL_MS * modes.limits.patience),
       (span, result) => this.#tell(span, result),
     );
@@ -94,16 +94,16 @@ export class Ingress {
   broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult> {
     const { modes, orchestrator } = this.#ports;
     const needs = options?.requiresCapabilities ?? [];
-    const wish = this.#wish("broadcast", options, options?.select, needs);
-    return this.#run("mesh broadcast", wish, () =>
+    const request = this.#request("broadcast", options, options?.select, needs);
+    return this.#run("mesh broadcast", request, () =>
       orchestrator.broadcast(message, modes.withScaledTimeout(options, USUAL_MS)),
     );
   }
 
   delegate<V>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<V>> {
     const { modes, delegations } = this.#ports;
-    const wish = { ...this.#wish("delegate", options, undefined, []), agents: () => 1 };
-    return this.#run("mesh delegate", wish, () =>
+    const request = { ...this.#request("delegate", options, undefined, []), agents: () => 1 };
+    return this.#run("mesh delegate", request, () =>
       delegations.delegate<V>(task, modes.withScaledTimeout(options, DELEGATE_MS)),
     );
   }
@@ -114,8 +114,11 @@ export class Ingress {
     options?: PipelineOptions,
   ): Promise<PipelineResult<V>> {
     const { modes, delegations } = this.#ports;
-    const wish = { ...this.#wish("pipeline", options, undefined, []), agents: () => stages.length };
-    return this.#run("mesh pipeline", wish, () =>
+    const request = {
+      ...this.#request("pipeline", options, undefined, []),
+      agents: () => stages.length,
+    };
+    return this.#run("mesh pipeline", request, () =>
       delegations.pipeline<V>(message, stages, modes.withScaledTimeout(options, USUAL_MS)),
     );
   }
@@ -123,12 +126,12 @@ export class Ingress {
   /** Runs the task when the mode allows it, in a span that includes the wait. */
   #run<T>(
     name: string,
-    wish: OperationRequest,
+    request: OperationRequest,
     task: () => Promise<T>,
     annotate?: (span: Span, result: T) => void,
   ): Promise<T> {
     const { modes, spans } = this.#ports;
-    return spans.run({ name }, () => modes.run(wish, spans.bound(task)), annotate);
+    return spans.run({ name }, () => modes.run(request, spans.bound(task)), annotate);
   }
 
   #tell(span: Span, result: Omit<GatherResult, "status">): void {
@@ -155,10 +158,10 @@ export class Ingress {
     const { priority, requiresCapabilities = [] } = operation ?? {};
     const { select, signal } = options ?? {};
     const known = { ...(priority !== undefined && { priority }), ...(signal && { signal }) };
-    return this.#wish(name, known, select, requiresCapabilities);
+    return this.#request(name, known, select, requiresCapabilities);
   }
 
-  #wish(
+  #request(
     operation: string,
     options: { readonly priority?: number; readonly signal?: AbortSignal } | undefined,
     select: string | undefined,

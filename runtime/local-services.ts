@@ -16,7 +16,7 @@ export function localServices(main: MainServices): Omit<LocalServices, "reloads"
     roles: interventions.roles,
     scale: main.scale,
     tasks: main.tasks,
-    deadLetters: main.office,
+    deadLetters: main.deadLetterStore,
     route: main.route,
     traces: main.traces(),
     actors: {

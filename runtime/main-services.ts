@@ -132,7 +132,7 @@ export class MainServices {
   readonly live: LiveMesh;
   readonly history: OperationHistory;
   readonly past: PastOperations;
-  readonly office: DeadLetterStore;
+  readonly deadLetterStore: DeadLetterStore;
   readonly incidents: Incidents;
   readonly losses: WorkerSupervisor;
   readonly reader: MeshReader;
@@ -218,8 +218,8 @@ export class MainServices {
       ...ports,
       journal: operations,
       isRunning: () => this.#mayOperate(),
-      standsStill: () => this.isRunning && this.freezer.standsStill,
-      admit: (wish, work) => this.guards.modes.run(wish, work),
+      isPaused: () => this.isRunning && this.freezer.isPaused,
+      admit: (operationRequest, work) => this.guards.modes.run(operationRequest, work),
       gathers: this.gathers,
       ended: (gather) => {
         this.guards.failures.gathered(gather);
@@ -236,8 +236,8 @@ export class MainServices {
       this.#peers,
     );
     this.incidents = new Incidents(log, (incident) => this.listeners.emit("incident", incident));
-    this.office = new DeadLetterStore(new MainDeadLetterHost(this));
-    if (!isShared) this.office.restore(from?.deadLetters ?? [], false);
+    this.deadLetterStore = new DeadLetterStore(new MainDeadLetterHost(this));
+    if (!isShared) this.deadLetterStore.restore(from?.deadLetters ?? [], false);
     this.statusReader = new StatusReader(plan, view, workers, clock, this.#peers);
     this.losses = new WorkerSupervisor({
       thread: dispatcher.thread,
@@ -252,7 +252,7 @@ export class MainServices {
     this.freezer = this.#freezing(outside);
     this.scale = this.#scaling(outside, routes);
     this.tasks = this.#meshTasks(outside, ports.forecasts);
-    this.conflicts = this.#facetsOfConflicts(outside);
+    this.conflicts = this.#conflictFacade(outside);
     this.guards = this.#safeguards(outside, routes);
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
     const { selector, orchestrator, gathers, delegations } = this;
@@ -298,13 +298,13 @@ export class MainServices {
   #meshTasks({ capabilities, later }: MainServicesPorts, forecasts: Forecasts): MeshTasks {
     const { dispatcher, selector, delegations, requests } = this;
     const { view } = dispatcher;
-    const { book } = delegations;
+    const { taskTable } = delegations;
     const outAt = (agent: number): number => delegations.outAt(agent);
     const outlook = new TaskForecaster({ view, selector, forecasts, capabilities, outAt });
     return new MeshTasks({
       peers: this.#peers,
       thread: dispatcher.thread,
-      book,
+      taskTable,
       outlook,
       capabilities,
       requests,
@@ -325,7 +325,7 @@ export class MainServices {
         routes: this.route.list(),
         gathers: this.gathers.carried(),
         guards: this.guards.carried(),
-        deadLetters: this.office.records(),
+        deadLetters: this.deadLetterStore.records(),
       }),
       state: () => this.#state,
       become: (state) => this.become(state),
@@ -351,7 +351,7 @@ export class MainServices {
       requests,
       later,
       mustGo: (what) => freezer.mustGo(what),
-      isFrozen: () => freezer.standsStill,
+      isFrozen: () => freezer.isPaused,
       isRunning,
       inFlight: () => this.statusReader.inFlight(),
       oldestOperationMs: () => gathers.oldestMs,
@@ -369,7 +369,7 @@ export class MainServices {
       isHalted: () => this.halted,
       pool: workers,
       workers: () => this.status().workers,
-      deadLetters: this.office,
+      deadLetters: this.deadLetterStore,
       circuits: () => healCircuits(this.guards.circuits),
       recovered: (endedMs, ms, scope) => this.scores.recovered(endedMs, ms, scope),
       mustGo: (what) => this.freezer.mustGo(what),
@@ -390,7 +390,7 @@ export class MainServices {
       breakers: outside.breakers ?? {},
       later: outside.later,
       freeze: () => meshFreezer().freeze(),
-      standsStill: () => meshFreezer().isFrozen,
+      isPaused: () => meshFreezer().isFrozen,
       isRunning: () => this.isRunning,
       replace: (thread, reason) => outside.workers.kill(thread, reason),
       usual: outside.dataDir === undefined ? undefined : new OperatorBaselineFile(outside.dataDir),
@@ -405,7 +405,7 @@ export class MainServices {
     });
   }
 
-  #facetsOfConflicts(outside: MainServicesPorts): ConflictFacade {
+  #conflictFacade(outside: MainServicesPorts): ConflictFacade {
     const { dataDir, store, clock, later, log, capabilities, openConflictLog: openLog } = outside;
     const { dispatcher, interventions } = this;
     return new ConflictFacade({
@@ -453,24 +453,24 @@ export class MainServices {
           this.incidents.add(this.guards.take(incident));
       },
       onSilence: (agent, waitedMs) => this.guards.failures.silent(agent, waitedMs),
-      onDeadLetter: (...letter) => this.office.receive(...letter),
-      onConflict: (agent, news) => {
+      onDeadLetter: (...letter) => this.deadLetterStore.receive(...letter),
+      onConflict: (agent, report) => {
         this.scale.conflicted(agent);
-        this.conflicts.receive(agent, news);
+        this.conflicts.receive(agent, report);
       },
     };
   }
 
   /** Resumes the unfinished operations of the starting cut and of the journal. */
-  goOn(): void {
+  resumePending(): void {
     const from = this.#from;
     this.#from = undefined;
     const isFirst = this.sharedCut === undefined || this.#peers.isLeader();
-    this.unfinished.goOn(isFirst ? from : undefined, this.#clock.nowMs());
+    this.unfinished.resumePending(isFirst ? from : undefined, this.#clock.nowMs());
     if (this.sharedCut === undefined) return;
     this.#guardAsIn(this.sharedCut);
     // Only one node restores them; otherwise each letter could be replayed once per node.
-    if (isFirst) this.office.restore(this.sharedCut.deadLetters ?? [], true);
+    if (isFirst) this.deadLetterStore.restore(this.sharedCut.deadLetters ?? [], true);
   }
 
   /**
@@ -508,17 +508,17 @@ export class MainServices {
   become(state: MeshStatus["state"]): void {
     this.#state = state;
     this.listeners.emit("state", state);
-    if (state === "running") this.conflicts.goOn();
+    if (state === "running") this.conflicts.resumePending();
   }
 
   /** Periodic housekeeping; called about once a second. */
   tick(): void {
-    this.office.tick();
+    this.deadLetterStore.tick();
     this.conflicts.tick();
     const { agents, messages } = this.statusReader.read(this.#state, this.stats());
     this.scores.tick(this.#clock.nowMs(), agents.active / agents.total, messages.conflicts);
     const [background, normal, high] = messages.shed;
-    const { total } = this.office.summary();
+    const { total } = this.deadLetterStore.summary();
     const dropped = total["mailbox-full"] + total["dropped-oldest"];
     const traffic = { sent: messages.sent, shed: background + normal + high, dropped };
     if (this.#state !== "running") return;

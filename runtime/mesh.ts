@@ -119,7 +119,7 @@ export class ThreadedMesh implements Mesh {
   readonly #plan: MeshPlan;
   readonly #recentLog = recentLogMemory();
   readonly #mainServices: MainServices;
-  readonly #desks: AdapterServices;
+  readonly #adapterServices: AdapterServices;
   readonly #reloads: Reloads;
   readonly #pool: ShardPool;
   readonly #watchdog: Watchdog;
@@ -159,7 +159,7 @@ export class ThreadedMesh implements Mesh {
     const { log: level, logBodies: bodies } = settings;
     const logOptions = { level, file: options.logFile, bodies, ...shared };
     const log = createLog({ ...logOptions, thread: "main" });
-    this.#desks = new AdapterServices(modules, settings.moduleOptions, log, systemClock);
+    this.#adapterServices = new AdapterServices(modules, settings.moduleOptions, log, systemClock);
     const seam = multiNode?.createSeam();
     this.#mainServices = new MainServices({
       plan: this.#plan,
@@ -195,7 +195,7 @@ export class ThreadedMesh implements Mesh {
       logOptions,
       log,
       losses,
-      this.#desks.opened,
+      this.#adapterServices.opened,
       versions,
       trust?.openSession,
       async (thread, request) => passOn(trust, thread, request),
@@ -338,7 +338,7 @@ export class ThreadedMesh implements Mesh {
     const total = this.#mainServices.scale.status().agents;
     await untilBooted(this.#pool, total, onProgress, {
       signal: this.#signal,
-      hopeless: () => this.#mainServices.losses.hopeless,
+      startFailure: () => this.#mainServices.losses.startFailure,
     });
     await logOpen;
     await this.nodes?.join(this.#signal);
@@ -359,10 +359,10 @@ export class ThreadedMesh implements Mesh {
     );
     this.#trust?.begin(log);
     this.#signal?.addEventListener("abort", this.#abort, { once: true });
-    this.#desks.open(this);
+    this.#adapterServices.open(this);
     if (this.#watch !== undefined) this.#reloads.watch(this.#watch);
     this.#mainServices.become("running");
-    this.#mainServices.goOn();
+    this.#mainServices.resumePending();
     await this.nodes?.matchFrozenState();
   }
 
@@ -538,7 +538,7 @@ export class ThreadedMesh implements Mesh {
     this.#mainServices.guards.close();
     await this.nodes?.leave(deadlineMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
-    if (!this.#mainServices.freezer.standsStill) {
+    if (!this.#mainServices.freezer.isPaused) {
       const endMs = systemClock.nowMs() + deadlineMs;
       await drain(this.#mainServices, endMs);
       if (this.dataDir !== undefined) await this.named?.stop(endMs - systemClock.nowMs());
@@ -556,7 +556,7 @@ export class ThreadedMesh implements Mesh {
     await this.named?.store.close();
     const unsaved = await this.journal?.stop(this.#mainServices.dispatcher.journal);
     await this.nodes?.close();
-    await this.#desks.close();
+    await this.#adapterServices.close();
     const unlogged = await this.#mainServices.conflicts.close();
     this.#mainServices.become("stopped");
     const failure = unsaved ?? unlogged;

@@ -403,7 +403,7 @@ class Simulation {
 
   #audit(): void {
     const books = this.#stored.look();
-    const { total } = this.#mainServices.office.summary();
+    const { total } = this.#mainServices.deadLetterStore.summary();
     const all = Object.values(total).reduce((sum, count) => sum + count, 0);
     this.#accounts.audit(books, all - this.#trace.count("dead-letter"), this.#oracle);
   }

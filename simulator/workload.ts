@@ -117,11 +117,11 @@ export class Workload {
   #expect<T>(what: string, withinMs: number, promise: Promise<T>, then: (value: T) => void): void {
     const { time, threads, oracle } = this.#ports;
     this.#open++;
-    let callOff: () => void;
+    let cancel: () => void;
     const allow = (ms: number): void => {
       const stalledMs = threads.stalledMsOf(0);
       this.#latestMs = Math.max(this.#latestMs, time.currentMs + ms);
-      callOff = time.later(ms, () => {
+      cancel = time.later(ms, () => {
         // Nothing can finish while main is stalled.
         const lostMs = threads.stalledMsOf(0) - stalledMs;
         if (lostMs > 0) allow(lostMs);
@@ -130,7 +130,7 @@ export class Workload {
     };
     allow(withinMs + SLACK_MS);
     const done = (): void => {
-      callOff();
+      cancel();
       this.#open--;
     };
     promise.then(

@@ -36,7 +36,7 @@ export class WorkerSupervisor implements PoolListener {
   readonly #kills = new Map<number, { readonly count: number; readonly atMs: number }>();
   /** By thread: the agent that its next worker starts without, and how many deaths it has caused. */
   readonly #accused = new Map<number, { readonly agent: number; readonly count: number }>();
-  #hopeless: Error | undefined;
+  #startFailure: Error | undefined;
 
   constructor(ports: LossPorts) {
     this.#ports = ports;
@@ -44,8 +44,8 @@ export class WorkerSupervisor implements PoolListener {
   }
 
   /** Why a worker could not start; undefined while all could. */
-  get hopeless(): Error | undefined {
-    return this.#hopeless;
+  get startFailure(): Error | undefined {
+    return this.#startFailure;
   }
 
   /** Its agents have no owner until the successor starts, so main writes their registry rows. */
@@ -163,7 +163,7 @@ export class WorkerSupervisor implements PoolListener {
     this.#vacate(threadId);
     const message = `worker-${threadId} cannot start: ${error.message}`;
     // A module's own error needs no wrapping.
-    this.#hopeless ??=
+    this.#startFailure ??=
       error instanceof MeshError ? error : new MeshError("MESH_WORKER", message, { cause: error });
     incidents.add({
       atMs: thread.ports.clock.nowMs(),

@@ -140,12 +140,12 @@ export class A2aRequests implements A2ARequestHandler {
     if (configuration?.taskPushNotificationConfig !== undefined) throw this.#noPush();
     if (context.requestedExtensions?.includes(IMPEDANCE_URI) === true)
       context.addActivatedExtension(IMPEDANCE_URI);
-    if (message.taskId) return this.#goOn(message);
+    if (message.taskId) return this.#resumePending(message);
     const whole = { ...message, metadata: { ...metadata, ...message.metadata } };
     return this.#passing(() => tasks.open(mesh, where, whole, watch));
   }
 
-  async #goOn(message: Message): Promise<A2aTask> {
+  async #resumePending(message: Message): Promise<A2aTask> {
     const { mesh, tasks, watch } = this.#asked;
     const task = this.#known(message.taskId);
     if (message.contextId !== "" && message.contextId !== task.contextId)

@@ -107,7 +107,7 @@ export class DistributedFreezer implements MeshFreezer {
       this.#pause = { number: frozen, result };
       result.catch((error) => {
         // Retry on the next tick. A mesh that is still starting, for example, cannot pause yet.
-        if (!freezer.standsStill && this.#pause?.result === result) this.#pause = undefined;
+        if (!freezer.isPaused && this.#pause?.result === result) this.#pause = undefined;
         log.warn({ error: String(error) }, "could not freeze this node");
       });
     }

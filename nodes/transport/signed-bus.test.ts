@@ -89,7 +89,7 @@ class Node {
   readonly refused: string[] = [];
   readonly records: unknown[] = [];
   readonly foreign: string[] = [];
-  readonly office: SessionIssuer;
+  readonly sessionIssuer: SessionIssuer;
   readonly trust: NodeTrust;
   readonly bus: SignedBus;
   nowMs = START_MS;
@@ -98,14 +98,14 @@ class Node {
     this.nowMs += aheadMs;
     const memory = new TrustMemory(new SharedArrayBuffer(TrustMemory.bytes(1, 1)), 1, 1);
     const conductor = passingConductor(this.nowMs, of);
-    this.office = new SessionIssuer(memory, conductor);
+    this.sessionIssuer = new SessionIssuer(memory, conductor);
     const [certificate] = conductor.chain;
     const plan = { level: "all", meshId: of.meshId, root: certificate } as const;
     const shared = { memory: new SharedArrayBuffer(0), tap: new SharedArrayBuffer(0) };
     this.trust = new NodeTrust(
       { ...plan, ...shared },
       memory,
-      () => this.office.conductor,
+      () => this.sessionIssuer.conductor,
       new RevokedRows(memory, 1, 1),
     );
     this.bus = new SignedBus({
@@ -271,7 +271,7 @@ describe("records of nodes", () => {
     const a = await new Node().watch();
     await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 0 });
     a.nowMs += 20 * DAY_MS;
-    a.office.succeed(passingConductor(a.nowMs, root));
+    a.sessionIssuer.succeed(passingConductor(a.nowMs, root));
     await a.bus.write({ key: "node.a", value: leaseId(1), revision: 0 });
     assert.deepEqual(a.foreign, ["sector.1"]);
     await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 1 });

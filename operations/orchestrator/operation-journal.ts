@@ -115,7 +115,7 @@ export class OperationJournal {
    * Resumes the previous process's unfinished operations. One that has expired or has no agents left is closed, unless
    * further phases remain.
    */
-  goOn(nowMs: number, run: (operation: UnfinishedOperation) => Promise<unknown>): void {
+  resumePending(nowMs: number, run: (operation: UnfinishedOperation) => Promise<unknown>): void {
     const { log } = this.#thread.ports;
     const unfinished = this.#unfinished(nowMs);
     this.#mesh.resumed(unfinished.length);

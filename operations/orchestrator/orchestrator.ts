@@ -263,7 +263,7 @@ export class Orchestrator {
   }
 
   /** Resumes a journaled operation of the previous process in its remaining time. No caller waits for the result. */
-  async goOn(journaled: UnfinishedOperation): Promise<void> {
+  async resumePending(journaled: UnfinishedOperation): Promise<void> {
     const attempt = { ...attemptOf(journaled, this.#now()), ready: journaled.ready };
     // The process may have ended between two phases.
     const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
@@ -532,14 +532,14 @@ export class Orchestrator {
     const rest = (): Attempt =>
       attemptAfter(attempt, gather, options, { nowMs: this.#now(), agentsPerSector, isRoutable });
     const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
-    const wish: AttemptRequest = {
+    const request: AttemptRequest = {
       operation: "resume",
       agents: () => rest().agents.length,
       priority: plan.priority,
       scatters: true,
       signal: options.signal,
     };
-    return spans.run({ name: "mesh resume" }, () => admit(wish, spans.bound(again)));
+    return spans.run({ name: "mesh resume" }, () => admit(request, spans.bound(again)));
   }
 }
 

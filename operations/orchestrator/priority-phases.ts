@@ -21,9 +21,9 @@ export interface TurnPorts {
   readonly selector: Selector;
   readonly later: Scheduler;
   /** Begins the work when the operating mode allows it. */
-  readonly admit: <T>(wish: AttemptRequest, work: () => Promise<T>) => Promise<T>;
+  readonly admit: <T>(request: AttemptRequest, work: () => Promise<T>) => Promise<T>;
   /** True while the whole mesh is paused, by a live cut or a freeze, and will resume. */
-  readonly standsStill: () => boolean;
+  readonly isPaused: () => boolean;
   /** Persists operations with side effects; undefined without a data directory. */
   readonly journal: OperationJournal | undefined;
 }
@@ -68,11 +68,11 @@ export class PriorityPhases {
   }
 
   async #take(attempt: Attempt): Promise<Ended> {
-    const { thread, standsStill, later } = this.#ports;
+    const { thread, isPaused, later } = this.#ports;
     const { routes } = thread.view;
-    while (standsStill() || routes.mode !== this.#mode) {
+    while (isPaused() || routes.mode !== this.#mode) {
       attempt.settings.signal?.throwIfAborted();
-      if (standsStill()) await new Promise<void>((resolve) => void later(LOOK_MS, resolve));
+      if (isPaused()) await new Promise<void>((resolve) => void later(LOOK_MS, resolve));
       else await this.#ask();
     }
     const { expiresMs = Number.POSITIVE_INFINITY } = attempt.turn ?? {};
@@ -92,10 +92,15 @@ export class PriorityPhases {
     const { routes } = thread.view;
     const { signal } = settings;
     const { priority } = plan;
-    const wish = { operation: "cascade", agents: () => agents.length, priority, signal } as const;
+    const request = {
+      operation: "cascade",
+      agents: () => agents.length,
+      priority,
+      signal,
+    } as const;
     try {
       this.#refusal = undefined;
-      await admit({ ...wish, scatters: false }, async () => {
+      await admit({ ...request, scatters: false }, async () => {
         this.#mode = routes.mode;
       });
     } catch (error) {

@@ -428,7 +428,7 @@ export class ScatterGather {
   }
 
   /** Cancels operations whose T has not come; their callers get `reason`. */
-  callOff(reason: Error): void {
+  cancelScheduled(reason: Error): void {
     const nowMs = this.#thread.refreshClock();
     for (const { gather } of [...this.#gathers.values()]) {
       // A part of another node's operation ends when that operation does.

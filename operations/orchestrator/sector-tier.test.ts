@@ -79,9 +79,9 @@ test("also when it was lost before, or is back before anybody looks", () => {
 
 test("nothing fails that was called off", () => {
   replace(ThreadState.STARTING);
-  const callOff = begin();
+  const cancel = begin();
   passTo(300);
-  callOff();
+  cancel();
   passTo(1000);
   expect(failedMs).toBeUndefined();
 });

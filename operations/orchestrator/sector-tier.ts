@@ -21,10 +21,10 @@ export function limitSectorTier(plan: MeshPlan, later: Scheduler, fail: () => vo
       return;
     }
     seen = { epochs, isComplete };
-    callOff = later(isComplete ? TIER_MS : LOOK_MS, look);
+    cancel = later(isComplete ? TIER_MS : LOOK_MS, look);
   };
-  let callOff = later(TIER_MS, look);
-  return () => callOff();
+  let cancel = later(TIER_MS, look);
+  return () => cancel();
 }
 
 /** The total number of worker starts, and whether no worker is being replaced. */

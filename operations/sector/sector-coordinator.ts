@@ -119,7 +119,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const passed = this.#gates.passed();
     for (const part of passed) if (this.#parts.get(part.slot) === part) this.#start(part);
     const cancelled = this.#gates.cancelled(this.#parts.values());
-    for (const part of cancelled) this.#callOff(part);
+    for (const part of cancelled) this.#cancel(part);
     return passed.length + cancelled.length;
   }
 
@@ -511,7 +511,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }
 
   /** Cancels a part that was aborted before T. Running turns finish, but their outcomes are ignored. */
-  #callOff(part: SectorOperation): void {
+  #cancel(part: SectorOperation): void {
     for (const timer of part.releases) this.#thread.releases.cancel(timer);
     part.scheduled = 0;
     part.holding = 0;

@@ -75,7 +75,7 @@ export class Delegations {
   /** Open tasks per agent: its registry row does not include those still in transit. */
   readonly #out: Int32Array;
   /** Open tasks, and statistics of finished ones. */
-  readonly book: TaskTable = new TaskTable();
+  readonly taskTable: TaskTable = new TaskTable();
 
   constructor(ports: DelegationPorts) {
     this.#ports = ports;
@@ -188,7 +188,7 @@ export class Delegations {
   async delegate<V>(task: unknown, options: DelegateOptions = {}): Promise<DelegationResult<V>> {
     checkSendOptions(options);
     const candidates = this.#candidates(task, options);
-    const entry = this.book.open(candidates.needs);
+    const entry = this.taskTable.open(candidates.needs);
     let result: DelegationResult<V> | undefined;
     try {
       result = await this.#delegate<V>(task, options, candidates, entry);
@@ -284,7 +284,7 @@ export class Delegations {
   #finished({ needs, at }: Entry, { agent, answer }: Won<unknown>): void {
     const { ports, view } = this.#ports.thread;
     if (at === undefined || answer.state !== 1) return;
-    this.book.finished(needs, view.registry.class[agent], ports.clock.nowMs() - at.startedMs);
+    this.taskTable.finished(needs, view.registry.class[agent], ports.clock.nowMs() - at.startedMs);
   }
 
   /** Passes a message through the stages; each stage gets the previous one's answer. */
@@ -428,14 +428,14 @@ export class Delegations {
     const { later, isRunning } = this.#ports;
     const agent: { current: number | undefined } = { current: undefined };
     const answer = new Promise<Won<V>>((settle, reject) => {
-      let callOff = (): void => {};
+      let cancel = (): void => {};
       const start = (rival: number): void => {
         agent.current = rival;
         const restMs = Math.max(0, first.startedMs + leftMs - this.#now());
         this.#attempt<V>(rival, task, options, restMs, race).then(settle, reject);
       };
       const lookAfter = (waitMs: number): void => {
-        callOff = later(waitMs, () => {
+        cancel = later(waitMs, () => {
           // A stopping mesh lets the first attempt finish, and starts nothing new.
           if (!isRunning()) return;
           this.#now();
@@ -445,10 +445,10 @@ export class Delegations {
         });
       };
       lookAfter(first.expectedMs);
-      race.addEventListener("abort", () => callOff(), { once: true });
+      race.addEventListener("abort", () => cancel(), { once: true });
       heard(answerOfFirst).catch((error) => {
         if (agent.current !== undefined) return;
-        callOff();
+        cancel();
         reject(error);
       });
     });

@@ -28,7 +28,7 @@ const TASK_MS = 60_000;
 /** Dependencies of {@link MeshTasks}. */
 export interface TaskPorts {
   readonly thread: ThreadContext;
-  readonly book: TaskTable;
+  readonly taskTable: TaskTable;
   readonly outlook: TaskForecaster;
   readonly capabilities: CapabilityTable;
   readonly requests: ControlSender;
@@ -62,7 +62,7 @@ export class MeshTasks implements Tasks {
 
   /** The tasks delegated through this node. */
   own(): ToldTasks {
-    const { capabilities, thread, book } = this.#ports;
+    const { capabilities, thread, taskTable } = this.#ports;
     const nowMs = this.#nowMs();
     const open = this.#placed().map(({ entry, at }) => ({
       agent: this.#address(at.agent),
@@ -71,7 +71,7 @@ export class MeshTasks implements Tasks {
       sinceMs: nowMs - at.startedMs,
       overdue: this.#isOverdue(at, nowMs),
     }));
-    return { open, finished: book.done };
+    return { open, finished: taskTable.done };
   }
 
   misassigned(): readonly Misassignment[] {
@@ -145,14 +145,14 @@ export class MeshTasks implements Tasks {
 
   /** The promise's value, or undefined if it takes longer than `ms`. */
   async #within<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
-    let callOff = (): void => {};
+    let cancel = (): void => {};
     const late = new Promise<undefined>((resolve) => {
-      callOff = this.#ports.later(Math.max(0, ms), () => resolve(undefined));
+      cancel = this.#ports.later(Math.max(0, ms), () => resolve(undefined));
     });
     try {
       return await Promise.race([promise, late]);
     } finally {
-      callOff();
+      cancel();
     }
   }
 
@@ -180,10 +180,10 @@ export class MeshTasks implements Tasks {
     capability: string,
     late: readonly OpenTask[],
   ): { readonly records: readonly ClassRecord[]; readonly free: readonly boolean[] } {
-    const { thread, book, capabilities } = this.#ports;
+    const { thread, taskTable, capabilities } = this.#ports;
     const { registry, topology, routes } = thread.view;
     const bit = capabilities.bitOf(capability);
-    const done = [book.done, ...this.#ports.peers.tasks().map(({ finished }) => finished)]
+    const done = [taskTable.done, ...this.#ports.peers.tasks().map(({ finished }) => finished)]
       .flat()
       .filter((one) => one.bit === bit);
     const able = IMPEDANCE_CLASSES.map(() => 0);
@@ -210,7 +210,7 @@ export class MeshTasks implements Tasks {
 
   #placed(): readonly Placed[] {
     const placed: Placed[] = [];
-    for (const entry of this.#ports.book.out)
+    for (const entry of this.#ports.taskTable.out)
       if (entry.at !== undefined) placed.push({ entry, at: entry.at });
     return placed;
   }

@@ -94,7 +94,7 @@ export class Freezer {
   }
 
   /** Whether the whole mesh is paused, by a freeze or for a live cut. */
-  get standsStill(): boolean {
+  get isPaused(): boolean {
     return this.#frozen !== undefined;
   }
 

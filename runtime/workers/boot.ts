@@ -6,7 +6,7 @@ import type { ShardPool } from "./shard-pool.ts";
 export interface BootEnds {
   readonly signal: AbortSignal | undefined;
   /** The reason why the start can no longer succeed; undefined while it can. */
-  readonly hopeless: () => Error | undefined;
+  readonly startFailure: () => Error | undefined;
 }
 
 /** Polling interval, ms. */
@@ -17,11 +17,11 @@ export async function untilBooted(
   pool: ShardPool,
   total: number,
   onProgress: MeshOptions["onProgress"],
-  { signal, hopeless }: BootEnds,
+  { signal, startFailure }: BootEnds,
 ): Promise<void> {
   for (let reported = -1; !pool.running; ) {
     signal?.throwIfAborted();
-    const reason = hopeless();
+    const reason = startFailure();
     if (reason !== undefined) throw reason;
     const ready = Math.min(pool.booted, total);
     if (ready !== reported) onProgress?.({ ready, total });

@@ -38,7 +38,7 @@ export interface FailureWatchPorts {
   readonly routes: RouteTable;
   readonly log: Log;
   /** Whether the whole mesh is frozen, in which case a missing answer is not a failure. */
-  readonly standsStill: () => boolean;
+  readonly isPaused: () => boolean;
   readonly onIncident: (incident: Incident) => void;
 }
 
@@ -97,7 +97,7 @@ export class FailureClassifier implements FailureReport {
 
   /** Records an outside ask that got no answer within `waitedMs`, from an agent that is at fault or remote. */
   silent(agent: number, waitedMs: number): void {
-    if (this.#ports.standsStill()) return;
+    if (this.#ports.isPaused()) return;
     const { registry, topology, placement } = this.#ports.thread.view;
     const reason = "TRANSIENT_NETWORK: an ask was not answered";
     if (placement[agent] === 0) {
@@ -116,7 +116,7 @@ export class FailureClassifier implements FailureReport {
 
   /** Checks a finished operation: a cluster in which most agents did not answer has failed. */
   gathered({ shares, plan }: Gather): void {
-    if (this.#ports.standsStill()) return;
+    if (this.#ports.isPaused()) return;
     const { topology, registry, routes } = this.#ports.thread.view;
     const waitedMs = this.#nowMs() - plan.createdMs;
     for (const share of shares.values()) {

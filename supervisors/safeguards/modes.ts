@@ -48,7 +48,7 @@ export interface OperationRequest {
 }
 
 interface Waiting {
-  readonly wish: OperationRequest;
+  readonly request: OperationRequest;
   readonly begin: () => void;
   readonly refuse: (error: unknown) => void;
   readonly forget: () => void;
@@ -69,7 +69,7 @@ export class MeshModes implements Modes {
   #term = new AbortController();
   #stopped = false;
   /** Cancels operations that are scheduled for a future time. */
-  callOff: ((reason: MeshError) => void) | undefined;
+  cancelScheduled: ((reason: MeshError) => void) | undefined;
 
   constructor(ports: ModePorts) {
     this.#ports = ports;
@@ -175,26 +175,26 @@ export class MeshModes implements Modes {
   }
 
   /** Starts the work when the mode allows it: immediately, later, after human approval, or never (MESH_MODE). */
-  async run<T>(wish: OperationRequest, work: () => Promise<T>): Promise<T> {
+  async run<T>(request: OperationRequest, work: () => Promise<T>): Promise<T> {
     if (this.mode === "FULL") return work();
     if (this.#stopped) throw new MeshStoppedError();
     const { maxScatter, leastPriority, approval, halted } = this.limits;
-    const { operation, priority } = wish;
+    const { operation, priority } = request;
     if (!this.limits.background && priority === 0)
       throw this.#refusal(`${operation}: background work (priority 0) is off`);
-    const agents = wish.agents();
-    if (wish.scatters && agents > maxScatter) {
+    const agents = request.agents();
+    if (request.scatters && agents > maxScatter) {
       const most = `at most ${maxScatter} agents at once`;
       throw this.#refusal(`${operation}: expected ${most}, got ${agents}`);
     }
     if (priority < leastPriority) {
       if (leastPriority === 3) throw this.#refusal(`${operation}: only priority 3 is allowed`);
-      await this.#waitForBetter(wish);
-      return this.run(wish, work);
+      await this.#waitForBetter(request);
+      return this.run(request, work);
     }
     const wide = agents > WIDE_SHARE * this.#agents;
-    const mayBegin = !(halted || (approval && wide)) || (await this.#isApproved(wish, agents));
-    return mayBegin ? work() : this.run(wish, work);
+    const mayBegin = !(halted || (approval && wide)) || (await this.#isApproved(request, agents));
+    return mayBegin ? work() : this.run(request, work);
   }
 
   /** Rejects all waiting work; called when the mesh stops. */
@@ -215,19 +215,19 @@ export class MeshModes implements Modes {
     return new MeshError("MESH_MODE", `${message} in mode ${this.mode}`);
   }
 
-  #waitForBetter(wish: OperationRequest): Promise<void> {
+  #waitForBetter(request: OperationRequest): Promise<void> {
     if (this.#queue.length >= MAX_QUEUED)
-      throw this.#refusal(`${wish.operation}: ${MAX_QUEUED} operations wait already`);
-    wish.signal?.throwIfAborted();
+      throw this.#refusal(`${request.operation}: ${MAX_QUEUED} operations wait already`);
+    request.signal?.throwIfAborted();
     return new Promise((begin, refuse) => {
       const abort = (): void => {
         this.#queue = this.#queue.filter((other) => other !== waiting);
-        refuse(wish.signal?.reason);
+        refuse(request.signal?.reason);
       };
-      const forget = (): void => wish.signal?.removeEventListener("abort", abort);
-      const waiting: Waiting = { wish, begin, refuse, forget };
+      const forget = (): void => request.signal?.removeEventListener("abort", abort);
+      const waiting: Waiting = { request, begin, refuse, forget };
       this.#queue.push(waiting);
-      wish.signal?.addEventListener("abort", abort, { once: true });
+      request.signal?.addEventListener("abort", abort, { once: true });
     });
   }
 
@@ -283,7 +283,8 @@ export class MeshModes implements Modes {
     // With several nodes, only one raises the alert.
     if (alert && rank > rankOf(from) && this.#ports.peers.isLeader()) this.#alert(to, atMs);
     // Scheduled operations were admitted when they needed no approval.
-    if (this.limits.halted) this.callOff?.(this.#refusal("scheduled operations are cancelled"));
+    if (this.limits.halted)
+      this.cancelScheduled?.(this.#refusal("scheduled operations are cancelled"));
     this.#release();
   }
 
@@ -306,8 +307,8 @@ export class MeshModes implements Modes {
   /** Releases the queued work that the mode now allows, in order. It is checked again, as are pending approvals. */
   #release(): void {
     const { leastPriority } = this.limits;
-    const free = this.#queue.filter(({ wish }) => wish.priority >= leastPriority);
-    this.#queue = this.#queue.filter(({ wish }) => wish.priority < leastPriority);
+    const free = this.#queue.filter(({ request }) => request.priority >= leastPriority);
+    this.#queue = this.#queue.filter(({ request }) => request.priority < leastPriority);
     for (const { begin, forget } of free) {
       forget();
       begin();

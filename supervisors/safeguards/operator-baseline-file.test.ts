@@ -22,7 +22,7 @@ function begin(at: { nowMs: number }): OperatorGuard {
     later: () => ignore,
     nowMs,
     freeze: async () => {},
-    standsStill: () => false,
+    isPaused: () => false,
     isRunning: () => true,
     usual: new OperatorBaselineFile(dataDir),
   });

@@ -19,7 +19,7 @@ export interface OperatorGuardPorts {
   readonly nowMs: () => number;
   /** Freezes the whole mesh and saves its state; rejects when that is not possible yet. */
   readonly freeze: () => Promise<unknown>;
-  readonly standsStill: () => boolean;
+  readonly isPaused: () => boolean;
   /** Whether there is anything left to freeze. */
   readonly isRunning: () => boolean;
   /** Stores the operators' baseline behavior; without it, the baseline lasts only as long as the process. */
@@ -156,7 +156,7 @@ export class OperatorGuard {
 
   /** Retries until the mesh is frozen. Another freeze or thaw may be in progress, or a sector may be moving. */
   #freeze(id: string): void {
-    const { threatLog, freeze, standsStill, isRunning, later } = this.#ports;
+    const { threatLog, freeze, isPaused, isRunning, later } = this.#ports;
     const done = (): void => {
       this.#freezing = false;
       for (const hold of this.#holds) {
@@ -167,7 +167,7 @@ export class OperatorGuard {
     if (this.#freezing) return;
     this.#freezing = true;
     const attempt = (): void => {
-      if (standsStill()) {
+      if (isPaused()) {
         done();
         return;
       }
@@ -176,7 +176,7 @@ export class OperatorGuard {
         return;
       }
       freeze().then(done, (error: unknown) => {
-        if (standsStill()) {
+        if (isPaused()) {
           // Frozen but not saved. Report that, and keep the mesh frozen.
           threatLog.respond(id, String((error as Error).message), false);
           done();

@@ -32,7 +32,7 @@ export interface SafeguardPorts {
   readonly later: Scheduler;
   /** Freezes the whole mesh in response to a threat. */
   readonly freeze: () => Promise<unknown>;
-  readonly standsStill: () => boolean;
+  readonly isPaused: () => boolean;
   readonly isRunning: () => boolean;
   /** Stores the operators' baseline behavior. */
   readonly usual?: OperatorBaselineFile | undefined;

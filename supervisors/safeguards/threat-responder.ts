@@ -50,7 +50,7 @@ export interface ThreatResponderPorts {
   readonly onThreat: (threat: Threat) => void;
   /** Freezes the whole mesh and saves its state. */
   readonly freeze: () => Promise<unknown>;
-  readonly standsStill: () => boolean;
+  readonly isPaused: () => boolean;
   readonly isRunning: () => boolean;
   readonly usual?: OperatorBaselineFile | undefined;
   /** Terminates a worker; a successor takes over. */
@@ -89,13 +89,13 @@ export class ThreatResponder implements Threats {
     const { log, onIncident, onThreat } = ports;
     const threatLog = new ThreatLog({ log, nowMs, onIncident, onThreat });
     this.#threatLog = threatLog;
-    const { later, freeze, standsStill, isRunning, usual } = ports;
+    const { later, freeze, isPaused, isRunning, usual } = ports;
     this.#operators = new OperatorGuard({
       threatLog,
       later,
       nowMs,
       freeze,
-      standsStill,
+      isPaused,
       isRunning,
       usual,
     });

@@ -119,8 +119,8 @@ describe("DEGRADED_LIGHT", () => {
     const timeouts = (["FULL", "DEGRADED_LIGHT", "DEGRADED_MODERATE", "EMERGENCY"] as const).map(
       (mode) => {
         modes.set(mode);
-        expect(modes.patient({ timeoutMs: 70 }, 5_000).timeoutMs).toBe(70);
-        return modes.patient({} as { timeoutMs?: number }, 5_000).timeoutMs ?? 5_000;
+        expect(modes.withScaledTimeout({ timeoutMs: 70 }, 5_000).timeoutMs).toBe(70);
+        return modes.withScaledTimeout({} as { timeoutMs?: number }, 5_000).timeoutMs ?? 5_000;
       },
     );
     expect(timeouts).toEqual([5_000, 10_000, 20_000, 40_000]);

@@ -134,8 +134,9 @@ class Attack {
   }
 
   #renewInTime(): void {
-    const { signer, office, nowMs } = this.#lanes;
-    if ((nowMs - NOW_MS) % (HOUR_MS / 2) < STEP_MS * 10) signer.renew(office.open(1, 1, nowMs));
+    const { signer, sessionIssuer, nowMs } = this.#lanes;
+    if ((nowMs - NOW_MS) % (HOUR_MS / 2) < STEP_MS * 10)
+      signer.renew(sessionIssuer.open(1, 1, nowMs));
   }
 
   #send(): { payloads: string[]; pieces: Pieces } {
@@ -187,8 +188,8 @@ class Attack {
       this.#lanes.nowMs += STEP_MS;
       this.#bring(pieces, false);
     }
-    const { signer, office, nowMs } = this.#lanes;
-    signer.renew(office.open(1, 1, nowMs));
+    const { signer, sessionIssuer, nowMs } = this.#lanes;
+    signer.renew(sessionIssuer.open(1, 1, nowMs));
     this.#refresh();
   }
 
@@ -229,7 +230,7 @@ class Attack {
     const lanes = this.#lanes;
     if (who === "another's row") lanes.send(["of a row elsewhere"], 10 + this.#pick(10));
     else {
-      const { number } = lanes.office.open(1, 1, lanes.nowMs);
+      const { number } = lanes.sessionIssuer.open(1, 1, lanes.nowMs);
       const foreign = new SessionIssuer(lanes.memory, passingConductor(lanes.nowMs));
       const seed = Uint8Array.from({ length: 32 }, () => this.#pick(256));
       const session = who === "another key" ? { number, seed } : foreign.open(1, 1, lanes.nowMs);
@@ -239,7 +240,7 @@ class Attack {
     }
     this.#look(false);
     // What a foreign office has posted stands where the lane's own sessions do.
-    if (who !== "another's row") lanes.signer.renew(lanes.office.open(1, 1, lanes.nowMs));
+    if (who !== "another's row") lanes.signer.renew(lanes.sessionIssuer.open(1, 1, lanes.nowMs));
   }
 }
 

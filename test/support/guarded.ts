@@ -67,7 +67,7 @@ export class Guarded {
       freeze: async () => {
         it.isFrozen = true;
       },
-      standsStill: () => it.isFrozen,
+      isPaused: () => it.isFrozen,
       isRunning: () => true,
       replace: () => {},
     });

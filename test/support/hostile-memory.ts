@@ -73,7 +73,7 @@ export async function rewriteDuringVerification(
       lanes.nowMs += STEP_MS;
       if (lanes.nowMs - renewedMs > HALF_HOUR_MS) {
         renewedMs = lanes.nowMs;
-        lanes.signer.renew(lanes.office.open(1, 1, lanes.nowMs));
+        lanes.signer.renew(lanes.sessionIssuer.open(1, 1, lanes.nowMs));
       }
       const payloads = Array.from(
         { length: FRAMES_A_ROUND },

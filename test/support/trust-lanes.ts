@@ -45,7 +45,7 @@ export interface Delivered {
 export class TrustLanes {
   readonly conductor: SessionSigner;
   readonly memory: TrustMemory;
-  readonly office: SessionIssuer;
+  readonly sessionIssuer: SessionIssuer;
   readonly plan: TrustPlan;
   readonly tap: SharedArrayBuffer = new SharedArrayBuffer(EvidenceTap.bytes);
   readonly sender: Lanes;
@@ -62,12 +62,12 @@ export class TrustLanes {
     this.conductor = known === undefined ? passingConductor(NOW_MS - 1_000) : conductorOf(known);
     const memory = new SharedArrayBuffer(TrustMemory.bytes(THREADS, ROWS));
     this.memory = new TrustMemory(memory, THREADS, ROWS);
-    this.office = new SessionIssuer(this.memory, this.conductor);
+    this.sessionIssuer = new SessionIssuer(this.memory, this.conductor);
     const { meshId, chain } = this.conductor;
     this.plan = { level: "all", meshId, root: chain[0], memory, tap: this.tap };
     this.sender = this.open(1, 1);
     this.reader = this.open(2, 1);
-    this.signer = new LaneSigner(this.plan, this.memory, 1, this.office.open(1, 1, NOW_MS));
+    this.signer = new LaneSigner(this.plan, this.memory, 1, this.sessionIssuer.open(1, 1, NOW_MS));
     this.sender.signer = this.signer;
   }
 

@@ -80,7 +80,7 @@ interface Open {
 export class MeshTrust {
   readonly plan: TrustPlan;
   readonly #memory: TrustMemory;
-  readonly #office: SessionIssuer;
+  readonly #sessionIssuer: SessionIssuer;
   readonly #options: MeshTrustOptions;
   readonly #kept: boolean;
   readonly #tap: EvidenceTap;
@@ -132,9 +132,9 @@ export class MeshTrust {
     const tap = new SharedArrayBuffer(EvidenceTap.bytes);
     this.#tap = new EvidenceTap(tap);
     this.plan = { level, meshId: conductor.meshId, root: conductor.chain[0], memory, tap };
-    this.#office = new SessionIssuer(this.#memory, conductor);
+    this.#sessionIssuer = new SessionIssuer(this.#memory, conductor);
     this.#revoked = new RevokedRows(this.#memory, topology.agents, topology.agentsPerSector);
-    const conducts = (): SessionSigner => this.#office.conductor;
+    const conducts = (): SessionSigner => this.#sessionIssuer.conductor;
     this.nodes = new NodeTrust(this.plan, this.#memory, conducts, this.#revoked);
     if (store !== undefined) this.#mark(store, nowMs);
   }
@@ -142,14 +142,14 @@ export class MeshTrust {
   /** Opens the session of a thread's new incarnation. */
   open(thread: number, epoch: number, nowMs: number): Session {
     this.#open.set(thread, { epoch, sinceMs: nowMs });
-    return this.#office.open(thread, epoch, nowMs);
+    return this.#sessionIssuer.open(thread, epoch, nowMs);
   }
 
   /** Gives a new session to each thread whose session has passed half its lifetime. */
   renew(nowMs: number, hand: SessionHand): void {
     if (this.#root !== undefined && nowMs - this.#conductorMs >= RENEW_CONDUCTOR_MS) {
       this.#conductorMs = nowMs;
-      this.#office.succeed(passingConductor(nowMs, this.#root));
+      this.#sessionIssuer.succeed(passingConductor(nowMs, this.#root));
     }
     for (const [thread, { epoch, sinceMs }] of [...this.#open])
       if (nowMs - sinceMs >= RENEW_SESSION_MS) hand(thread, this.open(thread, epoch, nowMs));
@@ -247,7 +247,7 @@ export class MeshTrust {
         "MESH_KEYS",
         "keys: the root key differs from the one that the mesh started with",
       );
-    const before = this.#office.conductor.chain[1];
+    const before = this.#sessionIssuer.conductor.chain[1];
     if (Buffer.compare(conductor, before) !== 0) this.#succeed(conductorOf(store), nowMs, hand);
     this.#mark(store, nowMs);
   }
@@ -257,11 +257,11 @@ export class MeshTrust {
    * a session that readers may still need, unless the old conductor expires within a session lifetime.
    */
   #succeed(conductor: SessionSigner, nowMs: number, hand: SessionHand): void {
-    const { notAfterMs } = certificateOf(this.#office.conductor.chain[1]);
-    this.#office.succeed(conductor);
+    const { notAfterMs } = certificateOf(this.#sessionIssuer.conductor.chain[1]);
+    this.#sessionIssuer.succeed(conductor);
     const isEnding = notAfterMs < nowMs + LIFETIME_MS.session;
     for (const [thread, { epoch }] of [...this.#open])
-      if (isEnding || this.#office.hasRoom(thread, nowMs))
+      if (isEnding || this.#sessionIssuer.hasRoom(thread, nowMs))
         hand(thread, this.open(thread, epoch, nowMs));
   }
 

@@ -52,7 +52,7 @@ class Node {
     const { revoked } = this.#trust.nodes;
     this.#trust.tick(systemClock.nowMs(), () => {}, LOG);
     revoked.obey(shared, systemClock.nowMs());
-    if (revoked.isUntold) shared = revoked.added(shared);
+    if (revoked.isUnreported) shared = revoked.added(shared);
     revoked.obey(shared, systemClock.nowMs());
     this.#trust.tick(systemClock.nowMs(), () => {}, LOG);
   }

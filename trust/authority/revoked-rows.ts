@@ -44,11 +44,11 @@ export class RevokedRows {
     this.#learn(orders, nowMs);
     // The keys may have changed even if the revocations have not.
     this.#memory.revise();
-    if (this.isUntold) this.onChange();
+    if (this.isUnreported) this.onChange();
   }
 
   /** Whether the list shared by all nodes lacks any of this node's key commands. */
-  get isUntold(): boolean {
+  get isUnreported(): boolean {
     return this.#reported !== this.#orders;
   }
 

@@ -167,7 +167,7 @@ describe("a guarded lane", () => {
     lanes.send(["after"]);
     lanes.nowMs = NOW_MS + HOUR_MS;
     assert.deepEqual(lanes.drain(), { frames: [], refused: ["expired"], gaps: 0 });
-    lanes.signer.renew(lanes.office.open(1, 1, lanes.nowMs));
+    lanes.signer.renew(lanes.sessionIssuer.open(1, 1, lanes.nowMs));
     lanes.send(["renewed"]);
     assert.deepEqual(lanes.drain(), { frames: ["renewed"], refused: [], gaps: 1 });
   });
@@ -176,10 +176,10 @@ describe("a guarded lane", () => {
     const lanes = new TrustLanes();
     const foreign = new SessionIssuer(lanes.memory, passingConductor(NOW_MS));
     const tries: readonly (readonly [string, () => Session])[] = [
-      ["unknown-key", () => lanes.office.open(1, 2, NOW_MS)],
+      ["unknown-key", () => lanes.sessionIssuer.open(1, 2, NOW_MS)],
       [
         "signature",
-        () => ({ ...lanes.office.open(1, 1, NOW_MS), seed: new Uint8Array(32).fill(3) }),
+        () => ({ ...lanes.sessionIssuer.open(1, 1, NOW_MS), seed: new Uint8Array(32).fill(3) }),
       ],
       ["unknown-key", () => ({ number: 900, seed: new Uint8Array(32) })],
       ["certificate", () => foreign.open(1, 1, NOW_MS)],
@@ -209,7 +209,12 @@ describe("a guarded lane", () => {
     const first = captured(ring, headerOf(lanes, 4), 1);
     assert.equal(lanes.drain().frames.length, 1);
     const second = lanes.open(1, 2);
-    second.signer = new LaneSigner(lanes.plan, lanes.memory, 1, lanes.office.open(1, 2, NOW_MS));
+    second.signer = new LaneSigner(
+      lanes.plan,
+      lanes.memory,
+      1,
+      lanes.sessionIssuer.open(1, 2, NOW_MS),
+    );
     lanes.send(["of the second"], 1, false, second);
     assert.deepEqual(lanes.drain(), { frames: ["of the second"], refused: [], gaps: 0 });
     replay(lanes.out(false, second).ring, first);
