@@ -69,7 +69,7 @@ describe("a question to a person", () => {
     assert.isEmpty([...(await listed(a)), ...(await listed(b))]);
   });
 
-  test("is asked anew when the node is gone where it waited; when that comes back both are one", async () => {
+  test("is asked again when its node is lost; when that node returns, the two are merged", async () => {
     void ask(a);
     await until("it is open", async () => (await listed(a)).length === 1);
     const [{ deadlineMs }] = await a.inbox.list();
