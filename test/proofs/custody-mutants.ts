@@ -99,6 +99,7 @@ export const custodyMutants: readonly Mutant[] = [
     name: "stamped before it is whole",
     on: 0,
     edits: [
+      { file: "thread/context.js", from: "CONTROL_EPOCH,", to: "SlotState, CONTROL_EPOCH," },
       {
         file: "thread/context.js",
         from: "copyWords(source,",
