@@ -92,7 +92,7 @@ export class ActorHost implements CellHost {
     message: unknown,
     options: TellOptions | undefined,
   ): Receipt {
-    this.thread.readClock();
+    if (options !== undefined || !this.thread.isClockShared) this.thread.readClock();
     const index = resolve(this.thread, target);
     const tag = tagOf(this.thread.view.topology, target);
     const receipt = isEnclosing(options)

@@ -9,6 +9,11 @@ import type { ThreadContext } from "../thread/context.ts";
 /** Index of a ref or an address; UnknownActorError when the mesh has no such agent. */
 export function resolve(thread: ThreadContext, target: number | string): number {
   const { topology } = thread.view;
+  const isAgent = typeof target === "number" && target >>> 0 === target && target < topology.agents;
+  return isAgent ? target : resolveOther(topology, target);
+}
+
+function resolveOther(topology: Topology, target: number | string): number {
   if (typeof target === "number") {
     const row = rowOfRef(topology, target);
     if (Number.isInteger(row) && row >= 0 && row < topology.rows && takesMessages(topology, row))

@@ -4,9 +4,12 @@ import { asResult, type Result, ready } from "../api/actor/result.ts";
 import type { Signal } from "../api/actor/signal.ts";
 import { UnsupportedValueError } from "../api/actor/unsupported-value.ts";
 import { observeOutcome } from "../coordination/profile.ts";
-import { RouteMark } from "../coordination/routes.ts";
+import type { Registry } from "../coordination/registry.ts";
+import { RouteMark, type RouteMarks } from "../coordination/routes.ts";
 import { AuthorizedMessage } from "../mailbox/authorized-message.ts";
+import type { Custody } from "../mailbox/custody.ts";
 import {
+  FRAME_DEADLINE_F64,
   FRAME_LENGTH,
   FRAME_SEQUENCE_F64,
   FRAME_TYPE,
@@ -15,6 +18,7 @@ import {
   frameFlags,
   frameKind,
   framePriority,
+  frameType,
 } from "../mailbox/frame.ts";
 import {
   CONTROL_CURRENT,
@@ -73,6 +77,15 @@ const UNMEASURED = { rttMs: 0, processingMs: 0 };
 const CYCLE_WITH_RELEASES_MS = 0.25;
 
 const { FROZEN } = RouteMark;
+const READY = ready();
+const UNDECODABLE = Symbol("undecodable");
+
+/** The bits of a frame's type word that make no difference to its turn: its priority, and how its payload is written. */
+const INDIFFERENT = frameType(
+  0,
+  3,
+  FrameFlag.NOTHING | FrameFlag.NUMBER | FrameFlag.KEYED | FrameFlag.VOLATILE,
+);
 
 type TurnRunnerHooks = Pick<
   Hooks,
@@ -115,8 +128,14 @@ export class TurnRunner implements TurnHooks {
   readonly #behaviorSwap: BehaviorSwap;
   readonly #rollback: Rollback;
   readonly #marks: Uint16Array;
-  /** When the current turn began. It is the end of the previous one, so that the clock is read once per turn. */
-  #sinceMs = 0;
+  // Copies of fields of the thread, which V8 would otherwise look up again after every call.
+  readonly #custody: Custody;
+  readonly #registry: Registry;
+  readonly #routes: RouteMarks;
+  readonly #control: Int32Array;
+  readonly #controlDoubles: Float64Array;
+  /** Whether turns may share a reading of the clock in this cycle: not while releases have to be punctual. */
+  #mayShareClock = false;
   /** Turns that the next cycle may suspend, while there is a backlog; 0 when the last cycle left none. */
   #suspendable = 0;
   readonly #suspensions = new AwaitingTurns((cell, slot, value, error) =>
@@ -166,7 +185,12 @@ export class TurnRunner implements TurnHooks {
       lifecycle,
     });
     this.#marks = thread.view.routes.marks;
-    this.times = new TurnTimes(thread.view);
+    this.#custody = thread.view.custody;
+    this.#registry = thread.view.registry;
+    this.#routes = thread.view.routes;
+    this.#control = thread.view.control;
+    this.#controlDoubles = thread.view.controlDoubles;
+    this.times = new TurnTimes(thread);
   }
 
   /** True when the agent cannot take a turn now: suspended in one, frozen, restarting, or gone. */
@@ -185,14 +209,16 @@ export class TurnRunner implements TurnHooks {
     const { runQueue, releases, trust } = this.#thread;
     const startMs = this.#thread.nowMs;
     const budgetMs = releases.size > 0 ? CYCLE_WITH_RELEASES_MS : turnsMsPerCommit(trust);
-    const suspendable = this.#mostSuspensions(startMs - this.#sinceMs);
+    const suspendable = this.#mostSuspensions(startMs - this.times.sinceMs);
     const mostSuspended = this.#suspensions.size + suspendable;
-    this.#sinceMs = startMs;
+    this.times.sinceMs = startMs;
+    this.#mayShareClock = releases.size === 0;
     let turns = 0;
     while (runQueue.length > 0 && turns < TURNS_PER_CYCLE) {
       turns += this.#serve(runQueue.shift());
       if (this.#thread.nowMs - startMs > budgetMs || this.#suspensions.size >= mostSuspended) break;
     }
+    this.times.catchUp();
     this.#suspendable = runQueue.length > 0 ? suspendable : 0;
     return turns;
   }
@@ -210,10 +236,13 @@ export class TurnRunner implements TurnHooks {
       const cell = this.#cells.cellOf(agent);
       if (!this.#isReady(cell)) return turns;
       const slot = mailboxes.pop(agent);
-      if (slot === EMPTY || this.#isHeld(cell, slot)) return turns;
-      this.#turn(cell, slot);
+      if (slot === EMPTY) return turns;
+      if (this.#isOrdinary(cell, slot)) this.#ordinaryTurn(cell, slot);
+      else if (this.#isHeld(cell, slot)) return turns;
+      else this.#turn(cell, slot);
+      if (mailboxes.depth[agent] === 0) return turns + 1;
     }
-    if (mailboxes.depth[agent] > 0) runQueue.push(agent);
+    runQueue.push(agent);
     return TURNS_AN_AGENT;
   }
 
@@ -242,49 +271,131 @@ export class TurnRunner implements TurnHooks {
     );
   }
 
-  #turn(cell: AgentCell, slot: number): void {
-    const { view, nowMs } = this.#thread;
-    const { operations } = this.#hooks;
-    const { control, custody } = view;
-    const { words } = custody;
+  /** Whether the message is a tell without a deadline or a trace, and nothing of its turn goes to the journal. */
+  #isOrdinary(cell: AgentCell, slot: number): boolean {
+    const { words, doubles } = this.#custody;
     const at = slot + SLOT_FRAME;
-    const type = words[at + FRAME_TYPE];
-    const kind = frameKind(type);
-    const bar = skipReason(this.#thread, this.#hooks, cell, slot);
-    if (bar !== NO_BAR) {
-      if (kind === FrameKind.OPERATION) operations.skip(slot, cell.self);
-      else this.#deadLetterRouter.deadLetter(slot, bar);
-      return;
-    }
-    if (kind === FrameKind.OPERATION && operations.isKnown(slot, cell.self)) return;
-    let message: unknown;
+    return (
+      (words[at + FRAME_TYPE] & ~INDIFFERENT) === FrameKind.TELL &&
+      doubles[(at >> 1) + FRAME_DEADLINE_F64] === 0 &&
+      cell.behavior.durable !== true
+    );
+  }
+
+  /** The fast path of a turn: {@link #turn} without the steps that an ordinary message does not need. */
+  #ordinaryTurn(cell: AgentCell, slot: number): void {
+    if (!this.#routes.isClear && this.#skips(cell, slot)) return;
+    const message = this.#decode(cell, slot);
+    if (message === UNDECODABLE) return;
+    this.#enter(cell, slot, this.#mayShareClock);
+    let result: unknown;
     try {
-      message = this.#payloadReader.decodeWhole(words, custody.bytes, at);
+      result = this.#receive(cell, slot, message);
     } catch (error) {
-      if (kind === FrameKind.OPERATION) operations.refuse(slot, cell.self, error);
-      else this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNDECODABLE);
+      this.#threw(cell, error);
       return;
     }
+    this.#leave();
+    if ((result !== undefined && result !== READY) || !this.#leavesNothing(cell)) {
+      this.#returned(cell, result);
+      return;
+    }
+    this.times.end(cell.self, true);
+    observeOutcome(this.#registry, cell.self, true);
+    const { counts, cycle } = this.#thread.counters;
+    counts[Count.HANDLED]++;
+    if (this.#custody.recycle(slot, cycle)) counts[Count.IN_FLIGHT]--;
+    else this.#hooks.cycle.finish(slot, true);
+    cell.slot = 0;
+  }
+
+  /** Whether a turn that has returned leaves nothing to do: no snapshot, no waiting send, and no per-turn fields. */
+  #leavesNothing(cell: AgentCell): boolean {
+    return (
+      cell.alive &&
+      cell.extras === undefined &&
+      cell.sendsWaiting + cell.sendsLoose === 0 &&
+      cell.behavior.snapshot === undefined &&
+      (this.#routes.isClear || !isRevoked(this.#marks, cell, FrameKind.TELL))
+    );
+  }
+
+  /** The turn of any message. */
+  #turn(cell: AgentCell, slot: number): void {
+    const type = this.#custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    // Its deadline is compared with the exact time.
+    this.times.catchUp();
+    if (this.#skips(cell, slot)) return;
+    if (frameKind(type) === FrameKind.OPERATION && this.#hooks.operations.isKnown(slot, cell.self))
+      return;
+    const message = this.#decode(cell, slot);
+    if (message === UNDECODABLE) return;
+    this.#enter(cell, slot, false);
+    let result: unknown;
+    try {
+      result = isTraced(type)
+        ? this.#handleTraced(cell, slot, type, message)
+        : this.#handle(cell, slot, type, message);
+    } catch (error) {
+      this.#threw(cell, error);
+      return;
+    }
+    this.#leave();
+    this.#returned(cell, result);
+  }
+
+  /** Disposes of the message if it may not have its turn. */
+  #skips(cell: AgentCell, slot: number): boolean {
+    const reason = skipReason(this.#thread, this.#hooks, cell, slot);
+    if (reason === NO_BAR) return false;
+    if (this.#isOperation(slot)) this.#hooks.operations.skip(slot, cell.self);
+    else this.#deadLetterRouter.deadLetter(slot, reason);
+    return true;
+  }
+
+  /** The message in `slot`, or {@link UNDECODABLE} after disposing of it. */
+  #decode(cell: AgentCell, slot: number): unknown {
+    const { words, bytes } = this.#custody;
+    try {
+      return this.#payloadReader.decodeWhole(words, bytes, slot + SLOT_FRAME);
+    } catch (error) {
+      if (this.#isOperation(slot)) this.#hooks.operations.refuse(slot, cell.self, error);
+      else this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNDECODABLE);
+      return UNDECODABLE;
+    }
+  }
+
+  #isOperation(slot: number): boolean {
+    return frameKind(this.#custody.words[slot + SLOT_FRAME + FRAME_TYPE]) === FrameKind.OPERATION;
+  }
+
+  /** Before the handler: tells the watchdog and a successor of this thread which message is running. */
+  #enter(cell: AgentCell, slot: number, mayShareClock: boolean): void {
+    this.times.begin(cell.self, mayShareClock);
+    const control = this.#control;
     control[CONTROL_TURNS]++;
-    view.controlDoubles[CONTROL_SINCE_F64] = nowMs;
+    this.#controlDoubles[CONTROL_SINCE_F64] = this.#thread.nowMs;
     control[CONTROL_CURRENT_SLOT] = slot;
     control[CONTROL_CURRENT] = cell.self + 1;
     cell.slot = slot;
     this.#deduplicator.begin(cell);
-    this.#thread.clockStale = true;
-    let result: unknown;
-    try {
-      result = isTraced(type)
-        ? this.#spans.turn(cell, slot, () => this.#handle(cell, slot, type, message))
-        : this.#handle(cell, slot, type, message);
-    } catch (error) {
-      control[CONTROL_CURRENT] = 0;
-      this.#measure(cell);
-      if (cell.alive) this.fail(cell, error);
-      return;
-    }
+  }
+
+  /** After the handler has returned. */
+  #leave(): void {
     this.#thread.ports.failpoint?.("turn-returned");
-    control[CONTROL_CURRENT] = 0;
+    this.#control[CONTROL_CURRENT] = 0;
+  }
+
+  #threw(cell: AgentCell, error: unknown): void {
+    this.#control[CONTROL_CURRENT] = 0;
+    this.#measure(cell);
+    this.times.catchUp();
+    if (cell.alive) this.fail(cell, error);
+  }
+
+  /** Ends or suspends a turn whose handler has returned `result`. */
+  #returned(cell: AgentCell, result: unknown): void {
     // The turn itself may have ended the incarnation (a child's escalation), which consumed its message.
     if (!cell.alive) {
       if (isThenable(result)) result.then(undefined, ignore);
@@ -320,16 +431,24 @@ export class TurnRunner implements TurnHooks {
     if (snapshot !== 0) this.#checkpoints.discard(cell.self, snapshot);
   }
 
+  /** Apart from {@link #turn}, where the closure would cost every turn an allocation. */
+  #handleTraced(cell: AgentCell, slot: number, type: number, message: unknown): unknown {
+    return this.#spans.turn(cell, slot, () => this.#handle(cell, slot, type, message));
+  }
+
   /** Passes the message to the right hook of the behavior. */
   #handle(cell: AgentCell, slot: number, type: number, message: unknown): unknown {
-    const { behavior, state } = cell;
     const kind = frameKind(type);
     if (kind === FrameKind.SIGNAL) return this.#signal(cell, message as Signal);
     if ((type & PROBE) !== 0) return this.#answerProbe(cell);
     if (kind === FrameKind.OPERATION && this.#hooks.operations.isActing(slot, cell.self))
-      return behavior.act?.(state, message, cell.context);
+      return cell.behavior.act?.(cell.state, message, cell.context);
+    return this.#receive(cell, slot, message);
+  }
+
+  #receive(cell: AgentCell, slot: number, message: unknown): unknown {
+    const { behavior, state } = cell;
     this.#thread.ports.overhear?.(cell.address, AuthorizedMessage.contentOf(message));
-    // Fast path: without guards and tokens, the cost is one field test and one `instanceof`.
     if (behavior.guarded === undefined && !(message instanceof AuthorizedMessage))
       return behavior.receive(state, message, cell.context);
     const refusal = this.#capabilityGuard.refusal(cell, slot, message);
@@ -356,12 +475,8 @@ export class TurnRunner implements TurnHooks {
     });
   }
 
-  /** Clock reading at the end of a turn; the next one begins with it. */
   #measure(cell: AgentCell): void {
-    const nowMs = this.#thread.refreshClock();
-    this.times.ran(cell.self, this.#sinceMs, nowMs, cell.extras?.measured === undefined);
-    this.#sinceMs = nowMs;
-    this.#thread.clockStale = false;
+    this.times.end(cell.self, cell.extras?.measured === undefined);
   }
 
   /** Answers a liveness probe: the agent got its turn, and its remote system, if any, responds. */
@@ -386,10 +501,7 @@ export class TurnRunner implements TurnHooks {
   /** Blocks the agent's other turns until this one resumes. */
   #hold(cell: AgentCell): void {
     const { registry } = this.#thread.view;
-    const nowMs = this.#thread.refreshClock();
-    this.times.suspended(cell.self, this.#sinceMs, nowMs);
-    this.#sinceMs = nowMs;
-    this.#thread.clockStale = false;
+    const nowMs = this.times.suspended(cell.self);
     cell.busy = true;
     registry.currentSinceMs[cell.self] = nowMs;
     if (cell.slot !== 0) registry.currentMessage[cell.self] = this.#sequenceOf(cell.slot);

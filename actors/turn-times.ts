@@ -1,33 +1,101 @@
 import { observeProcessingWithin } from "../coordination/profile.ts";
-import type { ThreadView } from "../thread/memory.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { LEAST_PAUSE_MS, longestStallMs, stalledMs } from "../thread/stalls.ts";
+
+/** A turn of up to this length is brief, ms. */
+const BRIEF_MS = 0.02;
+/** Most turns between two readings of the clock. */
+const LONGEST_RUN = 16;
+/** After a turn that was not brief, this many are timed one by one. */
+const CAUTIOUS_TURNS = 64;
 
 /**
  * Measures how long turns take, without the time in which they waited for a busy worker or the process was suspended.
  * An awaited call may have overlapped a stall, so such a turn only gives bounds on the agent's time.
+ *
+ * Reading the clock costs a quarter of a brief turn. So while turns are brief, one reading serves a *run* of them.
+ * A run takes only agents whose last timed turn was brief, and if it turns out long, they are all timed again.
  */
 export class TurnTimes {
-  readonly #view: ThreadView;
+  /** A lower bound on the agent's own time in the latest timed turn, ms. */
+  lastMs = 0.5;
+  /** The reading with which the current run began: the end of the one before. */
+  sinceMs = 0.5;
+  readonly #thread: ThreadContext;
   /** By agent: how long its open turn ran before its first `await`, ms. */
   readonly #beforeAwaitMs: Float32Array;
-  /** A lower bound on the agent's own time in the latest finished turn, ms. */
-  lastMs = 0.5;
+  /** By agent: 1 if its last timed turn was brief. */
+  readonly #wasBrief: Uint8Array;
+  /** The agents of the turns that have ended since the last reading. */
+  readonly #run = new Int32Array(LONGEST_RUN + 1);
+  #runLength = 0;
+  /** Turns still to be timed before runs are allowed. */
+  #cautious = CAUTIOUS_TURNS;
+  /** Whether the current turn is timed by itself. */
+  #isTimed = true;
 
-  constructor(view: ThreadView) {
-    this.#view = view;
-    this.#beforeAwaitMs = new Float32Array(view.topology.rows);
+  constructor(thread: ThreadContext) {
+    const { rows } = thread.view.topology;
+    this.#thread = thread;
+    this.#beforeAwaitMs = new Float32Array(rows);
+    this.#wasBrief = new Uint8Array(rows);
   }
 
-  /** A turn ran without interruption from `sinceMs` to `nowMs`. `learns` is false when the agent times itself. */
-  ran(agent: number, sinceMs: number, nowMs: number, learns: boolean): void {
-    const mostMs = nowMs - sinceMs;
-    this.lastMs = this.#unpausedMs(sinceMs, nowMs);
-    if (learns) observeProcessingWithin(this.#view.registry, agent, this.lastMs, mostMs);
+  /** A turn begins. `mayShare`: nothing in it depends on the exact time, so it may be part of a run. */
+  begin(agent: number, mayShare: boolean): void {
+    const isTimed =
+      !mayShare ||
+      this.#cautious > 0 ||
+      this.#wasBrief[agent] === 0 ||
+      this.#runLength === LONGEST_RUN;
+    if (isTimed) this.catchUp();
+    this.#isTimed = isTimed;
+    this.#thread.clockStale = true;
+    this.#thread.isClockShared = !isTimed;
   }
 
-  /** A turn that began at `sinceMs` is suspended at `nowMs`. */
-  suspended(agent: number, sinceMs: number, nowMs: number): void {
+  /** The turn has ended without a wait. `learns` is false when the agent times itself. */
+  end(agent: number, learns: boolean): void {
+    this.#run[this.#runLength++] = agent;
+    if (this.#isTimed || !learns) this.#endRun(learns);
+  }
+
+  /** Ends the current run, if there is one, so that the thread's clock is exact. */
+  catchUp(): void {
+    if (this.#runLength > 0) this.#endRun(true);
+  }
+
+  #endRun(learns: boolean): void {
+    const { sinceMs } = this;
+    const nowMs = this.#readClock();
+    const run = this.#run;
+    const turns = this.#runLength;
+    const mostMs = (nowMs - sinceMs) / turns;
+    const isBrief = mostMs <= BRIEF_MS;
+    this.#runLength = 0;
+    this.#cautious = isBrief ? Math.max(0, this.#cautious - 1) : CAUTIOUS_TURNS;
+    if (isBrief && turns > 1) return;
+    let isOneAgent = true;
+    for (let i = 0; i < turns; i++) {
+      this.#wasBrief[run[i]] = Number(isBrief);
+      isOneAgent &&= run[i] === run[0];
+    }
+    this.lastMs = this.#unpausedMs(sinceMs, nowMs) / turns;
+    // Of several agents, any one may have been slow.
+    if (!learns || !isOneAgent) return;
+    const { registry } = this.#thread.view;
+    for (let i = 0; i < turns; i++) observeProcessingWithin(registry, run[0], this.lastMs, mostMs);
+  }
+
+  /** The turn is suspended; returns the time, ms. */
+  suspended(agent: number): number {
+    // In a run, its own share of the time is not known.
+    if (this.#runLength > 0) this.end(agent, false);
+    const { sinceMs } = this;
+    const nowMs = this.#readClock();
+    this.#wasBrief[agent] = 0;
     this.#beforeAwaitMs[agent] = this.#unpausedMs(sinceMs, nowMs);
+    return nowMs;
   }
 
   /**
@@ -35,7 +103,7 @@ export class TurnTimes {
    * in continuations: that is the agent's own work, although it stalled the worker.
    */
   resumed(agent: number, nowMs: number, continuedMs: number, learns: boolean): void {
-    const { registry, threadDoubles } = this.#view;
+    const { registry, threadDoubles } = this.#thread.view;
     const sinceMs = registry.currentSinceMs[agent];
     const awaitedMs = nowMs - sinceMs;
     const stallMs = longestStallMs(threadDoubles, sinceMs, nowMs);
@@ -45,8 +113,17 @@ export class TurnTimes {
     if (learns) observeProcessingWithin(registry, agent, this.lastMs, beforeMs + awaitedMs);
   }
 
+  #readClock(): number {
+    const thread = this.#thread;
+    this.sinceMs = thread.refreshClock();
+    thread.clockStale = false;
+    thread.isClockShared = false;
+    return this.sinceMs;
+  }
+
   #unpausedMs(sinceMs: number, nowMs: number): number {
     const ms = nowMs - sinceMs;
-    return ms <= LEAST_PAUSE_MS ? ms : ms - stalledMs(this.#view.threadDoubles[0], sinceMs, nowMs);
+    if (ms <= LEAST_PAUSE_MS) return ms;
+    return ms - stalledMs(this.#thread.view.threadDoubles[0], sinceMs, nowMs);
   }
 }

@@ -81,6 +81,13 @@ export class FloodGate {
     return !this.#pressed || this.#takes(sender, target, priority, fill);
   }
 
+  /** Counts messages that were sent without asking, because the backlog was empty. */
+  countAdmitted(messages: number, nowMs: number): void {
+    if (nowMs >= this.#nextMs) this.#turn(nowMs);
+    this.#count += messages;
+    this.#pressed = false;
+  }
+
   #takes(sender: number, target: number, priority: number, fill: number): boolean {
     const { fullAt, factor, pressed, share } = this.#settings;
     if (fill < pressed / 2) {

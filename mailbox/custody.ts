@@ -1,8 +1,11 @@
+import { FRAME_LENGTH } from "./frame.ts";
 import {
   CUSTODY_CHUNK_BYTES,
+  CUSTODY_MIN_SLOT_BYTES,
   inCells,
   SLOT_AUX,
   SLOT_DEATHS,
+  SLOT_FRAME,
   SLOT_HEADER_BYTES,
   SLOT_LANE,
   SLOT_ORDER_F64,
@@ -15,6 +18,9 @@ import { CHUNK_WORDS, Slabs, tableBytes } from "./slabs.ts";
 
 /** Longest frame that a slot can hold, in bytes of whole cells. */
 export const MAX_CUSTODY_FRAME_BYTES: number = CUSTODY_CHUNK_BYTES - inCells(SLOT_HEADER_BYTES);
+
+/** Longest frame in a slot of the smallest size, bytes. */
+const SMALL_FRAME_BYTES = CUSTODY_MIN_SLOT_BYTES - SLOT_HEADER_BYTES;
 
 /** Bytes of shared memory for a custody that holds `capacityBytes` of slots, rounded up to whole chunks. */
 export function custodyBytes(capacityBytes: number): number {
@@ -38,6 +44,8 @@ export class Custody {
   readonly bytes: Uint8Array;
   readonly #slabs: Slabs;
   #rank = 1;
+  /** A slot of the smallest size that is free although the slabs count it as used; 0 if there is none. */
+  #spare = 0;
 
   constructor(memory: SharedArrayBuffer) {
     this.words = new Int32Array(memory);
@@ -52,6 +60,13 @@ export class Custody {
    * longer than {@link MAX_CUSTODY_FRAME_BYTES}.
    */
   allocate(frameBytes: number, urgent: boolean): number {
+    const spare = this.#spare;
+    if (spare === 0 || frameBytes > SMALL_FRAME_BYTES) return this.#take(frameBytes, urgent);
+    this.#spare = 0;
+    return spare;
+  }
+
+  #take(frameBytes: number, urgent: boolean): number {
     if (frameBytes > MAX_CUSTODY_FRAME_BYTES) throw tooLong(frameBytes);
     return this.#slabs.take(frameBytes + SLOT_HEADER_BYTES, urgent);
   }
@@ -60,6 +75,27 @@ export class Custody {
   free(slot: number): void {
     this.doubles[(slot >>> 1) + SLOT_STAMP_F64] = SlotState.FREE;
     this.#slabs.free(slot);
+  }
+
+  /**
+   * Ends a message that was sent in the open `cycle`, and keeps its slot for the next one. No successor will look at
+   * it, so it need not wait for the commit, and agents that answer each other stay within a few cache lines. False,
+   * with nothing done, for an older or longer message, or if a slot is kept already.
+   */
+  recycle(slot: number, cycle: number): boolean {
+    const { doubles } = this;
+    const at = (slot >> 1) + SLOT_STAMP_F64;
+    if (this.#spare !== 0 || doubles[at] !== cycle * 8 + SlotState.QUEUED) return false;
+    if (this.words[slot + SLOT_FRAME + FRAME_LENGTH] > SMALL_FRAME_BYTES) return false;
+    doubles[at] = SlotState.FREE;
+    this.#spare = slot;
+    return true;
+  }
+
+  /** Frees the slot that {@link recycle} has kept. */
+  freeSpare(): void {
+    if (this.#spare !== 0) this.#slabs.free(this.#spare);
+    this.#spare = 0;
   }
 
   /** Size of a slot in words. */

@@ -3,7 +3,12 @@ import { copyWords } from "../mailbox/copy.ts";
 import { CycleCounters } from "../mailbox/cycle-counters.ts";
 import { ringDoorbell } from "../mailbox/doorbell.ts";
 import { FRAME_LENGTH } from "../mailbox/frame.ts";
-import { CONTROL_EPOCH, CONTROL_LAMPORT_F64, SLOT_FRAME } from "../mailbox/layout.ts";
+import {
+  CONTROL_EPOCH,
+  CONTROL_LAMPORT_F64,
+  CONTROL_PARKED,
+  SLOT_FRAME,
+} from "../mailbox/layout.ts";
 import { Mailboxes } from "../mailbox/mailboxes.ts";
 import { PayloadCodec } from "../mailbox/payload.ts";
 import { FULL } from "../mailbox/ring.ts";
@@ -15,6 +20,9 @@ import type { MeshPlan, ThreadView } from "./memory.ts";
 import { StallLog } from "./stalls.ts";
 import { TimerWheel } from "./timer-wheel.ts";
 import { valuePolicy } from "./value-policy.ts";
+
+/** Distance between the first sequence numbers of a thread's incarnations, so that no number repeats. */
+export const SEQUENCES_AN_EPOCH: number = 2 ** 36;
 
 /** Resolution of the wheel of releases. */
 const RELEASE_TICKS_PER_MS = 4;
@@ -74,11 +82,15 @@ export class ThreadContext {
   nowMs: number;
   /** True where time may have passed since {@link nowMs} was read. */
   clockStale = true;
+  /** True in a run of brief turns or a burst of sends, where tells without options are stamped with {@link nowMs} as it is. */
+  isClockShared = false;
+  /** The number of this thread's latest message; unique over all its incarnations. */
+  sequence: number;
   /** Something was claimed on a lane that the cycle must publish. */
   dirty = false;
   #touched = false;
   /** Slots whose use ended in the open cycle; freed after its commit. */
-  #done = new Int32Array(256);
+  readonly #done: number[] = [];
   #doneCount = 0;
 
   constructor(plan: MeshPlan, view: ThreadView, ports: ThreadPorts) {
@@ -88,6 +100,7 @@ export class ThreadContext {
     this.ports = ports;
     this.codec = new PayloadCodec(view.shapes, valuePolicy(plan.values, ports.warn));
     this.epoch = control[CONTROL_EPOCH];
+    this.sequence = this.epoch * SEQUENCES_AN_EPOCH;
     this.nowMs = ports.clock.nowMs();
     this.wheel = new TimerWheel(this.nowMs);
     this.releases = new TimerWheel(this.nowMs, RELEASE_TICKS_PER_MS);
@@ -109,8 +122,11 @@ export class ThreadContext {
   onCommitted(): void {
     this.dirty = false;
     this.#touched = false;
-    for (let i = 0; i < this.#doneCount; i++) this.view.custody.free(this.#done[i]);
+    this.isClockShared = false;
+    const { custody } = this.view;
+    for (let i = 0; i < this.#doneCount; i++) custody.free(this.#done[i]);
     this.#doneCount = 0;
+    custody.freeSpare();
   }
 
   /** Marks the cycle as needing a commit. */
@@ -120,7 +136,9 @@ export class ThreadContext {
 
   /** Makes sure that a cycle follows soon, from code that runs outside of one. */
   nudge(): void {
-    ringDoorbell(this.view.control);
+    const { control } = this.view;
+    // Only this thread sets the word, so it needs no atomic read to see that it is awake.
+    if (control[CONTROL_PARKED] === 1) ringDoorbell(control);
   }
 
   /**
@@ -139,11 +157,6 @@ export class ThreadContext {
 
   /** Frees a slot after the commit; its stamp stays until then. */
   giveBack(slot: number): void {
-    if (this.#doneCount === this.#done.length) {
-      const larger = new Int32Array(this.#done.length * 2);
-      larger.set(this.#done);
-      this.#done = larger;
-    }
     this.#done[this.#doneCount++] = slot;
     this.#touched = true;
   }

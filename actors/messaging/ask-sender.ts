@@ -2,18 +2,30 @@ import type { AskOptions } from "../../api/actor/context.ts";
 import { AskCycleError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { addressOf } from "../../coordination/address.ts";
+import type { Topology } from "../../coordination/topology.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";
 import { isAtMessage } from "../current-message.ts";
 import type { Aborts } from "./aborts.ts";
 import type { CapabilityGuard } from "./capability-guard.ts";
 import { isEnclosing } from "./capability-guard.ts";
+import { DEFAULT_PRIORITY } from "./fast-sender.ts";
 import type { Outbox } from "./outbox.ts";
 import type { PendingAsks } from "./pending-asks.ts";
 import { checkAskOptions, deadlineAfter } from "./send-options.ts";
 
 /** Default of `ask`'s timeout, ms. */
 export const DEFAULT_ASK_MS = 5000;
+
+/** The functions that settle the promise that was made last with {@link keepSettlers}. */
+let resolveLast: (answer: Answer) => void;
+let rejectLast: (error: unknown) => void;
+
+/** One executor for all promises: a closure for each would double what an ask allocates. */
+function keepSettlers(resolve: typeof resolveLast, reject: typeof rejectLast): void {
+  resolveLast = resolve;
+  rejectLast = reject;
+}
 
 /** The collaborators of {@link AskSender}. */
 export interface AskSenderParts {
@@ -74,53 +86,53 @@ export class AskSender {
       const path = view.waits.findCycle(asker, target);
       if (path !== undefined) {
         view.waits.remove(asker, edge);
-        return Promise.reject(
-          new AskCycleError([...path, asker].map((index) => addressOf(view.topology, index))),
-        );
+        return Promise.reject(cycleError(view.topology, [...path, asker]));
       }
       view.registry.waitsOn[asker] = target;
     }
     const { nowMs } = this.#thread;
     const deadlineMs = deadlineAfter(nowMs, options?.timeoutMs ?? DEFAULT_ASK_MS);
     // With a TTL, the message may expire before the ask times out.
-    const messageDeadlineMs = earlier(deadlineMs, deadlineAfter(nowMs, options?.ttlMs));
-    return new Promise((resolveAnswer, rejectAnswer) => {
+    const expiresMs = earlier(deadlineMs, deadlineAfter(nowMs, options?.ttlMs));
+    const priority = options?.priority ?? DEFAULT_PRIORITY;
+    const answer = new Promise(keepSettlers);
+    const resolve = resolveLast;
+    const reject = rejectLast;
+    let id = 0;
+    try {
       const waiting = cell === undefined ? -1 : asker;
-      const id = this.#asks.open(
-        waiting,
-        edge,
-        nowMs,
-        deadlineMs,
-        resolveAnswer,
-        rejectAnswer,
-        target,
-      );
+      id = this.#asks.open(waiting, edge, nowMs, deadlineMs, resolve, reject, target);
       onOpen?.(id);
-      try {
-        const priority = options?.priority ?? 1;
-        const sequence = this.#outbox.ask(
-          asker,
-          target,
-          sent,
-          priority,
-          id,
-          messageDeadlineMs,
-          cell,
-          edge,
-          tag,
-        );
-        if (signal !== undefined)
-          this.#asks.abortWith(id, signal, () => this.#aborts.send(asker, target, sequence, nowMs));
-        if (messageDeadlineMs !== deadlineMs)
-          this.#asks.expireAt(id, messageDeadlineMs, () =>
-            isAtMessage(this.#thread, target, sequence),
-          );
-      } catch (error) {
-        this.#asks.reject(id, error);
-      }
-      this.#thread.nudge();
-    });
+      const outbox = this.#outbox;
+      const sequence = outbox.ask(asker, target, sent, priority, id, expiresMs, cell, edge, tag);
+      if (signal !== undefined) this.#abortWith(signal, id, asker, target, sequence, nowMs);
+      if (expiresMs !== deadlineMs) this.#expireAt(expiresMs, id, target, sequence);
+    } catch (error) {
+      if (id === 0) reject(error);
+      else this.#asks.reject(id, error);
+    }
+    this.#thread.nudge();
+    return answer;
   }
+
+  #abortWith(
+    signal: AbortSignal,
+    id: number,
+    asker: number,
+    target: number,
+    sequence: number,
+    createdMs: number,
+  ): void {
+    this.#asks.abortWith(id, signal, () => this.#aborts.send(asker, target, sequence, createdMs));
+  }
+
+  #expireAt(expiresMs: number, id: number, target: number, sequence: number): void {
+    this.#asks.expireAt(id, expiresMs, () => isAtMessage(this.#thread, target, sequence));
+  }
+}
+
+function cycleError(topology: Topology, agents: readonly number[]): AskCycleError {
+  return new AskCycleError(agents.map((agent) => addressOf(topology, agent)));
 }
 
 /** The earlier of two deadlines, where 0 means never. */

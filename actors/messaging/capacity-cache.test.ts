@@ -58,16 +58,13 @@ describe("the room of another thread's mailbox", () => {
     expect(unseen).toBe(5);
   });
 
-  test("is looked at again in another cycle, and for another mailbox", () => {
+  test("is looked at again in another period, and for another mailbox", () => {
     const { registry, room } = mailboxes({});
     expect(room.has(1, BYTES, 1)).toBe(true);
     registry.queueDepth[1] = DEFAULT_BOUNDS.maxMessages;
     registry.queueDepth[2] = DEFAULT_BOUNDS.maxMessages;
     expect(room.has(2, BYTES, 1)).toBe(false);
-    expect(room.has(1, BYTES, 1)).toBe(false);
-    registry.queueDepth[1] = 0;
     expect(room.has(1, BYTES, 1)).toBe(true);
-    registry.queueDepth[1] = DEFAULT_BOUNDS.maxMessages;
     expect(room.has(1, BYTES, 2)).toBe(false);
   });
 

@@ -6,6 +6,14 @@ import type { DeferredLoad } from "./deferred-sends.ts";
 const TRUSTED_MESSAGES = 32;
 const TRUSTED_SHARE = 1 / 16;
 
+/** Readings are kept in a direct-mapped table. An entry is four words: its key, and what is left of its credit. */
+const ENTRIES = 256;
+const ENTRY_WORDS = 4;
+const TARGET = 0;
+const PERIOD = 1;
+const MESSAGES = 2;
+const BYTES = 3;
+
 /** The agents' placement and queue sizes, and the thread that asks. */
 export interface Mailboxes {
   readonly thread: number;
@@ -16,40 +24,46 @@ export interface Mailboxes {
 /**
  * Checks mailbox capacity at the sender. Another thread writes its mailboxes' depth and bytes for every message, so
  * each read moves a cache line between cores. A reading that found much free capacity is therefore reused for a few
- * messages to the same mailbox within the cycle.
+ * messages to the same mailbox within a short period.
  */
 export class CapacityCache {
   readonly #bounds: MailboxBounds;
   /** Limits for agents that are placed on main, which are those of other nodes. */
   readonly #boundsOnMain: MailboxBounds;
+  readonly #ownBounds: MailboxBounds;
   readonly #thread: number;
   readonly #placement: Readonly<Uint8Array>;
   readonly #depth: Int32Array;
   readonly #heldBytes: Int32Array;
-  #target = -1;
-  #cycle = -1;
-  #messages = 0;
-  #bytes = 0;
+  readonly #readings = new Int32Array(ENTRIES * ENTRY_WORDS);
 
   constructor(bounds: MailboxBounds, { thread, placement, registry }: Mailboxes) {
     this.#bounds = bounds;
     this.#boundsOnMain = boundsAcrossNodes(bounds);
+    this.#ownBounds = thread === 0 ? this.#boundsOnMain : bounds;
     this.#thread = thread;
     this.#placement = placement;
     this.#depth = registry.queueDepth;
     this.#heldBytes = registry.queueBytes;
   }
 
-  /** True when `target` can take a message of `bytes`, or could a few messages ago in this `cycle`. */
-  has(target: number, bytes: number, cycle: number): boolean {
-    if (this.#placement[target] === this.#thread)
-      return hasRoom(this.#boundsOf(target), this.#depth[target], this.#heldBytes[target], bytes);
-    if (target === this.#target && cycle === this.#cycle && this.#messages > 0) {
-      this.#messages--;
-      this.#bytes -= bytes;
-      if (this.#bytes >= 0) return true;
-    }
-    return this.#look(target, bytes, cycle);
+  /** True when `target` can take a message of `bytes`, or could a few messages ago in this `period`, a 32-bit number. */
+  has(target: number, bytes: number, period: number): boolean {
+    return this.#placement[target] === this.#thread
+      ? hasRoom(this.#ownBounds, this.#depth[target], this.#heldBytes[target], bytes)
+      : this.#hasElsewhere(target, bytes, period);
+  }
+
+  #hasElsewhere(target: number, bytes: number, period: number): boolean {
+    const readings = this.#readings;
+    const at = entryOf(target);
+    readings[at + BYTES] -= bytes;
+    const isCovered =
+      readings[at + TARGET] === target &&
+      readings[at + PERIOD] === period &&
+      readings[at + BYTES] >= 0 &&
+      readings[at + MESSAGES]-- > 0;
+    return isCovered || this.#look(target, bytes, period);
   }
 
   /** Like {@link has}, without the cache, and counting `ahead` as already queued. */
@@ -62,18 +76,22 @@ export class CapacityCache {
     return this.#placement[target] === 0 ? this.#boundsOnMain : this.#bounds;
   }
 
-  #look(target: number, bytes: number, cycle: number): boolean {
+  #look(target: number, bytes: number, period: number): boolean {
     const bounds = this.#boundsOf(target);
     const depth = this.#depth[target];
     const held = this.#heldBytes[target];
-    if (!hasRoom(bounds, depth, held, bytes)) {
-      this.#target = -1;
-      return false;
-    }
-    this.#target = target;
-    this.#cycle = cycle;
-    this.#messages = Math.min(TRUSTED_MESSAGES, (bounds.maxMessages - depth) * TRUSTED_SHARE) | 0;
-    this.#bytes = ((bounds.maxBytes - held) * TRUSTED_SHARE) | 0;
-    return true;
+    const isFree = hasRoom(bounds, depth, held, bytes);
+    const messages = Math.min(TRUSTED_MESSAGES, (bounds.maxMessages - depth) * TRUSTED_SHARE);
+    const readings = this.#readings;
+    const at = entryOf(target);
+    readings[at + TARGET] = target;
+    readings[at + PERIOD] = period;
+    readings[at + MESSAGES] = isFree ? messages : 0;
+    readings[at + BYTES] = (bounds.maxBytes - held) * TRUSTED_SHARE;
+    return isFree;
   }
+}
+
+function entryOf(target: number): number {
+  return (target & (ENTRIES - 1)) * ENTRY_WORDS;
 }

@@ -1,5 +1,6 @@
 import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/agent-state.ts";
 import { observeHop } from "../../coordination/profile.ts";
+import { FLAG_LATENCY_MEASURED } from "../../coordination/registry.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_LENGTH,
@@ -42,6 +43,9 @@ const ROOM_MS = 1;
 const MOST_BY_MAIN = 5 / 8;
 const MOST_BY_OTHERS = 6 / 8;
 
+/** Messages of a cycle between two that are timed. With the timed one a prime, so that rounds of agents take turns. */
+const MOST_UNSAMPLED = 12;
+
 type InboxHooks = Pick<Hooks, "cycle" | "gateway" | "lifecycle" | "operations">;
 
 /** The collaborators of {@link Inbox}. */
@@ -70,6 +74,8 @@ export class Inbox implements LocalDelivery {
   readonly #withdrawn = new Set<number>();
   /** Messages for agents that have moved, waiting for space on the lane. */
   #leaving: number[] = [];
+  #sampledCycle = 0;
+  #unsampled = 0;
 
   constructor({
     thread,
@@ -129,10 +135,20 @@ export class Inbox implements LocalDelivery {
     if (isOperation) {
       operations.begin(slot);
     } else {
-      observeHop(view.registry, target, nowMs - ring.doubles[(word >>> 1) + FRAME_CREATED_F64]);
+      if (this.#samples(target))
+        observeHop(view.registry, target, nowMs - ring.doubles[(word >>> 1) + FRAME_CREATED_F64]);
       this.deliver(slot);
     }
     return true;
+  }
+
+  /** Whether to learn the agent's latency from this message: the first of a cycle, and a sample of the rest. */
+  #samples(agent: number): boolean {
+    const { counters, view } = this.#thread;
+    const isFirst = this.#sampledCycle !== counters.cycle;
+    this.#sampledCycle = counters.cycle;
+    this.#unsampled = isFirst || this.#unsampled === MOST_UNSAMPLED ? 0 : this.#unsampled + 1;
+    return this.#unsampled === 0 || (view.registry.flags[agent] & FLAG_LATENCY_MEASURED) === 0;
   }
 
   /**
@@ -178,6 +194,36 @@ export class Inbox implements LocalDelivery {
 
   /** Puts a message in custody into its agent's mailbox, or dead-letters or forwards it as state and limits demand. */
   deliver(slot: number): void {
+    const { view, mailboxes, runQueue, plan } = this.#thread;
+    const { words } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const type = words[at + FRAME_TYPE];
+    const agent = words[at + FRAME_TARGET];
+    const bytes = words[at + FRAME_LENGTH];
+    const cell = this.#cells.cellOf(agent);
+    const state = view.registry.state[agent];
+    if (
+      cell === undefined ||
+      state === QUARANTINED ||
+      state === STOPPED ||
+      (agent >= view.topology.spawnBase && isForEarlierChild(view, slot)) ||
+      (frameKind(type) === FrameKind.ASK && this.#mayBeCancelled) ||
+      this.#deduplicator.mayBeOpen(type) ||
+      !hasRoom(plan.bounds, mailboxes.depth[agent], mailboxes.heldBytes[agent], bytes)
+    ) {
+      this.#decide(slot);
+      return;
+    }
+    mailboxes.push(agent, framePriority(type), slot, bytes);
+    if (!cell.busy && cell.alive) runQueue.push(agent);
+  }
+
+  get #mayBeCancelled(): boolean {
+    return this.#withdrawn.size > 0 || this.#aborts.isExpecting;
+  }
+
+  /** {@link deliver} for a message that may not go straight into the mailbox of a running agent. */
+  #decide(slot: number): void {
     const { view, mailboxes, runQueue, plan } = this.#thread;
     const { lifecycle } = this.#hooks;
     const { words } = view.custody;

@@ -68,6 +68,11 @@ export class LoadShedder {
     return false;
   }
 
+  /** Counts sends that were made while nothing waited, so that the gate learns the usual rate. */
+  countAdmitted(sends: number): void {
+    this.#gate.countAdmitted(sends, this.#thread.nowMs);
+  }
+
   /** Whether the keys that identify a sender on this thread are revoked. */
   isRevoked(source: number): boolean {
     const { view } = this.#thread;
@@ -79,17 +84,23 @@ export class LoadShedder {
   /** The {@link DeadLetterCode} that blocks messages from `source` to `target` now; −1 if none does. */
   bars(kind: number, source: number, target: number, priority: number): number {
     const { view, trust } = this.#thread;
-    const { routes, topology } = view;
     // Fast path: a single word that is 0 if no route was ever restricted.
-    if (routes.isClear || kind === FrameKind.SIGNAL) return -1;
+    if (view.routes.isClear || kind === FrameKind.SIGNAL) return -1;
     if (this.isRevoked(source)) {
       trust?.refusedRevoked();
       return DeadLetterCode.UNTRUSTED;
     }
-    const isBarred =
+    return this.isBarred(source, target, priority) ? DeadLetterCode.CIRCUIT_OPEN : -1;
+  }
+
+  /** Like {@link bars} for a message, but counts no refusal. */
+  isBarred(source: number, target: number, priority: number): boolean {
+    const { routes, topology } = this.#thread.view;
+    return (
+      this.isRevoked(source) ||
       isSealed(routes, topology, source, target) ||
-      (priority < 3 && isShut(routes, topology, source, target));
-    return isBarred ? DeadLetterCode.CIRCUIT_OPEN : -1;
+      (priority < 3 && isShut(routes, topology, source, target))
+    );
   }
 
   /** The reason for refusing an ask, for the caller's error message. */

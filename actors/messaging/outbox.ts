@@ -1,6 +1,12 @@
 import type { Priority, TellOptions } from "../../api/actor/context.ts";
 import { UndeliverableError } from "../../api/actor/errors.ts";
-import { DROPPED, REJECTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
+import {
+  ACCEPTED,
+  DROPPED,
+  REJECTED,
+  type Receipt,
+  WaitingReceipt,
+} from "../../api/actor/receipt.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { answerPriority, FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
@@ -16,11 +22,12 @@ import { CapacityCache } from "./capacity-cache.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 import { type DeferredLoad, DeferredSends } from "./deferred-sends.ts";
 import { DeliveryMode, isDurable } from "./delivery-mode.ts";
+import { DEFAULT_PRIORITY, FastSender } from "./fast-sender.ts";
 import { FrameRouter } from "./frame-router.ts";
 import { LoadShedder } from "./load-shedder.ts";
 import { MAX_WAITING, MAX_WAITING_BYTES, SendBacklog, type WaitingSend } from "./send-backlog.ts";
 import type { SendDeduplicator } from "./send-deduplicator.ts";
-import { deadlineAfter, SEQUENCES_AN_EPOCH, ttlPausesWhenFrozen } from "./send-options.ts";
+import { deadlineAfter, ttlPausesWhenFrozen } from "./send-options.ts";
 import { traceSend } from "./send-trace.ts";
 import type { Spans } from "./spans.ts";
 import { isLastWord, StagedSends } from "./staged-sends.ts";
@@ -37,6 +44,8 @@ const NO_ROOM_TO_ANSWER =
 
 /** A backlog of up to this many sends is retried in every cycle. */
 const RETRY_EACH_CYCLE = 64;
+/** Sends since the last commit from which on a handler's tells share one reading of the clock. */
+const BURST = 8;
 
 type OutboxHooks = Pick<
   Hooks,
@@ -75,14 +84,13 @@ export class Outbox implements TimerTarget {
   readonly #room: CapacityCache;
   readonly #admission: LoadShedder;
   readonly #marks: DeliveryMode;
+  readonly #fast: FastSender;
   readonly #frames: FrameRouter;
   readonly #staged: StagedSends;
   readonly #heldTurns: BackpressureDeadlocks;
   /** The asks in the backlog, by sequence number. */
   readonly #waitingAsks = new Map<number, WaitingSend>();
   readonly #header: Header = emptyHeader();
-  /** Unique on this thread over all its incarnations. */
-  #sequence: number;
   #retryTimer: TimerId = 0;
   #held = false;
   /** Edge in the wait graph of the ask being sent. */
@@ -94,7 +102,6 @@ export class Outbox implements TimerTarget {
     this.#thread = thread;
     this.#hooks = hooks;
     this.#spans = spans;
-    this.#sequence = thread.epoch * SEQUENCES_AN_EPOCH;
     const { placement } = thread.view;
     this.#admission = new LoadShedder(thread, hooks, cells);
     this.#marks = new DeliveryMode(thread, hooks, deduplicator);
@@ -102,6 +109,8 @@ export class Outbox implements TimerTarget {
     this.#staged = new StagedSends(thread, hooks);
     this.#heldTurns = new BackpressureDeadlocks(thread, hooks);
     this.#room = new CapacityCache(thread.plan.bounds, thread.view);
+    const [shedder, room] = [this.#admission, this.#room];
+    this.#fast = new FastSender({ thread, hooks, cells, spans, shedder, room });
     this.#backlog = new SendBacklog({
       maxMessages: MAX_WAITING,
       maxBytes: MAX_WAITING_BYTES,
@@ -123,6 +132,24 @@ export class Outbox implements TimerTarget {
     cell: AgentCell | undefined,
     tag?: number,
   ): Receipt {
+    const cause = cell === undefined ? 0 : cell.slot;
+    if (
+      options !== undefined ||
+      !this.#fast.send(FrameKind.TELL, source, target, message, cause, tag, 0, 0, 0)
+    )
+      return this.#tell(source, target, message, options, cell, tag);
+    this.#countSent();
+    return ACCEPTED;
+  }
+
+  #tell(
+    source: number,
+    target: number,
+    message: unknown,
+    options: TellOptions | undefined,
+    cell: AgentCell | undefined,
+    tag: number | undefined,
+  ): Receipt {
     const deadlineMs = deadlineAfter(this.#thread.nowMs, options?.ttlMs);
     this.#marks.mark(options);
     return this.#dispatch(
@@ -130,7 +157,7 @@ export class Outbox implements TimerTarget {
       source,
       target,
       message,
-      this.#admission.priorityOf(source, target, options?.priority ?? 1),
+      this.#admission.priorityOf(source, target, options?.priority ?? DEFAULT_PRIORITY),
       0,
       deadlineMs,
       cell,
@@ -150,8 +177,16 @@ export class Outbox implements TimerTarget {
     edge: number,
     tag?: number,
   ): number {
+    const sequence = this.#thread.sequence + 1;
+    const cause = cell === undefined ? 0 : cell.slot;
+    if (
+      priority === DEFAULT_PRIORITY &&
+      this.#fast.send(FrameKind.ASK, source, target, message, cause, tag, id, deadlineMs, edge + 1)
+    ) {
+      this.#countSent();
+      return sequence;
+    }
     this.#askEdge = edge;
-    const sequence = this.#sequence + 1;
     const receipt = this.#dispatch(
       FrameKind.ASK,
       source,
@@ -212,7 +247,11 @@ export class Outbox implements TimerTarget {
     cell: AgentCell | undefined,
     tag: number | undefined,
   ): Receipt {
-    if (!this.#admission.takes(source, target, priority, this.#backlog.fill)) return REJECTED;
+    if (!this.#admission.takes(source, target, priority, this.#backlog.fill)) {
+      // Or the next message would be durable or volatile in its place.
+      this.#marks.take();
+      return REJECTED;
+    }
     const bare = this.#prepare(kind, source, target, message, priority, operation, deadlineMs);
     const { topology, registry } = this.#thread.view;
     if (target >= topology.spawnBase) this.#header.release = 1 + (tag ?? registry.childTag[target]);
@@ -223,7 +262,7 @@ export class Outbox implements TimerTarget {
     if (cell?.extras?.sends !== undefined && this.#defers(cell, cell.extras.sends))
       return this.#defer(length, cell, cell.extras.sends, barred);
     if (barred >= 0) return this.#drop(length, barred, cell);
-    traceSend(this.#thread, this.#header, cell?.slot ?? 0);
+    traceSend(this.#thread, source, target, cell?.slot ?? 0);
     const waits = this.#held || this.#backlog.holdsBack(this.#header);
     const isAhead = isDurable(this.#header) && this.#writeAhead !== undefined;
     const sent = waits
@@ -235,8 +274,7 @@ export class Outbox implements TimerTarget {
       case "sent": {
         // Before any commit: the record of the send must commit together with the message.
         const sentReceipt = this.#marks.receipt(this.#header);
-        if (++this.unseen >= framesPerCommit(this.#thread.trust))
-          this.#hooks.cycle.commitBetweenCycles();
+        this.#countSent();
         return sentReceipt;
       }
       case "dropped":
@@ -246,6 +284,13 @@ export class Outbox implements TimerTarget {
       default:
         return this.#wait(length, cell);
     }
+  }
+
+  #countSent(): void {
+    const unseen = ++this.unseen;
+    if (unseen < BURST) return;
+    this.#thread.isClockShared = true;
+    if (unseen >= framesPerCommit(this.#thread.trust)) this.#hooks.cycle.commitBetweenCycles();
   }
 
   /** Whether the prepared message has to wait for the outcome of its turn: see {@link DeferredSends}. */
@@ -260,7 +305,7 @@ export class Outbox implements TimerTarget {
    */
   #defer(length: number, cell: AgentCell, turn: TurnSends, bar: number): Receipt {
     const header = { ...this.#header };
-    if (bar < 0) traceSend(this.#thread, header, cell.slot);
+    if (bar < 0) traceSend(this.#thread, header.source, header.target, cell.slot);
     const waits = this.#held || this.#backlog.holdsBack(header);
     const ahead = this.#deferred.loadOf(header.target);
     const overflow =
@@ -284,6 +329,7 @@ export class Outbox implements TimerTarget {
     if (overflow === "dropped") entry.barred = code;
     if (header.kind === FrameKind.ASK) this.#waitingAsks.set(header.sequence, entry);
     this.#deferred.add(turn, entry);
+    this.#fast.isOpen = false;
     this.#scheduleFlush();
     return receipt ?? DROPPED;
   }
@@ -372,7 +418,7 @@ export class Outbox implements TimerTarget {
     header.target = target;
     header.source = source;
     header.operation = operation;
-    header.sequence = ++this.#sequence;
+    header.sequence = ++this.#thread.sequence;
     header.createdMs = this.#thread.nowMs;
     header.deadlineMs = deadlineMs;
     header.hash = kind === FrameKind.ASK ? this.#askEdge + 1 : 0;
@@ -397,11 +443,11 @@ export class Outbox implements TimerTarget {
     ahead?: Readonly<DeferredLoad>,
   ): Sent | undefined {
     if (kind === FrameKind.SIGNAL || priority >= 3) return undefined;
-    const { plan, counters } = this.#thread;
+    const { plan, nowMs } = this.#thread;
     const bytes = FRAME_BYTES + length;
     if (
       ahead === undefined
-        ? this.#room.has(target, bytes, counters.cycle)
+        ? this.#room.has(target, bytes, nowMs | 0)
         : this.#room.hasBehind(target, bytes, ahead)
     )
       return undefined;
@@ -463,6 +509,7 @@ export class Outbox implements TimerTarget {
 
   /** Mailboxes do not signal free capacity, so the backlog is polled, by default after 1 ms. */
   retrySoon(afterMs = 1): void {
+    this.#reviewFastPath();
     if (this.#retryTimer !== 0 || this.#held) return;
     this.#retryTimer = this.#thread.wheel.schedule(this.#thread.nowMs + afterMs, this, 0);
   }
@@ -478,12 +525,21 @@ export class Outbox implements TimerTarget {
 
   /** Retries the backlog as part of a cycle; a long one is left to the timer. Returns how many were sent. */
   retry(): number {
+    const fast = this.#fast;
+    if (fast.sent > 0) this.#admission.countAdmitted(fast.sent);
+    fast.sent = 0;
+    this.#reviewFastPath();
     const { waiting } = this;
     if (waiting === 0) return 0;
     const isDue = this.#held || this.#writeAhead?.hasNews === true;
     if (waiting > RETRY_EACH_CYCLE && !isDue) return 0;
     this.#retry();
     return waiting - this.waiting;
+  }
+
+  /** Call whenever a message may have begun to wait.  */
+  #reviewFastPath(): void {
+    this.#fast.isOpen = !this.#held && this.#backlog.length === 0 && this.#deferred.length === 0;
   }
 
   #retry(): void {
@@ -522,6 +578,7 @@ export class Outbox implements TimerTarget {
       },
     );
     this.#heldTurns.end();
+    this.#reviewFastPath();
   }
 
   /** Retries a waiting message; true if it has left the backlog, whatever the outcome. */
@@ -676,6 +733,7 @@ export class Outbox implements TimerTarget {
   /** Holds all further messages in the bounded backlog, because the mesh is frozen. */
   hold(): void {
     this.#held = true;
+    this.#fast.isOpen = false;
   }
 
   /** Releases the held messages in order, with their deadlines extended by `stoodMs`. */
@@ -738,6 +796,6 @@ export class Outbox implements TimerTarget {
 
   /** The next sequence number of this thread's messages. */
   nextSequence(): number {
-    return ++this.#sequence;
+    return ++this.#thread.sequence;
   }
 }

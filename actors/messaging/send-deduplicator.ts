@@ -154,6 +154,11 @@ export class SendDeduplicator {
     this.#drop(({ note }) => note.createdMs !== 0 && !names.has(nameOf(note.agent, note)));
   }
 
+  /** False if {@link isOpen} is false for every message whose frame has this type word. */
+  mayBeOpen(type: number): boolean {
+    return this.#left.size > 0 || (frameFlags(type) & FrameFlag.NAMED) !== 0;
+  }
+
   /** Whether the turn for the message in this slot was open, and had sent something, on its previous thread or node. */
   isOpen(agent: number, slot: number): boolean {
     if (broughtSendsAt(this.#thread.view.custody, slot + SLOT_FRAME).length > 0) return true;

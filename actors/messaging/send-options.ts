@@ -59,9 +59,6 @@ export function deadlineAfter(nowMs: number, ms: number | undefined): number {
   return ms === undefined || ms === Number.POSITIVE_INFINITY ? 0 : nowMs + ms;
 }
 
-/** Distance between the first sequence numbers of a thread's incarnations, so that no number repeats. */
-export const SEQUENCES_AN_EPOCH: number = 2 ** 36;
-
 /**
  * Whether a message's TTL pauses while the mesh is frozen. It does not for asks from outside or for operations, which
  * end at the caller's timeout or at a wall-clock T.

@@ -1,21 +1,22 @@
 import { FRAME_SEQUENCE_F64, FRAME_SOURCE, NOBODY } from "../../mailbox/frame.ts";
-import type { Header } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 
-/** Records a send in the causal trace, with its cause: the message in `slot` (0: none) whose turn sends it. */
-export function traceSend(thread: ThreadContext, header: Header, slot: number): void {
-  const { view } = thread;
-  const { sequence, source, target, createdMs } = header;
-  const lamport = ++thread.lamport;
-  if (slot === 0) {
-    view.traces.note(sequence, source, target, lamport, createdMs, 0, NOBODY, 0);
-    return;
-  }
-  const { words, doubles } = view.custody;
+/**
+ * Records the thread's latest send in the causal trace, with its cause: the message in `slot` (0: none) whose turn
+ * sends it.
+ */
+export function traceSend(
+  thread: ThreadContext,
+  source: number,
+  target: number,
+  slot: number,
+): void {
+  const { custody, placement, traces } = thread.view;
   const at = slot + SLOT_FRAME;
-  const causedBy = words[at + FRAME_SOURCE];
-  const cause = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
-  const causedOn = causedBy < 0 ? 0 : view.placement[causedBy];
-  view.traces.note(sequence, source, target, lamport, createdMs, cause, causedBy, causedOn);
+  const causedBy = slot === 0 ? NOBODY : custody.words[at + FRAME_SOURCE];
+  const cause = slot === 0 ? 0 : custody.doubles[(at >> 1) + FRAME_SEQUENCE_F64];
+  const causedOn = causedBy < 0 ? 0 : placement[causedBy];
+  const { sequence, nowMs } = thread;
+  traces.note(sequence, source, target, ++thread.lamport, nowMs, cause, causedBy, causedOn);
 }

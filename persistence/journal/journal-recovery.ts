@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
 import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
-import { SEQUENCES_AN_EPOCH } from "../../actors/messaging/send-options.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
 import { createTopology, sizeInWords, topologySize } from "../../coordination/topology.ts";
@@ -31,6 +30,7 @@ import {
 } from "../../mailbox/journal-entry.ts";
 import { broughtNameAt } from "../../mailbox/origin-id.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
+import { SEQUENCES_AN_EPOCH } from "../../thread/context.ts";
 import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
