@@ -28,6 +28,9 @@ import type { SupervisionTree } from "./supervision-tree.ts";
  * heartbeats, so there are few: with a 5 s period, one every 250 ms.
  */
 const PARTS = 20;
+/** Agents without a `probe` only have their rows refreshed, so fewer slices do, of up to this many agents. */
+const LEAST_PARTS = 5;
+const AGENTS_PER_PART = 3_000;
 
 /** While the mode suspends background work, agents are probed once in this many rounds: every 30 s by default. */
 const SPARSE_ROUNDS = 6;
@@ -64,6 +67,7 @@ export class Heartbeats implements Probes, TimerTarget {
   #startMs = 0;
   /** Cluster heartbeats since the start. */
   #beaten = 0;
+  #hasProbes = false;
   readonly #unanswered: ProbeRetries;
 
   constructor({
@@ -123,8 +127,10 @@ export class Heartbeats implements Probes, TimerTarget {
 
   #schedule(): void {
     if (this.#clusters === 0) return;
-    const { plan, wheel, nowMs } = this.#thread;
-    const part = plan.heartbeatMs / Math.min(PARTS, this.#clusters);
+    const { plan, view, wheel, nowMs } = this.#thread;
+    const agents = this.#clusters * view.topology.agentsPerCluster;
+    const parts = this.#hasProbes ? PARTS : Math.max(LEAST_PARTS, agents / AGENTS_PER_PART);
+    const part = plan.heartbeatMs / Math.min(parts, PARTS, this.#clusters);
     wheel.schedule(nowMs + part, this, 0);
   }
 
@@ -173,6 +179,7 @@ export class Heartbeats implements Probes, TimerTarget {
   #ask(cell: AgentCell): void {
     const { view, ports } = this.#thread;
     if (cell.behavior.probe === undefined || view.registry.state[cell.self] !== ACTIVE) return;
+    this.#hasProbes = true;
     const sentMs = ports.clock.nowMs();
     try {
       const probe = cell.behavior.probe(cell.state, cell.context);

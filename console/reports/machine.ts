@@ -12,10 +12,11 @@ import {
 } from "node:fs";
 import { createRequire } from "node:module";
 import { createServer } from "node:net";
-import { availableParallelism, freemem, totalmem } from "node:os";
+import { availableParallelism, freemem } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { systemClock } from "../../platform/clock.ts";
+import { memoryLimitBytes } from "../../platform/heap.ts";
 import type { FrontEnd } from "../command/front-end.ts";
 import { socketPath } from "../command/socket-path.ts";
 import { errorMessageOf } from "../terminal/exit.ts";
@@ -65,7 +66,7 @@ export async function inspectMachine(
 ): Promise<Machine> {
   return {
     cores: availableParallelism(),
-    memoryBytes: memoryBytes(),
+    memoryBytes: memoryLimitBytes(),
     freeBytes: freemem(),
     node: process.versions.node,
     openFiles: await openFiles(),
@@ -78,15 +79,6 @@ export async function inspectMachine(
     port: { number: port, trouble: await portError(port) },
     socket: socketOf(data, frontEnd.env),
   };
-}
-
-/** Uses the container's limit if there is one. Without a limit, Node reports 0 or more than the total. */
-function memoryBytes(): number {
-  const allowed = (
-    process as { constrainedMemory?: () => number | undefined }
-  ).constrainedMemory?.();
-  const all = totalmem();
-  return allowed !== undefined && allowed > 0 && allowed < all ? allowed : all;
 }
 
 async function openFiles(): Promise<number | undefined> {

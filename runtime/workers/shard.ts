@@ -9,10 +9,12 @@ import {
   CONTROL_COMMAND,
   CONTROL_STATE,
   CONTROL_THREAD_ID,
+  CONTROL_TURNS,
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
+import { shrinkHeap } from "../../platform/heap.ts";
 import { createLog, type LogOptions } from "../../platform/log.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { catchStrayErrors, crashThread } from "../../platform/stray-errors.ts";
@@ -39,6 +41,8 @@ const LAST_CYCLES = 10_000;
 
 /** A successor delays its warm-up this long, ms: by then it has cleared its backlog and repeated crashes are over. */
 const SETTLED_MS = 3_000;
+/** A thread without a turn for this long after its warm-up counts as idle, ms. */
+const IDLE_MS = 1_000;
 
 /** What the pool passes to a shard. */
 export interface ShardTask {
@@ -105,8 +109,9 @@ export default async function runShard(task: ShardTask | SpareTask): Promise<Sha
 }
 
 function practise(plan: MeshPlan): void {
-  const done = (): void => {
+  const done = async (): Promise<void> => {
     isPractised = !isNeeded;
+    if (!isNeeded) await shrinkHeap();
   };
   // A failed warm-up is retried when the thread gets its shard, and is logged then.
   warmUp(plan, () => isNeeded, true).then(done, () => {});
@@ -183,7 +188,9 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   if (task.practises && !isPractised) {
     const isOver = (): boolean => dispatcher.sectorCoordinator.size > 0 || isStopped();
     const begin = (): void => {
-      warmUp(plan, isOver).catch((error) => log.warn({ error }, "JIT warm-up failed"));
+      warmUp(plan, isOver)
+        .then(() => shrinkHeapIfIdle(dispatcher, isOver))
+        .catch((error) => log.warn({ error }, "JIT warm-up failed"));
     };
     setTimeout(begin, task.first ? 0 : SETTLED_MS);
   }
@@ -200,6 +207,13 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   Atomics.store(control, CONTROL_STATE, ThreadState.STOPPED);
   task.lifeline.close();
   return { epoch };
+}
+
+/** Frees what the start and the warm-up have left, unless the pause could delay an agent. */
+async function shrinkHeapIfIdle({ view }: Dispatcher, isOver: () => boolean): Promise<void> {
+  const turns = view.control[CONTROL_TURNS];
+  await new Promise((resolve) => setTimeout(resolve, IDLE_MS).unref());
+  if (view.control[CONTROL_TURNS] === turns && !isOver()) await shrinkHeap();
 }
 
 /** Executes a version command from main. It runs between two cycles, when the thread yields to the event loop. */
