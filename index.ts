@@ -27,6 +27,7 @@ export {
   MeshError,
   MeshStoppedError,
   PayloadTooLargeError,
+  SpawnLimitError,
   UndeliverableError,
   UnknownActorError,
 } from "./api/actor/errors.ts";

@@ -155,10 +155,9 @@ export class ActorLifecycle implements LifecycleHooks {
    * agents from the checkpoints.
    */
   async boot(behaviors: readonly Behavior[], range: Range): Promise<void> {
-    const { view, plan } = this.#thread;
+    const { view } = this.#thread;
     this.#behaviors = [...behaviors];
-    if (plan.threads > 1 && view.thread > 0) this.#childSlots.survey();
-    this.#cells.open(range, this.#childSlots);
+    this.#cells.open(range, { from: view.topology.spawnBase, to: view.topology.rows });
     const pending: Promise<void>[] = [];
     for (let agent = range.from; agent < range.to; agent++) {
       // The agent runs on another node.
@@ -207,6 +206,7 @@ export class ActorLifecycle implements LifecycleHooks {
     registry.state[child] = STOPPED;
     registry.flags[child] |= FLAG_LOST;
     this.#checkpoints.forget(child);
+    this.#childSlots.release(child);
   }
 
   /**
@@ -549,6 +549,13 @@ export class ActorLifecycle implements LifecycleHooks {
   /** Ends the current incarnation: its turn, timers, children and signal. The mailbox stays. */
   end(cell: AgentCell, reason: Ending): void {
     if (!cell.alive) return;
+    const controller = this.#interrupt(cell, reason);
+    if (this.#cells.hasChildren(cell.self)) this.#stopDescendants(cell);
+    this.#dispose(cell, reason, controller);
+  }
+
+  /** The part of {@link end} before the children stop. Returns the controller of the turn's signal, if it has one. */
+  #interrupt(cell: AgentCell, reason: Ending): AbortController | undefined {
     const { turns } = this.#hooks;
     const { extras } = cell;
     // Read it first: ending the turn clears it.
@@ -560,14 +567,48 @@ export class ActorLifecycle implements LifecycleHooks {
     cell.alive = false;
     cell.busy = false;
     this.#thread.view.registry.currentSinceMs[cell.self] = 0;
-    for (const child of this.#cells.childrenOf(cell.self)) this.stopIndex(child, "stopped");
-    if (extras !== undefined) {
+    return controller;
+  }
+
+  /** {@link stop} for each child, the youngest first. Not recursive: a chain of children can be deeper than the stack. */
+  #stopDescendants(root: AgentCell): void {
+    const steps: (AgentCell | (() => void))[] = [];
+    const addChildren = ({ self }: AgentCell): void => {
+      for (const child of this.#cells.childrenOf(self).toReversed())
+        steps.push(this.#cells.cellOf(child) as AgentCell);
+    };
+    addChildren(root);
+    for (let step = steps.pop(); step !== undefined; step = steps.pop()) {
+      if (typeof step === "function") step();
+      else if (!step.alive || !this.#cells.hasChildren(step.self)) this.stop(step, "stopped");
+      else {
+        const cell = step;
+        this.#beginStop(cell);
+        if (!cell.alive) continue;
+        const controller = this.#interrupt(cell, "stopped");
+        steps.push(() => {
+          this.#dispose(cell, "stopped", controller);
+          this.#finishStop(cell, "stopped");
+        });
+        addChildren(cell);
+      }
+    }
+  }
+
+  /** The part of {@link end} after the children have stopped. */
+  #dispose(cell: AgentCell, reason: Ending, controller: AbortController | undefined): void {
+    const { extras } = cell;
+    // Only when something waits for it: an error's stack trace costs more than all the rest of a stop.
+    if (controller !== undefined || extras?.timers?.isSleeping === true) {
       const error = new MeshError(
         "MESH_INCARNATION_ENDED",
         `this incarnation of ${cell.address} was ${reason}`,
       );
       controller?.abort(error);
-      extras.timers?.end(error);
+      extras?.timers?.rejectSleeps(error);
+    }
+    if (extras !== undefined) {
+      extras.timers?.cancelAll();
       this.#stashes.empty(cell);
     }
     if (cell.behavior.cleanup === undefined) return;
@@ -583,11 +624,23 @@ export class ActorLifecycle implements LifecycleHooks {
     // An agent that waits for a restart (offline) or a restore has no incarnation, but has a mailbox and watchers.
     const isOffline = this.#thread.view.registry.state[cell.self] === OFFLINE;
     if (!cell.alive && !isOffline && !this.#isUnrestored(cell.self)) return;
+    this.#beginStop(cell);
+    this.end(cell, reason);
+    this.#finishStop(cell, reason);
+  }
+
+  #beginStop(cell: AgentCell): void {
     if (cell.alive) this.#stopHooks.bid(cell);
     if (this.#stopping) this.#hooks.turns.cutOff(cell, true);
-    this.end(cell, reason);
+  }
+
+  #finishStop(cell: AgentCell, reason: EndReason): void {
+    // A hook may have stopped the child meanwhile, and its row must be released only once.
+    if (cell.parent >= 0 && this.#cells.cellOf(cell.self) !== cell) return;
     this.#close(cell, STOPPED, this.stoppedCode, reason);
-    if (cell.parent >= 0) this.#cells.removeChild(cell.parent, cell.self);
+    if (cell.parent < 0) return;
+    this.#cells.removeChild(cell.parent, cell.self);
+    this.#childSlots.release(cell.self);
   }
 
   /** Quarantines an agent until an operator releases it; its messages become dead letters. */
@@ -645,7 +698,7 @@ export class ActorLifecycle implements LifecycleHooks {
     const { view } = this.#thread;
     const index = this.#childSlots.take();
     this.#cells.addChild(parent.self, index);
-    parent.recordEffects()?.children.push(index);
+    parent.recordEffects()?.children.add(index);
     seedProfile(view.registry, index, view.registry.class[parent.self]);
     this.#start(index, behavior, parent.self, parent.turn);
     return refOf(view.topology, view.registry, index);

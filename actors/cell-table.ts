@@ -8,17 +8,19 @@ export interface Range {
 }
 
 const NONE: Range = { from: 0, to: 0 };
+const PAGE_BITS = 8;
+const PAGE_ROWS = 1 << PAGE_BITS;
 
 /** The cells of a thread's agents, and which of them spawned which. */
 export class CellTable {
   readonly #cells: (AgentCell | undefined)[] = [];
-  /** Indexed by position in the spawn range. */
-  readonly #spawned: (AgentCell | undefined)[] = [];
+  /** Pages of the spawn range, created on first use. */
+  readonly #spawned: ((AgentCell | undefined)[] | undefined)[] = [];
   #range: Range = NONE;
   #spawnFrom = 0;
   #children = new ChildIndex(0, 0);
 
-  /** Sets the rows of this thread's topology agents and of its spawned children. */
+  /** Sets the rows of this thread's topology agents, and the spawn range. */
   open(range: Range, spawned: Range): void {
     this.#range = range;
     this.#spawnFrom = spawned.from;
@@ -32,15 +34,24 @@ export class CellTable {
 
   /** The live or last incarnation; undefined before the first. */
   cellOf(agent: number): AgentCell | undefined {
-    return agent < this.#range.to
-      ? this.#cells[agent - this.#range.from]
-      : this.#spawned[agent - this.#spawnFrom];
+    return agent < this.#range.to ? this.#cells[agent - this.#range.from] : this.#childCell(agent);
+  }
+
+  #childCell(row: number): AgentCell | undefined {
+    const slot = row - this.#spawnFrom;
+    return slot < 0 ? undefined : this.#spawned[slot >> PAGE_BITS]?.[slot & (PAGE_ROWS - 1)];
   }
 
   /** Replaces an agent's cell; undefined removes it. */
   set(agent: number, cell: AgentCell | undefined): void {
-    if (agent < this.#range.to) this.#cells[agent - this.#range.from] = cell;
-    else this.#spawned[agent - this.#spawnFrom] = cell;
+    if (agent < this.#range.to) {
+      this.#cells[agent - this.#range.from] = cell;
+      return;
+    }
+    const slot = agent - this.#spawnFrom;
+    const page = this.#spawned[slot >> PAGE_BITS] ?? new Array(PAGE_ROWS).fill(undefined);
+    this.#spawned[slot >> PAGE_BITS] = page;
+    page[slot & (PAGE_ROWS - 1)] = cell;
   }
 
   /** The topology agents that have a live incarnation. */
@@ -50,7 +61,8 @@ export class CellTable {
 
   /** All cells from the last row to the first, so spawned children come first. The table may change meanwhile. */
   *reversed(): Iterable<AgentCell> {
-    for (const cells of [this.#spawned, this.#cells]) {
+    for (const cells of [...this.#spawned.toReversed(), this.#cells]) {
+      if (cells === undefined) continue;
       for (let i = cells.length - 1; i >= 0; i--) {
         const cell = cells[i];
         if (cell !== undefined) yield cell;
@@ -63,6 +75,10 @@ export class CellTable {
     return this.#children.youngestFirst(agent);
   }
 
+  hasChildren(agent: number): boolean {
+    return this.#children.has(agent);
+  }
+
   addChild(parent: number, child: number): void {
     this.#children.add(parent, child);
   }
@@ -70,6 +86,6 @@ export class CellTable {
   /** Removes a stopped child and its cell. */
   removeChild(parent: number, child: number): void {
     this.#children.remove(parent, child);
-    this.#spawned[child - this.#spawnFrom] = undefined;
+    this.set(child, undefined);
   }
 }

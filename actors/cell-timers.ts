@@ -132,11 +132,19 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     for (const key of this.#entries?.keys() ?? []) if (key <= last) this.#cancel(key);
   }
 
-  /** Cancels all timers, and rejects pending sleeps with `error`. */
-  end(error: Error): void {
+  /** Cancels all timers, but no sleep. */
+  cancelAll(): void {
     const { thread } = this.#cell.host;
     for (const entry of this.#entries?.values() ?? []) thread.wheel.cancel(entry.id);
     this.#entries = undefined;
+  }
+
+  get isSleeping(): boolean {
+    return this.#firstSleep !== undefined;
+  }
+
+  rejectSleeps(error: Error): void {
+    const { thread } = this.#cell.host;
     let sleep = this.#firstSleep;
     this.#firstSleep = undefined;
     for (; sleep !== undefined; sleep = sleep.next) sleep.end(error, thread);

@@ -54,7 +54,7 @@ export interface TurnEffects {
   readonly behavior: Behavior;
   readonly lastTimer: number;
   /** Spawned by the turn. */
-  readonly children: number[];
+  readonly children: Set<number>;
 }
 
 /** What a cell asks of its thread. One object serves all cells, so that a cell needs only one field for it. */
@@ -157,10 +157,7 @@ export class AgentCell implements ActorContext {
 
   /** The agent whose keys identify it: itself, or for a spawned child its topmost ancestor. */
   get identity(): number {
-    let identity = this.self;
-    for (let { parent } = this; parent >= 0; parent = this.host.cellOf(parent)?.parent ?? -1)
-      identity = parent;
-    return identity;
+    return this.parent < 0 ? this.self : this.host.thread.view.routes.homeOf(this.self);
   }
 
   get impedanceClass(): ImpedanceClass {
@@ -306,7 +303,7 @@ export class AgentCell implements ActorContext {
   recordEffects(): TurnEffects | undefined {
     if (this.slot === 0 || this.behavior.snapshot === undefined) return undefined;
     const { more, behavior } = this;
-    more.effects ??= { behavior, lastTimer: more.timers?.last ?? 0, children: [] };
+    more.effects ??= { behavior, lastTimer: more.timers?.last ?? 0, children: new Set() };
     return more.effects;
   }
 

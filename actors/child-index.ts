@@ -37,6 +37,10 @@ export class ChildIndex {
     else this.#youngest.delete(parent);
   }
 
+  has(parent: number): boolean {
+    return this.#youngest.has(parent);
+  }
+
   /** The children of a parent, the youngest first: the order in which they are stopped. */
   youngestFirst(parent: number): number[] {
     const children: number[] = [];

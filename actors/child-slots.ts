@@ -1,90 +1,101 @@
-import { MeshError } from "../api/actor/errors.ts";
+import { SpawnLimitError } from "../api/actor/errors.ts";
 import { NOT_STARTED, STOPPED } from "../coordination/agent-state.ts";
-import { ChildTags } from "../coordination/child-ref.ts";
-import { FLAG_LOST } from "../coordination/registry.ts";
+import { firstTag, nextTag } from "../coordination/child-ref.ts";
+import { FLAG_LOST, useRows } from "../coordination/registry.ts";
 import { seededRandom } from "../platform/clock.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import type { Outbox } from "./messaging/outbox.ts";
 
-/** A thread's registry rows for spawned children. Empty until {@link survey} is called. */
+/** Rows that are free before one is reused, so that an address keeps naming an ended child for a while. */
+const FREE_BEFORE_REUSE = 1_024;
+
+/**
+ * Allocates a thread's registry rows for spawned children. Freed rows are reused before many new ones are, so memory
+ * grows with the most children alive at once, not with `spawnCapacity`. The rows are those that the placement gives
+ * this thread. They are not contiguous, and a cut's children stay with their parents on any number of threads.
+ */
 export class ChildSlots {
   readonly #view: ThreadView;
   readonly #thread: ThreadContext;
   readonly #outbox: Outbox;
-  #tags: ChildTags | undefined;
-  #from = 0;
-  #to = 0;
-  #count = 0;
-  #next = 0;
+  readonly #free = new RowQueue();
+  /** Rows of children that died with a worker. They are reused last, so that a watcher still learns how they ended. */
+  readonly #lost = new RowQueue();
+  /** Rows from here on have not been looked at by this worker. */
+  #unseen: number;
+  #firstTag = 0;
+  #limit: number | undefined;
 
   constructor(thread: ThreadContext, outbox: Outbox) {
     this.#thread = thread;
     this.#outbox = outbox;
     this.#view = thread.view;
+    this.#unseen = thread.view.topology.spawnBase;
   }
 
-  /** The first of this thread's rows. */
-  get from(): number {
-    return this.#from;
-  }
-
-  /** The exclusive end of the range that contains them, which may include rows of other threads. */
-  get to(): number {
-    return this.#to;
-  }
-
-  /** Finds the rows. They need not be contiguous: a cut's children stay with their parents on any number of threads. */
-  survey(): void {
-    const { topology, placement, thread } = this.#view;
-    this.#from = topology.rows;
-    this.#to = topology.rows;
-    for (let index = topology.spawnBase; index < topology.rows; index++) {
-      if (placement[index] !== thread) continue;
-      this.#from = Math.min(this.#from, index);
-      this.#to = index + 1;
-      this.#count++;
-    }
-    this.#next = this.#from;
-  }
-
-  /** Takes a free row and gives it a new tag. MeshError MESH_SPAWN_LIMIT if there is none. */
+  /** Takes a free row and gives it a new tag. Throws SpawnLimitError if there is none. */
   take(): number {
-    // Rows of lost children are reused last, so that a watcher still learns that they were lost.
-    for (const sparesLost of [true, false]) {
-      for (let tried = this.#from; tried < this.#to; tried++) {
-        const index = this.#next;
-        this.#next = index + 1 === this.#to ? this.#from : index + 1;
-        if (this.#isFree(index, sparesLost)) return this.#tag(index);
-      }
-      // Only such rows are left. Clear all their flags, or every later spawn would scan the whole range first.
-      if (sparesLost) this.#forgetLost();
-    }
-    throw new MeshError(
-      "MESH_SPAWN_LIMIT",
-      `this worker's ${this.#count} slots for spawned children are all in use (topology.spawnCapacity)`,
-    );
+    const row = this.#free.length >= FREE_BEFORE_REUSE ? this.#free.shift() : this.#findRow();
+    const { bornAfter, childTag } = this.#view.registry;
+    bornAfter[row] = this.#outbox.nextSequence();
+    childTag[row] = childTag[row] === 0 ? this.#tagOfNewRow() : nextTag(childTag[row]);
+    return row;
   }
 
-  #tag(index: number): number {
-    const { plan, ports } = this.#thread;
-    const { topology, registry } = this.#view;
-    this.#tags ??= new ChildTags(topology, ports.clock.nowMs(), seededRandom(plan.seed).next());
-    registry.bornAfter[index] = this.#outbox.nextSequence();
-    registry.childTag[index] = this.#tags.take();
-    return index;
+  /** Returns the row of a child that has stopped. */
+  release(row: number): void {
+    if (row >= this.#unseen) return;
+    const isLost = (this.#view.registry.flags[row] & FLAG_LOST) !== 0;
+    (isLost ? this.#lost : this.#free).push(row);
   }
 
-  #isFree(index: number, sparesLost: boolean): boolean {
+  #findRow(): number {
     const { registry, placement, thread } = this.#view;
-    const { state, flags } = registry;
-    if (placement[index] !== thread) return false;
-    if (state[index] === NOT_STARTED) return true;
-    return state[index] === STOPPED && !(sparesLost && (flags[index] & FLAG_LOST) !== 0);
+    while (this.#unseen < placement.length) {
+      const row = this.#unseen++;
+      if (placement[row] !== thread) continue;
+      const state = registry.state[row];
+      if (state === NOT_STARTED) {
+        useRows(registry, row + 1);
+        return row;
+      }
+      if (state !== STOPPED) continue;
+      if ((registry.flags[row] & FLAG_LOST) === 0) return row;
+      this.#lost.push(row);
+    }
+    if (this.#free.length > 0) return this.#free.shift();
+    if (this.#lost.length > 0) return this.#lost.shift();
+    const owners = placement.subarray(this.#view.topology.spawnBase);
+    this.#limit ??= owners.filter((owner) => owner === thread).length;
+    throw new SpawnLimitError(this.#limit);
   }
 
-  #forgetLost(): void {
-    const { flags } = this.#view.registry;
-    for (let index = this.#from; index < this.#to; index++) flags[index] &= ~FLAG_LOST;
+  #tagOfNewRow(): number {
+    const { plan, ports } = this.#thread;
+    this.#firstTag ||= firstTag(ports.clock.nowMs(), seededRandom(plan.seed).next());
+    return this.#firstTag;
+  }
+}
+
+/** A first-in, first-out queue of rows. */
+class RowQueue {
+  #arriving: number[] = [];
+  /** The oldest last. */
+  #leaving: number[] = [];
+
+  get length(): number {
+    return this.#arriving.length + this.#leaving.length;
+  }
+
+  push(row: number): void {
+    this.#arriving.push(row);
+  }
+
+  /** The queue must not be empty. */
+  shift(): number {
+    if (this.#leaving.length === 0)
+      [this.#leaving, this.#arriving] = [this.#arriving.reverse(), this.#leaving];
+    return this.#leaving.pop() as number;
   }
 }

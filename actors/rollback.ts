@@ -68,7 +68,7 @@ export class Rollback {
       cell.behavior = effects.behavior;
       more.timers?.endAfter(effects.lastTimer);
       for (const child of this.#cells.childrenOf(cell.self))
-        if (effects.children.includes(child)) this.#lifecycle.stopIndex(child, "stopped");
+        if (effects.children.has(child)) this.#lifecycle.stopIndex(child, "stopped");
     }
     more.stopping = false;
     // A pending reload must convert the state that is rolled back to, not the one that is dropped.

@@ -2,6 +2,7 @@ import { thrownMessage } from "../api/actor/error-details.ts";
 import { isRefusal, type RefusalError, reasonOf, refuse } from "../api/actor/refusal.ts";
 import { asResult, type Result, ready } from "../api/actor/result.ts";
 import type { Signal } from "../api/actor/signal.ts";
+import { type MeshError, SpawnLimitError } from "../api/actor/errors.ts";
 import { UnsupportedValueError } from "../api/actor/unsupported-value.ts";
 import { observeOutcome } from "../coordination/profile.ts";
 import type { Registry } from "../coordination/registry.ts";
@@ -653,7 +654,8 @@ export class TurnRunner implements TurnHooks {
     const { view } = this.#thread;
     const { supervisor } = this.#hooks;
     const slot = cell.slot;
-    const error = thrown instanceof UnsupportedValueError ? this.#asRefusal(cell, thrown) : thrown;
+    const isNoFault = thrown instanceof UnsupportedValueError || thrown instanceof SpawnLimitError;
+    const error = isNoFault ? this.#asRefusal(cell, thrown) : thrown;
     if (isRefusal(error)) {
       const end = (): void => this.#refuse(cell, error);
       if (cell.behavior.snapshot === undefined) end();
@@ -684,8 +686,8 @@ export class TurnRunner implements TurnHooks {
     control[CONTROL_CURRENT] = 0;
   }
 
-  /** An answer or a sent message that cannot be copied: a restart would fix nothing. */
-  #asRefusal(cell: AgentCell, { code, message }: UnsupportedValueError): RefusalError {
+  /** An answer or a sent message that cannot be copied, or one child too many: a restart would fix nothing. */
+  #asRefusal(cell: AgentCell, { code, message }: MeshError): RefusalError {
     // Logged, because the sender of a tell gets no error.
     this.#thread.ports.log.warn({ actor: cell.address, code }, message);
     return refuse(code, message);

@@ -1,6 +1,6 @@
 /** An index from capability to rows, so that finding agents with a rare capability does not scan every row. */
 import { hasCapability, MAX_CAPABILITIES } from "./capability.ts";
-import type { Registry } from "./registry.ts";
+import { type Registry, rowsInUse } from "./registry.ts";
 import type { Topology } from "./topology.ts";
 
 /** An index over the capability columns. Includes agents and spawned children, but not leads or coordinators. */
@@ -35,7 +35,8 @@ export class CapableAgents {
   }
 
   #find(bit: number): Int32Array {
-    const { agents, spawnBase, rows } = this.#topology;
+    const { agents, spawnBase } = this.#topology;
+    const rows = rowsInUse(this.#registry);
     const found: number[] = [];
     for (let row = 0; row < rows; row++) {
       if (row === agents) row = spawnBase;
@@ -46,7 +47,8 @@ export class CapableAgents {
 
   /** FNV-1a of the capability words, so it changes when a capability moves between agents too. */
   #sum(): number {
-    const { capabilitiesLow, capabilitiesHigh, rows } = this.#registry;
+    const { capabilitiesLow, capabilitiesHigh } = this.#registry;
+    const rows = rowsInUse(this.#registry);
     let sum = 0x811c9dc5;
     for (let row = 0; row < rows; row++) {
       sum = Math.imul(sum ^ capabilitiesLow[row], 0x01000193);

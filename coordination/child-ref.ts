@@ -1,52 +1,40 @@
 /**
- * Refs of spawned children. A child's row is reused after it ends, so its ref also carries a tag that no other child
- * of that row has. The ref is still one number:
+ * Refs of spawned children. A child's row is reused after it ends, so its ref also carries a tag that the row's other
+ * children do not have. The ref is still one number, and does not depend on the mesh's `spawnCapacity`:
  *
- *     ref = 2³² + tag × spawnCapacity + (row − spawnBase)
+ *     ref = 2³² + tag × 2²⁵ + (row − spawnBase)
  *
  * Tag 0 is the bare row: the ref of every other actor, and of a child stored by 0.1.0.
  */
 import type { Registry } from "./registry.ts";
-import type { Topology } from "./topology.ts";
+import { MAX_SPAWN_CAPACITY, type Topology } from "./topology.ts";
 
 /** Refs with a tag start here, above every row. */
 const TAGGED = 2 ** 32;
+const SLOTS = MAX_SPAWN_CAPACITY;
 /** No child is given this tag, so a ref with it reaches none. */
 const ENDED_TAG = 1;
 const FIRST_TAG = 2;
+/** The end of the tags that fit into a safe integer: about 2²⁸ for each row. */
+const TAGS_END = (2 ** 53 - TAGGED) / SLOTS;
 
-/** Tags that fit into a safe integer: 2⁴¹ with the default capacity, 2³³ with the largest. */
-function tagCount({ spawnCapacity }: Topology): number {
-  return Math.min(2 ** 44, Math.floor((Number.MAX_SAFE_INTEGER - TAGGED) / spawnCapacity));
+/**
+ * The tag for the first child of a row, given by the clock (ms) and by `random` (0 to 1). It differs between processes,
+ * so that a stored ref does not reach a child of a later one.
+ */
+export function firstTag(nowMs: number, random: number): number {
+  const count = TAGS_END - FIRST_TAG;
+  return FIRST_TAG + ((Math.floor(nowMs * 1000) + Math.floor(random * count)) % count);
 }
 
-/** Allocates the tags of one thread. */
-export class ChildTags {
-  readonly #count: number;
-  #next: number;
-
-  /**
-   * Counts up from a point given by the clock (ms) and by `random` (0 to 1). Spawns are slower than the clock's
-   * microseconds, so a thread's successor starts beyond its tags; other processes start somewhere else.
-   */
-  constructor(topology: Topology, nowMs: number, random: number) {
-    this.#count = tagCount(topology) - FIRST_TAG;
-    this.#next = (Math.floor(nowMs * 1000) + Math.floor(random * this.#count)) % this.#count;
-  }
-
-  take(): number {
-    this.#next = (this.#next + 1) % this.#count;
-    return FIRST_TAG + this.#next;
-  }
+/** The tag for the child that follows the one with `tag` in a row. */
+export function nextTag(tag: number): number {
+  return tag + 1 < TAGS_END ? tag + 1 : FIRST_TAG;
 }
 
 /** The ref of the child with `tag` in a row of the spawn range. */
-export function refWithTag(
-  { spawnBase, spawnCapacity }: Topology,
-  row: number,
-  tag: number,
-): number {
-  return tag === 0 ? row : TAGGED + tag * spawnCapacity + (row - spawnBase);
+export function refWithTag({ spawnBase }: Topology, row: number, tag: number): number {
+  return tag === 0 ? row : TAGGED + tag * SLOTS + (row - spawnBase);
 }
 
 /** The ref of the actor that is in a row now, or was last. */
@@ -71,13 +59,14 @@ export function senderRefOf(
 /** The row of a ref. An untagged or invalid number is returned unchanged. */
 export function rowOfRef({ spawnBase, spawnCapacity }: Topology, ref: number): number {
   if (ref < TAGGED || !Number.isSafeInteger(ref) || spawnCapacity === 0) return ref;
-  return spawnBase + ((ref - TAGGED) % spawnCapacity);
+  const slot = ref & (SLOTS - 1);
+  // A ref that a larger mesh stored is that of a child that has ended: any row with another tag will do.
+  return spawnBase + (slot < spawnCapacity ? slot : slot % spawnCapacity);
 }
 
 /** The tag of a ref; undefined for an address, which names whichever child is in the row. */
 export function tagOf({ spawnCapacity }: Topology, target: number | string): number | undefined {
   if (typeof target !== "number") return undefined;
   if (target < TAGGED) return 0;
-  const offset = target - TAGGED;
-  return (offset - (offset % spawnCapacity)) / spawnCapacity;
+  return (target & (SLOTS - 1)) < spawnCapacity ? Math.floor((target - TAGGED) / SLOTS) : ENDED_TAG;
 }

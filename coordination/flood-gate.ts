@@ -44,6 +44,8 @@ export class FloodGate {
   readonly #senders: Int32Array;
   readonly #clusters: Int32Array;
   readonly #agentsPerCluster: number;
+  /** The end of the senders counted in this slice. Clearing the others would touch memory that is never used. */
+  #sendersEnd = 0;
   #pressed = false;
   #count = 0;
   #usual: number;
@@ -103,6 +105,7 @@ export class FloodGate {
     );
     if (this.#count > bucket) return false;
     const most = Math.floor(bucket * share);
+    this.#sendersEnd = Math.max(this.#sendersEnd, sender + 1);
     // External senders cannot be told apart, so they have no per-sender limit.
     if (sender >= 0 && ++this.#senders[sender] > most) {
       if (this.#senders[sender] === most + 1) this.onCutOff(sender);
@@ -120,7 +123,8 @@ export class FloodGate {
       this.#usual += (mean - this.#usual) * learned;
       this.#usual = Math.max(this.#settings.leastUsual, this.#usual);
     } else if (this.#pressed) {
-      this.#senders.fill(0);
+      this.#senders.fill(0, 0, this.#sendersEnd);
+      this.#sendersEnd = 0;
       this.#clusters.fill(0);
     }
     this.#count = 0;

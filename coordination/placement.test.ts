@@ -39,6 +39,18 @@ describe("placement", () => {
     expect(ranges[2].to).toBe(topology.rows);
   });
 
+  test.each([1, 3, 7, 64])(
+    "%i shards get equal shares of a large spawn range, each starting early",
+    (shards) => {
+      const topology = createTopology({ spawnCapacity: shards * 100_000 });
+      const threadOf = placeIndices(topology, shards).subarray(topology.spawnBase);
+      const counts = new Array(shards + 1).fill(0);
+      for (const thread of threadOf) counts[thread]++;
+      expect(counts).toEqual([0, ...new Array(shards).fill(100_000)]);
+      expect(threadOf.indexOf(shards)).toBeLessThan(Math.max(4_096, shards * 256));
+    },
+  );
+
   test("everyone below the orchestrator is on the thread of its parent", () => {
     const topology = createTopology({ sectors: 7, clustersPerSector: 2, agentsPerCluster: 3 });
     const threadOf = placeIndices(topology, 3);

@@ -4,7 +4,10 @@
  * and shards are 1 to N.
  */
 import { wholeNumber } from "./check.ts";
-import type { Topology } from "./topology.ts";
+import { BASE_SPAWN_CAPACITY, type Topology } from "./topology.ts";
+
+/** The smallest block of spawn rows that a shard gets while enough rows are left. */
+const LEAST_SPAWN_BLOCK = 256;
 
 /** A range of indices; `to` is exclusive. */
 export interface IndexRange {
@@ -42,16 +45,27 @@ export function sectorsOfShard(sectors: number, shards: number, shard: number): 
 }
 
 /**
- * The indices that a shard assigns to its agents' spawned children. Each shard has a fixed, equal part of the spawn
- * range, so the index alone determines the thread.
+ * The indices that a shard assigns to its agents' spawned children; the index alone determines the thread. The spawn
+ * range is dealt out evenly in rounds of at least 4,096 rows, so that the rows in use stay near its start however large
+ * it is. The range is empty for a `round` after the last.
  */
-export function spawnRangeOfShard(topology: Topology, shards: number, shard: number): IndexRange {
+export function spawnRangeOfShard(
+  topology: Topology,
+  shards: number,
+  shard: number,
+  round: number = 0,
+): IndexRange {
   wholeNumber("shard", shard, 1, shards);
-  const each = topology.spawnCapacity / shards;
+  const first = Math.min(topology.rows, topology.spawnBase + round * rowsPerRound(shards));
+  const dealt = Math.min(rowsPerRound(shards), topology.rows - first);
   return {
-    from: topology.spawnBase + Math.ceil((shard - 1) * each),
-    to: topology.spawnBase + Math.ceil(shard * each),
+    from: first + Math.ceil(((shard - 1) * dealt) / shards),
+    to: first + Math.ceil((shard * dealt) / shards),
   };
+}
+
+function rowsPerRound(shards: number): number {
+  return shards * Math.max(LEAST_SPAWN_BLOCK, Math.ceil(BASE_SPAWN_CAPACITY / shards));
 }
 
 /**
@@ -73,9 +87,11 @@ export function placeIndices(
     threadOf.fill(shard, firstLead, firstLead + clustersPerSector);
     threadOf[coordinatorBase + sector] = shard;
   }
-  for (let shard = 1; shard <= shards; shard++) {
-    const spawned = spawnRangeOfShard(topology, shards, shard);
-    threadOf.fill(shard, spawned.from, spawned.to);
+  for (let round = 0; round * rowsPerRound(shards) < topology.spawnCapacity; round++) {
+    for (let shard = 1; shard <= shards; shard++) {
+      const spawned = spawnRangeOfShard(topology, shards, shard, round);
+      threadOf.fill(shard, spawned.from, spawned.to);
+    }
   }
   for (const { child, parent } of children) threadOf[child] = threadOf[parent];
   return threadOf;

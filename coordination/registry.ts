@@ -5,12 +5,14 @@
  */
 import { type Column, type ColumnViews, columnViews, tableBytes } from "./columns.ts";
 
-type Columns = Omit<Registry, "rows">;
+type Columns = Omit<Registry, "rows" | "unused">;
 
 /** The columns of the registry as seen by one thread. Index them by actor index. */
 export interface Registry {
   /** Number of rows. */
   readonly rows: number;
+  /** One word, not a column: how many rows at the end have never been used. See {@link rowsInUse}. */
+  readonly unused: Int32Array;
   /** Last heartbeat, ms of the mesh clock; 0 before the first. */
   readonly lastHeartbeatMs: Float64Array;
   /** When the message now being handled began, ms of the mesh clock; 0 when idle. */
@@ -134,7 +136,22 @@ export const REGISTRY_LAYOUT: readonly Column<keyof Columns>[] = [
 
 /** Bytes of a registry of `rows` rows (topology.rows). */
 export function registryBytes(rows: number): number {
-  return tableBytes(REGISTRY_LAYOUT, rows);
+  return tableBytes(REGISTRY_LAYOUT, rows) + Int32Array.BYTES_PER_ELEMENT;
+}
+
+/**
+ * The end of the rows that hold or have held an actor. Loops stop here: most of the spawn range is never used, and its
+ * memory is not paid for until it is written.
+ */
+export function rowsInUse({ rows, unused }: Registry): number {
+  return rows - Atomics.load(unused, 0);
+}
+
+/** Raises {@link rowsInUse} to at least `end`. Any thread may call it, before it writes to those rows. */
+export function useRows({ rows, unused }: Registry, end: number): void {
+  const left = Math.max(0, rows - end);
+  for (let seen = Atomics.load(unused, 0); seen > left; seen = Atomics.load(unused, 0))
+    Atomics.compareExchange(unused, 0, seen, left);
 }
 
 /** Creates one thread's view of a registry buffer. Throws RangeError if the buffer is too small. */
@@ -143,6 +160,7 @@ export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry 
   // One object literal gives one hidden class, so field access needs no lookup.
   return Object.freeze({
     rows,
+    unused: new Int32Array(buffer, tableBytes(REGISTRY_LAYOUT, rows), 1),
     lastHeartbeatMs: views.f64("lastHeartbeatMs"),
     currentSinceMs: views.f64("currentSinceMs"),
     abandonedSinceMs: views.f64("abandonedSinceMs"),

@@ -9,7 +9,7 @@ import { ACTIVE } from "./agent-state.ts";
 import { type CapabilityTable, hasCapability } from "./capability.ts";
 import { wholeNumber } from "./check.ts";
 import { computeScore } from "./heartbeat.ts";
-import type { Registry } from "./registry.ts";
+import { type Registry, rowsInUse } from "./registry.ts";
 import type { Topology } from "./topology.ts";
 
 /** The default highest score that {@link findBestAgents} accepts. */
@@ -113,7 +113,7 @@ export function findBestAgents(
     }
   };
   scan(0, topology.agents);
-  scan(topology.spawnBase, topology.rows);
+  scan(topology.spawnBase, rowsInUse(registry));
   return best.inOrder();
 }
 

@@ -31,7 +31,10 @@ export interface TopologyOptions {
   readonly clustersPerSector?: number;
   /** 1–1,000; at most 100 is recommended. Default 30. */
   readonly agentsPerCluster?: number;
-  /** Children that agents may have alive at once in the whole mesh, 0–1,000,000. Default 4,096. */
+  /**
+   * Children that may be alive at once in one process, 0–33,554,432, split evenly among its workers. Unused capacity
+   * takes almost no memory. `createMesh` defaults to 100,000 for each worker, `createTopology` to 4,096.
+   */
   readonly spawnCapacity?: number;
   /**
    * Agents that can be added while the mesh runs, 0–1,000,000, rounded up to the same number of whole clusters in every
@@ -85,6 +88,11 @@ export interface Topology {
 
 export { MAX_AGENTS };
 
+/** The `spawnCapacity` of a topology made without one, and without knowing the number of workers. */
+export const BASE_SPAWN_CAPACITY = 4_096;
+/** The largest `spawnCapacity`. A power of two, because a child's ref has its row in the low bits. */
+export const MAX_SPAWN_CAPACITY: number = 2 ** 25;
+
 /** Makes a topology. RangeError names the field, its value and what was expected. */
 export function createTopology(options: TopologyOptions = {}): Topology {
   const shape = options.total === undefined ? options : shapeFor(options.total, options);
@@ -95,7 +103,8 @@ export function createTopology(options: TopologyOptions = {}): Topology {
   const isOnlyNamed = wantedNamed > 0 && shape.clustersPerSector === 0;
   const startingClusters = isOnlyNamed ? 0 : factor("clustersPerSector");
   const agentsPerCluster = factor("agentsPerCluster");
-  const spawnCapacity = wholeNumber("spawnCapacity", options.spawnCapacity ?? 4_096, 0, 1_000_000);
+  const children = options.spawnCapacity ?? BASE_SPAWN_CAPACITY;
+  const spawnCapacity = wholeNumber("spawnCapacity", children, 0, MAX_SPAWN_CAPACITY);
   const wanted = wholeNumber("growth", options.growth ?? 0, 0, 1_000_000);
   const reserved = Math.ceil(wanted / agentsPerCluster / sectors);
   const namedClusters = Math.ceil(wantedNamed / agentsPerCluster / sectors);
@@ -151,13 +160,13 @@ export function topologySize(topology: Topology): TopologySize {
   return named === 0 ? size : { ...size, named };
 }
 
-/** Formats a size for display. */
+/** Formats a size for display, without the capacity for children. */
 export function sizeInWords(size: TopologySize): string {
-  const { sectors, clustersPerSector, agentsPerCluster, spawnCapacity, growth } = size;
+  const { sectors, clustersPerSector, agentsPerCluster, growth } = size;
   const agents = `${sectors} × ${clustersPerSector} × ${agentsPerCluster} agents`;
   const reserve = growth === 0 ? "" : `, ${growth} places for growth`;
   const named = size.named ? `, ${size.named} rows for named agents (maxActive)` : "";
-  return `${agents}${reserve}${named} and ${spawnCapacity} slots for children`;
+  return `${agents}${reserve}${named}`;
 }
 
 /** Whether this slot has an agent when the mesh starts, that is, it is not in a reserved cluster. */

@@ -10,6 +10,8 @@ export const URGENT_PER_SECOND = 100;
 /** Counts per sender in one-second windows, each starting at a message. Allocates nothing after construction. */
 export class UrgentShare {
   readonly #sent: Uint8Array;
+  /** The end of the senders counted in this window. Clearing the others would touch memory that is never used. */
+  #sendersEnd = 0;
   #endsMs = 0;
 
   /** `rows` of the topology. */
@@ -20,11 +22,13 @@ export class UrgentShare {
   /** Counts a message from `sender` and returns true, unless the sender has used up its quota. */
   takes(sender: number, nowMs: number): boolean {
     if (nowMs >= this.#endsMs) {
-      this.#sent.fill(0);
+      this.#sent.fill(0, 0, this.#sendersEnd);
+      this.#sendersEnd = 0;
       this.#endsMs = nowMs + 1000;
     }
     if (this.#sent[sender] >= URGENT_PER_SECOND) return false;
     this.#sent[sender]++;
+    this.#sendersEnd = Math.max(this.#sendersEnd, sender + 1);
     return true;
   }
 }

@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { MeshError } from "../api/actor/errors.ts";
 import { INITIAL_CONFIG, type MeshShape, type SharedConfig } from "../api/mesh/node-api.ts";
+import { isSameSize } from "../coordination/spawn-capacity.ts";
 import { sizeInWords, type Topology, topologySize } from "../coordination/topology.ts";
 import { MARGIN } from "./leases/lease-records.ts";
 import {
@@ -40,7 +41,7 @@ export async function beginMesh(ports: MeshStartPorts): Promise<void> {
   await untilConfigRestored(ports);
   for (;;) {
     const { size: theirs } = await config.begin((stored) => (stored.size ? undefined : { size }));
-    if (theirs === null || isDeepStrictEqual(theirs, size)) break;
+    if (theirs === null || isSameSize(theirs, size)) break;
     await replace(theirs, ports);
   }
   if (isFresh) await beginAgain(ports);

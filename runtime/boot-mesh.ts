@@ -5,7 +5,7 @@ import { openJournal } from "../persistence/journal/journal.ts";
 import { systemClock } from "../platform/clock.ts";
 import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
 import { withNamedRows } from "./config/named-topology.ts";
-import { readOptions } from "./config/options.ts";
+import { readOptions, withRowsFor } from "./config/options.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
 import { ThreadedMesh } from "./mesh.ts";
 import { surveyModules } from "./modules/module-survey.ts";
@@ -18,7 +18,12 @@ export async function bootMesh(given: MeshOptions): Promise<Mesh> {
     process.emitWarning(text, { code: "MESH_UNKNOWN_OPTION" });
   const settings = readOptions(given);
   const options = withNamedRows(given);
-  const modules = await surveyModules(settings, topologyFrom(options), options.signal);
+  const { spawnCapacity } = settings.topology;
+  const modules = await surveyModules(
+    settings,
+    { ...topologyFrom(options), spawnCapacity },
+    options.signal,
+  );
   const behaviors = modules.map(({ behavior }) => behavior);
   const capabilities = createCapabilityTable(
     behaviors.flatMap((behavior) => behavior.capabilities ?? []),
@@ -37,7 +42,7 @@ export async function bootMesh(given: MeshOptions): Promise<Mesh> {
       await renewEndedKeys(settings.dataDir, process.env, systemClock.nowMs());
     if (options.kinds !== undefined)
       named = await (await import("./named-agents.ts")).openNamed(settings, modules);
-    mesh = new ThreadedMesh(settings, all, {
+    mesh = new ThreadedMesh(withRowsFor(journal?.cut, settings, options), all, {
       modules: named?.modules ?? modules,
       named,
       capabilities: capabilities.names,

@@ -12,7 +12,7 @@ import { isOver, OFFLINE, STARTING } from "../coordination/agent-state.ts";
 import { clusterOf, leadOf } from "../coordination/topology.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { FailureDetector } from "./failure-detector.ts";
-import type { ExitReason } from "./restart.ts";
+import { type ExitReason, wantsRestart } from "./restart.ts";
 import { type ChildSpec, type RestartDecision, Supervisor } from "./supervisor.ts";
 
 /** An incident as a shard reports it. Main formats the subject's address, to keep that off the restart path. */
@@ -253,6 +253,12 @@ export class SupervisionTree implements SupervisorHooks {
   ): void {
     const { nowMs, plan, ports } = this.#thread;
     const child = cell.self;
+    // The usual end of a child needs no supervisor.
+    if (reason === "stopped" && !wantsRestart(plan.restart, "normal")) {
+      this.#parents.delete(child);
+      this.#lifecycle.stop(cell, reason);
+      return;
+    }
     let supervisor = this.#parents.get(child);
     if (supervisor === undefined) {
       supervisor = new Supervisor(

@@ -138,8 +138,9 @@ export function createMemory(
   const threadOf = placeIndices(topology, threads - 1, children);
   new Uint8Array(placement).set(threadOf);
   const registry = new SharedArrayBuffer(registryBytes(topology.rows));
-  const { state, waitsOn } = createRegistry(registry, topology.rows);
-  waitsOn.fill(-1);
+  const { state, waitsOn, unused } = createRegistry(registry, topology.rows);
+  waitsOn.fill(-1, 0, topology.spawnBase);
+  unused[0] = topology.spawnCapacity;
   // Mark the growth reserve and the named rows as vacant before any worker starts its agents.
   for (let agent = 0; topology.growth + topology.named > 0 && agent < topology.agents; agent++)
     if (!isOccupiedAtStart(topology, agent)) state[agent] = VACANT_SEAT;

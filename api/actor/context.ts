@@ -182,7 +182,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
    * handler failed, on an ask cycle (AskCycleError names its path), and when `options.signal` aborts.
    */
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
-  /** Creates a child on the same shard, supervised by this actor. */
+  /** Creates a child on the same shard, supervised by this actor. Throws SpawnLimitError. */
   spawn<S, M, A>(behavior: Behavior<S, M, A>): ActorRef<M, A>;
   /**
    * Stops this actor after the current turn, or one of its children.

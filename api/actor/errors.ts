@@ -43,6 +43,23 @@ export class PayloadTooLargeError extends MeshError {
   }
 }
 
+/**
+ * `ctx.spawn` found no capacity for another child on its worker. A handler may catch it. If it does not, the message is
+ * refused with the code MESH_SPAWN_LIMIT, and the agent is not restarted.
+ */
+export class SpawnLimitError extends MeshError {
+  /** Live children that the worker can have. */
+  readonly limit: number;
+
+  constructor(limit: number) {
+    super(
+      "MESH_SPAWN_LIMIT",
+      `this worker has reached its limit of ${limit} spawned children: stop some, or raise topology.spawnCapacity`,
+    );
+    this.limit = limit;
+  }
+}
+
 /** The handler of an ask threw, and its supervisor has handled the failure. `cause` is a copy of what it threw. */
 export class AgentFailedError extends MeshError {
   constructor(address: string, reason: string, options?: ErrorOptions) {

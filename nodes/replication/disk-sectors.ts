@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from "node:util";
+import { isSameSize } from "../../coordination/spawn-capacity.ts";
 import type { TopologySize } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { JournalFolder } from "../../persistence/journal/journal-files.ts";
@@ -84,7 +84,7 @@ export class DiskSectors {
       TopologySize,
       [number, DiskSector][],
     ];
-    if (!isDeepStrictEqual(size, this.#size)) return [];
+    if (!isSameSize(size, this.#size)) return [];
     // Earlier versions stored only the array of states.
     return sectors.map(([sector, { epoch, left }]) => [
       sector,

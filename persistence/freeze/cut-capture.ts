@@ -15,8 +15,14 @@ import {
 import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
 import type { ArrivalShare } from "../../coordination/arrival-move.ts";
 import { mapWords, popCount } from "../../coordination/bitmap.ts";
-import { REGISTRY_LAYOUT, type Registry } from "../../coordination/registry.ts";
-import { sectorOf, type Topology, topologySize } from "../../coordination/topology.ts";
+import { REGISTRY_LAYOUT, type Registry, rowsInUse } from "../../coordination/registry.ts";
+import { defaultSpawnCapacity } from "../../coordination/spawn-capacity.ts";
+import {
+  BASE_SPAWN_CAPACITY,
+  sectorOf,
+  type Topology,
+  topologySize,
+} from "../../coordination/topology.ts";
 import { type ActorResource, resourceIn } from "../../mailbox/actor-resource.ts";
 import { Custody } from "../../mailbox/custody.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
@@ -54,6 +60,7 @@ import { openPredictor } from "../../operations/sector/arrival-planner.ts";
 import { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import { PROGRESS_MAPS } from "../../operations/sector/sector-progress.ts";
 import { type MeshPlan, type ThreadView, viewMemory } from "../../thread/memory.ts";
+import { withChildRows } from "./cut-rows.ts";
 
 /** Registry columns left out of a cut: transient values, and those derived from behaviors or options. */
 const PASSING: ReadonlySet<string> = new Set([
@@ -102,11 +109,13 @@ export function takeCut(
     readOutgoing(plan, view, thread, takenMs, into);
   const waiting = messages.length + operations.length - accepted;
   const { classes } = plan.topology;
-  return {
+  const spawnCapacity = storedSpawnCapacity(plan, view);
+  return withChildRows({
     version: CUT_VERSION,
     takenMs,
     topology: {
       ...topologySize(view.topology),
+      spawnCapacity,
       ...(classes !== undefined && { classes }),
     },
     epoch: highestEpoch(plan),
@@ -117,12 +126,18 @@ export function takeCut(
     belongings,
     operations,
     gathers,
-    registry: readRegistry(view.registry),
+    registry: readRegistry(view.registry, view.topology.spawnBase + spawnCapacity),
     arrivals: { kind: plan.predictor, shares: readArrivals(plan, view) },
     routes,
     guards,
     counts: readTotals(plan, accepted, waiting),
-  };
+  });
+}
+
+/** A capacity that the user chose is kept. Of the default, which depends on the machine, only the used part is. */
+function storedSpawnCapacity({ threads }: MeshPlan, { topology, registry }: ThreadView): number {
+  if (topology.spawnCapacity !== defaultSpawnCapacity(threads - 1)) return topology.spawnCapacity;
+  return Math.max(BASE_SPAWN_CAPACITY, rowsInUse(registry) - topology.spawnBase);
 }
 
 function highestEpoch(plan: MeshPlan): number {
@@ -288,14 +303,14 @@ function readFrame({ words, doubles }: Memory, word: number, topology: Topology)
   };
 }
 
-function readRegistry(registry: Registry): CutRegistry {
+function readRegistry(registry: Registry, rows: number): CutRegistry {
   const columns: Record<string, Uint8Array> = {};
   for (const [name] of REGISTRY_LAYOUT) {
     if (PASSING.has(name)) continue;
-    const { buffer, byteOffset, byteLength } = registry[name];
+    const { buffer, byteOffset, byteLength } = registry[name].subarray(0, rows);
     columns[name] = new Uint8Array(buffer, byteOffset, byteLength).slice();
   }
-  return { rows: registry.rows, columns };
+  return { rows, columns };
 }
 
 function readArrivals(plan: MeshPlan, view: ThreadView): ArrivalShare[] {

@@ -3,6 +3,7 @@ import { addressOf } from "../../coordination/address.ts";
 import { AGENT_STATES } from "../../coordination/agent-state.ts";
 import { bytesPerRow } from "../../coordination/columns.ts";
 import { REGISTRY_LAYOUT } from "../../coordination/registry.ts";
+import { withSpawnCapacity } from "../../coordination/spawn-capacity.ts";
 import { createTopology, type Topology } from "../../coordination/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
@@ -51,8 +52,9 @@ export interface MessageChange {
 
 /** Compares two cuts. Throws RangeError when their topologies differ. */
 export function diffCuts(first: Cut, second: Cut, limit: number = 100): CutDiff {
-  const topology = createTopology(first.topology);
+  const own = createTopology(first.topology);
   const other = createTopology(second.topology);
+  const topology = withSpawnCapacity(own, Math.max(own.spawnCapacity, other.spawnCapacity));
   for (const field of ["sectors", "clustersPerSector", "agentsPerCluster"] as const) {
     if (topology[field] !== other[field])
       throw new RangeError(

@@ -6,6 +6,7 @@ import { createTopology, type Topology } from "../../coordination/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
+import { withChildRows } from "./cut-rows.ts";
 
 /** Initial size of the buffer for decoding payloads, bytes; it grows as needed. */
 const SCRATCH_BYTES = 4_096;
@@ -27,7 +28,7 @@ export function joinCuts(parts: readonly CutPart[]): Cut {
   const own = parts.map((part) => partOf(part, topology));
   const messages = own.flatMap((part) => part.messages);
   const deadLetters = own.flatMap((part) => part.deadLetters ?? []).sort((a, b) => a.atMs - b.atMs);
-  const cut: Cut = {
+  const cut: Cut = withChildRows({
     ...first,
     ...(deadLetters.length > 0 && { deadLetters }),
     epoch: Math.max(...parts.map((part) => part.cut.epoch)),
@@ -41,7 +42,7 @@ export function joinCuts(parts: readonly CutPart[]): Cut {
     arrivals: { kind: first.arrivals.kind, shares: joinArrivals(parts, topology) },
     ...joinGuards(parts),
     counts: joinCounts(parts, messages.length),
-  };
+  });
   checkCut(cut);
   return cut;
 }
@@ -116,7 +117,7 @@ function joinRows(parts: readonly CutPart[], topology: Topology): Cut["registry"
   for (const { cut, sectors } of parts.slice(1)) {
     const ranges = sectors.flatMap((sector) => rangesOf(sector, topology));
     for (const [name, column] of Object.entries(cut.registry.columns)) {
-      const width = column.length / rows;
+      const width = column.length / cut.registry.rows;
       for (const [from, to] of ranges)
         joined[name].set(column.subarray(from * width, to * width), from * width);
     }

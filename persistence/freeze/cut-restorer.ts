@@ -7,9 +7,10 @@ import {
   type CutMessageKind,
   checkCut,
 } from "../../api/mesh/cut.ts";
+import { NOT_STARTED } from "../../coordination/agent-state.ts";
 import { moveArrivals } from "../../coordination/arrival-move.ts";
 import { applyPriors } from "../../coordination/profile.ts";
-import { REGISTRY_LAYOUT, type Registry } from "../../coordination/registry.ts";
+import { REGISTRY_LAYOUT, type Registry, useRows } from "../../coordination/registry.ts";
 import { createTopology, topologySize } from "../../coordination/topology.ts";
 import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
 import { Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
@@ -31,6 +32,7 @@ import { ShapeTable } from "../../mailbox/shapes.ts";
 import { openPredictor } from "../../operations/sector/arrival-planner.ts";
 import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
 import { carriedOperations } from "./carried-operations.ts";
+import { spawnRowsNeeded } from "./cut-rows.ts";
 
 const KINDS: Readonly<Record<CutMessageKind, number>> = {
   tell: FrameKind.TELL,
@@ -85,7 +87,7 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
     controlOf(plan.memory.control, thread)[CONTROL_EPOCH] = cut.epoch;
   if (cut.shapes.length > 0 && !new ShapeTable(plan.memory.shapes, 0).replace(cut.shapes, always))
     throw new CutError("shapes", `${cut.shapes.length} shapes do not fit into their table`);
-  restoreRegistry(view.registry, cut);
+  restoreRegistry(view.registry, cut, view.topology.spawnBase);
   if (cut.arrivals.kind === plan.predictor) restoreArrivals(plan, cut);
   const custodies = plan.memory.custody.map((memory) => new Custody(memory));
   for (const { agent, bytes } of cut.snapshots) {
@@ -137,13 +139,7 @@ function always(): boolean {
 function checkTopology(plan: MeshPlan, cut: Cut): void {
   const mine = createTopology(plan.topology);
   const its = createTopology(cut.topology);
-  for (const field of [
-    "sectors",
-    "clustersPerSector",
-    "agentsPerCluster",
-    "spawnCapacity",
-    "growth",
-  ] as const) {
+  for (const field of ["sectors", "clustersPerSector", "agentsPerCluster", "growth"] as const) {
     const [got, wanted] = [topologySize(mine)[field], topologySize(its)[field]];
     if (got !== wanted)
       throw new InvalidOptionError(
@@ -152,6 +148,13 @@ function checkTopology(plan: MeshPlan, cut: Cut): void {
         `${wanted}, as in the cut that this mesh is to start from`,
       );
   }
+  const needed = spawnRowsNeeded(cut, its.spawnBase);
+  if (mine.spawnCapacity < needed)
+    throw new InvalidOptionError(
+      "topology.spawnCapacity",
+      mine.spawnCapacity,
+      `at least ${needed}, for the children of the stored mesh`,
+    );
   if (!isDeepStrictEqual(mine.classOf, its.classOf))
     throw new InvalidOptionError(
       "topology.classes",
@@ -160,21 +163,27 @@ function checkTopology(plan: MeshPlan, cut: Cut): void {
     );
 }
 
-function restoreRegistry(registry: Registry, cut: Cut): void {
+/** Copies the rows that were in use. The spawn range of this mesh may be larger or smaller than the cut's. */
+function restoreRegistry(registry: Registry, cut: Cut, spawnBase: number): void {
+  const started = cut.registry.columns.state?.findLastIndex((state) => state !== NOT_STARTED) ?? -1;
+  const used = Math.max(started + 1, spawnBase + spawnRowsNeeded(cut, spawnBase));
+  const rows = Math.min(used, registry.rows);
+  useRows(registry, rows);
   for (const [name] of REGISTRY_LAYOUT) {
     const bytes = cut.registry.columns[name];
     // A column that an older cut does not have keeps its zeros.
     if (bytes === undefined) continue;
-    const { buffer, byteOffset, byteLength } = registry[name];
+    const { buffer, byteOffset, BYTES_PER_ELEMENT: width } = registry[name];
+    const byteLength = cut.registry.rows * width;
     if (bytes.length !== byteLength)
       throw new CutError(
         "registry",
         `column ${name}: expected ${byteLength} bytes, got ${bytes.length}`,
       );
-    new Uint8Array(buffer, byteOffset, byteLength).set(bytes);
+    new Uint8Array(buffer, byteOffset).set(bytes.subarray(0, rows * width));
   }
   // The mesh that took the cut may have given these agents a person's priors.
-  for (let row = 0; row < registry.rows; row++)
+  for (let row = 0; row < rows; row++)
     if (registry.isProgram[row] !== 0 && registry.generation[row] > 0) applyPriors(registry, row);
 }
 

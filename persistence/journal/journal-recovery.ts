@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
+import { withChildRows } from "../freeze/cut-rows.ts";
 import { createTopology, sizeInWords, topologySize } from "../../coordination/topology.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import {
@@ -165,7 +166,7 @@ export function cutOfJournal(
       leftMs: message.leftMs - nowMs,
     }));
   const held = messages.length;
-  return {
+  return withChildRows({
     version: CUT_VERSION,
     takenMs: nowMs,
     topology,
@@ -195,7 +196,7 @@ export function cutOfJournal(
       redelivered: 0,
       heartbeats: 0,
     },
-  };
+  });
 }
 
 /** The unfinished messages in each sending thread's order, older runs first. */

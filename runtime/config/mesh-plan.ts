@@ -27,9 +27,10 @@ export function planMesh(
   const children = options.from?.belongings.flatMap((each) =>
     each.kind === "child" ? [{ child: each.child, parent: each.parent }] : [],
   );
+  const { spawnCapacity, classOf } = settings.topology;
   const plan: MeshPlan = {
     // Classes are assigned once, here, so that a replacement worker does not spend time on it.
-    topology: { ...topologyFrom(options), classOf: settings.topology.classOf },
+    topology: { ...topologyFrom(options), spawnCapacity, classOf },
     threads,
     lanes,
     bounds: settings.bounds,

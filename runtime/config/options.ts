@@ -1,15 +1,18 @@
 import { availableParallelism } from "node:os";
 import { resolve as resolvePath } from "node:path";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { ReloadOptions } from "../../api/mesh/reload-api.ts";
 import type { RestartType, Supervision } from "../../api/mesh/supervision.ts";
 import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
 import { BREAKER_SETTINGS, type BreakerSettings } from "../../coordination/breaker-tree.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction.ts";
+import { defaultSpawnCapacity, withSpawnCapacity } from "../../coordination/spawn-capacity.ts";
 import { createTopology, type Topology } from "../../coordination/topology.ts";
 import { DEFAULT_BOUNDS, type MailboxBounds, type OverflowPolicy } from "../../mailbox/overflow.ts";
 import { VALUE_MODES, type ValueMode } from "../../mailbox/value-rewriter.ts";
+import { spawnRowsNeeded } from "../../persistence/freeze/cut-rows.ts";
 import { topologyFrom } from "../../persistence/freeze/cut-topology.ts";
 import { systemSeed } from "../../platform/clock.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
@@ -56,13 +59,14 @@ export function readOptions(options: MeshOptions): Settings {
   if (typeof options !== "object" || options === null) {
     throw new InvalidOptionError("options", options, "an object with at least `agent` or `kinds`");
   }
-  const topology = named("topology", options.topology, () =>
+  const shape = named("topology", options.topology, () =>
     createTopology(topologyFrom(withNamedRows(options))),
   );
-  const wanted = options.workers ?? Math.min(availableParallelism(), topology.sectors);
+  const wanted = options.workers ?? Math.min(availableParallelism(), shape.sectors);
   // The user chooses the sectors only of a fixed topology.
-  const most = topology.startingClusters === 0 ? topology.sectors : Number.POSITIVE_INFINITY;
+  const most = shape.startingClusters === 0 ? shape.sectors : Number.POSITIVE_INFINITY;
   const workers = Math.min(number("workers", wanted, 1, 254), most);
+  const topology = withSpawnCapacity(shape, spawnCapacityOf(options, workers));
   if (workers > topology.sectors) {
     throw new InvalidOptionError(
       "workers",
@@ -113,6 +117,24 @@ export function readOptions(options: MeshOptions): Settings {
     seed: number("seed", options.seed ?? systemSeed(), 0, Number.MAX_SAFE_INTEGER),
     ...readModules(options, topology),
   };
+}
+
+/** A capacity equal to that of the cut was copied from it, not chosen. */
+function spawnCapacityOf({ topology, from }: MeshOptions, workers: number): number {
+  const [given, stored] = [topology?.spawnCapacity, from?.topology.spawnCapacity];
+  return given === undefined || given === stored ? defaultSpawnCapacity(workers, stored) : given;
+}
+
+/** Raises a default `spawnCapacity` if the journal's dead letters name children of a mesh that had more workers. */
+export function withRowsFor(
+  cut: Cut | undefined,
+  settings: Settings,
+  options: MeshOptions,
+): Settings {
+  if (cut === undefined || options.topology?.spawnCapacity !== undefined) return settings;
+  const { topology } = settings;
+  const capacity = Math.max(topology.spawnCapacity, spawnRowsNeeded(cut, topology.spawnBase));
+  return { ...settings, topology: withSpawnCapacity(topology, capacity) };
 }
 
 /** Checks only that `nodes` is an object. Its fields are validated when the node joins. */

@@ -1,7 +1,7 @@
 import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/agent-state.ts";
-import { FLAG_LOST } from "../../coordination/registry.ts";
+import { FLAG_LOST, rowsInUse } from "../../coordination/registry.ts";
 import {
   FRAME_SEQUENCE_F64,
   FRAME_TARGET,
@@ -84,7 +84,7 @@ function statesOfTheLiving(
 /** Resets this thread's rows to nothing queued or running. Agents that had ended stay ended. */
 function resetRows(dispatcher: Dispatcher): void {
   const { registry, placement, topology, thread } = dispatcher.view;
-  for (let row = 0; row < topology.rows; row++) {
+  for (let row = 0, end = rowsInUse(registry); row < end; row++) {
     if (placement[row] !== thread) continue;
     registry.queueDepth[row] = 0;
     registry.queueBytes[row] = 0;

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { isDeepStrictEqual } from "node:util";
+import { isSameSize } from "../../coordination/spawn-capacity.ts";
 import type { TopologySize } from "../../coordination/topology.ts";
 import { replaceFile } from "../../platform/atomic-write.ts";
 
@@ -29,7 +29,7 @@ export class PopulationFile {
   /** Undefined when there is no file or it is for a mesh of another size. Throws when it cannot be read. */
   read(size: TopologySize): Runs | undefined {
     const kept = this.#read();
-    return isDeepStrictEqual(kept?.size, size) ? kept?.agents : undefined;
+    return kept !== undefined && isSameSize(kept.size, size) ? kept.agents : undefined;
   }
 
   /** Returns when it is on disk. */
