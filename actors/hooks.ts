@@ -45,7 +45,7 @@ export class Hooks {
   named: NamedRouter | undefined = undefined;
 }
 
-/** The thread's duty cycle. Implemented by `Dispatcher`. */
+/** The thread's duty cycle. */
 export interface Cycle {
   /** Atomically commits everything since the last commit, and publishes it to other threads. See `custody.ts`. */
   commit(): void;
