@@ -29,16 +29,16 @@ const MUTANTS = [
     name: "workers do not log their stalls",
     detail: /degraded|impedance|spike|skips/,
     sabotage(mesh) {
-      for (const worker of workersOf(mesh)) worker.stalls.busy = () => {};
+      for (const worker of workersOf(mesh)) worker.thread.stalls.busy = () => {};
     },
   },
   {
     name: "a wait for the worker makes an agent too slow for later cascades",
     detail: /skips|none of 240 agents/,
     sabotage(mesh) {
-      for (const { arrivals, view } of workersOf(mesh)) {
-        const plan = arrivals.plan.bind(arrivals);
-        arrivals.plan = (part, bit) => {
+      for (const { arrivalPlanner, view } of workersOf(mesh)) {
+        const plan = arrivalPlanner.plan.bind(arrivalPlanner);
+        arrivalPlanner.plan = (part, bit) => {
           view.registry.ownDelayMs[part.firstAgent + bit] = Number.POSITIVE_INFINITY;
           return plan(part, bit);
         };
