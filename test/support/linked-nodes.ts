@@ -4,7 +4,7 @@ import { NodeClient } from "../../nodes/services/node-client.ts";
 /** Node clients that call each other's handlers directly, for tests of the distributed services without a server. */
 export class LinkedNodes {
   /** The nodes that the others can reach. Delete a name to lose that node. */
-  readonly alive = new Set<string>();
+  readonly alive: Set<string> = new Set();
   readonly #handlers = new Map<string, Record<string, (...args: unknown[]) => unknown>>();
   readonly #onAnswer: (answer: unknown) => void;
 
