@@ -1,0 +1,69 @@
+import { describe, expect, test } from "vitest";
+import type { ActorContext } from "../api/actor/context.ts";
+import { twoThreads } from "../test/support/two-threads.ts";
+
+const BRIEF = { ms: 0.001 };
+
+/** Agents whose turns take the message's `ms`, on a thread that has seen only brief turns. */
+async function warmThread(onTurn: (ctx: ActorContext) => void = () => {}) {
+  const time = { ms: 2_000_000, readings: 0 };
+  const { shard } = await twoThreads({
+    receive(_, message, ctx) {
+      time.ms += (message as typeof BRIEF).ms;
+      onTurn(ctx);
+    },
+  });
+  shard.ports.clock.nowMs = () => {
+    time.readings++;
+    return time.ms;
+  };
+  const tell = (agent: number, message: object, ttlMs?: number): void => {
+    shard.thread.refreshClock();
+    shard.outbox.tell(0, agent, message, ttlMs === undefined ? undefined : { ttlMs }, undefined);
+  };
+  const run = (): void => {
+    while (shard.cycle());
+  };
+  for (let i = 0; i < 200; i++) tell(i % 4, BRIEF);
+  run();
+  return { time, tell, run, registry: shard.view.registry };
+}
+
+describe("brief turns", () => {
+  test("share their readings of the clock", async () => {
+    const { time, tell, run, registry } = await warmThread();
+    for (let i = 0; i < 800; i++) tell(i % 4, BRIEF);
+    time.readings = 0;
+    run();
+    expect(time.readings).toBeLessThan(120);
+    expect(registry.handled[0]).toBe(250);
+    expect(registry.processingMs[0]).toBeCloseTo(BRIEF.ms, 4);
+  });
+
+  test("do not hide that an agent has become slow, or blame its neighbors", async () => {
+    const { tell, run, registry } = await warmThread();
+    for (let i = 0; i < 400; i++) tell(i % 4, i % 4 === 2 ? { ms: 5 } : BRIEF);
+    run();
+    expect(registry.processingMs[2]).toBeGreaterThan(4);
+    for (const agent of [0, 1, 3]) expect(registry.processingMs[agent]).toBeLessThan(0.01);
+  });
+
+  test("do not hide that a message has expired during a slow one", async () => {
+    const { tell, run, registry } = await warmThread();
+    tell(0, { ms: 50 });
+    tell(1, BRIEF, 10);
+    run();
+    expect([registry.handled[0], registry.handled[1]]).toEqual([51, 50]);
+  });
+
+  test("do not shorten the TTL of what a slow one sends", async () => {
+    let isArmed = false;
+    const { tell, run, registry } = await warmThread((ctx) => {
+      if (isArmed && ctx.self === 0) ctx.tell(1, BRIEF, { ttlMs: 10 });
+    });
+    isArmed = true;
+    tell(0, { ms: 50 });
+    run();
+    expect(registry.handled[1]).toBe(51);
+  });
+});
