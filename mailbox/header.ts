@@ -62,6 +62,22 @@ export function writeHeader(
   words[word + FRAME_HASH] = header.hash;
 }
 
+/** Copies all fields of a header. `Object.assign` takes ten times as long. */
+export function copyHeader(from: Header, to: Header): void {
+  to.kind = from.kind;
+  to.priority = from.priority;
+  to.flags = from.flags;
+  to.target = from.target;
+  to.source = from.source;
+  to.operation = from.operation;
+  to.sequence = from.sequence;
+  to.createdMs = from.createdMs;
+  to.deadlineMs = from.deadlineMs;
+  to.release = from.release;
+  to.payload = from.payload;
+  to.hash = from.hash;
+}
+
 const scratch = new Float64Array(1);
 const scratchWords = new Int32Array(scratch.buffer);
 

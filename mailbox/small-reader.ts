@@ -1,6 +1,7 @@
 /** The decoder on the per-message path: reads what `small-writer.ts` writes, and leaves anything else to msgpackr. */
+import { copyWords } from "./copy.ts";
 import type { Shape } from "./shapes.ts";
-import { FIRST_SHAPE, SMALL_BYTES, SMALL_TEXT } from "./small-writer.ts";
+import { FIRST_SHAPE, LONG_TEXT, SMALL_BYTES } from "./small-writer.ts";
 
 /** Returned for bytes that are malformed, have an unknown shape, or hold more than a small value. */
 export const UNREAD: unique symbol = Symbol("unread");
@@ -9,7 +10,7 @@ export const UNREAD: unique symbol = Symbol("unread");
 type RecordReader = () => object;
 
 // Module variables, as in the writer. A read calls no code of a user, so no other read can begin during it.
-const memory = new ArrayBuffer(SMALL_BYTES + 2 * SMALL_TEXT);
+const memory = new ArrayBuffer(SMALL_BYTES + 2 * LONG_TEXT);
 const words = new Int32Array(memory);
 const bytes = new Uint8Array(memory);
 const view = new DataView(memory);
@@ -40,8 +41,7 @@ export class SmallReader {
   /** Decodes the `length` bytes at `word` of `source`, or returns {@link UNREAD}. */
   read(source: Int32Array, word: number, length: number): unknown {
     if (length > SMALL_BYTES) return UNREAD;
-    const count = (length + 3) >> 2;
-    for (let i = 0; i < count; i++) words[i] = source[word + i];
+    copyWords(source, word, words, 0, (length + 3) >> 2);
     at = 0;
     end = length;
     if (records !== this.#records) records = this.#records;
@@ -106,10 +106,10 @@ function readOther(marker: number): unknown {
       return view.getInt32(skip(4));
     case 0xd4:
       return view.getUint16(skip(2)) === 0 ? undefined : giveUp();
-    case 0xd9: {
-      const length = bytes[at++];
-      return textAt(skip(length), length);
-    }
+    case 0xd9:
+      return readLongText(bytes[at++]);
+    case 0xda:
+      return readLongText(view.getUint16(skip(2)));
     case 0xdc:
       return readArray(view.getUint16(skip(2)));
     default:
@@ -126,17 +126,16 @@ function readArray(length: number): unknown {
 
 /** Recently read short strings, by a hash of their bytes. Messages repeat their tags, and finding one beats building it. */
 const CACHED_TEXTS = 512;
-const CACHED_LENGTH = 32;
 const cachedTexts: string[] = new Array(CACHED_TEXTS).fill("");
-const cachedBytes = new Uint8Array(CACHED_TEXTS * CACHED_LENGTH);
+const cachedBytes = new Uint8Array(CACHED_TEXTS * LONG_TEXT);
 
-/** Reads a string of fewer than {@link CACHED_LENGTH} bytes. */
+/** Reads a string of fewer than {@link LONG_TEXT} bytes. */
 function readShortText(length: number): string | undefined {
   const start = skip(length);
   let hash = length;
   for (let i = 0; i < length; i++) hash = (Math.imul(hash, 31) + bytes[start + i]) | 0;
   const entry = hash & (CACHED_TEXTS - 1);
-  const cached = entry * CACHED_LENGTH;
+  const cached = entry * LONG_TEXT;
   let same = 0;
   while (same < length && cachedBytes[cached + same] === bytes[start + same]) same++;
   const text = cachedTexts[entry];
@@ -144,19 +143,20 @@ function readShortText(length: number): string | undefined {
 }
 
 function cacheText(entry: number, start: number, length: number): string | undefined {
-  const text = textAt(start, length);
-  if (text === undefined) return undefined;
-  for (let i = 0; i < length; i++) cachedBytes[entry * CACHED_LENGTH + i] = bytes[start + i];
+  let bits = 0;
+  for (let i = 0; i < length; i++) bits |= bytes[start + i];
+  if (bits >= 0x80) return giveUp();
+  const text = buffer.toString("latin1", start, start + length);
+  for (let i = 0; i < length; i++) cachedBytes[entry * LONG_TEXT + i] = bytes[start + i];
   cachedTexts[entry] = text;
   return text;
 }
 
-/** Gives up unless the bytes are short and ASCII. */
-function textAt(start: number, length: number): string | undefined {
-  if (length > SMALL_TEXT) return giveUp();
-  let bits = 0;
-  for (let i = 0; i < length; i++) bits |= bytes[start + i];
-  return bits < 0x80 ? buffer.toString("latin1", start, start + length) : giveUp();
+function readLongText(length: number): string | undefined {
+  if (at + length > end) return giveUp();
+  const text = buffer.toString("utf8", skip(length), at);
+  // Only ASCII, and invalid bytes, give one character for each byte.
+  return text.length === length && !text.includes("\ufffd") ? text : giveUp();
 }
 
 /** Moves past `count` bytes and returns their position. */

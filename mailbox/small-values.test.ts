@@ -72,6 +72,17 @@ describe("small values", () => {
     );
   });
 
+  test("may be a string of any length that fits", () => {
+    const { writer, packr, read } = parts(SHAPES);
+    for (let length = 0; length < 500; length++) {
+      const value = { t: "x".repeat(length), n: 1 };
+      const bytes = writer.bytes.slice(0, writer.write(value));
+      expect(Buffer.compare(bytes, packr.pack(value))).toBe(0);
+      expect(read(bytes)).toEqual(value);
+    }
+    expect(read(packr.pack("é".repeat(40)))).toBe(UNREAD);
+  });
+
   test("leave everything else to msgpackr", () => {
     class Point {
       t = 1;
@@ -80,7 +91,17 @@ describe("small values", () => {
     circular.t = circular;
     const { writer } = parts(SHAPES);
     const inherits = Object.assign(Object.create({ n: 1 }), { t: 1 });
-    const others = [-0, 1n, "é", "x".repeat(65), () => 1, Symbol(), new Date(), new Map()];
+    const others = [
+      -0,
+      1n,
+      "é",
+      "x".repeat(513),
+      `${"x".repeat(99)}é`,
+      () => 1,
+      Symbol(),
+      new Date(),
+      new Map(),
+    ];
     const objects = [
       new Point(),
       inherits,

@@ -7,8 +7,8 @@ import type { Shape } from "./shapes.ts";
 
 /** Longest encoding of a small value, bytes. A larger one wastes the work done up to here. */
 export const SMALL_BYTES = 512;
-/** Longest string in a small value, characters. Beyond it, Node's native encoder is faster. */
-export const SMALL_TEXT = 64;
+/** Strings from this length on have it in separate bytes, and are copied by Node instead of by a loop. */
+export const LONG_TEXT = 32;
 /** msgpackr's byte for the first shape of the table. */
 export const FIRST_SHAPE = 0x40;
 /** Returned in place of a length or position for a value that is not small. */
@@ -19,9 +19,10 @@ const SMALL_DEPTH = 8;
 
 // Module constants, because V8 compiles their addresses and lengths into the code. The space beyond SMALL_BYTES lets
 // the last string or number be written without a check.
-const memory = new ArrayBuffer(SMALL_BYTES + 2 * SMALL_TEXT);
+const memory = new ArrayBuffer(SMALL_BYTES + 2 * LONG_TEXT);
 const bytes = new Uint8Array(memory);
 const view = new DataView(memory);
+const buffer = Buffer.from(memory);
 
 const { hasOwnProperty: hasOwn } = Object.prototype;
 
@@ -50,7 +51,7 @@ class KeyNode {
   }
 }
 
-/** Writes small values: numbers, short ASCII strings, booleans, null and undefined, and arrays and objects of them. */
+/** Writes small values: numbers, ASCII strings, booleans, null and undefined, and arrays and objects of them. */
 export class SmallWriter {
   /** The output, until the next call of any writer on this thread. */
   readonly bytes: Uint8Array = bytes;
@@ -154,8 +155,8 @@ function writeOtherNumber(value: number, at: number): number {
 
 function writeText(text: string, at: number): number {
   const { length } = text;
-  if (length > SMALL_TEXT) return NOT_SMALL;
-  const start = length < 32 ? write8(0xa0 | length, at) : write8(length, write8(0xd9, at));
+  if (length >= LONG_TEXT) return writeLongText(text, at);
+  const start = write8(0xa0 | length, at);
   let bits = 0;
   for (let i = 0; i < length; i++) {
     const code = text.charCodeAt(i);
@@ -163,6 +164,14 @@ function writeText(text: string, at: number): number {
     bytes[start + i] = code;
   }
   return bits < 0x80 ? start + length : NOT_SMALL;
+}
+
+function writeLongText(text: string, at: number): number {
+  const { length } = text;
+  if (at + length > SMALL_BYTES) return NOT_SMALL;
+  const start = length < 0x100 ? write8(length, write8(0xd9, at)) : write16(0xda, length, at);
+  // Any character beyond ASCII makes it longer.
+  return buffer.write(text, start) === length ? start + length : NOT_SMALL;
 }
 
 function write8(byte: number, at: number): number {

@@ -9,7 +9,7 @@ import {
 } from "../../api/actor/receipt.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { answerPriority, FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
-import { emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
+import { copyHeader, emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
 import { framesPerCommit } from "../../thread/commit-size.ts";
 import type { ThreadContext } from "../../thread/context.ts";
@@ -577,8 +577,9 @@ export class Outbox implements TimerTarget {
           stalled.add(target);
       },
     );
-    this.#heldTurns.end();
+    // First, because the turns that end now may send.
     this.#reviewFastPath();
+    this.#heldTurns.end();
   }
 
   /** Retries a waiting message; true if it has left the backlog, whatever the outcome. */
@@ -639,7 +640,7 @@ export class Outbox implements TimerTarget {
 
   /** Makes a waiting send the prepared one again. */
   #takeUp(entry: WaitingSend): void {
-    Object.assign(this.#header, entry.header);
+    copyHeader(entry.header, this.#header);
     this.#thread.codec.adopt(entry.bytes, entry.length);
   }
 

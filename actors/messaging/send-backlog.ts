@@ -9,6 +9,11 @@ export const MAX_WAITING = 65_536;
 /** Limit on a thread's waiting messages, bytes; beyond it a send is rejected immediately. */
 export const MAX_WAITING_BYTES: number = 64 * 1024 * 1024;
 
+/** V8 keeps a typed array of up to this many bytes in its heap, which is cheap. */
+const IN_HEAP_BYTES = 64;
+/** Small, because one waiting message keeps its whole block alive. */
+const BLOCK_BYTES = 4096;
+
 /** A message that did not fit: its header, its encoded payload, and the receipt and agent that wait for it. */
 export interface WaitingSend {
   readonly header: Header;
@@ -29,7 +34,7 @@ export interface WaitingSend {
   /** For a deferred message: its mailbox had capacity at the send, so the overflow policy is not applied again. */
   isAdmitted?: boolean;
   /** For a durable message from outside: see `write-ahead.ts`. */
-  ahead?: WriteAheadState;
+  ahead?: WriteAheadState | undefined;
   replaces?: Replaced | undefined;
   /** The thread against whose limit it counts once it is in the journal. */
   thread?: number;
@@ -52,6 +57,8 @@ export class SendBacklog {
   readonly #queues = new Map<number, number>();
   #bytes = 0;
   #holdingBytes = 0;
+  #block = new ArrayBuffer(BLOCK_BYTES);
+  #blockUsed = 0;
 
   constructor(bounds: BacklogBounds) {
     this.#bounds = bounds;
@@ -94,10 +101,36 @@ export class SendBacklog {
     sender: AgentCell | undefined = undefined,
     slot = 0,
   ): WaitingSend {
-    const bytes = payload.slice(0, length);
-    const entry = { header: { ...header }, bytes, length, receipt, cell, sender, slot };
+    const entry: WaitingSend = {
+      header: { ...header },
+      bytes: this.#copyOf(payload, length),
+      length,
+      receipt,
+      cell,
+      sender,
+      slot,
+      // A durable message gets these next; adding them later would copy the object's fields.
+      turn: undefined,
+      digest: 0,
+      ahead: undefined,
+      replaces: undefined,
+      thread: 0,
+    };
     this.push(entry);
     return entry;
+  }
+
+  /** Short payloads share a block of memory: allocating and freeing one for each costs more than sending it. */
+  #copyOf(payload: Uint8Array, length: number): Uint8Array {
+    if (length <= IN_HEAP_BYTES || length > BLOCK_BYTES / 4) return payload.slice(0, length);
+    if (this.#blockUsed + length > BLOCK_BYTES) {
+      this.#block = new ArrayBuffer(BLOCK_BYTES);
+      this.#blockUsed = 0;
+    }
+    const copy = new Uint8Array(this.#block, this.#blockUsed, length);
+    this.#blockUsed += length;
+    copy.set(payload.subarray(0, length));
+    return copy;
   }
 
   /** Like {@link add}, for an entry that already has its own copies. */

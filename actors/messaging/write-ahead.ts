@@ -1,5 +1,4 @@
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
-import type { Header } from "../../mailbox/header.ts";
 import type { MessageName } from "../../mailbox/journal-entry.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { JournalHooks } from "../hooks.ts";
@@ -33,13 +32,14 @@ export class WriteAhead {
   readonly #thread: ThreadContext;
   readonly #journal: JournalHooks;
   /** By target: messages that are not in the journal yet. Later ones must not get there first. */
-  readonly #unwritten = new Map<number, number>();
+  readonly #unwritten: Int32Array;
   /** By thread: bytes of the messages that are in the journal and still wait here. */
   readonly #undelivered: number[];
 
   constructor(thread: ThreadContext, journal: JournalHooks) {
     this.#thread = thread;
     this.#journal = journal;
+    this.#unwritten = new Int32Array(thread.view.topology.rows);
     this.#undelivered = new Array(thread.plan.threads).fill(0);
   }
 
@@ -47,10 +47,7 @@ export class WriteAhead {
   add(entry: WaitingSend): boolean {
     entry.ahead = "unwritten";
     entry.replaces = this.replacing;
-    const { target } = entry.header;
-    const earlier = this.#unwritten.get(target) ?? 0;
-    this.#unwritten.set(target, earlier + 1);
-    return earlier === 0;
+    return this.#unwritten[entry.header.target]++ === 0;
   }
 
   /** Hands an unwritten entry to the journal; false if there is no space. Overwrites the codec's scratch buffer. */
@@ -71,13 +68,13 @@ export class WriteAhead {
     entry.ahead = "writing";
     entry.thread = thread;
     this.#undelivered[thread] += FRAME_BYTES + length;
-    this.#countOut(header);
+    this.#unwritten[header.target]--;
     return true;
   }
 
   /** The entry leaves the backlog. */
   release(entry: WaitingSend): void {
-    if (entry.ahead === "unwritten") this.#countOut(entry.header);
+    if (entry.ahead === "unwritten") this.#unwritten[entry.header.target]--;
     else this.#undelivered[entry.thread as number] -= FRAME_BYTES + entry.length;
   }
 
@@ -98,11 +95,5 @@ export class WriteAhead {
     entry.ahead = "rejected";
     entry.receipt?.fail(error);
     this.hasNews = true;
-  }
-
-  #countOut({ target }: Header): void {
-    const left = (this.#unwritten.get(target) ?? 1) - 1;
-    if (left === 0) this.#unwritten.delete(target);
-    else this.#unwritten.set(target, left);
   }
 }
