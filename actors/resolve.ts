@@ -38,5 +38,7 @@ export function resolveRef(thread: ThreadContext, target: number | string): numb
 
 /** Leads, coordinators and the orchestrator are runtime roles, and take no user messages. */
 function takesMessages(topology: Topology, index: number): boolean {
-  return index < topology.agents || index >= topology.spawnBase;
+  if (index < topology.agents || index >= topology.spawnBase) return true;
+  // A coordinator passes the calls of named agents on.
+  return topology.named > 0 && index >= topology.coordinatorBase && index < topology.orchestrator;
 }

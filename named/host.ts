@@ -53,7 +53,6 @@ export class NamedHost implements NamedRouter {
     this.#options = options;
     this.#catalog = new Catalog(options.kinds, this.#codec);
     this.behavior = {
-      onFailure: "restore",
       init: ({ self }) => this.#directory.begin(self),
       restore: (snapshot, { self }) => this.#restore(self, snapshot as Uint8Array),
       // The context of a topology agent is its cell.
@@ -68,7 +67,8 @@ export class NamedHost implements NamedRouter {
     const { plan, view } = thread;
     const { topology } = view;
     const { store } = this.#options;
-    const { behavior } = this;
+    // Only now: a module that is loaded with it must have `snapshot`, which here only a committing turn has.
+    const behavior = Object.assign(this.behavior, { onFailure: "restore" } as const);
     const [catalog, codec] = [this.#catalog, this.#codec];
     const outline = catalog.entries.map((kind) => kind.outline);
     const table = new NameTable(this.#options.table, topology);

@@ -46,7 +46,7 @@ const MOST_BY_OTHERS = 6 / 8;
 /** Messages of a cycle between two that are timed. With the timed one a prime, so that rounds of agents take turns. */
 const MOST_UNSAMPLED = 12;
 
-type InboxHooks = Pick<Hooks, "cycle" | "gateway" | "lifecycle" | "operations">;
+type InboxHooks = Pick<Hooks, "cycle" | "gateway" | "lifecycle" | "named" | "operations">;
 
 /** The collaborators of {@link Inbox}. */
 export interface InboxParts {
@@ -263,8 +263,9 @@ export class Inbox implements LocalDelivery {
     const starts = isHere && state === NOT_STARTED && agent < view.topology.agents;
     if (cell === undefined && !starts) {
       // An agent that has moved is reached through main.
-      if (isHere) this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNKNOWN_ACTOR);
-      else this.passOn(slot);
+      if (!isHere) this.passOn(slot);
+      else if (this.#hooks.named?.route(slot) !== true)
+        this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNKNOWN_ACTOR);
       return;
     }
     if (
