@@ -1,64 +1,12 @@
-import { resolve, resolveRef } from "../actors/resolve.ts";
-import type { AskOptions, TellOptions } from "../api/actor/context.ts";
-import { InvalidOptionError } from "../api/actor/errors.ts";
-import type { Receipt } from "../api/actor/receipt.ts";
-import type { ActorRef, Target } from "../api/actor/ref.ts";
-import type { Answer } from "../api/actor/result.ts";
-import type { Circuits } from "../api/mesh/circuit-api.ts";
-import type { Conflicts, HumanInbox, Quarantine } from "../api/mesh/conflict-api.ts";
-import type { Cut, LiveCut } from "../api/mesh/cut.ts";
-import type { FailureReport } from "../api/mesh/failure-api.ts";
-import type { FreezeOptions, FreezeResult, ThawResult } from "../api/mesh/freeze-api.ts";
-import type { HealOptions, HealResult } from "../api/mesh/heal-api.ts";
-import type { Incident } from "../api/mesh/incident-api.ts";
-import type { Live } from "../api/mesh/live-api.ts";
+import { resolve } from "../actors/resolve.ts";
 import type { LogEntry } from "../api/mesh/log-api.ts";
-import type {
-  AgentFilter,
-  BroadcastOptions,
-  BroadcastResult,
-  DeadLetters,
-  Inspection,
-  Mesh,
-  MeshEvents,
-  MeshOptions,
-  MeshStatus,
-} from "../api/mesh/mesh-api.ts";
+import type { Mesh, MeshOptions, MeshStatus } from "../api/mesh/mesh-api.ts";
 import type { MeshServices } from "../api/mesh/mesh-services.ts";
-import type { Modes } from "../api/mesh/mode-api.ts";
-import type {
-  AskGroups,
-  AskSelection,
-  CascadeOptions,
-  CascadeResult,
-  DelegateOptions,
-  DelegationResult,
-  Forecast,
-  ForecastOptions,
-  GatherOptions,
-  GatherResult,
-  Operation,
-  PipelineOptions,
-  PipelineResult,
-  Routes,
-} from "../api/mesh/operation-api.ts";
-import type { ReloadOptions, ReloadResult } from "../api/mesh/reload-api.ts";
-import type { RestartOptions, RestartResult } from "../api/mesh/restart-api.ts";
-import type { Roles } from "../api/mesh/roles-api.ts";
-import type { Scale } from "../api/mesh/scale-api.ts";
+import type { ReloadOptions } from "../api/mesh/reload-api.ts";
 import type { AuditStore } from "../api/mesh/store-api.ts";
-import type { Tasks } from "../api/mesh/task-api.ts";
-import type { Threats } from "../api/mesh/threat-api.ts";
-import type { Traces } from "../api/mesh/trace-api.ts";
 import type { Trust } from "../api/mesh/trust-api.ts";
-import type { Why } from "../api/mesh/why-api.ts";
-import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
 import { addressOf } from "../coordination/address.ts";
-import type { AgentImpedance } from "../coordination/agent-impedance.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
-import { refOf, rowOfRef } from "../coordination/child-ref.ts";
-import type { Kpis } from "../coordination/kpis.ts";
-import type { ClusterSummary, GlobalStats, SectorSummary } from "../coordination/summary.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
 import type { NamedClient } from "../named/client.ts";
@@ -81,6 +29,7 @@ import type { Settings } from "./config/options.ts";
 import { drain, haltMain } from "./drain.ts";
 import { localServices } from "./local-services.ts";
 import { MainServices } from "./main-services.ts";
+import { MeshFacade } from "./mesh-facade.ts";
 import type { MainModule } from "./modules/behavior-modules.ts";
 import { ModuleVersions } from "./modules/module-versions.ts";
 import { Reloads } from "./modules/reloads.ts";
@@ -108,7 +57,7 @@ export interface MeshParts {
 }
 
 /** The `Mesh` implementation on worker threads, created by `createMesh`. */
-export class ThreadedMesh implements Mesh {
+export class ThreadedMesh extends MeshFacade implements Mesh {
   readonly topology: Topology;
   readonly dataDir: string | undefined;
   readonly modules: readonly string[];
@@ -143,6 +92,7 @@ export class ThreadedMesh implements Mesh {
     options: MeshOptions,
     { modules, capabilities, journal, multiNode, named }: MeshParts,
   ) {
+    super();
     this.journal = journal;
     this.topology = settings.topology;
     this.dataDir = settings.dataDir;
@@ -230,6 +180,7 @@ export class ThreadedMesh implements Mesh {
         log,
       });
     this.#services = this.nodes?.services ?? local;
+    this.connect(this.#mainServices, this.#services);
     this.#watchdog = this.#newWatchdog(settings.watchdogMs);
   }
 
@@ -262,58 +213,6 @@ export class ThreadedMesh implements Mesh {
 
   get trust(): Trust | undefined {
     return this.#trust?.trust;
-  }
-
-  get conflicts(): Conflicts {
-    return this.#services.conflicts;
-  }
-
-  get quarantine(): Quarantine {
-    return this.#services.quarantine;
-  }
-
-  get inbox(): HumanInbox {
-    return this.#services.inbox;
-  }
-
-  get circuits(): Circuits {
-    return this.#services.circuits;
-  }
-
-  get mode(): Modes {
-    return this.#mainServices.guards.modes;
-  }
-
-  get failures(): FailureReport {
-    return this.#mainServices.guards.failures;
-  }
-
-  get threats(): Threats {
-    return this.#services.threats;
-  }
-
-  get roles(): Roles {
-    return this.#services.roles;
-  }
-
-  get scale(): Scale {
-    return this.#services.scale;
-  }
-
-  get tasks(): Tasks {
-    return this.#services.tasks;
-  }
-
-  get deadLetters(): DeadLetters {
-    return this.#services.deadLetters;
-  }
-
-  get traces(): Traces {
-    return this.#services.traces;
-  }
-
-  get route(): Routes {
-    return this.#services.route;
   }
 
   /** Starts main's duty cycle and all shards; resolves when every agent is ready. */
@@ -379,153 +278,8 @@ export class ThreadedMesh implements Mesh {
     return withOpenCircuits(this.#services.reports.meshStatus(own), this.circuits);
   }
 
-  stats(): GlobalStats {
-    return this.#mainServices.stats();
-  }
-
-  get(kind: string, key: string, options?: CallOptions | OneWayOptions): unknown {
-    if (this.named !== undefined) return this.named.get(kind, key, options);
-    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.get");
-  }
-
-  tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
-    return this.#services.actors.tell(target, message, options);
-  }
-
-  ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
-  ask<Value>(
-    selection: AskSelection,
-    message: unknown,
-    options?: AskOptions,
-  ): Promise<AskGroups<Value>>;
-  ask(
-    target: Target | AskSelection,
-    message: unknown,
-    options?: AskOptions,
-  ): Promise<Answer | AskGroups> {
-    return this.#services.actors.ask(target, message, options);
-  }
-
-  forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast> {
-    return this.#mainServices.orchestrator.forecast(operation, options);
-  }
-
-  scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
-    return this.#mainServices.ingress.scatterGather(operation, options);
-  }
-
-  cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult> {
-    return this.#mainServices.ingress.cascade(operation, options);
-  }
-
-  delegate<Value>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<Value>> {
-    return this.#mainServices.ingress.delegate(task, options);
-  }
-
-  pipeline<Value>(
-    message: unknown,
-    stages: readonly string[],
-    options?: PipelineOptions,
-  ): Promise<PipelineResult<Value>> {
-    return this.#mainServices.ingress.pipeline(message, stages, options);
-  }
-
-  broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult> {
-    return this.#mainServices.ingress.broadcast(message, options);
-  }
-
-  get live(): Live {
-    return this.#mainServices.live;
-  }
-
-  kpis(): Kpis {
-    return this.#services.reports.kpis();
-  }
-
-  select(selection: string): readonly ActorRef[] {
-    const { selector, dispatcher } = this.#mainServices;
-    return Array.from(selector.named(selection), (row) =>
-      refOf(this.topology, dispatcher.view.registry, row),
-    );
-  }
-
-  ref(address: string): ActorRef {
-    return resolveRef(this.#mainServices.dispatcher.thread, address);
-  }
-
-  address(ref: ActorRef): string {
-    return addressOf(this.topology, rowOfRef(this.topology, ref));
-  }
-
-  inspect(address: string): Promise<Inspection> {
-    return this.#services.actors.inspect(address);
-  }
-
-  why(address: string): Promise<Why> {
-    return this.#services.actors.why(address);
-  }
-
-  agents(filter?: AgentFilter): readonly AgentImpedance[] {
-    return this.#mainServices.reader.agents(filter);
-  }
-
-  clusters(sector: string): readonly ClusterSummary[] {
-    return this.#mainServices.reader.clusters(sector);
-  }
-
-  sectors(): readonly SectorSummary[] {
-    return this.#mainServices.reader.sectors();
-  }
-
-  findBestAgents(capability: string, count: number, maxImpedance?: number): readonly string[] {
-    return this.#mainServices.reader.findBestAgents(capability, count, maxImpedance);
-  }
-
   logs(): readonly LogEntry[] {
     return new RecentLog(this.#recentLog).read();
-  }
-
-  incidents(): readonly Incident[] {
-    return this.#services.reports.incidents();
-  }
-
-  async restart(address: string, options?: RestartOptions): Promise<RestartResult> {
-    const { listeners } = this.#mainServices;
-    const result = await this.#services.actors.restart(address, options);
-    if (result.restarted > 0) listeners.emit("restart", { address, restarted: result.restarted });
-    return result;
-  }
-
-  async reload(module?: string, options?: ReloadOptions): Promise<readonly ReloadResult[]> {
-    return this.#services.reloads.reload(module, options);
-  }
-
-  async kill(target: string): Promise<void> {
-    await this.#services.actors.kill(target);
-  }
-
-  heal(target?: string, options?: HealOptions): Promise<HealResult> {
-    return this.#services.healer.heal(target, options);
-  }
-
-  freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
-    return this.#services.freezer.freeze(scope, options);
-  }
-
-  thaw(scope?: string): Promise<ThawResult> {
-    return this.#services.freezer.thaw(scope);
-  }
-
-  cut(): Cut {
-    return this.#services.freezer.cut();
-  }
-
-  liveCut(): Promise<LiveCut> {
-    return this.#services.freezer.liveCut();
-  }
-
-  on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void {
-    return this.#services.events.on(event, listener);
   }
 
   stop(options: { readonly deadlineMs?: number } = {}): Promise<void> {

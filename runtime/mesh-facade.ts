@@ -1,0 +1,268 @@
+import { resolveRef } from "../actors/resolve.ts";
+import type { AskOptions, TellOptions } from "../api/actor/context.ts";
+import { InvalidOptionError } from "../api/actor/errors.ts";
+import type { Receipt } from "../api/actor/receipt.ts";
+import type { ActorRef, Target } from "../api/actor/ref.ts";
+import type { Answer } from "../api/actor/result.ts";
+import type { Circuits } from "../api/mesh/circuit-api.ts";
+import type { Conflicts, HumanInbox, Quarantine } from "../api/mesh/conflict-api.ts";
+import type { Cut, LiveCut } from "../api/mesh/cut.ts";
+import type { FailureReport } from "../api/mesh/failure-api.ts";
+import type { FreezeOptions, FreezeResult, ThawResult } from "../api/mesh/freeze-api.ts";
+import type { HealOptions, HealResult } from "../api/mesh/heal-api.ts";
+import type { Incident } from "../api/mesh/incident-api.ts";
+import type { Live } from "../api/mesh/live-api.ts";
+import type {
+  AgentFilter,
+  BroadcastOptions,
+  BroadcastResult,
+  DeadLetters,
+  Inspection,
+  MeshEvents,
+} from "../api/mesh/mesh-api.ts";
+import type { MeshServices } from "../api/mesh/mesh-services.ts";
+import type { Modes } from "../api/mesh/mode-api.ts";
+import type {
+  AskGroups,
+  AskSelection,
+  CascadeOptions,
+  CascadeResult,
+  DelegateOptions,
+  DelegationResult,
+  Forecast,
+  ForecastOptions,
+  GatherOptions,
+  GatherResult,
+  Operation,
+  PipelineOptions,
+  PipelineResult,
+  Routes,
+} from "../api/mesh/operation-api.ts";
+import type { ReloadOptions, ReloadResult } from "../api/mesh/reload-api.ts";
+import type { RestartOptions, RestartResult } from "../api/mesh/restart-api.ts";
+import type { Roles } from "../api/mesh/roles-api.ts";
+import type { Scale } from "../api/mesh/scale-api.ts";
+import type { Tasks } from "../api/mesh/task-api.ts";
+import type { Threats } from "../api/mesh/threat-api.ts";
+import type { Traces } from "../api/mesh/trace-api.ts";
+import type { Why } from "../api/mesh/why-api.ts";
+import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
+import { addressOf } from "../coordination/address.ts";
+import type { AgentImpedance } from "../coordination/agent-impedance.ts";
+import { refOf, rowOfRef } from "../coordination/child-ref.ts";
+import type { Kpis } from "../coordination/kpis.ts";
+import type { ClusterSummary, GlobalStats, SectorSummary } from "../coordination/summary.ts";
+import type { Topology } from "../coordination/topology.ts";
+import type { NamedClient } from "../named/client.ts";
+import type { MainServices } from "./main-services.ts";
+
+/** The members of `Mesh` that only pass a call on to main's services. Real and virtual meshes share them. */
+export abstract class MeshFacade {
+  abstract readonly topology: Topology;
+  abstract readonly named: NamedClient | undefined;
+  #mainServices!: MainServices;
+  #services!: MeshServices;
+
+  /** The subclass calls this from its constructor, once it has built the services. */
+  protected connect(mainServices: MainServices, services: MeshServices): void {
+    this.#mainServices = mainServices;
+    this.#services = services;
+  }
+
+  get conflicts(): Conflicts {
+    return this.#services.conflicts;
+  }
+
+  get quarantine(): Quarantine {
+    return this.#services.quarantine;
+  }
+
+  get inbox(): HumanInbox {
+    return this.#services.inbox;
+  }
+
+  get circuits(): Circuits {
+    return this.#services.circuits;
+  }
+
+  get mode(): Modes {
+    return this.#mainServices.guards.modes;
+  }
+
+  get failures(): FailureReport {
+    return this.#mainServices.guards.failures;
+  }
+
+  get threats(): Threats {
+    return this.#services.threats;
+  }
+
+  get roles(): Roles {
+    return this.#services.roles;
+  }
+
+  get scale(): Scale {
+    return this.#services.scale;
+  }
+
+  get tasks(): Tasks {
+    return this.#services.tasks;
+  }
+
+  get deadLetters(): DeadLetters {
+    return this.#services.deadLetters;
+  }
+
+  get traces(): Traces {
+    return this.#services.traces;
+  }
+
+  get route(): Routes {
+    return this.#services.route;
+  }
+
+  stats(): GlobalStats {
+    return this.#mainServices.stats();
+  }
+
+  get(kind: string, key: string, options?: CallOptions | OneWayOptions): unknown {
+    if (this.named !== undefined) return this.named.get(kind, key, options);
+    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.get");
+  }
+
+  tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
+    return this.#services.actors.tell(target, message, options);
+  }
+
+  ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
+  ask<Value>(
+    selection: AskSelection,
+    message: unknown,
+    options?: AskOptions,
+  ): Promise<AskGroups<Value>>;
+  ask(
+    target: Target | AskSelection,
+    message: unknown,
+    options?: AskOptions,
+  ): Promise<Answer | AskGroups> {
+    return this.#services.actors.ask(target, message, options);
+  }
+
+  forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast> {
+    return this.#mainServices.orchestrator.forecast(operation, options);
+  }
+
+  scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
+    return this.#mainServices.ingress.scatterGather(operation, options);
+  }
+
+  cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult> {
+    return this.#mainServices.ingress.cascade(operation, options);
+  }
+
+  delegate<Value>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<Value>> {
+    return this.#mainServices.ingress.delegate(task, options);
+  }
+
+  pipeline<Value>(
+    message: unknown,
+    stages: readonly string[],
+    options?: PipelineOptions,
+  ): Promise<PipelineResult<Value>> {
+    return this.#mainServices.ingress.pipeline(message, stages, options);
+  }
+
+  broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult> {
+    return this.#mainServices.ingress.broadcast(message, options);
+  }
+
+  get live(): Live {
+    return this.#mainServices.live;
+  }
+
+  kpis(): Kpis {
+    return this.#services.reports.kpis();
+  }
+
+  select(selection: string): readonly ActorRef[] {
+    const { selector, dispatcher } = this.#mainServices;
+    return Array.from(selector.named(selection), (row) =>
+      refOf(this.topology, dispatcher.view.registry, row),
+    );
+  }
+
+  ref(address: string): ActorRef {
+    return resolveRef(this.#mainServices.dispatcher.thread, address);
+  }
+
+  address(ref: ActorRef): string {
+    return addressOf(this.topology, rowOfRef(this.topology, ref));
+  }
+
+  inspect(address: string): Promise<Inspection> {
+    return this.#services.actors.inspect(address);
+  }
+
+  why(address: string): Promise<Why> {
+    return this.#services.actors.why(address);
+  }
+
+  agents(filter?: AgentFilter): readonly AgentImpedance[] {
+    return this.#mainServices.reader.agents(filter);
+  }
+
+  clusters(sector: string): readonly ClusterSummary[] {
+    return this.#mainServices.reader.clusters(sector);
+  }
+
+  sectors(): readonly SectorSummary[] {
+    return this.#mainServices.reader.sectors();
+  }
+
+  findBestAgents(capability: string, count: number, maxImpedance?: number): readonly string[] {
+    return this.#mainServices.reader.findBestAgents(capability, count, maxImpedance);
+  }
+
+  incidents(): readonly Incident[] {
+    return this.#services.reports.incidents();
+  }
+
+  async restart(address: string, options?: RestartOptions): Promise<RestartResult> {
+    const { listeners } = this.#mainServices;
+    const result = await this.#services.actors.restart(address, options);
+    if (result.restarted > 0) listeners.emit("restart", { address, restarted: result.restarted });
+    return result;
+  }
+
+  async reload(module?: string, options?: ReloadOptions): Promise<readonly ReloadResult[]> {
+    return this.#services.reloads.reload(module, options);
+  }
+
+  async kill(target: string): Promise<void> {
+    await this.#services.actors.kill(target);
+  }
+
+  heal(target?: string, options?: HealOptions): Promise<HealResult> {
+    return this.#services.healer.heal(target, options);
+  }
+
+  freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
+    return this.#services.freezer.freeze(scope, options);
+  }
+
+  thaw(scope?: string): Promise<ThawResult> {
+    return this.#services.freezer.thaw(scope);
+  }
+
+  cut(): Cut {
+    return this.#services.freezer.cut();
+  }
+
+  liveCut(): Promise<LiveCut> {
+    return this.#services.freezer.liveCut();
+  }
+
+  on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void {
+    return this.#services.events.on(event, listener);
+  }
+}
