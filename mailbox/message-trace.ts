@@ -11,6 +11,9 @@
  * one requested. Only the sending thread writes it. CAUSE is the sequence of the message whose turn sent this one,
  * CAUSED BY that message's sender, and CAUSED ON the thread that numbered it. For a message from another node, CAUSE
  * and CAUSED BY are its id on that node, and CAUSED ON is the node as a negative number.
+ *
+ * A call of a named agent is sent to a coordinator, so its entry does not say which agent got it. The receiving thread
+ * notes that in a second ring after the entries: SEQUENCE (f64), SOURCE and the hash of the agent's name.
  */
 
 /** Messages kept per thread; a power of two. */
@@ -25,8 +28,13 @@ const TARGET = 9;
 const CAUSED_BY = 10;
 const CAUSED_ON = 11;
 
+const CALLS_AT = TRACED * ENTRY_WORDS;
+const CALL_WORDS = 4;
+const CALL_SOURCE = 2;
+const CALL_HASH = 3;
+
 /** Bytes of one thread's trace. */
-export const TRACE_BYTES: number = TRACED * ENTRY_WORDS * 4;
+export const TRACE_BYTES: number = (CALLS_AT + TRACED * CALL_WORDS) * 4;
 
 /** A message as recorded by its sender's thread. */
 export interface TracedMessage {
@@ -49,6 +57,7 @@ export class MessageTrace {
   readonly #doubles: readonly Float64Array[];
   readonly #ownWords: Int32Array;
   readonly #ownDoubles: Float64Array;
+  #calls = 0;
 
   constructor(memory: readonly SharedArrayBuffer[], thread: number) {
     this.#words = memory.map((buffer) => new Int32Array(buffer));
@@ -80,6 +89,25 @@ export class MessageTrace {
     words[word + TARGET] = target;
     words[word + CAUSED_BY] = causedBy;
     words[word + CAUSED_ON] = causedOn;
+  }
+
+  /** Records that this thread gave a call to the named agent whose name has this hash. Allocates nothing. */
+  noteCall(source: number, sequence: number, hash: number): void {
+    this.#calls = entryOf(this.#calls + 1);
+    const word = CALLS_AT + this.#calls * CALL_WORDS;
+    this.#ownDoubles[word >>> 1] = sequence;
+    this.#ownWords[word + CALL_SOURCE] = source;
+    this.#ownWords[word + CALL_HASH] = hash;
+  }
+
+  /** The recorded calls of named agents on all threads. */
+  *calls(): Generator<{ source: number; sequence: number; hash: number }> {
+    for (const [thread, words] of this.#words.entries())
+      for (let at = CALLS_AT; at < words.length; at += CALL_WORDS) {
+        const sequence = this.#doubles[thread][at >>> 1];
+        if (sequence > 0)
+          yield { source: words[at + CALL_SOURCE], sequence, hash: words[at + CALL_HASH] };
+      }
   }
 
   /** Looks up a message by thread and sequence; undefined if it was overwritten or never sent. */
@@ -138,7 +166,7 @@ export class MessageTrace {
   *#where(word: number, value: number): Generator<TracedMessage> {
     for (const [thread, words] of this.#words.entries()) {
       const doubles = this.#doubles[thread];
-      for (let at = 0; at < words.length; at += ENTRY_WORDS) {
+      for (let at = 0; at < CALLS_AT; at += ENTRY_WORDS) {
         if (words[at + word] !== value) continue;
         const message = this.find(thread, doubles[(at >>> 1) + SEQUENCE_F64]);
         if (message !== undefined) yield message;

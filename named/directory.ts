@@ -6,6 +6,7 @@ import { NOT_STARTED, STOPPED, VACANT_SEAT } from "../coordination/agent-state.t
 import { coordinatorOf, isNamedRow, namedRowsOf, sectorOf } from "../coordination/topology.ts";
 import {
   FRAME_HASH,
+  FRAME_SEQUENCE_F64,
   FRAME_SOURCE,
   FRAME_TARGET,
   FRAME_TYPE,
@@ -207,6 +208,10 @@ export class Directory {
 
   #deliver(slot: number, row: number): void {
     const { view, inbox, replyRouter, counters, plan } = this.#thread;
+    const { words, doubles } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
+    view.traces.noteCall(words[at + FRAME_SOURCE], sequence, this.#parts.table.hashAt(row));
     const asker = this.#retarget(slot, row);
     const cycle = asker < 0 ? undefined : view.waits.findCycle(asker, row);
     if (cycle === undefined) {

@@ -41,6 +41,7 @@ import type { MailboxBounds } from "../mailbox/overflow.ts";
 import { ShapeTable, shapesBytes } from "../mailbox/shapes.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
 import type { TrustPlan } from "../trust/lanes/trust-plan.ts";
+import { NameTable } from "./name-table.ts";
 import { RoleTable, roleTableBytes } from "./role-table.ts";
 import { gatesBytes, WaveGates } from "./wave-gate.ts";
 
@@ -210,6 +211,8 @@ export interface ThreadView {
   readonly routes: RouteMarks;
   readonly reports: ReportCounts;
   readonly traces: MessageTrace;
+  /** Undefined without named agents. Its memory is that of the last module. */
+  readonly names: NameTable | undefined;
   /** Every thread's Float64 control block, which includes its Lamport clock. */
   readonly threadDoubles: readonly Float64Array[];
 }
@@ -219,6 +222,7 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
   const { memory } = plan;
   const topology = createTopology(plan.topology);
   const registry = createRegistry(memory.registry, topology.rows);
+  const names = topology.named > 0 ? plan.moduleMemory.at(-1) : undefined;
   return {
     thread,
     topology,
@@ -239,6 +243,7 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     routes: new RouteMarks(memory.routes, topology, registry.class),
     reports: createReportCounts(memory.reports, topology),
     traces: new MessageTrace(memory.traces, thread),
+    names: names?.byteLength ? new NameTable(names, topology) : undefined,
     threadDoubles: Array.from({ length: plan.threads }, (_, each) =>
       controlDoublesOf(memory.control, each),
     ),

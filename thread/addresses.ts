@@ -1,0 +1,39 @@
+/** Translates between rows and the addresses that users see, which for named agents are `kind:key`. */
+import { addressOf, indexOfAddress } from "../coordination/address.ts";
+import { isNamedRow, type Topology } from "../coordination/topology.ts";
+import type { NameTable } from "./name-table.ts";
+
+/** The part of a thread's view that addresses need. */
+export interface AddressView {
+  readonly topology: Topology;
+  readonly names?: NameTable | undefined;
+}
+
+/** Whether an address is `kind:key`. No other address contains a colon. */
+export function isName({ names }: AddressView, address: unknown): address is string {
+  return names !== undefined && typeof address === "string" && address.includes(":");
+}
+
+/**
+ * The name of the agent in a row, or else the row's address. For display: rows are reused, so anything that must find
+ * the same row again keeps `addressOf`.
+ */
+export function addressIn({ topology, names }: AddressView, row: number): string {
+  return names?.nameOf(row) ?? addressOf(topology, row);
+}
+
+/** The row of an address or of an active named agent; −1 if there is none. */
+export function rowIn(view: AddressView, address: string): number {
+  return isName(view, address)
+    ? (view.names as NameTable).rowOf(address)
+    : indexOfAddress(view.topology, address);
+}
+
+/** The address that a message was meant for. A call names its agent, and is sent to a coordinator or a named row. */
+export function recipientOf(view: AddressView, target: number, message: unknown): string {
+  const { topology } = view;
+  const isCoordinator = target >= topology.coordinatorBase && target < topology.orchestrator;
+  const takesCalls = isCoordinator || isNamedRow(topology, target);
+  const name: unknown = takesCalls && Array.isArray(message) ? message[0] : undefined;
+  return isName(view, name) ? name : addressIn(view, target);
+}
