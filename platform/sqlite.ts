@@ -9,7 +9,7 @@ export interface SqliteStatement {
 }
 
 /** The column types that the mesh uses. */
-export type SqliteValue = string | number | null;
+export type SqliteValue = string | number | Uint8Array | null;
 
 /** An open database: the synchronous API that `node:sqlite` and `libsql` have in common. */
 export interface SqliteDatabase {

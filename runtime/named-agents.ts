@@ -1,10 +1,16 @@
 /** Main's side of named agents. Loaded only by a mesh with `kinds`. */
+import { join } from "node:path";
 import { NamedClient, type NamedMain } from "../named/client.ts";
 import { MemoryStore } from "../named/memory-store.ts";
 import type { AgentStore } from "../named/store.ts";
 import { serveStore } from "../named/store-rpc.ts";
+import { SqliteStore } from "../named/stores/sqlite-store.ts";
+import { JOURNAL_FOLDER } from "../persistence/journal/journal-files.ts";
 import type { Settings } from "./config/options.ts";
 import type { MainModule } from "./modules/behavior-modules.ts";
+
+/** It is in the journal's directory: neither is complete without the other, and `fresh` sets both aside in one rename. */
+const SQLITE_FILE = "agents.sqlite";
 
 /** The store of a mesh, and what the mesh needs to use it. */
 export interface NamedParts {
@@ -29,6 +35,7 @@ export async function openNamed(
   };
 }
 
-async function openStore(_settings: Settings): Promise<AgentStore> {
-  return new MemoryStore();
+async function openStore({ dataDir }: Settings): Promise<AgentStore> {
+  if (dataDir === undefined) return new MemoryStore();
+  return SqliteStore.open(join(dataDir, JOURNAL_FOLDER, SQLITE_FILE));
 }

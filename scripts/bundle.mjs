@@ -22,6 +22,7 @@ function doors() {
 const APART = new Set([
   "conflicts/store/log-copy-thread",
   "conflicts/store/log-thread",
+  "named/stores/sqlite-thread",
   "persistence/journal/journal-worker",
 ]);
 

@@ -1,0 +1,30 @@
+/** Conversions that the SQL stores share. Their drivers differ in the types of blobs and large integers. */
+import type { StoredAgent } from "../store.ts";
+
+/** A blob in memory of its own, so that posting it to a thread does not copy a whole pool. */
+export function bytesOf(blob: unknown): Uint8Array {
+  const bytes = blob instanceof Uint8Array ? blob : new Uint8Array(blob as ArrayBuffer);
+  return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
+}
+
+/** The text in a blob of UTF-8. */
+export function textOf(blob: unknown): string {
+  return Buffer.from(blob as Uint8Array).toString();
+}
+
+/** The agent in a row of the table `agents`. */
+export function agentOfRow(name: string, row: Readonly<Record<string, unknown>>): StoredAgent {
+  return {
+    name,
+    hash: Number(row.hash),
+    revision: Number(row.revision),
+    dueMs: row.due_ms === null ? undefined : Number(row.due_ms),
+    record: bytesOf(row.record),
+    profile: row.profile === null ? undefined : bytesOf(row.profile),
+  };
+}
+
+/** The names [from, to) of a kind that follow `after`, in byte order. A semicolon follows the colon. */
+export function kindRange(kind: string, after: string | undefined): [from: Buffer, to: Buffer] {
+  return [Buffer.from(after === undefined ? `${kind}:` : `${after}\0`), Buffer.from(`${kind};`)];
+}

@@ -1,0 +1,167 @@
+import { closeSync, openSync } from "node:fs";
+import { dirname } from "node:path";
+import { syncFolder } from "../../platform/atomic-write.ts";
+import { openSqlite, type SqliteDatabase, type SqliteStatement } from "../../platform/sqlite.ts";
+import type { DueAgent, DueQuery, StoredAgent } from "../store.ts";
+import { agentOfRow, bytesOf, kindRange, textOf } from "./rows.ts";
+
+/** The file's format, in `PRAGMA user_version`. */
+const FORMAT = 1;
+/** SQLite's page cache, KiB. It does not grow with the file. */
+const CACHE_KIB = 8 * 1024;
+/** The write-ahead log shrinks to this size after a large transaction, bytes. */
+const WAL_BYTES = 16 * 1024 * 1024;
+
+const KIND = (row: string): string => `substr(${row}.name, 1, instr(${row}.name, x'3a') - 1)`;
+/** Names are UTF-8 in blobs, because a key may contain NUL. `kinds` keeps the counts, so that none needs a scan. */
+const SCHEMA = `
+  CREATE TABLE agents (
+    name BLOB NOT NULL UNIQUE,
+    hash INTEGER NOT NULL,
+    revision INTEGER NOT NULL,
+    due_ms REAL,
+    profile BLOB,
+    record BLOB NOT NULL
+  );
+  CREATE INDEX agents_due ON agents (due_ms, name, hash) WHERE due_ms IS NOT NULL;
+  CREATE TABLE bodies (
+    name BLOB NOT NULL,
+    revision INTEGER NOT NULL,
+    body BLOB NOT NULL,
+    UNIQUE (name, revision)
+  );
+  CREATE TABLE kinds (kind BLOB PRIMARY KEY, agents INTEGER NOT NULL) WITHOUT ROWID;
+  CREATE TRIGGER agents_insert AFTER INSERT ON agents BEGIN
+    INSERT INTO kinds VALUES (${KIND("new")}, 1) ON CONFLICT (kind) DO UPDATE SET agents = agents + 1;
+  END;
+  CREATE TRIGGER agents_delete AFTER DELETE ON agents BEGIN
+    UPDATE kinds SET agents = agents - 1 WHERE kind = ${KIND("old")};
+  END;
+  PRAGMA user_version = ${FORMAT};
+`;
+
+const UPSERT = `
+  INSERT INTO agents (name, hash, revision, due_ms, profile, record) VALUES (?, ?, ?, ?, ?, ?)
+  ON CONFLICT (name) DO UPDATE
+  SET revision = excluded.revision, due_ms = excluded.due_ms, profile = excluded.profile, record = excluded.record
+  WHERE excluded.revision >= revision`;
+
+/**
+ * The agents' SQLite file. Its methods are those of `AgentStore`, but they block, so it runs on its own thread. A write
+ * is synced before it returns. They throw SQLite's errors, after which nothing of the call is written.
+ */
+export class SqliteAgents {
+  readonly #db: SqliteDatabase;
+  readonly #statements = new Map<string, SqliteStatement>();
+
+  /** Opens the file, or creates it. Throws if it is damaged or of a later format. */
+  constructor(path: string) {
+    // Create the file here, because SQLite would make it world-readable.
+    closeSync(openSync(path, "a", 0o600));
+    this.#db = openSqlite(path);
+    // This keeps the log's index in memory instead of a file, so the store also opens on a full disk.
+    this.#db.exec("PRAGMA locking_mode = EXCLUSIVE");
+    const format = this.#sql("PRAGMA user_version").get()?.user_version;
+    if (format !== 0 && format !== FORMAT)
+      throw new Error(`it has format ${format}, and this release reads ${FORMAT}`);
+    this.#sql("PRAGMA journal_mode = WAL").get();
+    this.#sql(`PRAGMA journal_size_limit = ${WAL_BYTES}`).get();
+    this.#db.exec(`PRAGMA synchronous = FULL; PRAGMA cache_size = -${CACHE_KIB}`);
+    if (format === 0) this.#transaction(() => this.#db.exec(SCHEMA));
+    syncFolder(dirname(path));
+  }
+
+  load(names: readonly string[]): (StoredAgent | undefined)[] {
+    // libsql takes a lone buffer for an object of named parameters, hence the limit.
+    const select = this.#sql(
+      "SELECT hash, revision, due_ms, profile, record FROM agents WHERE name = ? LIMIT ?",
+    );
+    return names.map((name) => {
+      const row = select.get(Buffer.from(name), 1);
+      return row && agentOfRow(name, row);
+    });
+  }
+
+  save(agents: readonly StoredAgent[]): string[] {
+    this.#transaction(() => {
+      const hasBodies = this.#sql("SELECT 1 FROM bodies LIMIT 1").get() !== undefined;
+      for (const agent of agents) this.#put(agent, hasBodies);
+    });
+    return [];
+  }
+
+  #put({ name, hash, revision, dueMs, profile, record }: StoredAgent, hasBodies: boolean): void {
+    const key = Buffer.from(name);
+    if (record === undefined)
+      this.#sql("DELETE FROM agents WHERE name = ? AND revision <= ?").run(key, revision);
+    else this.#sql(UPSERT).run(key, hash, revision, dueMs ?? null, profile ?? null, record);
+    if (hasBodies)
+      this.#sql("DELETE FROM bodies WHERE name = ? AND revision < ?").run(key, revision);
+  }
+
+  saveBody(name: string, _hash: number, revision: number, body: Uint8Array): void {
+    this.#sql("INSERT OR REPLACE INTO bodies VALUES (?, ?, ?)").run(
+      Buffer.from(name),
+      revision,
+      body,
+    );
+  }
+
+  loadBody(name: string, revision: number): Uint8Array | undefined {
+    const select = this.#sql("SELECT body FROM bodies WHERE name = ? AND revision = ?");
+    const row = select.get(Buffer.from(name), revision);
+    return row && bytesOf(row.body);
+  }
+
+  due({ fromHash, toHash, after, limit }: DueQuery): DueAgent[] {
+    const select = this.#sql(`
+      SELECT name, due_ms FROM agents
+      WHERE due_ms IS NOT NULL AND (due_ms, name) > (?, ?) AND hash >= ? AND hash < ?
+      ORDER BY due_ms, name LIMIT ?`);
+    const { dueMs, name } = after ?? { dueMs: -Number.MAX_VALUE, name: ":" };
+    return select
+      .all(dueMs, Buffer.from(name), fromHash, toHash, limit)
+      .map((row) => ({ name: textOf(row.name), dueMs: Number(row.due_ms) }));
+  }
+
+  names(kind: string, after: string | undefined, limit: number): string[] {
+    return this.#sql("SELECT name FROM agents WHERE name >= ? AND name < ? ORDER BY name LIMIT ?")
+      .all(...kindRange(kind, after), limit)
+      .map((row) => textOf(row.name));
+  }
+
+  counts(): Record<string, number> {
+    const rows = this.#sql("SELECT kind, agents FROM kinds WHERE agents > 0").all();
+    return Object.fromEntries(rows.map((row) => [textOf(row.kind), Number(row.agents)]));
+  }
+
+  close(): void {
+    try {
+      this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
+    } catch {
+      // The disk is full. The log stays, and the next start reads it.
+    }
+    this.#db.close();
+  }
+
+  #transaction(write: () => void): void {
+    this.#db.exec("BEGIN");
+    try {
+      write();
+      this.#db.exec("COMMIT");
+    } catch (error) {
+      try {
+        this.#db.exec("ROLLBACK");
+      } catch {
+        // SQLite has rolled back by itself, as it may on a full disk.
+      }
+      throw error;
+    }
+  }
+
+  #sql(text: string): SqliteStatement {
+    const statement = this.#statements.get(text) ?? this.#db.prepare(text);
+    this.#statements.set(text, statement);
+    return statement;
+  }
+}

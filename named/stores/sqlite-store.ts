@@ -1,0 +1,135 @@
+import { Worker } from "node:worker_threads";
+import { MeshError } from "../../api/actor/errors.ts";
+import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
+import { PendingRequests } from "../../platform/pending-requests.ts";
+import type { AgentStore, DueAgent, DueQuery, StoredAgent } from "../store.ts";
+import type { SqliteAgents } from "./sqlite-database.ts";
+
+/** A method call for the store's thread. */
+export interface SqliteRequest {
+  readonly id: number;
+  readonly method: keyof SqliteAgents;
+  readonly args: readonly unknown[];
+}
+
+/** Its result, or the message of its error. */
+export interface SqliteAnswer {
+  readonly id: number;
+  readonly value?: unknown;
+  readonly error?: string;
+}
+
+/** The thread's young generation, MiB. Its garbage is short-lived, and a larger one would only hold more of it. */
+const YOUNG_MIB = 4;
+
+/**
+ * The store of a single node: an SQLite file on its own thread. Calls reject with MESH_STORE_FULL on a full disk and
+ * with MESH_STORE otherwise; they can be repeated. If the thread dies, the next call starts a new one.
+ */
+export class SqliteStore implements AgentStore {
+  readonly #path: string;
+  readonly #pending = new PendingRequests();
+  #worker: Worker | undefined;
+  #closed: Promise<void> | undefined;
+
+  private constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Opens or creates the file, in a directory that exists. Rejects, and changes nothing, if it cannot be read. */
+  static async open(path: string): Promise<SqliteStore> {
+    const store = new SqliteStore(path);
+    try {
+      await store.counts();
+    } catch (error) {
+      await store.close();
+      throw error;
+    }
+    return store;
+  }
+
+  load(names: readonly string[]): Promise<readonly (StoredAgent | undefined)[]> {
+    return this.#call("load", names);
+  }
+
+  save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
+    return this.#call("save", agents);
+  }
+
+  saveBody(name: string, hash: number, revision: number, body: Uint8Array): Promise<void> {
+    return this.#call("saveBody", name, hash, revision, body);
+  }
+
+  loadBody(name: string, revision: number): Promise<Uint8Array | undefined> {
+    return this.#call("loadBody", name, revision);
+  }
+
+  due(query: DueQuery): Promise<readonly DueAgent[]> {
+    return this.#call("due", query);
+  }
+
+  names(kind: string, after: string | undefined, limit: number): Promise<readonly string[]> {
+    return this.#call("names", kind, after, limit);
+  }
+
+  counts(): Promise<Record<string, number>> {
+    return this.#call("counts");
+  }
+
+  /** The data directory's lock admits one writer, so there is no fence. */
+  async acquire(): Promise<void> {}
+
+  close(): Promise<void> {
+    const worker = this.#worker;
+    // libsql releases the file only when its thread ends.
+    this.#closed ??= new Promise((resolve) => {
+      if (worker === undefined) return resolve();
+      worker.once("exit", () => resolve());
+      this.#call("close").catch(() => {});
+    });
+    return this.#closed;
+  }
+
+  #call<Method extends keyof SqliteAgents>(
+    method: Method,
+    ...args: Parameters<SqliteAgents[Method]>
+  ): Promise<ReturnType<SqliteAgents[Method]>> {
+    if (this.#closed !== undefined) return Promise.reject(this.#error("it is closed"));
+    this.#worker ??= this.#start();
+    const worker = this.#worker;
+    return new Promise((resolve, reject) => {
+      this.#pending.add({ resolve, reject }, (id) =>
+        worker.postMessage({ id, method, args } satisfies SqliteRequest),
+      );
+    });
+  }
+
+  #start(): Worker {
+    const worker = new Worker(codeUrl("named/stores/sqlite-thread.ts"), {
+      workerData: this.#path,
+      execArgv: loaderFlags(),
+      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
+    });
+    let reason = "its thread has exited";
+    worker.on("message", ({ id, value, error }: SqliteAnswer) => {
+      const waiter = this.#pending.take(id);
+      if (error === undefined) waiter?.resolve(value);
+      else waiter?.reject(this.#error(error));
+    });
+    worker.on("error", (error) => {
+      reason = error.message;
+    });
+    worker.on("exit", () => {
+      this.#worker = undefined;
+      this.#pending.rejectAll(this.#error(reason));
+    });
+    return worker;
+  }
+
+  #error(reason: string): MeshError {
+    const text = `the store of named agents, ${this.#path}: ${reason}`;
+    return /disk is full|ENOSPC|EDQUOT/.test(reason)
+      ? new MeshError("MESH_STORE_FULL", `${text}; free some disk space`)
+      : new MeshError("MESH_STORE", text);
+  }
+}

@@ -1,0 +1,23 @@
+/** The thread that owns the agents' SQLite file, so that no other thread waits for the disk. See `sqlite-store.ts`. */
+import { parentPort, workerData } from "node:worker_threads";
+import { SqliteAgents } from "./sqlite-database.ts";
+import type { SqliteAnswer, SqliteRequest } from "./sqlite-store.ts";
+
+const port = parentPort;
+if (port === null) throw new Error("sqlite-thread.ts runs as a worker");
+let agents: SqliteAgents | undefined;
+
+function answer({ id, method, args }: SqliteRequest): SqliteAnswer {
+  try {
+    if (method === "close" && agents === undefined) return { id };
+    agents ??= new SqliteAgents(workerData as string);
+    return { id, value: Reflect.apply(agents[method], agents, args) };
+  } catch (error) {
+    return { id, error: String((error as Error).message) };
+  }
+}
+
+port.on("message", (request: SqliteRequest) => {
+  port.postMessage(answer(request));
+  if (request.method === "close") port.close();
+});

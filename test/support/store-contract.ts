@@ -1,0 +1,93 @@
+import { expect, test } from "vitest";
+import { hashOf } from "../../named/names.ts";
+
+const bytes = (text) => new Uint8Array(Buffer.from(text));
+const text = (value) => value && Buffer.from(value).toString();
+
+/** An agent whose record is `record` as text; undefined deletes it. */
+export function stored(name, revision, record, more = {}) {
+  const base = { name, hash: hashOf(name), revision, dueMs: undefined, profile: undefined };
+  return { ...base, record: record && bytes(record), ...more };
+}
+
+/** The records of these agents, as text. */
+export async function recordsOf(store, ...names) {
+  return (await store.load(names)).map((agent) => text(agent?.record));
+}
+
+/** Declares the tests that every `AgentStore` passes. `open` resolves to an empty store. */
+export function storeContract(open, declare = test) {
+  const withStore = (title, body) =>
+    declare(title, async () => {
+      const store = await open();
+      try {
+        await body(store);
+      } finally {
+        await store.close();
+      }
+    });
+
+  withStore("keeps every field, under any Unicode name", async (store) => {
+    const names = ["a:", "a:\0", "a:\0x", "a:é", "a:e\u0301", "a:😀'; --:", `a:${"k".repeat(512)}`];
+    const more = { dueMs: 1_800_000_000_000.25, profile: bytes("learned") };
+    await store.save(names.map((name, i) => stored(name, 2 ** 40 + i, `r${i}`, more)));
+    const found = await store.load([...names, "a:absent", names[0]]);
+    expect(found.map((agent) => agent?.name)).toEqual([...names, undefined, names[0]]);
+    for (const [i, name] of names.entries()) {
+      const { record, profile, ...rest } = found[i];
+      expect(rest).toEqual({ name, hash: hashOf(name), revision: 2 ** 40 + i, dueMs: more.dueMs });
+      expect([text(record), text(profile)]).toEqual([`r${i}`, "learned"]);
+    }
+  });
+
+  withStore("applies calls in order, and never goes back a revision", async (store) => {
+    const [, , , seen] = await Promise.all([
+      store.save([stored("a:1", 5, "five"), stored("a:2", 5, "five"), stored("a:3", 5, "five")]),
+      store.save([stored("a:1", 4, "four"), stored("a:2", 5, "again")]),
+      store.save([stored("a:1", 4, undefined), stored("a:3", 6, undefined)]),
+      recordsOf(store, "a:1", "a:2", "a:3"),
+    ]);
+    expect(seen).toEqual(["five", "again", undefined]);
+    expect(await store.save([stored("a:3", 1, "new")])).toEqual([]);
+    expect(await recordsOf(store, "a:3")).toEqual(["new"]);
+  });
+
+  withStore("deletes only the bodies below a saved revision", async (store) => {
+    const bodies = () =>
+      Promise.all([1, 2, 3].map(async (revision) => text(await store.loadBody("a:1", revision))));
+    for (const revision of [1, 2, 3])
+      await store.saveBody("a:1", hashOf("a:1"), revision, bytes("uncommitted"));
+    await store.saveBody("a:1", hashOf("a:1"), 2, bytes("two"));
+    await store.save([stored("a:1", 2, "head")]);
+    expect(await bodies()).toEqual([undefined, "two", "uncommitted"]);
+    await store.save([stored("a:1", 3, undefined)]);
+    expect(await bodies()).toEqual([undefined, undefined, "uncommitted"]);
+  });
+
+  withStore("pages through the due agents of a range of hashes", async (store) => {
+    const due = (name, hash, dueMs) => stored(name, 1, "r", { hash, dueMs });
+    await store.save([due("a:c", 10, 5), due("a:b", 19, 5), due("a:d", 10, 0), due("a:x", 20, 1)]);
+    await store.save([due("a:none", 10, undefined), due("a:last", 2 ** 32 - 1, 7)]);
+    const range = { fromHash: 10, toHash: 20, limit: 2 };
+    const first = await store.due(range);
+    expect(first).toEqual([
+      { name: "a:d", dueMs: 0 },
+      { name: "a:b", dueMs: 5 },
+    ]);
+    expect(await store.due({ ...range, after: first[1] })).toEqual([{ name: "a:c", dueMs: 5 }]);
+    await store.save([due("a:x", 20, undefined)]);
+    const rest = await store.due({ fromHash: 20, toHash: 2 ** 32, limit: 9 });
+    expect(rest).toEqual([{ name: "a:last", dueMs: 7 }]);
+  });
+
+  withStore("lists and counts by kind", async (store) => {
+    const names = ["a:", "a:1", "a:1\0", "a:2:x", "a1:1", "ab:1", "é:1"];
+    await store.save(names.map((name) => stored(name, 1, "r")));
+    await store.save([stored("a:1", 2, "r"), stored("ab:1", 2, undefined)]);
+    await store.save([stored("ab:never", 1, undefined)]);
+    expect(await store.counts()).toEqual({ a: 4, a1: 1, é: 1 });
+    expect(await store.names("a", undefined, 2)).toEqual(["a:", "a:1"]);
+    expect(await store.names("a", "a:1", 9)).toEqual(["a:1\0", "a:2:x"]);
+    expect(await store.names("ab", undefined, 9)).toEqual([]);
+  });
+}
