@@ -100,7 +100,10 @@ export interface Envelope {
   /** The sender's sequence number. Together with `sender` it identifies the message. */
   readonly sequence: number;
   readonly priority: Priority;
-  /** When it was created, ms of the mesh clock. */
+  /**
+   * When it was created, ms of the mesh clock. Under load, an agent's `tell` without options carries its thread's last
+   * reading of the clock, which may be from before its turn.
+   */
   readonly createdMs: number;
   /** When it expires, ms of the mesh clock; Infinity when never. */
   readonly deadlineMs: number;
