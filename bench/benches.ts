@@ -12,6 +12,7 @@ import { idle } from "./idle.ts";
 import { linkCascade } from "./link-cascade.ts";
 import { linkRegistry } from "./link-registry.ts";
 import { linkTell } from "./link-tell.ts";
+import { NAMED } from "./named/index.ts";
 import { operations } from "./operations.ts";
 import { overload } from "./overload.ts";
 import { punctuality } from "./punctuality.ts";
@@ -28,6 +29,7 @@ import { WORKLOADS } from "./workloads/index.ts";
 /** All benchmarks, in the order in which they run. */
 export const BENCHES: readonly Bench[] = [
   ...WORKLOADS,
+  ...NAMED,
   ring,
   codec,
   tellCross,

@@ -8,6 +8,7 @@ import {
 } from "../coordination/agent-state.ts";
 import { FLAG_DEGRADED } from "../coordination/registry.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../coordination/routes.ts";
+import { namedRowsOf } from "../coordination/topology.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** Counts the agents of the rows [from, to). */
@@ -39,6 +40,16 @@ export function countIsolated(view: ThreadView): number {
   for (let row = 0; row < topology.agents; row++)
     if ((routes.marks[row] & CIRCUIT_MARKS) !== 0 && isMember(view, row)) isolated++;
   return isolated;
+}
+
+/** Counts the rows that no named agent is using. */
+export function countFreeNamedRows({ registry, topology }: ThreadView): number {
+  let free = 0;
+  for (let sector = 0; topology.named > 0 && sector < topology.sectors; sector++) {
+    const { from, to } = namedRowsOf(topology, sector);
+    for (let row = from; row < to; row++) if (registry.state[row] === VACANT_SEAT) free++;
+  }
+  return free;
 }
 
 /** Counts the agents of the mesh that have finished their work and stopped themselves. */

@@ -85,7 +85,12 @@ export class StatusReader {
     );
     return {
       agents,
-      sectors: { total: topology.sectors, healthy: stats.sectorsHealthy },
+      sectors: {
+        total: topology.sectors,
+        // A sector of named agents is healthy while none of them is loaded, too.
+        healthy:
+          topology.named > 0 ? topology.sectors - stats.sectorsDegraded : stats.sectorsHealthy,
+      },
       meanImpedance: stats.globalMeanImpedance,
       p95Impedance: stats.globalP95Impedance,
       heartbeats: sums[Count.HEARTBEATS],

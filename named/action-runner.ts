@@ -63,6 +63,9 @@ export class ActionRunner {
       cell,
       this.#fromStore(cell, () => this.#parts.loader.load(activation, kind)),
       () => {
+        // The store's time is not the agent's, and must not be learned as its processing time.
+        this.#thread.view.registry.currentSinceMs[activation.row] =
+          this.#thread.context.refreshClock();
         this.#parts.wakeups.arm(activation);
         return this.#run(activation, kind, message, cell);
       },

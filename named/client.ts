@@ -1,12 +1,11 @@
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import { MeshError, UndeliverableError } from "../api/actor/errors.ts";
-import type { Log } from "../api/actor/ports.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { KindCounts, KindOutline, NamedAgents } from "../api/named/named-agents.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
-import type { MeshPlan, ThreadView } from "../thread/memory.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { Call } from "./calls.ts";
 import { NameTable } from "./name-table.ts";
 import { keyOfName, kindOfName } from "./names.ts";
@@ -18,11 +17,7 @@ const FLUSH_MS = 60_000;
 
 /** The main thread's services that named calls go through. */
 export interface NamedMain {
-  readonly dispatcher: {
-    readonly plan: MeshPlan;
-    readonly view: ThreadView;
-    readonly ports: { readonly log: Log };
-  };
+  readonly thread: Pick<ThreadContext, "plan" | "view" | "ports">;
   readonly ingress: {
     ask(target: number, message: unknown, options?: AskOptions): Promise<unknown>;
   };
@@ -48,7 +43,7 @@ export class NamedClient implements NamedAgents {
   #stubs: Stubs | undefined;
 
   constructor({ main, table, store }: NamedClientOptions) {
-    this.table = new NameTable(table, main.dispatcher.view.topology);
+    this.table = new NameTable(table, main.thread.view.topology);
     this.store = store;
     this.#main = main;
     this.#caller = {
@@ -64,7 +59,7 @@ export class NamedClient implements NamedAgents {
   }
 
   get(kind: string, key: string, options?: GetOptions): never {
-    this.#stubs ??= new Stubs(this.kinds, this.#main.dispatcher.view.topology);
+    this.#stubs ??= new Stubs(this.kinds, this.#main.thread.view.topology);
     return this.#stubs.get(this.#caller, kind, key, options) as never;
   }
 
@@ -99,7 +94,7 @@ export class NamedClient implements NamedAgents {
 
   async counts(): Promise<Record<string, KindCounts>> {
     const stored = new Map(Object.entries(await this.store.counts()));
-    const { topology } = this.#main.dispatcher.view;
+    const { topology } = this.#main.thread.view;
     const active = this.kinds.map(() => 0);
     for (let sector = 0; sector < topology.sectors; sector++) {
       const { from, to } = namedRowsOf(topology, sector);
@@ -126,12 +121,12 @@ export class NamedClient implements NamedAgents {
     if (timeoutMs <= 0) return;
     await this.#flush(true, timeoutMs).catch((error: Error) => {
       const text = "named agents stay in the journal until the next start";
-      this.#main.dispatcher.ports.log.warn({ error: error.message }, text);
+      this.#main.thread.ports.log.warn({ error: error.message }, text);
     });
   }
 
   async #flush(isFinal: boolean, timeoutMs: number): Promise<void> {
-    const { plan, view } = this.#main.dispatcher;
+    const { plan, view } = this.#main.thread;
     const { topology, placement } = view;
     const workers = Array.from({ length: plan.threads - 1 }, async (_, i) => {
       const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, i + 1);
@@ -152,7 +147,7 @@ export class NamedClient implements NamedAgents {
   }
 
   async #oneWay(target: number, call: Call, { priority = 1 }: TellOptions): Promise<void> {
-    const durable = this.#main.dispatcher.plan.journal !== undefined;
+    const durable = this.#main.thread.plan.journal !== undefined;
     const status = await this.#main.tell(target, call, { priority, durable });
     if (status === "accepted") return;
     const reason =

@@ -1,7 +1,9 @@
+import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import { topologyFrom } from "../persistence/freeze/cut-topology.ts";
 import { openJournal } from "../persistence/journal/journal.ts";
+import { sizeOfJournal } from "../persistence/journal/journal-size.ts";
 import { systemClock } from "../platform/clock.ts";
 import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
 import { withNamedRows } from "./config/named-topology.ts";
@@ -12,10 +14,38 @@ import { surveyModules } from "./modules/module-survey.ts";
 import type { NamedParts } from "./named-agents.ts";
 
 /** See `createMesh`. */
-export async function bootMesh(given: MeshOptions): Promise<Mesh> {
+export async function bootMesh(options: MeshOptions): Promise<Mesh> {
   // First, because a misspelled option may be the cause of an error below.
-  for (const text of unknownOptions(given))
+  for (const text of unknownOptions(options))
     process.emitWarning(text, { code: "MESH_UNKNOWN_OPTION" });
+  try {
+    return await boot(options);
+  } catch (error) {
+    const earlier =
+      (error as MeshError)?.code === "MESH_JOURNAL_MISMATCH" && withStoredRows(options);
+    if (!earlier) throw error;
+    const mesh = await boot(earlier).catch(() => Promise.reject(error));
+    const text =
+      "maxActive keeps its earlier value, because the journal still has states, calls or dead letters. It changes " +
+      "at the first start after a clean stop without them";
+    process.emitWarning(text, { code: "MESH_MAX_ACTIVE_KEPT" });
+    return mesh;
+  }
+}
+
+/** The options with the named rows of the mesh that wrote the journal, whose entries refer to them. */
+function withStoredRows(options: MeshOptions): MeshOptions | undefined {
+  const { kinds, agent, dataDir, topology } = options;
+  const stored = kinds === undefined ? undefined : sizeOfJournal(dataDir as string);
+  if (stored?.named === undefined || (agent === undefined) !== (stored.clustersPerSector === 0))
+    return undefined;
+  return {
+    ...options,
+    topology: agent === undefined ? stored : { ...topology, named: stored.named },
+  };
+}
+
+async function boot(given: MeshOptions): Promise<Mesh> {
   const settings = readOptions(given);
   const options = withNamedRows(given);
   const { spawnCapacity } = settings.topology;

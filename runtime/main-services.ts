@@ -22,7 +22,7 @@ import type { Kpis } from "../coordination/kpis.ts";
 import type { OperationKind } from "../coordination/operation-record.ts";
 import { RouteTable } from "../coordination/routes.ts";
 import type { GlobalStats } from "../coordination/summary.ts";
-import { countIsolated } from "../inspection/agent-counts.ts";
+import { countFreeNamedRows, countIsolated } from "../inspection/agent-counts.ts";
 import { DeadLetterStore } from "../inspection/dead-letters.ts";
 import { Incidents } from "../inspection/incidents.ts";
 import { MessageTraces } from "../inspection/message-traces.ts";
@@ -64,6 +64,7 @@ import { Population } from "../supervisors/scaling/population.ts";
 import { Scaling } from "../supervisors/scaling/scaling.ts";
 import type { ShardIncident } from "../supervisors/supervision-tree.ts";
 import { WorkerSupervisor } from "../supervisors/worker-supervisor.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { MainSink } from "../thread/main-sink.ts";
 import { type MeshPlan, viewMemory } from "../thread/memory.ts";
 import type { Session } from "../trust/lanes/trust-plan.ts";
@@ -516,7 +517,10 @@ export class MainServices {
     this.deadLetterStore.tick();
     this.conflicts.tick();
     const { agents, messages } = this.statusReader.read(this.#state, this.stats());
-    this.scores.tick(this.#clock.nowMs(), agents.active / agents.total, messages.conflicts);
+    // A free row is capacity. Otherwise one quarantined agent would be an outage while few others are loaded.
+    const free = countFreeNamedRows(this.dispatcher.view);
+    const availability = (agents.active + free) / (agents.total + free);
+    this.scores.tick(this.#clock.nowMs(), availability, messages.conflicts);
     const [background, normal, high] = messages.shed;
     const { total } = this.deadLetterStore.summary();
     const dropped = total["mailbox-full"] + total["dropped-oldest"];
@@ -524,7 +528,11 @@ export class MainServices {
     if (this.#state !== "running") return;
     this.statusReader.look();
     const active = Math.min(agents.total, agents.active + (this.nodes?.inTransit() ?? 0));
-    this.guards.tick(active, agents.total, traffic);
+    this.guards.tick(active + free, agents.total + free, traffic);
+  }
+
+  get thread(): ThreadContext {
+    return this.dispatcher.thread;
   }
 
   stats(): GlobalStats {

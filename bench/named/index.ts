@@ -1,0 +1,35 @@
+import { type Bench, type Contestant, parameter } from "../harness.ts";
+import { askProcess } from "../processes.ts";
+import type { CallsQuestion } from "./calls-process.ts";
+
+const OUTSTANDING = parameter("named.calls outstanding", { smoke: 20, full: 1_000 });
+const EACH = parameter("named.calls each", { smoke: 5, full: 100 });
+const DURABLE_OUTSTANDING = parameter("named.durable outstanding", { smoke: 20, full: 1_000 });
+const DURABLE_EACH = parameter("named.durable each", { smoke: 2, full: 40 });
+
+function calls(runtime: CallsQuestion["runtime"], counters: number, each: number): Contestant {
+  return async (measured) =>
+    measured("perSecond", await askProcess("named/calls-process", { runtime, counters, each }));
+}
+
+/** The benchmarks of named agents. */
+export const NAMED: readonly Bench[] = [
+  {
+    name: "named.calls",
+    question:
+      "How many state-changing calls a second do active named agents take, without a dataDir?",
+    metrics: { perSecond: { unit: "1/s", better: "more" } },
+    ours: calls("named", OUTSTANDING, EACH),
+    peers: {
+      "mesh.ask": calls("ask", OUTSTANDING, EACH),
+      "mesh.ask without snapshot": calls("ask without snapshot", OUTSTANDING, EACH),
+    },
+  },
+  {
+    name: "named.durable",
+    question: "How many state-changing calls a second are on disk when they resolve?",
+    metrics: { perSecond: { unit: "1/s", better: "more" } },
+    ours: calls("named on disk", DURABLE_OUTSTANDING, DURABLE_EACH),
+    peers: { "SQLite, one transaction a call": calls("SQLite", DURABLE_OUTSTANDING, 1) },
+  },
+];
