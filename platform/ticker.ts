@@ -1,20 +1,22 @@
 import { performance } from "node:perf_hooks";
 
-const EARLY_MS = 2;
-
 /**
  * Calls `tick` at every multiple of the period on the thread's clock, until the returned function is called. Waking an
  * idle thread costs more than most ticks do, and tickers whose periods divide each other wake it together. `periodMs`
- * is asked again after each tick. Missed ticks are skipped, and a ticker does not keep the process alive.
+ * is asked again after each tick. Missed ticks are skipped, and so is one that would come within `leastGapMs`; the
+ * default covers a timer that fires early. A ticker does not keep the process alive.
  */
-export function startTicker(periodMs: () => number, tick: () => void): () => void {
+export function startTicker(
+  periodMs: () => number,
+  tick: () => void,
+  leastGapMs: number = 2,
+): () => void {
   let timer: NodeJS.Timeout | undefined;
   let isStopped = false;
   const schedule = (): void => {
     const period = periodMs();
     const nowMs = performance.now();
-    // A timer can fire up to a millisecond early, which must not cause a second tick.
-    const dueMs = (Math.floor((nowMs + EARLY_MS) / period) + 1) * period;
+    const dueMs = (Math.floor((nowMs + leastGapMs) / period) + 1) * period;
     timer = setTimeout(fire, Math.ceil(dueMs - nowMs)).unref();
   };
   const fire = (): void => {

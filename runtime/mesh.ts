@@ -255,6 +255,8 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         this.#mainServices.tick();
         this.nodes?.tick();
       },
+      // Rates are computed between two ticks.
+      TICK_MS / 2,
     );
     this.#trust?.begin(log);
     this.#signal?.addEventListener("abort", this.#abort, { once: true });
