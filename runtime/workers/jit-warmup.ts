@@ -7,6 +7,7 @@ import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
 import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import { CustodyReader } from "../../operations/sector/custody-reader.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
+import { shrinkHeap } from "../../platform/heap.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import type { MainSink } from "../../thread/main-sink.ts";
 import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
@@ -19,6 +20,8 @@ import { CAST, LINES } from "./warmup-behaviors.ts";
 const OPERATIONS = 40;
 /** Number of takeovers after which V8 has compiled the recovery path, up to the answers of all agents. */
 const SUCCESSIONS = 12;
+/** Each takeover leaves buffers behind, and the allocator keeps as much memory as they took at their peak. */
+const SUCCESSIONS_PER_COLLECTION = 4;
 /** Earlier takeovers with only a few agents. They exercise every branch before anything is compiled. */
 const WALKS = 10;
 /** Sectors per worker. The second worker never runs; it exists so that some agents are on another thread. */
@@ -35,6 +38,7 @@ const CUSTODY_BYTES = 4 * 1024 * 1024;
 const STEP_MS = 1.25;
 const ARRIVAL_MS = 200;
 const OPERATION_MS = 400;
+const LEFT_OPEN_MS = 4 * STEP_MS;
 /** Messages waiting per agent in a takeover with a backlog: more than a queue's initial capacity. */
 const MANY = 5;
 
@@ -80,12 +84,16 @@ export async function warmUp(
     const few = new Stage(plan, 1, pause);
     for (let i = 0; i < WALKS; i++)
       if ((await few.takeOver(MANY)) || (await few.ask(ARRIVAL_MS))) return few.readyCount;
+    await few.leaveOpen();
   }
   const stage = new Stage(plan, AGENTS_PER_CLUSTER, pause);
-  for (let i = 0; takesOver && i < SUCCESSIONS; i++)
+  for (let i = 0; takesOver && i < SUCCESSIONS; i++) {
+    if (i % SUCCESSIONS_PER_COLLECTION === 0) await shrinkHeap();
     if (await stage.takeOver(i === 0 ? MANY : 1)) return stage.readyCount;
+  }
   await stage.succeed(CAST[0]);
-  for (let i = 0; i < OPERATIONS; i++) if (await stage.ask(ARRIVAL_MS)) break;
+  for (let i = 0; i < OPERATIONS; i++) if (await stage.ask(ARRIVAL_MS)) return stage.readyCount;
+  await stage.leaveOpen();
   return stage.readyCount;
 }
 
@@ -199,6 +207,18 @@ class Stage {
       for (const agent of this.#everybody)
         outbox.tell(orchestrator, agent, LINES[(agent + i) % LINES.length], undefined, undefined);
     this.#main.cycle();
+  }
+
+  /** Starts an operation and stops just before T, so that objects of all its shapes stay alive. */
+  async leaveOpen(): Promise<void> {
+    const gathers = this.#gathers;
+    const plan = planAt(this.clock.ms, ARRIVAL_MS);
+    const shares = gathers.sharesOf(this.#everybody);
+    gathers.scatter(gathers.nextOperation(), plan, shares, { onEnd() {} });
+    while (this.clock.ms < plan.arrivalMs - LEFT_OPEN_MS) {
+      await this.#step();
+      if (await this.#pause()) return;
+    }
   }
 
   /** Advances virtual time by one step. */
