@@ -34,14 +34,14 @@ export function checkTellOptions(options: TellOptions | undefined): void {
 export function checkAskOptions(options: AskOptions | undefined): void {
   if (options === undefined) return;
   checkSendOptions(options);
-  for (const field of ["durable", "volatile"] as const) {
-    if ((options as TellOptions)[field] !== undefined)
-      throw new InvalidOptionError(
-        field,
-        (options as TellOptions)[field],
-        "no value: this option applies to tell, not to ask",
-      );
-  }
+  const { durable, volatile } = options as TellOptions;
+  checkAbsent("durable", durable);
+  checkAbsent("volatile", volatile);
+}
+
+function checkAbsent(field: string, value: unknown): void {
+  if (value !== undefined)
+    throw new InvalidOptionError(field, value, "no value: this option applies to tell, not to ask");
 }
 
 function checkBoolean(field: string, value: boolean | undefined): void {

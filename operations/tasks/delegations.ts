@@ -94,19 +94,23 @@ export class Delegations {
       this.#now();
       const index = resolve(thread, target as ActorRef | string);
       const { orchestrator } = thread.view.topology;
-      return spans.asking(index, () =>
-        askSender.open(
-          orchestrator,
-          index,
-          message,
-          options,
-          undefined,
-          tagOf(thread.view.topology, target),
-        ),
-      ) as Promise<Answer<A>>;
+      const tag = tagOf(thread.view.topology, target);
+      const answer =
+        spans.telemetry === undefined
+          ? askSender.open(orchestrator, index, message, options, undefined, tag)
+          : this.#askInSpan(index, message, options, tag);
+      return answer as Promise<Answer<A>>;
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  #askInSpan(agent: number, message: unknown, options?: AskOptions, tag?: number): Promise<Answer> {
+    const { thread, spans, askSender } = this.#ports;
+    const { orchestrator } = thread.view.topology;
+    return spans.asking(agent, () =>
+      askSender.open(orchestrator, agent, message, options, undefined, tag),
+    );
   }
 
   /** Asks a sample of a selection, and groups the answers by value, the largest group first. */
