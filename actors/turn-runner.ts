@@ -1,8 +1,8 @@
 import { thrownMessage } from "../api/actor/error-details.ts";
+import { type MeshError, SpawnLimitError } from "../api/actor/errors.ts";
 import { isRefusal, type RefusalError, reasonOf, refuse } from "../api/actor/refusal.ts";
 import { asResult, type Result, ready } from "../api/actor/result.ts";
 import type { Signal } from "../api/actor/signal.ts";
-import { type MeshError, SpawnLimitError } from "../api/actor/errors.ts";
 import { UnsupportedValueError } from "../api/actor/unsupported-value.ts";
 import { observeOutcome } from "../coordination/profile.ts";
 import type { Registry } from "../coordination/registry.ts";
@@ -305,8 +305,13 @@ export class TurnRunner implements TurnHooks {
     observeOutcome(this.#registry, cell.self, true);
     const { counts, cycle } = this.#thread.counters;
     counts[Count.HANDLED]++;
-    if (this.#custody.recycle(slot, cycle)) counts[Count.IN_FLIGHT]--;
-    else this.#hooks.cycle.finish(slot, true);
+    if (this.#custody.isSentIn(slot, cycle)) {
+      // Neither a successor nor the journal knows of it, so its slot need not wait for the commit.
+      this.#custody.recycle(slot);
+      counts[Count.IN_FLIGHT]--;
+    } else {
+      this.#hooks.cycle.finish(slot, true);
+    }
     cell.slot = 0;
   }
 

@@ -88,6 +88,24 @@ describe("slots of custody", () => {
     }
   });
 
+  test("that are kept for reuse count as free, and give way to other sizes", () => {
+    const custody = new Custody(newMemory());
+    const fill = (bytes: number): number[] => {
+      const slots: number[] = [];
+      for (let slot = custody.allocate(bytes, false); slot !== FULL; ) {
+        slots.push(slot);
+        slot = custody.allocate(bytes, false);
+      }
+      return slots;
+    };
+    const small = fill(64);
+    for (const slot of small) custody.recycle(slot);
+    expect(custody.hasShareLeft(1e-6, 0, 0)).toBe(true);
+    expect(new Set(fill(64))).toEqual(new Set(small));
+    for (const slot of small) custody.recycle(slot);
+    expect(fill(MAX_CUSTODY_FRAME_BYTES)).toHaveLength(CHUNKS - RESERVE);
+  });
+
   test("of the reserve stay with the urgent while a flood takes all it can get", () => {
     const custody = new Custody(newMemory());
     let urgent = 0;

@@ -1,11 +1,9 @@
-import { FRAME_LENGTH } from "./frame.ts";
 import {
   CUSTODY_CHUNK_BYTES,
   CUSTODY_MIN_SLOT_BYTES,
   inCells,
   SLOT_AUX,
   SLOT_DEATHS,
-  SLOT_FRAME,
   SLOT_HEADER_BYTES,
   SLOT_LANE,
   SLOT_ORDER_F64,
@@ -14,6 +12,7 @@ import {
   SLOT_STAMP_F64,
   SlotState,
 } from "./layout.ts";
+import { FULL } from "./ring.ts";
 import { CHUNK_WORDS, Slabs, tableBytes } from "./slabs.ts";
 
 /** Longest frame that a slot can hold, in bytes of whole cells. */
@@ -21,6 +20,9 @@ export const MAX_CUSTODY_FRAME_BYTES: number = CUSTODY_CHUNK_BYTES - inCells(SLO
 
 /** Longest frame in a slot of the smallest size, bytes. */
 const SMALL_FRAME_BYTES = CUSTODY_MIN_SLOT_BYTES - SLOT_HEADER_BYTES;
+
+/** Most slots that are kept for reuse: what a busy cycle finishes. */
+const MOST_SPARES = 2048;
 
 /** Bytes of shared memory for a custody that holds `capacityBytes` of slots, rounded up to whole chunks. */
 export function custodyBytes(capacityBytes: number): number {
@@ -36,7 +38,7 @@ export function custodyBytes(capacityBytes: number): number {
  * thread, checkpoints) with its number, and one store of that number into the control block commits it all. {@link
  * recover} rolls back a dead thread's uncommitted cycle: finished messages are queued again, sent messages are
  * discarded, and the older checkpoints apply. A turn therefore takes effect once, wherever the thread dies. Slots that
- * a cycle frees are reused only after its commit.
+ * a cycle frees are reused only after its commit, unless the cycle also filled them.
  */
 export class Custody {
   readonly words: Int32Array;
@@ -44,8 +46,9 @@ export class Custody {
   readonly bytes: Uint8Array;
   readonly #slabs: Slabs;
   #rank = 1;
-  /** A slot of the smallest size that is free although the slabs count it as used; 0 if there is none. */
-  #spare = 0;
+  /** A stack of slots of the smallest size that are free although the slabs count them as used. */
+  readonly #spares = new Int32Array(MOST_SPARES);
+  #spareCount = 0;
 
   constructor(memory: SharedArrayBuffer) {
     this.words = new Int32Array(memory);
@@ -60,15 +63,19 @@ export class Custody {
    * longer than {@link MAX_CUSTODY_FRAME_BYTES}.
    */
   allocate(frameBytes: number, urgent: boolean): number {
-    const spare = this.#spare;
-    if (spare === 0 || frameBytes > SMALL_FRAME_BYTES) return this.#take(frameBytes, urgent);
-    this.#spare = 0;
-    return spare;
+    if (this.#spareCount === 0 || frameBytes > SMALL_FRAME_BYTES)
+      return this.#take(frameBytes, urgent);
+    return this.#spares[--this.#spareCount];
   }
 
   #take(frameBytes: number, urgent: boolean): number {
     if (frameBytes > MAX_CUSTODY_FRAME_BYTES) throw tooLong(frameBytes);
-    return this.#slabs.take(frameBytes + SLOT_HEADER_BYTES, urgent);
+    const bytes = frameBytes + SLOT_HEADER_BYTES;
+    const slot = this.#slabs.take(bytes, false);
+    if (slot !== FULL) return slot;
+    // Their chunks may be all that is left.
+    this.#freeSpares();
+    return this.#slabs.take(bytes, urgent);
   }
 
   /** Frees a slot. Call only after the cycle that finished with it is committed. */
@@ -78,24 +85,22 @@ export class Custody {
   }
 
   /**
-   * Ends a message that was sent in the open `cycle`, and keeps its slot for the next one. No successor will look at
-   * it, so it need not wait for the commit, and agents that answer each other stay within a few cache lines. False,
-   * with nothing done, for an older or longer message, or if a slot is kept already.
+   * Like {@link free}, but keeps a slot of the smallest size for the next message. That spares both the work of the
+   * slabs, and the slot is still in the CPU's cache.
    */
-  recycle(slot: number, cycle: number): boolean {
-    const { doubles } = this;
-    const at = (slot >> 1) + SLOT_STAMP_F64;
-    if (this.#spare !== 0 || doubles[at] !== cycle * 8 + SlotState.QUEUED) return false;
-    if (this.words[slot + SLOT_FRAME + FRAME_LENGTH] > SMALL_FRAME_BYTES) return false;
-    doubles[at] = SlotState.FREE;
-    this.#spare = slot;
-    return true;
+  recycle(slot: number): void {
+    this.doubles[(slot >> 1) + SLOT_STAMP_F64] = SlotState.FREE;
+    if (this.#spareCount === MOST_SPARES || !this.#slabs.isSmallest(slot)) this.#slabs.free(slot);
+    else this.#spares[this.#spareCount++] = slot;
   }
 
-  /** Frees the slot that {@link recycle} has kept. */
-  freeSpare(): void {
-    if (this.#spare !== 0) this.#slabs.free(this.#spare);
-    this.#spare = 0;
+  /** Whether the message in `slot` was sent in `cycle`. While that is open, no successor would look at it. */
+  isSentIn(slot: number, cycle: number): boolean {
+    return this.doubles[(slot >> 1) + SLOT_STAMP_F64] === cycle * 8 + SlotState.QUEUED;
+  }
+
+  #freeSpares(): void {
+    while (this.#spareCount > 0) this.#slabs.free(this.#spares[--this.#spareCount]);
   }
 
   /** Size of a slot in words. */
@@ -106,14 +111,14 @@ export class Custody {
   /** Whether messages, plus `more`, use less than `share` of the memory not taken by `states`. Sizes are words. */
   hasShareLeft(share: number, states: number, more: number): boolean {
     const { usedWords, chunks } = this.#slabs;
-    return usedWords - states + more < share * (chunks * CHUNK_WORDS - states);
+    const spareWords = this.#spareCount * (CUSTODY_MIN_SLOT_BYTES >> 2);
+    return usedWords - spareWords - states + more < share * (chunks * CHUNK_WORDS - states);
   }
 
   /** Sets the slot's state with one store. It takes effect when `cycle` is committed, or at once if `cycle` is 0. */
   stamp(slot: number, state: number, cycle: number): void {
     const at = (slot >>> 1) + SLOT_STAMP_F64;
-    const sentInThisCycle =
-      state === SlotState.DONE && this.doubles[at] === cycle * 8 + SlotState.QUEUED;
+    const sentInThisCycle = state === SlotState.DONE && this.isSentIn(slot, cycle);
     // A successor must never see a message that was sent and finished in the same cycle, committed or not. The sender's
     // turn is repeated after a rollback, so requeuing the message would duplicate it.
     this.doubles[at] = sentInThisCycle ? SlotState.DONE : cycle * 8 + state;
@@ -153,6 +158,7 @@ export class Custody {
 
   /** Bytes of slots in use, rounded up to whole chunks. */
   get usedBytes(): number {
+    this.#freeSpares();
     return this.#slabs.usedChunks * CUSTODY_CHUNK_BYTES;
   }
 

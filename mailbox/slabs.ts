@@ -123,6 +123,11 @@ export class Slabs {
     this.usedWords -= 1 << shift;
   }
 
+  /** Whether a slot is of the smallest size, and not of the reserve. */
+  isSmallest(slot: number): boolean {
+    return this.#listOf(this.#chunkOf(slot)) === 0;
+  }
+
   /** Size of a slot in words. */
   wordsOf(slot: number): number {
     return 1 << slotShift(this.#listOf(this.#chunkOf(slot)));

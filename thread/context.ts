@@ -124,9 +124,8 @@ export class ThreadContext {
     this.#touched = false;
     this.isClockShared = false;
     const { custody } = this.view;
-    for (let i = 0; i < this.#doneCount; i++) custody.free(this.#done[i]);
+    for (let i = 0; i < this.#doneCount; i++) custody.recycle(this.#done[i]);
     this.#doneCount = 0;
-    custody.freeSpare();
   }
 
   /** Marks the cycle as needing a commit. */

@@ -21,6 +21,8 @@ export interface CustodyProtocolOptions {
   readonly local?: readonly number[];
   /** Numbers of those whose turn is suspended until after the next commit. */
   readonly suspended?: readonly number[];
+  /** Whether the slot of a message that was sent and finished in one cycle is reused before the commit. */
+  readonly reuses?: boolean;
   readonly turnsACycle: number;
   readonly deaths: number;
   /** How often the counts are read meanwhile; their words are steps then. */
@@ -32,6 +34,7 @@ export interface CustodyProtocolOptions {
 const LANE_BYTES = 1024;
 const BOTH = READ_IS_STEP | WRITE_IS_STEP;
 const SMALLER: readonly Edit[] = [
+  { file: "mailbox/custody.js", from: "MOST_SPARES = 2048", to: "MOST_SPARES = 2" },
   { file: "mailbox/ring.js", from: "capacityBytes >= 4096", to: "capacityBytes >= 512" },
   {
     file: "mailbox/layout.js",
@@ -282,7 +285,11 @@ function complete(parts: Parts, dispatcher: Module, slot: number): void {
   }
   checkpoints.take(cell);
   counters.counts[code.Count.HANDLED]++;
-  dispatcher.finish(slot);
+  // As the turn of an ordinary message does.
+  if (parts.options.reuses === true && view.custody.isSentIn(slot, counters.cycle)) {
+    view.custody.recycle(slot);
+    counters.counts[code.Count.IN_FLIGHT]--;
+  } else dispatcher.finish(slot);
 }
 
 function worker(parts: Parts): Role {

@@ -66,6 +66,7 @@ export const explored: readonly Explored[] = [
       custodyCase({ messages: 2, local: [0], turnsACycle: 3, deaths: 1 }),
       custodyCase({ messages: 2, suspended: [0], turnsACycle: 2, deaths: 1 }),
       custodyCase({ messages: 1, turnsACycle: 1, deaths: 0, looks: 1 }, { maxStates: 100_000 }),
+      custodyCase({ messages: 2, local: [0, 1], reuses: true, turnsACycle: 4, deaths: 1 }),
     ],
     full: [
       custodyCase({ messages: 2, turnsACycle: 2, deaths: 2 }),
