@@ -1,9 +1,9 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
-import { addressOf } from "../coordination/address.ts";
 import { FRAME_BYTES, FRAME_DATA } from "../mailbox/frame.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
+import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { SavedState } from "../thread/control-requests.ts";
 import type { AgentCell } from "./cell.ts";
@@ -141,7 +141,7 @@ export class Checkpoints {
   }
 
   #error(code: string, agent: number, problem: string): SnapshotError {
-    const address = addressOf(this.#thread.view.topology, agent);
+    const address = addressIn(this.#thread.view, agent);
     return new SnapshotError(code, `snapshot of ${address} ${problem}`);
   }
 

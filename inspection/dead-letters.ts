@@ -2,9 +2,7 @@ import { childStampAt } from "../actors/messaging/child-stamp.ts";
 import { DEAD_LETTER_REASONS, STORED_LETTER } from "../actors/messaging/dead-letter-code.ts";
 import type { CutDeadLetter } from "../api/mesh/cut.ts";
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../api/mesh/mesh-api.ts";
-import { addressOf } from "../coordination/address.ts";
 import { refWithTag } from "../coordination/child-ref.ts";
-import type { Topology } from "../coordination/topology.ts";
 import {
   FRAME_DATA,
   FRAME_HASH,
@@ -17,6 +15,7 @@ import {
   frameFlags,
   framePriority,
 } from "../mailbox/frame.ts";
+import { type AddressView, addressIn, isSelected, recipientOf } from "../thread/addresses.ts";
 import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
 
 /** Non-durable letters kept for listing and replay; older ones are only counted. */
@@ -33,8 +32,7 @@ function noCounts(): Counts {
 }
 
 /** The parts of the mesh that the dead-letter store uses. */
-export interface DeadLetterHost {
-  readonly topology: Topology;
+export interface DeadLetterHost extends AddressView {
   nowMs(): number;
   /** Resends the message; true if it was accepted, which also deletes a stored letter's `record` from disk. */
   resend(letter: DeadLetter, record?: CutDeadLetter, childRef?: number): Promise<boolean>;
@@ -135,14 +133,14 @@ export class DeadLetterStore implements DeadLetters {
     message: unknown,
     isStored: boolean,
   ): DeadLetter {
-    const { topology } = this.#host;
+    const host = this.#host;
     return {
       id: this.#nextId++,
       atMs,
       reason,
-      target: addressOf(topology, target),
+      target: recipientOf(host, target, message),
       sender:
-        sender < 0 || sender === topology.orchestrator ? undefined : addressOf(topology, sender),
+        sender < 0 || sender === host.topology.orchestrator ? undefined : addressIn(host, sender),
       sequence,
       priority,
       message,
@@ -183,7 +181,7 @@ export class DeadLetterStore implements DeadLetters {
       .filter(
         (letter) =>
           (reason === undefined || letter.reason === reason) &&
-          (target === undefined || letter.target === target),
+          (target === undefined || isSelected(letter.target, target)),
       )
       .slice(-limit)
       .reverse();

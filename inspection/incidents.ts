@@ -45,9 +45,12 @@ export class Incidents {
   /** The incidents of an address and of everything below it, newest first. */
   of(address: string, limit = 20): readonly Incident[] {
     const found: Incident[] = [];
+    // A slash in a key is only text.
+    const isName = address.includes(":");
     for (let i = this.#incidents.length - 1; i >= 0 && found.length < limit; i--) {
       const { subject } = this.#incidents[i];
-      if (subject === address || subject.startsWith(`${address}/`)) found.push(this.#incidents[i]);
+      if (subject === address || (!isName && subject.startsWith(`${address}/`)))
+        found.push(this.#incidents[i]);
     }
     return found;
   }

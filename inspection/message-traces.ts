@@ -1,11 +1,13 @@
 import { MeshError, UnknownActorError } from "../api/actor/errors.ts";
 import type { Hop, Trace, Traces } from "../api/mesh/trace-api.ts";
-import { addressOf, indexOfAddress } from "../coordination/address.ts";
+import { indexOfAddress } from "../coordination/address.ts";
 import { kindOf } from "../coordination/topology.ts";
 import type { TracedMessage } from "../mailbox/message-trace.ts";
+import { isName } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";
-import { findMessage, isOutside, messageIdOf } from "../thread/message-id.ts";
+import { findMessage, messageIdOf } from "../thread/message-id.ts";
 import { walkCauses } from "./causal-walk.ts";
+import { TracedNames } from "./traced-names.ts";
 
 /** Maximum effects listed for a message. */
 const MOST_EFFECTS = 20;
@@ -32,7 +34,8 @@ export class MessageTraces implements Traces {
 
   async of(target: string): Promise<NodeTrace> {
     const view = this.#view;
-    const last = target.includes("#") ? findMessage(view, target) : this.#lastTo(target);
+    const names = new TracedNames(view);
+    const last = this.#find(target, names);
     if (last === undefined)
       throw new MeshError(
         "MESH_NOT_TRACED",
@@ -40,14 +43,15 @@ export class MessageTraces implements Traces {
       );
     const { path, reachedOrigin } = walkCauses(view, this.#idOf(last));
     const hops: Hop[] = [];
-    for (const message of path.toReversed()) hops.push(this.#hopOf(message, hops.at(-1)?.sentMs));
+    for (const message of path.toReversed())
+      hops.push(this.#hopOf(message, names, hops.at(-1)?.sentMs));
     const cause = path.at(-1)?.cause;
     const isAway = cause !== undefined && cause.thread < 0;
     return {
       target,
       hops,
       reachedOrigin,
-      effects: this.#effectsOf(last),
+      effects: this.#effectsOf(last, names),
       elapsedMs: last.createdMs - (hops[0]?.sentMs ?? last.createdMs),
       ...(isAway && { before: { place: cause.thread, messageId: this.#idOf(cause) } }),
     };
@@ -59,16 +63,22 @@ export class MessageTraces implements Traces {
     const [sender, sequence] = messageId.split("#");
     const source = sender === OUTSIDE ? topology.orchestrator : indexOfAddress(topology, sender);
     const arrived = traces.arrived(place, Number(sequence), source);
-    return arrived === undefined ? [] : this.#effectsOf(arrived);
+    return arrived === undefined ? [] : this.#effectsOf(arrived, new TracedNames(this.#view));
   }
 
-  #effectsOf({ thread, sequence, createdMs }: TracedMessage): readonly Hop[] {
+  #effectsOf({ thread, sequence, createdMs }: TracedMessage, names: TracedNames): readonly Hop[] {
     return this.#view.traces
       .effectsOf(thread, sequence, MOST_EFFECTS)
-      .map((effect) => this.#hopOf(effect, createdMs));
+      .map((effect) => this.#hopOf(effect, names, createdMs));
   }
 
-  #lastTo(address: string): TracedMessage | undefined {
+  #find(address: string, names: TracedNames): TracedMessage | undefined {
+    // A key may contain "#", and a message id contains no name.
+    if (isName(this.#view, address)) return names.lastTo(address);
+    return address.includes("#") ? findMessage(this.#view, address) : this.#lastTo(address, names);
+  }
+
+  #lastTo(address: string, names: TracedNames): TracedMessage | undefined {
     const { topology, traces } = this.#view;
     const index = indexOfAddress(topology, address);
     const kind = index < 0 ? undefined : kindOf(topology, index);
@@ -77,16 +87,16 @@ export class MessageTraces implements Traces {
         address,
         "the address of an agent, or the id of a message such as sector-1/cluster-1/agent-1#4711",
       );
-    return traces.lastTo(index);
+    const name = this.#view.names?.nameOf(index);
+    return name === undefined ? traces.lastTo(index) : names.lastTo(name);
   }
 
-  #hopOf(message: TracedMessage, sinceMs: number | undefined): Hop {
-    const { topology } = this.#view;
-    const { source, target, createdMs } = message;
+  #hopOf(message: TracedMessage, names: TracedNames, sinceMs: number | undefined): Hop {
+    const { createdMs } = message;
     return {
       messageId: this.#idOf(message),
-      from: isOutside(topology, source) ? OUTSIDE : addressOf(topology, source),
-      to: addressOf(topology, target),
+      from: names.from(message),
+      to: names.to(message),
       sentMs: createdMs,
       afterMs: sinceMs === undefined ? 0 : createdMs - sinceMs,
     };

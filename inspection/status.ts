@@ -2,7 +2,6 @@ import type { Clock } from "../api/actor/ports.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
 import type { AgentFilter, Inspection, MeshStatus, WorkerStatus } from "../api/mesh/mesh-api.ts";
 import type { Peers } from "../api/mesh/peers.ts";
-import { addressOf } from "../coordination/address.ts";
 import { type AgentImpedance, readRow, totalDelayOf } from "../coordination/agent-impedance.ts";
 import { ACTIVE, DEGRADED, operationalState } from "../coordination/agent-state.ts";
 import type { CapabilityTable } from "../coordination/capability.ts";
@@ -27,6 +26,7 @@ import {
   Count,
   ThreadState,
 } from "../mailbox/layout.ts";
+import { addressIn } from "../thread/addresses.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
 import { countAgents } from "./agent-counts.ts";
 
@@ -163,7 +163,6 @@ export class StatusReader {
   }
 
   #worker(thread: number, agents: number): WorkerStatus {
-    const { topology } = this.#view;
     const control = controlOf(this.#plan.memory.control, thread);
     const current = Atomics.load(control, CONTROL_CURRENT);
     const sinceMs =
@@ -177,7 +176,7 @@ export class StatusReader {
       ...(current === 0
         ? {}
         : {
-            current: { address: addressOf(topology, current - 1), sinceMs: Math.max(0, sinceMs) },
+            current: { address: addressIn(this.#view, current - 1), sinceMs: Math.max(0, sinceMs) },
           }),
     };
   }
@@ -203,10 +202,10 @@ export class StatusReader {
     const sector = sectorOf(topology, index);
     const running = this.running(index);
     return {
-      address: addressOf(topology, index),
+      address: addressIn(this.#view, index),
       kind: kindOf(topology, index),
       worker: this.workerOf(index),
-      impedance: readRow(registry, topology, capabilities, index, this.#lasting.of(index)),
+      impedance: this.#row(index, capabilities),
       restarts: registry.restarts[index],
       generation: registry.generation[index],
       handled: registry.handled[index],
@@ -223,11 +222,11 @@ export class StatusReader {
 
   /** The agent's open turn, if any. */
   running(index: number): Inspection["current"] | undefined {
-    const { registry, topology, placement } = this.#view;
+    const { registry, placement } = this.#view;
     const thread = placement[index];
     const nowMs = this.#clock.nowMs();
     const waitsOn =
-      registry.waitsOn[index] < 0 ? [] : [addressOf(topology, registry.waitsOn[index])];
+      registry.waitsOn[index] < 0 ? [] : [addressIn(this.#view, registry.waitsOn[index])];
     if (registry.currentSinceMs[index] > 0) {
       const sinceMs = nowMs - registry.currentSinceMs[index];
       return { sequence: registry.currentMessage[index], sinceMs, waitsOn, suspended: true };
@@ -254,9 +253,14 @@ export class StatusReader {
       for (const index of found) delays[index] = totalDelayOf(registry, index) ?? -1;
       found.sort((a, b) => delays[b] - delays[a]);
     }
-    return found
-      .slice(0, filter.limit ?? 100)
-      .map((index) => readRow(registry, topology, capabilities, index, this.#lasting.of(index)));
+    return found.slice(0, filter.limit ?? 100).map((index) => this.#row(index, capabilities));
+  }
+
+  #row(index: number, capabilities: CapabilityTable): AgentImpedance {
+    const { registry, topology, names } = this.#view;
+    const row = readRow(registry, topology, capabilities, index, this.#lasting.of(index));
+    const name = names?.nameOf(index);
+    return name === undefined ? row : { ...row, agentId: name };
   }
 }
 

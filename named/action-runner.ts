@@ -15,6 +15,7 @@ import { ActionContext, type ContextParts } from "./context.ts";
 import type { Loader } from "./loader.ts";
 import { hashOf, sectorOfHash } from "./names.ts";
 import { afterFailure, afterRun, isRetried } from "./schedule-table.ts";
+import { StateResets } from "./state-resets.ts";
 import { unknownAction } from "./stubs.ts";
 import { type NamedThread, pause, retryDelayMs } from "./thread.ts";
 import { Transaction } from "./transaction.ts";
@@ -41,11 +42,13 @@ export interface RunnerParts extends ContextParts {
 export class ActionRunner {
   readonly #parts: RunnerParts;
   readonly #thread: NamedThread;
+  readonly #resets: StateResets;
   #failedLoads = 0;
 
   constructor(parts: RunnerParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
+    this.#resets = new StateResets(parts.codec);
   }
 
   /** The `receive` of named rows. */
@@ -121,7 +124,7 @@ export class ActionRunner {
     const { activation, kind, cell } = transaction;
     let result: unknown;
     try {
-      const action = kind.actions.get(call[1] as string);
+      const action = kind.actions.get(call[1] as string) ?? this.#resets.find(call[1], transaction);
       if (action === undefined) throw unknownAction(kind.outline, call[1]);
       if (activation.record === undefined) this.#parts.loader.create(activation, kind);
       const ctx = new ActionContext(this.#parts, transaction);

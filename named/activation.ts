@@ -8,6 +8,9 @@ import type { StateCodec } from "./state-codec.ts";
 /** Marks a state that has not been decoded from the record. A state may be any value, undefined included. */
 const UNDECODED = Symbol("undecoded");
 
+/** What `inspect` prints for an agent whose state is still in the store. */
+export const NOT_LOADED = "(not loaded)";
+
 /** A named agent in memory: the runtime's state of its row, from its first call until it is unloaded or restarted. */
 export class Activation {
   readonly row: number;
@@ -111,6 +114,7 @@ export class Activation {
 // `inspect` shows the user's state.
 Object.defineProperty(Activation.prototype, Symbol.for("nodejs.util.inspect.custom"), {
   value(this: Activation): unknown {
-    return this.record === undefined ? "(not loaded)" : this.state;
+    if (this.record !== undefined) return this.state;
+    return this.isLoaded ? "(none: the next call starts with a new state)" : NOT_LOADED;
   },
 });

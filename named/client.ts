@@ -2,7 +2,12 @@ import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import { MeshError, UndeliverableError } from "../api/actor/errors.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
-import type { KindCounts, KindOutline, NamedAgents } from "../api/named/named-agents.ts";
+import type {
+  KindCounts,
+  KindOutline,
+  NamedAgents,
+  StoredQuery,
+} from "../api/named/named-agents.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -90,6 +95,10 @@ export class NamedClient implements NamedAgents {
 
   nameOf(row: number): string | undefined {
     return this.table.nameOf(row);
+  }
+
+  stored(kind: string, { after, limit = 100 }: StoredQuery = {}): Promise<readonly string[]> {
+    return this.store.names(kind, after, limit);
   }
 
   async counts(): Promise<Record<string, KindCounts>> {

@@ -8,6 +8,8 @@ import type { DeadLetterHost } from "../inspection/dead-letters.ts";
 import type { Incidents } from "../inspection/incidents.ts";
 import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../inspection/stored-letters.ts";
 import { frameOfLetter, markOfLetter } from "../persistence/journal/letter-entries.ts";
+import { coordinatorOfName, isName } from "../thread/addresses.ts";
+import type { NameTable } from "../thread/name-table.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
 
 /** The main-thread services that the dead-letter store uses. */
@@ -21,11 +23,13 @@ export interface DeadLetterPorts {
 /** Connects the dead letters to main's outbox, journal, log and listeners. */
 export class MainDeadLetterHost implements DeadLetterHost {
   readonly topology: Topology;
+  readonly names: NameTable | undefined;
   readonly #main: DeadLetterPorts;
 
   constructor(main: DeadLetterPorts) {
     this.#main = main;
     this.topology = main.dispatcher.view.topology;
+    this.names = main.dispatcher.view.names;
   }
 
   nowMs(): number {
@@ -37,7 +41,9 @@ export class MainDeadLetterHost implements DeadLetterHost {
     record?: CutDeadLetter,
     childRef?: number,
   ): Promise<boolean> {
-    const target = childRef ?? address;
+    const target = isName(this, address)
+      ? coordinatorOfName(this.topology, address)
+      : (childRef ?? address);
     const writeAhead = this.#main.dispatcher.journal?.writeAhead;
     if (record === undefined || writeAhead === undefined)
       return (await this.#main.tell(target, message)) === "accepted";

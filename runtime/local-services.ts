@@ -1,12 +1,26 @@
+import type { ActorAccess } from "../api/mesh/mesh-services.ts";
+import type { NamedClient } from "../named/client.ts";
+import { withNames } from "../named/named-access.ts";
 import type { LocalServices } from "../nodes/node-layer.ts";
 import { WhyReader } from "../supervisors/healing/why.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** The services of this node alone. A single-node mesh uses them directly, and the node layer builds on them. */
-export function localServices(main: MainServices): Omit<LocalServices, "reloads"> {
+export function localServices(
+  main: MainServices,
+  client?: NamedClient,
+): Omit<LocalServices, "reloads"> {
   const { conflicts, guards, interventions, incidents, ingress } = main;
   const { plan, view } = main.dispatcher;
   const why = new WhyReader(plan, view, main.statusReader, interventions);
+  const rows: ActorAccess = {
+    tell: (target, message, options) => main.tell(target, message, options),
+    ask: (target, message, options) => ingress.ask(target, message, options),
+    inspect: (address) => interventions.inspect(address, incidents.of(address)),
+    why: (address) => why.read(address),
+    restart: (address, options) => interventions.restart(address, options),
+    kill: (target) => interventions.kill(target),
+  };
   return {
     conflicts: conflicts.conflicts,
     quarantine: conflicts.quarantine,
@@ -19,14 +33,14 @@ export function localServices(main: MainServices): Omit<LocalServices, "reloads"
     deadLetters: main.deadLetterStore,
     route: main.route,
     traces: main.traces(),
-    actors: {
-      tell: (target, message, options) => main.tell(target, message, options),
-      ask: (target, message, options) => ingress.ask(target, message, options),
-      inspect: (address) => interventions.inspect(address, incidents.of(address)),
-      why: (address) => why.read(address),
-      restart: (address, options) => interventions.restart(address, options),
-      kill: (target) => interventions.kill(target),
-    },
+    actors:
+      client === undefined
+        ? rows
+        : withNames({
+            ...{ view, client, rows, status: main.statusReader },
+            incidentsOf: (address) => incidents.of(address),
+            mustGo: (what) => main.freezer.mustGo(what),
+          }),
     reports: {
       kpis: () => main.kpis(),
       incidents: () => incidents.list(),

@@ -1,6 +1,6 @@
 import { resolveRef } from "../actors/resolve.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
-import { InvalidOptionError } from "../api/actor/errors.ts";
+import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
@@ -47,13 +47,13 @@ import type { Threats } from "../api/mesh/threat-api.ts";
 import type { Traces } from "../api/mesh/trace-api.ts";
 import type { Why } from "../api/mesh/why-api.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
-import { addressOf } from "../coordination/address.ts";
 import type { AgentImpedance } from "../coordination/agent-impedance.ts";
 import { refOf, rowOfRef } from "../coordination/child-ref.ts";
 import type { Kpis } from "../coordination/kpis.ts";
 import type { ClusterSummary, GlobalStats, SectorSummary } from "../coordination/summary.ts";
 import type { Topology } from "../coordination/topology.ts";
 import type { NamedClient } from "../named/client.ts";
+import { addressIn, isName } from "../thread/addresses.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** The members of `Mesh` that only pass a call on to main's services. Real and virtual meshes share them. */
@@ -192,11 +192,16 @@ export abstract class MeshFacade {
   }
 
   ref(address: string): ActorRef {
-    return resolveRef(this.#mainServices.dispatcher.thread, address);
+    const { thread, view } = this.#mainServices.dispatcher;
+    if (!isName(view, address)) return resolveRef(thread, address);
+    throw new UnknownActorError(
+      address,
+      "a fixed address: a named agent has no lasting ref, so use its name",
+    );
   }
 
   address(ref: ActorRef): string {
-    return addressOf(this.topology, rowOfRef(this.topology, ref));
+    return addressIn(this.#mainServices.dispatcher.view, rowOfRef(this.topology, ref));
   }
 
   inspect(address: string): Promise<Inspection> {

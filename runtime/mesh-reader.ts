@@ -2,6 +2,7 @@ import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import type { AgentFilter } from "../api/mesh/mesh-api.ts";
 import { addressOf, indexOfAddress } from "../coordination/address.ts";
 import type { AgentImpedance } from "../coordination/agent-impedance.ts";
+import { VACANT_SEAT } from "../coordination/agent-state.ts";
 import type { CapabilityTable } from "../coordination/capability.ts";
 import { findBestAgents } from "../coordination/routing.ts";
 import {
@@ -14,7 +15,7 @@ import {
 } from "../coordination/summary.ts";
 import { sectorOf } from "../coordination/topology.ts";
 import type { StatusReader } from "../inspection/status.ts";
-import type { Selector } from "../operations/orchestrator/selection.ts";
+import { type Selector, selectAgents } from "../operations/orchestrator/selection.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** Read-only registry queries on main. They use shared memory only, so they do not slow the agents. */
@@ -44,9 +45,17 @@ export class MeshReader {
     return this.#status.agents(
       filter,
       this.#capabilities,
-      this.#selector.named(filter.within ?? filter.capability ?? filter.class),
+      this.#rowsOf(filter.within ?? filter.capability ?? filter.class),
       this.#view.registry,
     );
+  }
+
+  /** Unlike an operation's selection, a list of a sector or of all agents includes the active named ones. */
+  #rowsOf(selection: string | undefined): Iterable<number> {
+    const { topology, registry, names } = this.#view;
+    if (names === undefined || selection?.includes(":")) return this.#selector.named(selection);
+    const rows = [...selectAgents(topology, registry, this.#capabilities, selection)];
+    return rows.filter((row) => registry.state[row] !== VACANT_SEAT);
   }
 
   /** Summaries of a sector's non-empty clusters. Throws UnknownActorError when `sector` is not in the mesh. */

@@ -3,6 +3,7 @@ import type { Checkpoints } from "../actors/checkpoints.ts";
 import type { ContextIntegrity } from "../actors/context-integrity.ts";
 import type { Hooks } from "../actors/hooks.ts";
 import { VACANT_SEAT } from "../coordination/agent-state.ts";
+import { isNamedRow } from "../coordination/topology.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { RestartRequest } from "../thread/control-requests.ts";
 import type { Roles } from "./roles.ts";
@@ -75,12 +76,14 @@ export class OperatorRestarts {
     let statesReset = 0;
     for (let agent = from; agent < to; agent++) {
       if (view.registry.state[agent] === VACANT_SEAT || earlier?.has(agent) === false) continue;
-      if (copies !== undefined && this.#copy(agent, copies)) statesReset++;
+      // A named agent is reset only by its name: which ones are active in a sector is a matter of chance.
+      const isNamed = isNamedRow(view.topology, agent);
+      if (copies !== undefined && !isNamed && this.#copy(agent, copies)) statesReset++;
       const bytes = earlier?.get(agent);
       if (bytes !== undefined) this.#checkpoints.putBack(agent, bytes);
       this.#supervisionTree.forgive(agent);
       this.#contextIntegrity.forget(agent);
-      waits.push(this.#lifecycle.restart(agent, verb === "restart" ? "reset" : "keep"));
+      waits.push(this.#lifecycle.restart(agent, verb === "restart" && !isNamed ? "reset" : "keep"));
     }
     const reply = { restarted: waits.length, ...(journal !== undefined && { statesReset }) };
     this.#evict();

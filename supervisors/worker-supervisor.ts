@@ -1,11 +1,11 @@
 import type { Outbox } from "../actors/messaging/outbox.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
-import { addressOf } from "../coordination/address.ts";
 import { ACTIVE, DEGRADED, OFFLINE, QUARANTINED, STARTING } from "../coordination/agent-state.ts";
 import type { Incidents } from "../inspection/incidents.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../mailbox/layout.ts";
+import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { CoordinatorFailover } from "./coordinator-failover.ts";
 import { hungAgentOf } from "./hung-agent.ts";
@@ -99,7 +99,7 @@ export class WorkerSupervisor implements PoolListener {
     const { agent, count } = accused;
     incidents.add({
       atMs: thread.ports.clock.nowMs(),
-      subject: addressOf(thread.view.topology, agent),
+      subject: addressIn(thread.view, agent),
       error: `it killed worker-${threadId} ${count} times in a row`,
       decision: "quarantine",
       delayMs: 0,
@@ -142,7 +142,7 @@ export class WorkerSupervisor implements PoolListener {
     const nowMs = thread.ports.clock.nowMs();
     const { registry, placement } = thread.view;
     const hungAgent = hungAgentOf(hang, registry, placement);
-    const name = hungAgent < 0 ? "an unknown callback" : addressOf(thread.view.topology, hungAgent);
+    const name = hungAgent < 0 ? "an unknown callback" : addressIn(thread.view, hungAgent);
     const guess = hang.certain ? "" : " (inferred from its thread's last activity)";
     const where = hang.starting ? " in its init" : "";
     const what = `${name} has not yielded for ${Math.round(nowMs - hang.sinceMs)} ms${where}${guess}`;

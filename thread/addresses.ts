@@ -1,7 +1,9 @@
 /** Translates between rows and the addresses that users see, which for named agents are `kind:key`. */
+
 import { addressOf, indexOfAddress } from "../coordination/address.ts";
 import { isNamedRow, type Topology } from "../coordination/topology.ts";
 import type { NameTable } from "./name-table.ts";
+import { hashOf, kindOfName, sectorOfHash } from "./names.ts";
 
 /** The part of a thread's view that addresses need. */
 export interface AddressView {
@@ -27,6 +29,16 @@ export function rowIn(view: AddressView, address: string): number {
   return isName(view, address)
     ? (view.names as NameTable).rowOf(address)
     : indexOfAddress(view.topology, address);
+}
+
+/** Whether an address is `wanted`, or of the kind that `wanted` selects as `kind:*`. */
+export function isSelected(address: string, wanted: string): boolean {
+  return address === wanted || (address.includes(":") && `${kindOfName(address)}:*` === wanted);
+}
+
+/** The coordinator that takes the calls of a named agent. */
+export function coordinatorOfName(topology: Topology, name: string): number {
+  return topology.coordinatorBase + sectorOfHash(hashOf(name), topology.sectors);
 }
 
 /** The address that a message was meant for. A call names its agent, and is sent to a coordinator or a named row. */

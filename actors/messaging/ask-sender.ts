@@ -1,8 +1,7 @@
 import type { AskOptions } from "../../api/actor/context.ts";
 import { AskCycleError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import { addressOf } from "../../coordination/address.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import { type AddressView, addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";
 import { isAtMessage } from "../current-message.ts";
@@ -86,7 +85,7 @@ export class AskSender {
       const path = view.waits.findCycle(asker, target);
       if (path !== undefined) {
         view.waits.remove(asker, edge);
-        return Promise.reject(cycleError(view.topology, [...path, asker]));
+        return Promise.reject(cycleError(view, [...path, asker]));
       }
       view.registry.waitsOn[asker] = target;
     }
@@ -131,8 +130,8 @@ export class AskSender {
   }
 }
 
-function cycleError(topology: Topology, agents: readonly number[]): AskCycleError {
-  return new AskCycleError(agents.map((agent) => addressOf(topology, agent)));
+function cycleError(view: AddressView, agents: readonly number[]): AskCycleError {
+  return new AskCycleError(agents.map((agent) => addressIn(view, agent)));
 }
 
 /** The earlier of two deadlines, where 0 means never. */

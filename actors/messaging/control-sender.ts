@@ -1,6 +1,6 @@
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import { addressOf } from "../../coordination/address.ts";
+import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Request } from "../../thread/control-requests.ts";
 import type { Outbox } from "./outbox.ts";
@@ -29,7 +29,7 @@ export class ControlSender {
     if (answer.state !== 1) return undefined;
     const value = (answer.value ?? {}) as { error?: string };
     if (value.error === undefined) return value;
-    const address = addressOf(this.#thread.view.topology, target);
+    const address = addressIn(this.#thread.view, target);
     throw new MeshError("MESH_REQUEST", `${address}: ${value.error}`);
   }
 

@@ -7,10 +7,10 @@ import {
   type Receipt,
   WaitingReceipt,
 } from "../../api/actor/receipt.ts";
-import { addressOf } from "../../coordination/address.ts";
 import { answerPriority, FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
+import { addressIn } from "../../thread/addresses.ts";
 import { framesPerCommit } from "../../thread/commit-size.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
@@ -224,7 +224,7 @@ export class Outbox implements TimerTarget {
     const { view } = this.#thread;
     const { asks } = this.#hooks;
     const why = this.#admission.refusalOf(source, target);
-    asks.reject(id, new UndeliverableError(addressOf(view.topology, target), why));
+    asks.reject(id, new UndeliverableError(addressIn(view, target), why));
   }
 
   /** Sends an actor a {@link Signal}. */

@@ -1,7 +1,6 @@
 import { PayloadTooLargeError, UndeliverableError } from "../../api/actor/errors.ts";
 import { RefusalError, type RefusalReason } from "../../api/actor/refusal.ts";
 import type { Answer, ConflictDetail, Result } from "../../api/actor/result.ts";
-import { addressOf } from "../../coordination/address.ts";
 import {
   answerPriority,
   FRAME_HASH,
@@ -16,6 +15,7 @@ import {
 } from "../../mailbox/frame.ts";
 import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { extendedDeadline } from "../../thread/debugger-pauses.ts";
 import type { Hooks, JournalHooks } from "../hooks.ts";
@@ -229,7 +229,7 @@ export class ReplyRouter implements AskEnd {
   }
 
   #refusal(agent: number, flag: number, reason: unknown): Error {
-    const address = addressOf(this.#thread.view.topology, agent);
+    const address = addressIn(this.#thread.view, agent);
     if ((flag & FrameFlag.FAILED) === 0) return new UndeliverableError(address, String(reason));
     if (typeof reason !== "object" || reason === null) return failureError(address, String(reason));
     const { code, message } = reason as RefusalReason;

@@ -10,7 +10,7 @@ import type { Receipt } from "../actor/receipt.ts";
 import type { ActorRef, Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
 import type { NamedAccess, UntypedKinds } from "../named/handle.ts";
-import type { NamedAgents } from "../named/named-agents.ts";
+import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
 import type { BreakerOptions, CircuitEvent, Circuits, OpenCircuits } from "./circuit-api.ts";
 import type { Conflicts, HumanInbox, Quarantine } from "./conflict-api.ts";
@@ -168,6 +168,8 @@ export interface Inspection {
   /** The lead of its cluster; `coordinator` is that of its sector. */
   readonly lead?: LeadReport;
   readonly coordinator?: CoordinatorReport;
+  /** Only for a named agent. */
+  readonly named?: NamedInspection;
 }
 
 export type DeadLetterReason =
@@ -237,7 +239,7 @@ export interface AgentFilter {
   /** `active` includes agents that are degraded but still work, as the counts of `status` do. */
   readonly state?: "active" | "degraded" | "offline" | "quarantined";
   readonly capability?: string;
-  /** `sector-7`, `sector-7/cluster-4` */
+  /** `sector-7`, `sector-7/cluster-4`, or `lamp:*` for the active agents of a kind. */
   readonly within?: string;
   /** Slowest first, by latency plus queued work plus processing time. */
   readonly slow?: boolean;
@@ -339,6 +341,7 @@ export interface Mesh extends AsyncDisposable {
   select(selection: string): readonly ActorRef[];
   ref(address: string): ActorRef;
   address(ref: ActorRef): string;
+  /** For `kind:key`, reads an unloaded agent from the store. UnknownActorError if it does not exist. */
   inspect(address: string): Promise<Inspection>;
   /** What an agent is processing and what blocks it: its message, pending asks, and a blocked worker's stack. */
   why(address: string): Promise<Why>;
@@ -369,7 +372,8 @@ export interface Mesh extends AsyncDisposable {
   incidents(): readonly Incident[];
   /**
    * Restarts an agent, a cluster or a sector with the same mailbox and, unless `keepState` is set, a new state: stored
-   * states are reset. Resolves when the agents are ready again.
+   * states are reset. Resolves when the agents are ready again. Named agents are reset only by `kind:key`, or by
+   * `kind:*` for the active ones of a kind; in a cluster or sector they keep their states.
    */
   restart(address: string, options?: RestartOptions): Promise<RestartResult>;
   /**

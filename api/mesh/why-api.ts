@@ -9,6 +9,8 @@ export interface Why {
   readonly worker: string;
   /** False when its thread did not answer: it is blocked, or being replaced. */
   readonly workerAnswers: boolean;
+  /** A named agent that is stored and not active. */
+  readonly unloaded?: true;
   /** The turn in progress; absent when the agent is idle. */
   readonly current?: {
     readonly sinceMs: number;

@@ -23,6 +23,35 @@ export interface KindCounts {
   readonly stored: number;
 }
 
+/** What the store has of a named agent. */
+export interface StoredFacts {
+  /** The version of the kind that wrote it. */
+  readonly version: number;
+  /** Grows with every change. */
+  readonly revision: number;
+  readonly stateBytes: number;
+  /** When its earliest scheduled call is due, ms since the epoch; absent if it has none. */
+  readonly dueMs?: number;
+}
+
+/** The part of an inspection that only named agents have. */
+export interface NamedInspection {
+  readonly kind: string;
+  readonly key: string;
+  /** False if it is only stored. It then has no counters or measurements, and counts as offline. */
+  readonly active: boolean;
+  /** Present if the state was read from the store. */
+  readonly stored?: StoredFacts;
+}
+
+/** One page of a kind's stored agents. */
+export interface StoredQuery {
+  /** The last name of the previous page. */
+  readonly after?: string | undefined;
+  /** Default 100. */
+  readonly limit?: number | undefined;
+}
+
 /** The named agents of a mesh, for tools that do not know the kinds' types. A name is `kind:key`. */
 export interface NamedAgents extends NamedAccess {
   readonly kinds: readonly KindOutline[];
@@ -37,6 +66,8 @@ export interface NamedAgents extends NamedAccess {
   rowOf(name: string): number;
   /** The name of the agent in a row; undefined if there is none. */
   nameOf(row: number): string | undefined;
+  /** Names of a kind's stored agents, in the store's order. */
+  stored(kind: string, query?: StoredQuery): Promise<readonly string[]>;
   /** By kind, including stored kinds that the module no longer exports. */
   counts(): Promise<Record<string, KindCounts>>;
   /** Writes this node's active agents to the store. Durability does not need it: the journal has their changes. */

@@ -15,6 +15,7 @@ import type { ScatterGather } from "../../operations/orchestrator/scatter-gather
 import type { RunningJournal } from "../../persistence/journal/journal.ts";
 import type { LeftMessage, OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
+import { coordinatorOfName } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SavedState } from "../../thread/control-requests.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
@@ -176,7 +177,10 @@ export class NodeEndpoint {
 
   /** The sector that an address is in; −1 for none. */
   sectorOf(address: string): number {
-    const index = indexOfAddress(this.topology, address);
+    const isName = this.topology.named > 0 && address.includes(":");
+    const index = isName
+      ? coordinatorOfName(this.topology, address)
+      : indexOfAddress(this.topology, address);
     return index < 0 ? -1 : sectorOf(this.topology, index);
   }
 

@@ -10,6 +10,7 @@ import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
 import type { RestartOptions, RestartResult } from "../../api/mesh/restart-api.ts";
 import type { Roles } from "../../api/mesh/roles-api.ts";
 import type { Why } from "../../api/mesh/why-api.ts";
+import { keyOfName } from "../../thread/names.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import type { Result } from "./calls.ts";
 import type { LocalServices } from "./local-services.ts";
@@ -24,8 +25,8 @@ const INSPECT_MS = 3_000;
 const INCIDENTS = 20;
 
 /** The addresses of a child and of a worker, as seen from another node. */
-const REMOTE_CHILD = /^([^/]+)\/(spawned-\d+)$/;
-const REMOTE_WORKER = /^([^/]+)\/(worker-\d+)$/;
+const REMOTE_CHILD = /^([^/:]+)\/(spawned-\d+)$/;
+const REMOTE_WORKER = /^([^/:]+)\/(worker-\d+)$/;
 
 /**
  * Reaches actors and workers on any node.
@@ -96,20 +97,20 @@ export class DistributedActors implements ActorAccess {
   }
 
   restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
-    const child = this.#remoteChild(address);
+    const child = this.#remoteActor(address);
     if (child === undefined) return this.#local.restart(address, options);
     return this.#nodes.ask(child.node, "child.restart", [child.address, options]);
   }
 
   kill(target: string): Promise<void> {
-    const child = this.#remoteChild(target);
+    const child = this.#remoteActor(target);
     if (child !== undefined) return this.#nodes.ask(child.node, "child.kill", [child.address]);
     const [, node, worker] = REMOTE_WORKER.exec(target) ?? [];
     return node === undefined ? this.#local.kill(target) : this.#nodes.ask(node, "kill", [worker]);
   }
 
   async inspect(address: string): Promise<Inspection> {
-    const child = this.#remoteChild(address);
+    const child = this.#remoteActor(address);
     if (child !== undefined) {
       const inspection = await this.#nodes.ask(child.node, "child.inspect", [child.address]);
       return { ...inspection, worker: `${child.node}/${inspection.worker}` };
@@ -147,6 +148,13 @@ export class DistributedActors implements ActorAccess {
     if (host === undefined) return this.#local.why(address);
     const remote = await this.#nodes.ask(host, "why", [address], INSPECT_MS).catch(ifSilent);
     return remote ? { ...remote, worker: `${host}/${remote.worker}` } : this.#local.why(address);
+  }
+
+  /** A child or a named agent on another node: only that node knows its row. `kind:*` is this node's agents. */
+  #remoteActor(address: string): { readonly node: string; readonly address: string } | undefined {
+    if (!address.includes(":")) return this.#remoteChild(address);
+    const node = keyOfName(address) === "*" ? undefined : this.#nodes.remoteHostOf(address);
+    return node === undefined ? undefined : { node, address };
   }
 
   /** Undefined unless the target is a child on another node. */

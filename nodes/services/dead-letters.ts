@@ -1,5 +1,6 @@
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/mesh-api.ts";
 import type { DeadLetterStore } from "../../inspection/dead-letters.ts";
+import { isSelected } from "../../thread/addresses.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import type { NodeClient } from "./node-client.ts";
 
@@ -23,7 +24,7 @@ export class DistributedDeadLetters implements DeadLetters {
     const others = this.#gossip
       .letters()
       .filter((letter) => reason === undefined || letter.reason === reason)
-      .filter((letter) => target === undefined || letter.target === target);
+      .filter((letter) => target === undefined || isSelected(letter.target, target));
     return [...local, ...others].sort((one, other) => other.atMs - one.atMs).slice(0, limit);
   }
 

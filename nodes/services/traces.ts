@@ -74,7 +74,7 @@ export class DistributedTraces implements Traces {
   /** Looks on the host of the agent or message sender first, then on every other node. */
   async #find(target: string): Promise<{ readonly node: string; readonly trace: TracePart }> {
     const { name, others } = this.#nodes;
-    const host = this.#nodes.hostOf(target.split("#")[0]) ?? name;
+    const host = this.#nodes.hostOf(target.includes(":") ? target : target.split("#")[0]) ?? name;
     let failure: unknown;
     for (const node of new Set([host, name, ...others])) {
       try {

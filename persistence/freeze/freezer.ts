@@ -12,7 +12,6 @@ import type {
 } from "../../api/mesh/freeze-api.ts";
 import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import { addressOf } from "../../coordination/address.ts";
 import { isOver } from "../../coordination/agent-state.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
@@ -32,6 +31,7 @@ import {
 } from "../../mailbox/layout.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
+import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { type MainsShare, takeCut } from "./cut-capture.ts";
 import { frozenFile, mustBeFree, writeCut } from "./cut-file.ts";
@@ -417,7 +417,7 @@ export class Freezer {
       const since = controlDoublesOf(plan.memory.control, thread)[CONTROL_SINCE_F64];
       late.push({
         worker: `worker-${thread}`,
-        ...(current > 0 && { address: addressOf(view.topology, current - 1) }),
+        ...(current > 0 && { address: addressIn(view, current - 1) }),
         sinceMs: Math.max(0, this.#now() - since),
       });
     }

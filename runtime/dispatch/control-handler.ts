@@ -6,6 +6,7 @@ import { OFFLINE, staysDown } from "../../coordination/agent-state.ts";
 import { rowOfRef } from "../../coordination/child-ref.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
+import { MAX_STATE_TEXT, printed } from "../../inspection/printed.ts";
 import { FRAME_OPERATION_F64, FRAME_SOURCE, FRAME_TARGET } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
@@ -17,8 +18,6 @@ import type { Dispatcher } from "./dispatcher.ts";
 
 /** Longest text of a message that is shown. */
 const MAX_MESSAGE_TEXT = 1024;
-/** Longest text of a state that is shown. */
-const MAX_STATE_TEXT = 8192;
 
 /** Agents may only watch, unwatch and abort their own asks; all other requests must come from main. */
 function isOwnBusiness(request: Request, asker: number, topology: Topology): boolean {
@@ -276,14 +275,4 @@ export class ControlHandler {
       return `(cannot be read: ${error instanceof Error ? error.message : String(error)})`;
     }
   }
-}
-
-function printed(value: unknown, limit: number): string {
-  const text = inspect(value, {
-    depth: 3,
-    maxArrayLength: 20,
-    maxStringLength: 500,
-    breakLength: 100,
-  });
-  return text.slice(0, limit);
 }

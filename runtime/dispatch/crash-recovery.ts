@@ -1,5 +1,4 @@
 import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
-import { addressOf } from "../../coordination/address.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/agent-state.ts";
 import { FLAG_LOST, rowsInUse } from "../../coordination/registry.ts";
 import {
@@ -19,6 +18,7 @@ import {
   SLOT_LANE,
   SLOT_POSITION,
 } from "../../mailbox/layout.ts";
+import { addressIn } from "../../thread/addresses.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { SuspectReplay } from "./suspect-replay.ts";
 
@@ -196,7 +196,7 @@ function redeliver(
     if (suspects.has(slot)) {
       const deaths = words[slot + SLOT_DEATHS];
       const agent = isOperation ? culprit : words[at + FRAME_TARGET];
-      const address = addressOf(view.topology, agent);
+      const address = addressIn(view, agent);
       ports.log.warn({ actor: address, deaths }, "worker died while this agent had a turn");
       if (poison.has(slot)) {
         if (!isOperation) {

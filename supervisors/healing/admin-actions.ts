@@ -176,12 +176,17 @@ export class AdminActions {
   }
 }
 
-type RestartOrder =
+/** What the options of a restart ask for. */
+export type RestartOrder =
   | { readonly verb: "restart" | "restart-keeping-state" }
   | { readonly verb: "undo-restart"; readonly restore: string };
 
 /** Strict, because an option that is misspelt and ignored would reset stored states. */
-function restartOrder({ keepState = false, restore, ...rest }: RestartOptions): RestartOrder {
+export function restartOrder({
+  keepState = false,
+  restore,
+  ...rest
+}: RestartOptions): RestartOrder {
   const [other] = Object.keys(rest);
   if (other !== undefined) throw new InvalidOptionError("options", other, "keepState or restore");
   if (typeof keepState !== "boolean")

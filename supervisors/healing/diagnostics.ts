@@ -1,7 +1,7 @@
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { HealFinding } from "../../api/mesh/heal-api.ts";
 import type { DeadLetters, WorkerStatus } from "../../api/mesh/mesh-api.ts";
-import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
+import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
 import {
   ACTIVE,
   DEGRADED,
@@ -12,6 +12,7 @@ import {
 } from "../../coordination/agent-state.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
+import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 
 /** A turn that has run longer than this blocks its worker, and `heal` replaces the worker, ms. */
@@ -158,7 +159,7 @@ export class Diagnostics {
         if (state === ACTIVE || state === DEGRADED || state === STARTING) continue;
         if (state === VACANT_SEAT) continue;
         if (isAway && state !== QUARANTINED && state !== STOPPED) continue;
-        findings.push(findingOf(addressOf(topology, agent), state));
+        findings.push(findingOf(addressIn(this.#ports.thread.view, agent), state));
       }
       if (findings.length > before) sick.push({ from, to });
       from = to;

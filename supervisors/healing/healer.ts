@@ -1,10 +1,11 @@
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
-import { addressOf, clusterAddress } from "../../coordination/address.ts";
+import { clusterAddress } from "../../coordination/address.ts";
 import { clusterOf } from "../../coordination/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
+import { addressIn } from "../../thread/addresses.ts";
 import type { WorkerHost } from "../worker-host.ts";
 import { ContextDonors } from "./context-donors.ts";
 import {
@@ -226,7 +227,7 @@ export class Healer {
       course.contexts.set(loan.from, (course.contexts.get(loan.from) ?? 0) + informed.length);
     for (const place of misinformed)
       course.failed.set(
-        addressOf(topology, from + place),
+        addressIn(this.#ports.thread.view, from + place),
         `did not adopt the context of ${loan.from}`,
       );
   }
@@ -239,7 +240,8 @@ export class Healer {
       const batch = course.treated.slice(first, first + AT_ONCE);
       const answers = await Promise.all(batch.map((agent) => requests.probe(agent, PROBE_MS)));
       for (const [i, isWell] of answers.entries())
-        if (!isWell) course.failed.set(addressOf(topology, batch[i]), "does not answer");
+        if (!isWell)
+          course.failed.set(addressIn(this.#ports.thread.view, batch[i]), "does not answer");
     }
     const { findings, circuits, left } = this.#examination.diagnose(course.scope);
     for (const { subject, problem, remedy } of findings) {

@@ -1,6 +1,6 @@
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Why } from "../../api/mesh/why-api.ts";
-import { addressOf, indexOfAddress } from "../../coordination/address.ts";
+import { indexOfAddress } from "../../coordination/address.ts";
 import { operationalState } from "../../coordination/agent-state.ts";
 import { impedanceClassName } from "../../coordination/impedance-class.ts";
 import { kindOf } from "../../coordination/topology.ts";
@@ -8,6 +8,7 @@ import type { StatusReader } from "../../inspection/status.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_THREAD_ID } from "../../mailbox/layout.ts";
 import { stackOfThread } from "../../platform/worker-stack.ts";
+import { addressIn } from "../../thread/addresses.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import type { AdminActions } from "./admin-actions.ts";
 
@@ -82,7 +83,7 @@ export class WhyReader {
 
   /** The agent that this one waits for, then the agent that one waits for, and so on. */
   #chain(index: number): readonly string[] {
-    const { registry, topology } = this.#view;
+    const { registry } = this.#view;
     const chain: number[] = [];
     for (
       let next = registry.waitsOn[index];
@@ -91,6 +92,6 @@ export class WhyReader {
     ) {
       chain.push(next);
     }
-    return chain.map((agent) => addressOf(topology, agent));
+    return chain.map((agent) => addressIn(this.#view, agent));
   }
 }

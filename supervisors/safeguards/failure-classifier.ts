@@ -3,7 +3,7 @@ import type { Log } from "../../api/actor/ports.ts";
 import type { FailureClass, FailureCount, FailureReport } from "../../api/mesh/failure-api.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
-import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
+import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
 import { setNewest } from "../../coordination/bounded-map.ts";
 import { FailureGrowth } from "../../coordination/failure-growth.ts";
 import { isBeating } from "../../coordination/heartbeat.ts";
@@ -16,6 +16,7 @@ import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../operations/sector/sector-progress.ts";
+import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { FAILURE_CLASSES, failureClass } from "../failure-classes.ts";
 import { FailureDetector } from "../failure-detector.ts";
@@ -80,7 +81,7 @@ export class FailureClassifier implements FailureReport {
     const { topology } = this.#ports.thread.view;
     const { subject, atMs, error, decision } = incident;
     if (decision === "continue") return { ...incident, subject: `worker-${subject}` };
-    const whole = { ...incident, subject: addressOf(topology, subject) };
+    const whole = { ...incident, subject: addressIn(this.#ports.thread.view, subject) };
     if (error === BY_OPERATOR || decision === "watch") return whole;
     // A snapshot that cannot be saved or restored says nothing about the agent's neighbours.
     if (decision === "rollback" || decision === "keep-state") return whole;
@@ -111,7 +112,7 @@ export class FailureClassifier implements FailureReport {
     this.#count("TRANSIENT_NETWORK", verdict === "escalated", nowMs);
     this.#failed(agent, reason, nowMs);
     if (verdict !== "escalated") return;
-    this.#tell("TRANSIENT_NETWORK", addressOf(topology, agent), "escalate", SILENT);
+    this.#tell("TRANSIENT_NETWORK", addressIn(this.#ports.thread.view, agent), "escalate", SILENT);
   }
 
   /** Checks a finished operation: a cluster in which most agents did not answer has failed. */
@@ -185,14 +186,17 @@ export class FailureClassifier implements FailureReport {
       this.#count("IMPEDANCE_SPIKE", false, this.#nowMs());
       this.#tell(
         "IMPEDANCE_SPIKE",
-        addressOf(topology, agent),
+        addressIn(this.#ports.thread.view, agent),
         "route-around",
         spikeOf(registry, agent),
       );
     }
     for (const agent of back) {
       routes.setMark(agent, 1, RouteMark.SPIKE, false);
-      log.info({ agent: addressOf(topology, agent) }, "readmitted after an impedance spike");
+      log.info(
+        { agent: addressIn(this.#ports.thread.view, agent) },
+        "readmitted after an impedance spike",
+      );
     }
     for (const cluster of clusters) {
       if (placement[cluster * topology.agentsPerCluster] === 0) continue;
