@@ -57,6 +57,8 @@ const SHALL_I = "Shall I do this?";
 const BETWEEN = /(?:\s*[;,]\s*(?:and\s+)?(?:then\s+)?|\s+and\s+then\s+|\s+and\s+|\s+then\s+)/i;
 /** Quotes, flags and addresses mark a line as a typed command. */
 const AS_TYPED = /["'`]|\s--|\b(?:sector|worker)-\d/;
+/** A command whose first argument is `kind:key`. The grammar knows no names, and would read their keys as words. */
+const NAMED_ARGUMENT = /^\S+\s+(?:\$?['"])?[\p{L}_$][\p{L}\p{N}_$-]*:(?!\s)/u;
 /** Maximum number of agents named in an offer. */
 const MAX_NAMED = 10;
 
@@ -94,6 +96,7 @@ export class Dialogue {
    * which would send "to sector 2" to every agent. The second case applies only to free text of several words.
    */
   saysMore({ command, invocation }: TypedLine, line: string): boolean {
+    if (NAMED_ARGUMENT.test(line)) return false;
     const isPointing = Object.entries(invocation.args).some(
       ([name, value]) => command.parameters[name].complete === "address" && isPronoun(value),
     );
@@ -109,7 +112,7 @@ export class Dialogue {
 
   /** Whether a command line with an unknown address makes sense as a sentence: `freeze it`, `restart everything`. */
   saysElse(line: string): boolean {
-    return !AS_TYPED.test(line) && this.#heard(line).length > 0;
+    return !AS_TYPED.test(line) && !NAMED_ARGUMENT.test(line) && this.#heard(line).length > 0;
   }
 
   /** Remembers a typed command's result, so that "they" can refer to it next. Makes no offer. */

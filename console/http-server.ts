@@ -4,6 +4,7 @@
  *
  * connection limit ─▶ Host, Origin ─▶ rate ─▶ route ─▶ token ─▶ body ─▶ command
  */
+
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -38,6 +39,7 @@ import { RequestAuth } from "./http/request-auth.ts";
 import { RENEWAL_LOOK_MS, TLS_VERSIONS, type TlsFiles } from "./http/tls-files.ts";
 import { McpHttp } from "./mcp/mcp-http.ts";
 import { Authorizer } from "./operator/authorizer.ts";
+import { kindsOf } from "./reports/kind-counts.ts";
 import { authorizerMetrics, metricsOf } from "./reports/metrics.ts";
 import { statusDocument } from "./reports/status.ts";
 import { ConsoleError, errorMessageOf } from "./terminal/exit.ts";
@@ -222,7 +224,7 @@ export class HttpServer {
         allow(request, ["GET", "POST", "DELETE"]);
         await this.#mcp.answer(request, response, this.#running());
       } else if (place !== undefined) await this.#answerA2a(place, query, request, response);
-      else if (name === undefined) this.#answer(path, query, request, response);
+      else if (name === undefined) await this.#answer(path, query, request, response);
       else {
         const { caller } = this.#auth.principal(request, query);
         const command = this.#commandNamed(name);
@@ -237,12 +239,12 @@ export class HttpServer {
     }
   }
 
-  #answer(
+  async #answer(
     path: string,
     query: URLSearchParams,
     request: IncomingMessage,
     response: ServerResponse,
-  ): void {
+  ): Promise<void> {
     allow(request, ["GET", "HEAD"]);
     if (this.#assets.has(path)) {
       this.#assets.send(path, request, response);
@@ -260,7 +262,7 @@ export class HttpServer {
         return;
       case "/metrics":
         this.#auth.principal(request, query);
-        this.#metrics(response);
+        await this.#metrics(response);
         return;
       case "/v1/commands":
         this.#auth.principal(request, query);
@@ -330,8 +332,9 @@ export class HttpServer {
     sendJson(response, ready ? 200 : 503, { ready, state, ...(status && { mode: status.mode }) });
   }
 
-  #metrics(response: ServerResponse): void {
-    const text = metricsOf(this.#running()) + authorizerMetrics(this.#authorizer);
+  async #metrics(response: ServerResponse): Promise<void> {
+    const mesh = this.#running();
+    const text = metricsOf(mesh, await kindsOf(mesh)) + authorizerMetrics(this.#authorizer);
     response.writeHead(200, {
       ...SAFE_HEADERS,
       "content-type": "text/plain; version=0.0.4; charset=utf-8",

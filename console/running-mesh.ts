@@ -1,6 +1,7 @@
 /** The life cycle of a mesh under `start`, from boot to shutdown. */
+
 import { availableParallelism } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { renderReload } from "./catalog/reload-command.ts";
@@ -8,7 +9,7 @@ import { type FrontEnd, say } from "./command/front-end.ts";
 import { localLine } from "./command/line.ts";
 import { isLoopback } from "./command/listen-address.ts";
 import { meshOptions } from "./command/mesh-options.ts";
-import type { Settings } from "./command/settings.ts";
+import { hasOnlyKinds, type Settings } from "./command/settings.ts";
 import { keepVariables, type Variables } from "./command/start-variables.ts";
 import { onStopRequest } from "./command/stop-requests.ts";
 import { StopSignals } from "./command/stop-signals.ts";
@@ -20,12 +21,13 @@ import { loadAllowlist } from "./operator/authenticator-allowlist.ts";
 import { Authorizer } from "./operator/authorizer.ts";
 import { ownerOf } from "./operator/role.ts";
 import { Repl } from "./repl.ts";
+import { kindsOf } from "./reports/kind-counts.ts";
 import { type StatusDocument, statusDocument } from "./reports/status.ts";
 import { runLines } from "./run-lines.ts";
 import type { StartOutcome } from "./start.ts";
 import { Deferred } from "./terminal/deferred.ts";
 import { ConsoleError, EXIT } from "./terminal/exit.ts";
-import { formatDuration, formatMoment, formatNumber } from "./terminal/format.ts";
+import { formatCount, formatDuration, formatMoment, formatNumber } from "./terminal/format.ts";
 import { Progress } from "./terminal/progress.ts";
 import { createStyle } from "./terminal/style.ts";
 import { escapeControls } from "./terminal/text-width.ts";
@@ -156,7 +158,14 @@ export class RunningMesh {
     const [s, c, a, total] = [sectors, clusters, agents, sectors * clusters * agents].map((count) =>
       formatNumber(count),
     );
-    say(this.#frontEnd, `starting ${s} sectors × ${c} clusters × ${a} agents = ${total} agents`);
+    const { kinds } = this.#settings;
+    const parts = [
+      ...(hasOnlyKinds(this.#settings)
+        ? []
+        : [`${s} sectors × ${c} clusters × ${a} agents = ${total} agents`]),
+      ...(kinds === undefined ? [] : [`the kinds of ${escapeControls(basename(kinds))}`]),
+    ];
+    say(this.#frontEnd, `starting ${parts.join(", and ")}`);
     const progress = new Progress(this.#frontEnd.stderr);
     const abort = new AbortController();
     const onStop = (): void => abort.abort(signal.reason);
@@ -189,9 +198,13 @@ export class RunningMesh {
     stop: AbortSignal,
   ): Promise<StatusDocument> {
     const { agents, workers, uptimeMs } = mesh.status();
+    const fixed = hasOnlyKinds(this.#settings) ? [] : [`${formatNumber(agents.total)} agents`];
+    const names = mesh.named?.kinds.map(({ name }) => name);
+    const kinds =
+      names === undefined ? [] : [`${formatCount(names.length, "kind")} (${names.join(", ")})`];
     say(
       this.#frontEnd,
-      `mesh ready: ${formatNumber(agents.total)} agents on ${formatNumber(workers.length)} workers ` +
+      `mesh ready: ${[...fixed, ...kinds].join(" and ")} on ${formatNumber(workers.length)} workers ` +
         `in ${formatDuration(uptimeMs)}; control socket ${control.path}`,
     );
     const restored = restoredLine(mesh);
@@ -222,7 +235,7 @@ export class RunningMesh {
     await ran;
     repl?.close();
     forget();
-    const status = statusDocument(mesh.status());
+    const status = statusDocument(mesh.status(), await kindsOf(mesh));
     await this.#drain(mesh);
     if (failed !== undefined) throw failed;
     return status;

@@ -7,7 +7,7 @@ import { type FrontEndCommand, frontEndCommand, type Parameter } from "./command
 import { type Config, readConfig } from "./command/config.ts";
 import type { FrontEnd } from "./command/front-end.ts";
 import { isLoopback, type ListenAddress, writeAddress } from "./command/listen-address.ts";
-import { flagOf, NOT_SHARED, SETTINGS, type Settings } from "./command/settings.ts";
+import { flagOf, hasOnlyKinds, NOT_SHARED, SETTINGS, type Settings } from "./command/settings.ts";
 import { flag, lines, text } from "./command/values.ts";
 import { readTls, type TlsFiles } from "./http/tls-files.ts";
 import type { HttpPlan } from "./http-front-end.ts";
@@ -36,7 +36,7 @@ export const startCommand: FrontEndCommand = frontEndCommand({
   details:
     "Every option except --config, --run, --fresh, --beside, --no-repl and --no-http can also be set by a " +
     "variable (--log-file is MESH_LOG_FILE) or a key in the --config YAML file (log-file). Flags override " +
-    "variables, and variables override the file. Without --agent, the agents replay measured latencies. On a " +
+    "variables, and variables override the file. Without --agent or --kinds, the agents replay measured latencies. On a " +
     "terminal, leaving the REPL (.exit, Ctrl-D) stops the mesh. From a pipe, commands are read line by line, and " +
     "the end of input stops the mesh unless --for is given; /dev/null never stops it. The mesh resumes with the " +
     "states and messages in its data folder (--fresh sets them aside). SIGINT and SIGTERM stop it gracefully " +
@@ -52,6 +52,7 @@ export const startCommand: FrontEndCommand = frontEndCommand({
   examples: [
     "start",
     "start --sectors 10 --clusters 10 --agents 30 --agent ./my-agent.js",
+    "start --kinds ./kinds.ts",
     "start --config mesh.yaml --no-repl",
     "start --for 10s --no-repl --json",
     "start --thaw .mesh-30k/frozen/2026-11-24T19-55-50.728Z.mesh --workers 8",
@@ -118,7 +119,7 @@ function tlsOf(
 
 /** Adds the default growth reserve, unless one is set. */
 function withReserve(settings: Settings, isFresh: boolean): Settings {
-  if (settings.growth !== undefined) return settings;
+  if (settings.growth !== undefined || hasOnlyKinds(settings)) return settings;
   const { sectors, clusters: clustersPerSector, agents: agentsPerCluster, data, join } = settings;
   const size = { sectors, clustersPerSector, agentsPerCluster };
   return { ...settings, growth: reserveFor(size, data, { isFresh, isNode: join !== undefined }) };

@@ -10,19 +10,33 @@ const MAX_SUGGESTIONS = 12;
 const TREE_ADDRESS =
   /^(?:s(?:ector)?[-_ ]?)?(\d+)(?:[/., ]+(?:c(?:luster)?[-_ ]?)?(\d+)(?:[/., ]+(?:a(?:gent)?[-_ ]?)?(\d+))?)?\/?$/;
 const OTHER_ADDRESS = /^(orchestrator|spawned-\d+)$/;
+const NAME = /^[\p{L}_$][\p{L}\p{N}_$-]*:/u;
+
+/** Whether an address is that of a named agent, `kind:key`. */
+export function isName(address: string): boolean {
+  return NAME.test(address);
+}
 
 /** Whether the subject of an event can be inspected; a worker or a node cannot. */
 export function isAddress(subject: string): boolean {
-  return /^sector-\d+(\/cluster-\d+(\/agent-\d+)?)?$/.test(subject) || OTHER_ADDRESS.test(subject);
+  return (
+    isName(subject) ||
+    /^sector-\d+(\/cluster-\d+(\/agent-\d+)?)?$/.test(subject) ||
+    OTHER_ADDRESS.test(subject)
+  );
 }
 
 /** Reads a full or abbreviated address, in any case. */
 export function findAddress(typed: string, size: MeshSize): SearchResult {
+  // Case and trailing spaces are part of a key.
+  if (isName(typed.trimStart())) return { address: typed.trimStart() };
   const text = typed.trim().toLowerCase();
   if (OTHER_ADDRESS.test(text)) return { address: text };
   const numbers = numbersIn(text);
   if (numbers.length === 0) {
-    return { error: "Not an address. Try sector-1/cluster-1/agent-1, 1/1/1 or sector-1." };
+    return {
+      error: "Not an address. Try sector-1/cluster-1/agent-1, 1/1/1, sector-1 or kind:key.",
+    };
   }
   const limits = limitsOf(size);
   const wrong = numbers.findIndex((number, level) => number < 1 || number > limits[level]);
@@ -33,6 +47,7 @@ export function findAddress(typed: string, size: MeshSize): SearchResult {
 
 /** Completions for the text typed so far: its address, then the first addresses below it. */
 export function suggestAddresses(typed: string, size: MeshSize): string[] {
+  if (isName(typed.trimStart())) return [];
   // The name of a part that has no number yet, such as "sector-7/clu".
   const text = typed
     .trim()

@@ -1,5 +1,7 @@
 /** Restart and route-around on the agent panel. Each asks first, and is offered only to roles that may do it. */
+
 import { labelled, radiusOf } from "./acts.ts";
+import { isName } from "./address-search.ts";
 import { ask } from "./ask-dialog.ts";
 import { byId, element } from "./dom.ts";
 import type { CommandEntry, Session } from "./session.ts";
@@ -11,6 +13,11 @@ export interface AvoidedRoute {
   readonly capability?: string;
   readonly reason?: string;
   readonly conflictId?: string;
+}
+
+/** An address as one word of a command line. */
+function quoted(address: string): string {
+  return /^[\w./:-]+$/.test(address) ? address : `'${address.replaceAll("'", `'\\''`)}'`;
 }
 
 /** The buttons of the agent panel. */
@@ -40,9 +47,10 @@ export class AgentActions {
       ({ target, capability, conflictId }) =>
         target === address && capability === undefined && conflictId === undefined,
     );
-    restart.hidden = !this.#may("restart");
+    // For `restart`, the key * means all agents of the kind.
+    restart.hidden = !this.#may("restart") || /^[^:]+:\*$/.test(address);
     restart.onclick = () => this.#askRestart(address);
-    route.hidden = !this.#may("route") || !address.startsWith("sector-");
+    route.hidden = !this.#may("route") || !address.startsWith("sector-") || isName(address);
     route.textContent = isAvoided ? "Restore routing…" : "Route around…";
     route.onclick = () => (isAvoided ? this.#askAllow(address) : this.#askAvoid(address));
     byId("agent-actions").hidden = address === "orchestrator" || (restart.hidden && route.hidden);
@@ -61,7 +69,7 @@ export class AgentActions {
       effect.textContent = discard.checked
         ? "Stored state is reset and init runs again. Waiting messages are kept."
         : "Stored state and waiting messages are kept. State that is in no snapshot is lost.";
-      typed.textContent = `restart ${address}${discard.checked ? "" : " --keep-state"}`;
+      typed.textContent = `restart ${quoted(address)}${discard.checked ? "" : " --keep-state"}`;
       const confirm = byId("dialog-confirm");
       confirm.className = discard.checked ? "danger" : "primary";
       confirm.textContent = discard.checked ? "Reset state and restart" : "Restart";
@@ -84,7 +92,7 @@ export class AgentActions {
         };
         const done = `${address}: ${count(restarted)} ${restarted === 1 ? "agent" : "agents"} restarted`;
         if (resetId === undefined) return done;
-        return `${done}. To restore the state, run: restart ${address} --restore ${resetId}`;
+        return `${done}. To restore the state, run: restart ${quoted(address)} --restore ${resetId}`;
       },
     });
     describe();

@@ -48,7 +48,8 @@ export interface Area {
 /** Lays out a mesh so that its cells are as large as the space allows. */
 export function layOut(size: MeshSize, area: Area): CellLayout {
   const { sectors, clustersPerSector, agentsPerCluster } = size;
-  const { startingClusters = clustersPerSector } = size;
+  // A mesh of kinds alone has no starting clusters.
+  const startingClusters = size.startingClusters || clustersPerSector;
   const across = columnsFor(agentsPerCluster, 1, 1, CLUSTER_ASPECT);
   const down = Math.ceil(agentsPerCluster / across);
   const pitchX = across + CLUSTER_GAP;

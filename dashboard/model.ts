@@ -10,6 +10,10 @@ export interface Status {
     readonly quarantined: number;
   };
   readonly sectors: { readonly total: number; readonly healthy: number };
+  /** Named agents by kind; `stored` is null while the store does not answer. */
+  readonly kinds?: Readonly<
+    Record<string, { readonly active: number; readonly stored: number | null }>
+  >;
   readonly meanImpedance: number;
   readonly p95Impedance: number;
   readonly messages: Readonly<Record<string, number>> & { readonly inFlight: number };

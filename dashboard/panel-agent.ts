@@ -9,6 +9,15 @@ const REFRESH_MS = 1_000;
 
 /** The fields of an inspection that the page reads. */
 interface Inspection {
+  readonly address: string;
+  readonly named?: {
+    readonly active: boolean;
+    readonly stored?: {
+      readonly version: number;
+      readonly stateBytes: number;
+      readonly dueMs?: number;
+    };
+  };
   readonly kind: string;
   readonly worker: string;
   readonly cluster?: {
@@ -106,10 +115,15 @@ export class AgentPanel {
         this.#session.look("route") as Promise<{ routes: readonly AvoidedRoute[] }>,
       ]);
       if (mine !== this.#latest) return;
-      fill(byId("agent"), ...routingNotes(address, found, routes), ...contentOf(found));
-      this.#actions.show(address, routes);
+      // A cell of the map stands for the named agent that is in it now; the panel stays with that agent.
+      const shown = found.named === undefined ? address : found.address;
+      this.#address = shown;
+      byId("agent-title").textContent = shown;
+      fill(byId("agent"), ...routingNotes(shown, found, routes), ...contentOf(found));
+      this.#actions.show(shown, routes);
     } catch (error) {
       if (mine !== this.#latest) return;
+      this.#actions.hide();
       fill(byId("agent"), element("p", { class: "bad" }, (error as Error).message));
     }
     this.#timer = window.setTimeout(() => void this.#refresh(), REFRESH_MS);
@@ -169,7 +183,15 @@ function groupFacts({ worker, cluster, sector }: Inspection): [string, string][]
 }
 
 function agentFacts(found: Inspection): [string, string][] {
-  const { impedance, current, queue } = found;
+  const { impedance, current, queue, named } = found;
+  if (named?.active === false) {
+    const { version, stateBytes, dueMs } = named.stored ?? {};
+    return [
+      ["state", "unloaded; its next call activates it"],
+      ["stored", `version ${version}, ${count(stateBytes)} bytes`],
+      ["next scheduled call", dueMs === undefined ? "none" : new Date(dueMs).toLocaleString()],
+    ];
+  }
   const now =
     current === undefined
       ? "idle"

@@ -6,14 +6,21 @@ import { count, duration, share } from "./words.ts";
 /** Shows a status. */
 export function showStatus(status: Status): void {
   const { agents, sectors, lastCascadeMs } = status;
-  const active = agents.active / Math.max(1, agents.total);
+  const active = agents.total === 0 ? 1 : agents.active / agents.total;
   byId("uptime").textContent = `up ${duration(status.uptimeMs)}`;
   fill(
     byId("status"),
     fact(
       "Agents",
-      `${count(agents.active)} / ${count(agents.total)} active (${share(active)})`,
+      agents.total === 0
+        ? "none active"
+        : `${count(agents.active)} / ${count(agents.total)} active (${share(active)})`,
       active >= 0.95 ? "" : "poor",
+    ),
+    ...Object.entries(status.kinds ?? {}).map(([kind, { active: loaded, stored }]) =>
+      stored === null
+        ? fact(`${kind}:*`, `${count(loaded)} active, store does not answer`, "bad")
+        : fact(`${kind}:*`, `${count(loaded)} active, ${count(stored)} stored`),
     ),
     fact(
       "Sectors",

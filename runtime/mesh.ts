@@ -164,7 +164,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       },
       versions,
     );
-    const local = { ...localServices(this.#mainServices), reloads: this.#reloads };
+    const local = { ...localServices(this.#mainServices, this.named), reloads: this.#reloads };
     if (multiNode && seam && endpoint && options.nodes !== undefined)
       this.nodes = new multiNode.NodeLayer({
         options: options.nodes,

@@ -12,7 +12,7 @@ export interface AddressView {
 }
 
 /** Whether an address is `kind:key`. No other address contains a colon. */
-export function isName({ names }: AddressView, address: unknown): address is string {
+export function isName({ names }: AddressView, address: unknown): address is `${string}:${string}` {
   return names !== undefined && typeof address === "string" && address.includes(":");
 }
 

@@ -1,13 +1,16 @@
 /** Commands about agents: inspect, agents, restart, kill. */
 
+import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { AgentFilter, Inspection, Mesh } from "../../api/mesh/mesh-api.ts";
 import { IMPEDANCE_CLASSES, type ImpedanceClass } from "../../coordination/impedance-class.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand, type Parameter } from "../command/command.ts";
+import { isNameIn } from "../command/named-call.ts";
 import { choice, flag, text, wholeNumber } from "../command/values.ts";
 import { renderInspection } from "../reports/inspection.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount } from "../terminal/format.ts";
+import { typedAddress } from "../terminal/names.ts";
 import { type AgentRow, agentTable } from "../terminal/row.ts";
 
 const STATES = ["active", "degraded", "offline", "quarantined"] as const;
@@ -21,7 +24,7 @@ const CLASS_WORDS = CLASSES.flatMap((name) => {
 /** A positional address parameter. */
 export const ADDRESS: Parameter<string> = Object.freeze({
   schema: text("an address such as sector-7/cluster-4/agent-12"),
-  help: "an address such as sector-7/cluster-4/agent-12",
+  help: "an address such as sector-7/cluster-4/agent-12, or a named agent such as lamp:porch",
   place: "positional",
   complete: "address",
 } as const);
@@ -31,9 +34,14 @@ export const inspectCommand: MeshCommand = meshCommand({
   name: "inspect",
   help: "Show an agent, cluster or sector in detail: state, current message, queue, restarts.",
   details:
-    "Works even when every worker is blocked; only the agent's own state is then unavailable.",
+    "Works even when every worker is blocked; only the agent's own state is then unavailable. A named agent that is " +
+    "not active is read from the store.",
   parameters: { address: ADDRESS },
-  examples: ["inspect sector-7/cluster-4/agent-12", "inspect sector-7/cluster-4 --json"],
+  examples: [
+    "inspect sector-7/cluster-4/agent-12",
+    "inspect sector-7/cluster-4 --json",
+    "inspect lamp:porch",
+  ],
   changes: false,
   run: ({ mesh }, { address }): Promise<Inspection> => mesh.inspect(address),
   render: renderInspection,
@@ -63,9 +71,16 @@ export const agentsCommand: MeshCommand = meshCommand({
     },
     within: {
       schema: text("an address such as sector-7 or sector-7/cluster-4").optional(),
-      help: "filter by sector or cluster",
+      help: "filter by sector or cluster, or by kind: lamp:*",
+      place: "word",
       value: "address",
       complete: "address",
+    },
+    stored: { schema: flag().optional(), help: "list the names of a kind's stored agents instead" },
+    after: {
+      schema: text("the name of an agent").optional(),
+      help: "with --stored: continue after this name",
+      value: "name",
     },
     slow: { schema: flag().optional(), help: "slowest first" },
     limit: {
@@ -74,9 +89,23 @@ export const agentsCommand: MeshCommand = meshCommand({
       value: "N",
     },
   },
-  examples: ["agents --slow --limit 10", "agents --class gpu --state degraded --within sector-7"],
+  examples: [
+    "agents --slow --limit 10",
+    "agents --class gpu --state degraded --within sector-7",
+    "agents 'lamp:*' --stored",
+  ],
   changes: false,
-  run: ({ mesh }, { class: word, state, capability, within, slow, limit }): readonly AgentRow[] => {
+  check: ({ within, stored, after, limit, ...filters }) => {
+    if (stored !== true && after === undefined) return;
+    if (stored === true && /^[^:]+:\*$/.test(within ?? "") && Object.keys(filters).length === 0)
+      return;
+    const expected =
+      "a kind and no other filter, as in `agents 'lamp:*' --stored --after lamp:porch`";
+    throw new UsageError(`agents: stored: expected ${expected}`, "agents", "stored");
+  },
+  run: async ({ mesh }, args): Promise<readonly AgentRow[] | StoredPage> => {
+    const { class: word, state, capability, within, slow, limit } = args;
+    if (args.stored === true) return storedPage(mesh, within as string, args.after, limit ?? 100);
     const filter: AgentFilter = {
       ...(word !== undefined && { class: classOfWord(word) }),
       ...(state !== undefined && { state }),
@@ -87,8 +116,38 @@ export const agentsCommand: MeshCommand = meshCommand({
     };
     return mesh.agents(filter);
   },
-  render: (rows, style) => agentTable(rows, style),
+  render: (data, style) => {
+    if (!("names" in data)) return agentTable(data, style);
+    const more = data.more
+      ? [style.dim(`more: --after ${typedAddress(data.names.at(-1) ?? "")}`)]
+      : [];
+    return [...data.names, ...more].join("\n") || "no agents are stored";
+  },
 });
+
+interface StoredPage {
+  readonly names: readonly string[];
+  readonly more: boolean;
+}
+
+/** Also lists a kind that the module no longer exports. */
+async function storedPage(
+  { named }: Mesh,
+  selection: string,
+  after: string | undefined,
+  limit: number,
+): Promise<StoredPage> {
+  const kind = selection.slice(0, -2);
+  const kinds = Object.keys((await named?.counts()) ?? {});
+  if (named === undefined || !kinds.includes(kind))
+    throw new InvalidOptionError(
+      "kind",
+      kind,
+      `a kind of this mesh (${kinds.join(", ") || "it has none"})`,
+    );
+  const names = await named.stored(kind, { after, limit: limit + 1 });
+  return { names: names.slice(0, limit), more: names.length > limit };
+}
 
 /** `restart`: keeps the mailbox, and resets the state unless `--keep-state` is given. */
 export const restartCommand: MeshCommand = meshCommand({
@@ -96,7 +155,8 @@ export const restartCommand: MeshCommand = meshCommand({
   help: "Restart an agent, a cluster or a sector: new state, same mailbox.",
   details:
     "Resets stored states unless --keep-state is given. `undo` restores them as long as their workers are still " +
-    "running.",
+    "running. A named agent is reset by its name, which deletes its state and schedule, and `lamp:*` restarts the " +
+    "active agents of a kind. In a cluster or a sector, named agents keep their states.",
   parameters: {
     address: ADDRESS,
     keepState: { schema: flag().optional(), help: "restart from the last snapshot" },
@@ -106,8 +166,16 @@ export const restartCommand: MeshCommand = meshCommand({
       value: "id",
     },
   },
-  examples: ["restart sector-7/cluster-4/agent-12", "restart sector-7 --keep-state"],
+  examples: [
+    "restart sector-7/cluster-4/agent-12",
+    "restart sector-7 --keep-state",
+    "restart lamp:porch",
+  ],
   changes: true,
+  find: (mesh, { address, restore }) =>
+    isNameIn(mesh, address) && !/^[^:]+:\*$/.test(address) && restore === undefined
+      ? mesh.why(address)
+      : undefined,
   run: async ({ mesh }, { address, keepState, restore }) => {
     const options = {
       ...(keepState === true && { keepState }),
@@ -121,7 +189,7 @@ export const restartCommand: MeshCommand = meshCommand({
       return `${done}, ${formatCount(statesRestored, "stored state")} restored`;
     if (statesReset === 0) return done;
     const reset = style.yellow(`${formatCount(statesReset, "stored state")} reset`);
-    return `${done}, ${reset}\nTo reverse that: undo, or restart ${address} --restore ${resetId}`;
+    return `${done}, ${reset}\nTo reverse that: undo, or restart ${typedAddress(address)} --restore ${resetId}`;
   },
   changed: ({ restarted }) => restarted > 0,
   inverse: ({ address }, { resetId }) =>

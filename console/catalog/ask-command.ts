@@ -1,17 +1,20 @@
 /** `ask`: asks one agent, or asks a sample of agents and groups their answers by value. */
+
 import type { AskOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
-  MESSAGE,
+  MESSAGE_OR_CALL,
   PRIORITY,
   renderAnswer,
   TTL,
   tellOptions,
   timeoutParameter,
 } from "../command/message.ts";
+import { askNamed, callIn, isNameIn } from "../command/named-call.ts";
 import { SELECT } from "../command/operation-arguments.ts";
 import { text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
@@ -34,7 +37,9 @@ const OF_SAMPLES: readonly string[] = ["sample", "capability", "select"];
 const ADDRESSED = /^(?:\S+\/\S*|orchestrator|(?:sector|worker|spawned|outside)[-#]\S*)$/i;
 
 /** The result of `ask`. */
-type AskOutcome = (Answer & { readonly address: string; readonly elapsedMs: number }) | AskGroups;
+type AskOutcome =
+  | (Answer & { readonly address: string; readonly elapsedMs: number; readonly truncated?: true })
+  | AskGroups;
 
 /** `ask <address> <message>`, `ask <message>`, `ask --sample N <message>`. */
 export const askCommand: MeshCommand = meshCommand({
@@ -44,7 +49,8 @@ export const askCommand: MeshCommand = meshCommand({
     "With an address, prints READY, CONFLICT or TRANSIT. Exit code 1 if no answer came in time (TRANSIT); " +
     "CONFLICT counts as an answer. A quoted message without an address goes to 100 random agents, or to those " +
     "chosen by --sample, --capability and --select. Their answers are grouped by value, largest group first. " +
-    "Exit code 1 if none answered.",
+    "Exit code 1 if none answered. For a named agent, the message is an action and its arguments, each JSON or " +
+    "text; `lamp:*` asks a sample of a kind's active agents. Of a stream, up to 1,000 items are read.",
   parameters: {
     address: {
       ...ADDRESS,
@@ -53,7 +59,7 @@ export const askCommand: MeshCommand = meshCommand({
         flags.some((name) => OF_SAMPLES.includes(name)) ||
         (words.length === 1 && !ADDRESSED.test(words[0])),
     },
-    message: MESSAGE,
+    message: MESSAGE_OR_CALL,
     sample: {
       schema: wholeNumber(1, 1_000_000).optional(),
       help: "number of agents to ask when there is no address (default: 100)",
@@ -72,6 +78,7 @@ export const askCommand: MeshCommand = meshCommand({
   examples: [
     `ask sector-7/cluster-4/agent-12 '{"add": 1}'`,
     "ask sector-1/cluster-1/agent-1 hello --timeout 2s",
+    "ask lamp:porch flash red",
     `ask "What's your current context hash?"`,
     "ask --sample 10 --capability inference --select sector-7 status",
   ],
@@ -80,7 +87,12 @@ export const askCommand: MeshCommand = meshCommand({
   touches: ({ address, select, capability, sample = SAMPLE }) =>
     address ?? { from: select ?? capability ?? "all", most: sample },
   check: (args) => {
-    if (args.address === undefined || Object.keys(selectionOf(args)).length === 0) return;
+    if (
+      args.address === undefined ||
+      (args.address.endsWith(":*") && args.select === undefined) ||
+      Object.keys(selectionOf(args)).length === 0
+    )
+      return;
     throw new UsageError(
       "ask: expected an address, or --sample, --capability or --select, got both",
       "ask",
@@ -94,18 +106,35 @@ export const askCommand: MeshCommand = meshCommand({
       ...(timeout !== undefined && { timeoutMs: timeout }),
       signal,
     };
+    const select = /^[^:]+:\*$/.test(address ?? "") ? address : args.select;
+    if (isNameIn(mesh, select))
+      return mesh.ask(selectionOf({ ...args, select }), callIn("ask", message), options);
+    if (address === undefined) checkHasAction(mesh, message);
     if (address === undefined) return mesh.ask(selectionOf(args), message, options);
     const startedMs = systemClock.nowMs();
-    const answer = await mesh.ask(address, message, options);
+    const answer = isNameIn(mesh, address)
+      ? await askNamed(mesh, address, callIn("ask", message), options)
+      : await mesh.ask(address, message, options);
     const elapsedMs = systemClock.nowMs() - startedMs;
     return { address, ...answer, elapsedMs };
   },
   render: (outcome, style) =>
     "groups" in outcome
       ? renderGroups(outcome, style)
-      : renderAnswer(outcome, outcome.elapsedMs, style),
+      : renderAnswer(outcome, outcome.elapsedMs, style) +
+        (outcome.truncated ? `\n${style.yellow("the stream had not ended")}` : ""),
   failed: (outcome) => ("groups" in outcome ? outcome.responses === 0 : outcome.state === 0),
 });
+
+/** In `ask lamp:porch`, the only word has been read as a message for a sample. */
+function checkHasAction({ named }: Mesh, message: unknown): void {
+  const kind = named?.kinds.find(
+    ({ name }) => typeof message === "string" && message.startsWith(`${name}:`),
+  );
+  if (kind === undefined) return;
+  const actions = Object.keys(kind.actions).join(", ");
+  throw new UsageError(`ask: the action is missing; ${kind.name} has ${actions}`, "ask", "message");
+}
 
 interface AskTargets {
   readonly sample: number | undefined;

@@ -145,10 +145,15 @@ function settingsOf({ agent, workers, config }: Named, mesh?: Mesh): Variables {
 }
 
 /** The agent settings, as variables, of a mesh that was created through the API. */
-function agentOf({ modules, agentOptions }: Mesh): Variables {
+function agentOf({ modules, agentOptions, named }: Mesh): Variables {
   const [module, ...others] = modules;
   const isTrace = TRACE_AGENT.test(module);
-  if (others.length > 0 || !module.startsWith("file:") || (agentOptions !== undefined && !isTrace))
+  if (
+    others.length > 0 ||
+    named !== undefined ||
+    !module.startsWith("file:") ||
+    (agentOptions !== undefined && !isTrace)
+  )
     throw new ConsoleError(
       "CONSOLE_FORK",
       "fork: this mesh was created by a program, so its agent modules are unknown: give them with --agent or --config",

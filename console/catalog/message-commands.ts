@@ -1,8 +1,17 @@
 /** Commands that send untimed messages: tell, broadcast. */
+
 import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
 import type { BroadcastResult } from "../../api/mesh/mesh-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { MESSAGE, PRIORITY, TTL, tellOptions, timeoutParameter } from "../command/message.ts";
+import {
+  MESSAGE,
+  MESSAGE_OR_CALL,
+  PRIORITY,
+  TTL,
+  tellOptions,
+  timeoutParameter,
+} from "../command/message.ts";
+import { callIn, isNameIn } from "../command/named-call.ts";
 import { SELECT } from "../command/operation-arguments.ts";
 import { share } from "../command/values.ts";
 import { skipReasons } from "../reports/operation-page.ts";
@@ -35,14 +44,15 @@ interface BroadcastOutcome extends BroadcastResult {
 export const tellCommand: MeshCommand = meshCommand({
   name: "tell",
   help: "Send a message to an agent without waiting for an answer.",
-  parameters: { address: ADDRESS, message: MESSAGE, priority: PRIORITY, ttl: TTL },
+  parameters: { address: ADDRESS, message: MESSAGE_OR_CALL, priority: PRIORITY, ttl: TTL },
   examples: [
     `tell sector-7/cluster-4/agent-12 '{"add": 1}'`,
     "tell sector-1/cluster-1/agent-1 hello --priority 3 --ttl 10s",
   ],
   changes: true,
   run: async ({ mesh, signal }, { address, message, priority, ttl }): Promise<TellOutcome> => {
-    const receipt = mesh.tell(address, message, tellOptions(priority, ttl));
+    const sent = isNameIn(mesh, address) ? callIn("tell", message) : message;
+    const receipt = mesh.tell(address, sent, tellOptions(priority, ttl));
     return { address, status: await settled(receipt, signal) };
   },
   render: ({ address, status }, style) => `${address}: ${styleState(status, style)}`,

@@ -1,6 +1,8 @@
 /** Commands that show the whole mesh: status, tree, top. They read only shared memory. */
+
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, group, text, wholeNumber } from "../command/values.ts";
+import { kindsOf } from "../reports/kind-counts.ts";
 import { type PlaceReport, placeReport, renderPlace } from "../reports/place-report.ts";
 import { renderStatus, type StatusDocument, statusDocument } from "../reports/status.ts";
 import { showTop } from "../reports/top.ts";
@@ -29,9 +31,9 @@ export const statusCommand: MeshCommand = meshCommand({
   },
   examples: ["status", "status --json", "status sector-7"],
   changes: false,
-  run: ({ mesh }, { target }): StatusDocument | PlaceReport =>
+  run: async ({ mesh }, { target }): Promise<StatusDocument | PlaceReport> =>
     target === undefined || target === "orchestrator"
-      ? statusDocument(mesh.status())
+      ? statusDocument(mesh.status(), await kindsOf(mesh))
       : placeReport(mesh, target),
   render: (data, style) =>
     "target" in data ? renderPlace(data, style) : renderStatus(data, style),
@@ -89,7 +91,7 @@ export const topCommand: MeshCommand = meshCommand({
     },
     within: {
       schema: text("an address such as sector-7 or sector-7/cluster-4").optional(),
-      help: "only this sector or cluster",
+      help: "only this sector, cluster or kind (lamp:*)",
       value: "address",
       complete: "address",
     },

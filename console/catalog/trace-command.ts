@@ -51,6 +51,7 @@ export const traceCommand: MeshCommand = meshCommand({
   examples: [
     "trace sector-7/cluster-4/agent-12",
     "trace sector-7/cluster-4/agent-12#4711",
+    "trace lamp:porch",
     "trace last --limit 5",
     "trace last --within sector-7/cluster-4 --json",
   ],

@@ -1,8 +1,9 @@
 /** `why`: shows what agents are processing and what is blocking them. */
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ClassRecord, Misassignment } from "../../api/mesh/task-api.ts";
 import type { Why } from "../../api/mesh/why-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { words } from "../command/values.ts";
+import { addresses } from "../command/values.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
@@ -28,15 +29,16 @@ export const whyCommand: MeshCommand = meshCommand({
     "root cause; reassign moves such tasks to other agents.",
   parameters: {
     agents: {
-      schema: words("addresses of agents, separated by commas", MOST),
-      help: "addresses such as sector-7/cluster-4/agent-12, separated by commas",
+      schema: addresses(MOST),
+      help: "addresses such as sector-7/cluster-4/agent-12 or lamp:porch, separated by commas",
       place: "positional",
       complete: "address",
     },
   },
-  examples: ["why sector-7/cluster-4/agent-12"],
+  examples: ["why sector-7/cluster-4/agent-12", "why lamp:porch"],
   changes: false,
-  run: async ({ mesh }, { agents }): Promise<WhyReport> => {
+  run: async ({ mesh }, { agents: given }): Promise<WhyReport> => {
+    const agents = rejoined(mesh, given);
     const causes = mesh.tasks.misassigned();
     return {
       agents: await Promise.all(agents.map((address) => mesh.why(address))),
@@ -51,6 +53,17 @@ export const whyCommand: MeshCommand = meshCommand({
       ...rootCauses.map((cause) => renderCause(cause, style)),
     ].join("\n"),
 });
+
+/** A comma that is followed by no kind of this mesh was part of a key. */
+function rejoined(mesh: Mesh, parts: readonly string[]): readonly string[] {
+  const kinds = mesh.named?.kinds ?? [];
+  const whole: string[] = [];
+  for (const part of parts) {
+    const isKey = part.includes(":") && !kinds.some(({ name }) => part.startsWith(`${name}:`));
+    whole.push(isKey && whole.at(-1)?.includes(":") ? `${whole.pop()},${part}` : part);
+  }
+  return whole;
+}
 
 /** Whether a command's data is a `why` report. */
 export function isWhyReport(data: unknown): data is WhyReport {
@@ -78,6 +91,7 @@ function recordLine({ agentClass, agents, finished, meanMs, overdue }: ClassReco
 
 function renderWhy(why: Why, style: Style): string {
   const { current, waitedFor, queue, blockedBy } = why;
+  if (why.unloaded) return `${style.bold(why.address)} is unloaded; its next call activates it`;
   const lines = [
     `${style.bold(why.address)} (${why.agentClass}), ${styleState(why.state, style)}, on ${why.worker}`,
   ];

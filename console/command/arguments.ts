@@ -127,6 +127,12 @@ function placePositionals(
     if (parameter.place === undefined || given[name] !== undefined) continue;
     if (parameter.isLeftOut?.(Object.keys(given), waiting)) continue;
     if (parameter.place === "word" && !fits(parameter, waiting[0])) continue;
+    const whole = parameter.fromWords?.(waiting, given);
+    if (whole !== undefined) {
+      given[name] = whole;
+      waiting.length = 0;
+      continue;
+    }
     const written = parameter.place === "rest" ? waiting.splice(0).join(" ") : waiting.shift();
     // `freeze "$SECTOR"` with an unset variable must not freeze everything.
     const isScope = parameter.complete === "address" || parameter.complete === "worker";

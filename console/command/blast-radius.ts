@@ -80,12 +80,16 @@ export function blastRadius(
   const { from, most } = isDrawn(touched) ? touched : { from: touched ?? [], most: total };
   const refs = agentsOf(mesh, [from].flat());
   const worker = workersOf(workers, nodes).find(({ name }) => name === from);
+  // A named agent is affected even if it is not active.
+  const isName =
+    mesh.named !== undefined && typeof from === "string" && /^[^:]+:(?!\*$)/.test(from);
+  const one = isName ? { name: from, agents: 1 } : worker;
   return {
     dryRun: true,
     command,
-    agents: { touched: worker?.agents ?? Math.min(most, refs.length), total },
+    agents: { touched: one?.agents ?? Math.min(most, refs.length), total },
     ...(most < refs.length && { drawnFrom: refs.length }),
-    examples: worker ? [worker.name] : refs.slice(0, EXAMPLES).map((ref) => mesh.address(ref)),
+    examples: one ? [one.name] : refs.slice(0, EXAMPLES).map((ref) => mesh.address(ref)),
     inFlight: messages.inFlight,
     ...metBy(mesh, refs),
   };

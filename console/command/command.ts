@@ -9,10 +9,12 @@
  * The required role depends on the arguments ({@link needOf}): observe to read, operate to change the mesh, and admin
  * plus step-up authentication to destroy. operator/gate.ts enforces this for every front end.
  */
+
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller, Need, Role } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
+import { withShownNames } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import {
   blastRadius,
@@ -45,6 +47,11 @@ export interface Parameter<T = unknown> {
   readonly value?: string;
   /** Converts command-line text to a value, for arguments that are not plain text (messages). */
   readonly fromText?: (text: string) => unknown;
+  /** For a `rest` argument whose separate words matter. Undefined leaves them to be joined. */
+  readonly fromWords?: (
+    words: readonly string[],
+    given: Readonly<Record<string, unknown>>,
+  ) => unknown;
   /** Source of tab completions. */
   readonly complete?: "address" | "worker" | "command" | readonly string[];
   /** The argument names a file on the mesh's machine. named-file.ts restricts it for remote callers. */
@@ -281,10 +288,12 @@ export function meshCommand<const P extends Parameters, Data>(
       isDry(args) && !plansItself
         ? undefined
         : spec.withoutMesh?.(dataDir, args as Arguments<P>, asker),
-    render: (data: unknown, style: Style) =>
-      !plansItself && isBlastRadius(data)
+    render: (given: unknown, style: Style) => {
+      const data = withShownNames(given);
+      return !plansItself && isBlastRadius(data)
         ? renderBlastRadius(data, style)
-        : spec.render(data as Data, style),
+        : spec.render(data as Data, style);
+    },
     failed,
     isUndoable: (args: Record<string, unknown>) => changed !== false && changesNow(args),
     changed: (data: unknown) =>

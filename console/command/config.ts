@@ -2,6 +2,7 @@
  * Loads the settings. Precedence: flag, MESH_* variable, `--config` file, default. All problems are reported together,
  * each with its key, value, expected form and source.
  */
+
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, resolve } from "node:path";
@@ -10,6 +11,7 @@ import type { Document, LineCounter, ParsedNode } from "yaml";
 import { TRACE_PATTERNS, traceFilesAmong } from "../../adapters/trace/trace-names.ts";
 import { didYouMean } from "../../coordination/nearest.ts";
 import { MAX_AGENTS, shapeFor } from "../../coordination/shape.ts";
+import { namedTopology } from "../../runtime/config/named-topology.ts";
 import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { briefly } from "./command.ts";
@@ -51,6 +53,7 @@ interface Written {
 }
 
 const KEYS = Object.keys(SETTINGS) as (keyof Settings)[];
+const OF_TOPOLOGY = ["total", "sectors", "clusters", "agents", "classes", "growth", "traces"];
 
 /** Reads and checks all settings; ConfigError lists everything that is wrong. */
 export function readConfig(from: ConfigSources): Config {
@@ -73,6 +76,7 @@ export function readConfig(from: ConfigSources): Config {
   }
   if (settings.agent === undefined) checkTraces(settings.traces, sources.traces, problems);
   settings.data = resolve(from.cwd, String(settings.data));
+  applyKinds(settings, sources, problems);
   applyTotal(settings, sources, problems);
   checkSize(settings, sources.workers, problems);
   if (problems.length > 0) throw new ConfigError(problems);
@@ -190,6 +194,24 @@ function checkTraces(folder: unknown, source: string, problems: string[]): void 
 
 function problem(key: string, expected: string, written: Written, more = ""): string {
   return `${flagOf(key)}: ${expected}, got ${briefly(written.value)} (${written.source})${more}`;
+}
+
+/** A mesh of kinds alone gets its shape from `maxActive`, so the settings of a fixed topology would have no effect. */
+function applyKinds(
+  settings: Record<string, unknown>,
+  sources: Record<string, string>,
+  problems: string[],
+): void {
+  const isGiven = (key: string): boolean => sources[key] !== "default";
+  if (isGiven("maxActive") && !isGiven("kinds"))
+    problems.push(`max-active: requires --kinds, got none (${sources.maxActive})`);
+  if (!isGiven("kinds") || isGiven("agent")) return;
+  for (const key of OF_TOPOLOGY.filter(isGiven))
+    problems.push(
+      `${key}: requires --agent; the size of a mesh of kinds is set by --max-active (${sources[key]})`,
+    );
+  const { sectors, agentsPerCluster } = namedTopology(settings.maxActive as number | undefined);
+  Object.assign(settings, { total: undefined, sectors, clusters: 0, agents: agentsPerCluster });
 }
 
 /** Replaces the defaults of the three factors with a shape of `total` agents. */

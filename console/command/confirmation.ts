@@ -2,8 +2,10 @@
  * Which lines typed at the prompt need a yes although they parse as commands. Commands that send a message take any
  * words as that message, so `cascade latency looks high` is as valid as `cascade sync`.
  */
+
 import { isDeepStrictEqual } from "node:util";
 import { didYouMean } from "../../coordination/nearest.ts";
+import { NAME } from "../terminal/names.ts";
 import { changesWith } from "./command.ts";
 import type { TypedLine } from "./typed-line.ts";
 import { splitLine } from "./words.ts";
@@ -28,9 +30,10 @@ function unquotedMessage({ command, invocation }: TypedLine, line: string): stri
   const [name, parameter] = parameters.find(([, { place }]) => place === "rest") ?? [];
   if (name === undefined || args[name] === undefined) return undefined;
   const hasRecipient = parameters.some(
-    ([other, { place }]) => place === "positional" && ADDRESSED.test(String(args[other])),
+    ([other, { place }]) =>
+      place === "positional" && [ADDRESSED, NAME].some((form) => form.test(String(args[other]))),
   );
-  if (hasRecipient) return undefined;
+  if (hasRecipient || NAME.test(String(args.select))) return undefined;
   const words = splitLine(line).words.slice(1);
   const whole = words.find(({ text }) =>
     isDeepStrictEqual(parameter?.fromText?.(text) ?? text, args[name]),

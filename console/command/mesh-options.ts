@@ -4,7 +4,7 @@ import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshEvents, MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
 import { codeUrl } from "../../platform/package-files.ts";
-import type { Settings } from "./settings.ts";
+import { hasOnlyKinds, type Settings } from "./settings.ts";
 
 /** Options that `start` supplies in addition to the settings. */
 export interface Boot {
@@ -20,7 +20,6 @@ export interface Boot {
 
 /** Builds the options of `createMesh`. Unset settings are omitted, so that the mesh's own defaults apply. */
 export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
-  const { sectors, clusters, agents, traces } = settings;
   const mailbox = {
     ...(settings.mailboxMessages !== undefined && { maxMessages: settings.mailboxMessages }),
     ...(settings.mailboxBytes !== undefined && { maxBytes: settings.mailboxBytes }),
@@ -30,16 +29,9 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
   };
   const storeNode = settings.storeNode ?? settings.node;
   return {
-    agent: agentOption(settings.agent),
-    ...(traces !== undefined && { agentOptions: { traces } }),
-    topology: {
-      ...boot.from?.topology,
-      sectors,
-      clustersPerSector: clusters,
-      agentsPerCluster: agents,
-      ...(settings.classes !== undefined && { classes: settings.classes }),
-      ...(settings.growth !== undefined && { growth: settings.growth }),
-    },
+    ...(!hasOnlyKinds(settings) && fixedAgents(settings, boot)),
+    ...(settings.kinds !== undefined && { kinds: pathToFileURL(settings.kinds) }),
+    ...(settings.maxActive !== undefined && { maxActive: settings.maxActive }),
     ...(boot.from !== undefined && { from: boot.from }),
     mailbox,
     dataDir: settings.data,
@@ -69,6 +61,22 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
     ...(settings.values !== undefined && { values: settings.values }),
     ...(settings.seed !== undefined && { seed: settings.seed }),
     ...(settings.join !== undefined && { nodes: nodeOptions(settings, settings.join) }),
+  };
+}
+
+function fixedAgents(settings: Settings, boot: Boot): MeshOptions {
+  const { sectors, clusters, agents, traces } = settings;
+  return {
+    agent: agentOption(settings.agent),
+    ...(traces !== undefined && { agentOptions: { traces } }),
+    topology: {
+      ...boot.from?.topology,
+      sectors,
+      clustersPerSector: clusters,
+      agentsPerCluster: agents,
+      ...(settings.classes !== undefined && { classes: settings.classes }),
+      ...(settings.growth !== undefined && { growth: settings.growth }),
+    },
   };
 }
 

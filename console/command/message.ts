@@ -1,7 +1,9 @@
 /** Parameters, parsing and rendering for commands that send a message. */
+
 import type { Priority, TellOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { formatDuration } from "../terminal/format.ts";
+import { NAME } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeLines } from "../terminal/text-width.ts";
 import type { Parameter } from "./command.ts";
@@ -17,6 +19,16 @@ export const MESSAGE: Parameter = Object.freeze({
   place: "rest",
   fromText: messageOf,
 } as const);
+
+/** {@link MESSAGE}, except that for a named agent the words are an action and its arguments, each JSON or text. */
+export const MESSAGE_OR_CALL: Parameter = Object.freeze({
+  ...MESSAGE,
+  help: `${MESSAGE.help}; for kind:key, an action and its arguments`,
+  fromWords: (words, { address, select }) =>
+    words.length > 1 && NAME.test(String(address ?? select ?? ""))
+      ? [words[0], ...words.slice(1).map(messageOf)]
+      : undefined,
+} satisfies Parameter);
 
 /** `--priority`. */
 export const PRIORITY: Parameter<number | undefined> = Object.freeze({

@@ -49,6 +49,9 @@ export interface Settings {
   readonly workers: number | undefined;
   /** Path or `file:` URL of the agent module, an agent kind, or agents by class. Undefined selects the trace agents. */
   readonly agent: string | AgentKind | AgentsByClass | undefined;
+  /** Path of the module of named agents' kinds. */
+  readonly kinds: string | undefined;
+  readonly maxActive: number | undefined;
   readonly traces: string | undefined;
   /** File of a frozen mesh to start from. */
   readonly thaw: string | undefined;
@@ -165,6 +168,19 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     ),
     path: "agent",
   },
+  kinds: {
+    ...setting(
+      "module whose exports are kinds of named agents; without --agent, the mesh has no other agents",
+      "kinds.ts",
+      text("the path of a module"),
+    ),
+    path: "file",
+  },
+  maxActive: setting(
+    "named agents that can be in memory at once (default: 30,000)",
+    "N",
+    wholeNumber(1, 1_000_000),
+  ),
   watch: setting("reload agents' modules when their files change", "true|false", flag()),
   traces: {
     ...setting("folder of latency traces to replay", "dir", text("the path of a folder")),
@@ -418,6 +434,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     text("the name of a model"),
   ),
 });
+
+/** Whether the mesh has named agents and no fixed topology. */
+export function hasOnlyKinds({ kinds, agent }: Pick<Settings, "kinds" | "agent">): boolean {
+  return kinds !== undefined && agent === undefined;
+}
 
 /** Settings that two meshes cannot share. With `--beside` they are not read from variables or the config file. */
 export const NOT_SHARED: readonly (keyof Settings)[] = ["http", "store", "join", "logFile"];

@@ -133,6 +133,17 @@ export function words(expected: string, most: number): ValueType<readonly string
   );
 }
 
+/** Like {@link words}, for addresses. In `kind:key` spaces count, and only a comma before another address separates. */
+export function addresses(most: number): ValueType<readonly string[]> {
+  const expected = "addresses of agents, separated by commas";
+  const list = words(expected, most);
+  const separator = /,(?=sector-\d|spawned-\d|[\p{L}_$][\p{L}\p{N}_$-]*:)/u;
+  return value(expected, list.meta() ?? {}, (raw) => {
+    const hasName = typeof raw === "string" && raw.includes(":");
+    return list.safeParse(hasName ? raw.split(separator) : raw).data;
+  });
+}
+
 /** Reads a list of lines, each not empty. */
 export function lines(expected: string): ValueType<readonly string[]> {
   return value(

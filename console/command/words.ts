@@ -61,8 +61,9 @@ function shellWord(line: string, start: number): Word {
   let at = start;
   while (at < line.length && !/\s/.test(line[at])) {
     const letter = line[at];
-    if (letter === '"' || letter === "'") {
-      const quoted = quotedPart(line, at);
+    const isEscaped = at === start && line.startsWith("$'", at);
+    if (isEscaped || letter === '"' || letter === "'") {
+      const quoted = isEscaped ? escapedPart(line, at) : quotedPart(line, at);
       text += quoted.text;
       at = quoted.end;
     } else {
@@ -71,6 +72,19 @@ function shellWord(line: string, start: number): Word {
     }
   }
   return { text, end: at };
+}
+
+/** `$'a\nb'`, as in bash: the form in which names with control characters are shown. */
+function escapedPart(line: string, start: number): Word {
+  const [whole, inner] = /^\$'((?:[^'\\]|\\.)*)'/s.exec(line.slice(start)) ?? [];
+  if (whole === undefined)
+    throw new UsageError(`the quote that opens at column ${start + 2} is never closed`);
+  const text = inner.replaceAll(/\\(x[\da-f]{2}|u[\da-f]{4}|[nrt'\\])/g, (_, code: string) =>
+    code.length > 1
+      ? String.fromCharCode(Number.parseInt(code.slice(1), 16))
+      : ({ n: "\n", r: "\r", t: "\t" }[code] ?? code),
+  );
+  return { text, end: start + whole.length };
 }
 
 function quotedPart(line: string, start: number): Word {

@@ -1,4 +1,5 @@
 /** Formats a command and its arguments as a command line. */
+import { NAME, shownAddress } from "../terminal/names.ts";
 import { type Command, isRequired } from "./command.ts";
 import { flagOf } from "./settings.ts";
 
@@ -9,7 +10,11 @@ export function writtenCommand(command: Command, args: Readonly<Record<string, u
   for (const [name, parameter] of Object.entries(command.parameters)) {
     const value = args[name];
     if (value === undefined || value === false) continue;
-    if (parameter.place === "positional" || parameter.place === "rest") placed.push(word(value));
+    // A list of words is written with commas, but a message that is a list is JSON.
+    if (parameter.fromWords !== undefined && Array.isArray(value))
+      placed.push(word(JSON.stringify(value)));
+    else if (parameter.place === "positional" || parameter.place === "rest")
+      placed.push(word(value));
     else if (parameter.value === undefined && parameter.place !== "word")
       flags.push(`--${flagOf(name)}`);
     else if (parameter.place === "word" && isRequired(parameter)) placed.unshift(word(value));
@@ -26,5 +31,6 @@ function word(value: unknown): string {
     return word(value.join(","));
   const written = typeof value === "string" ? value : JSON.stringify(value);
   if (/^[\w./:%@+-]+$/.test(written)) return written;
+  if (NAME.test(written) && shownAddress(written) !== written) return shownAddress(written);
   return written.includes("'") ? `"${written.replaceAll(/["\\]/g, "\\$&")}"` : `'${written}'`;
 }

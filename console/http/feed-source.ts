@@ -11,6 +11,7 @@ import {
   type FeedMessage,
 } from "../../dashboard/wire.ts";
 import { workersOf } from "../command/blast-radius.ts";
+import { type KindTable, kindsOf } from "../reports/kind-counts.ts";
 import { statusDocument } from "../reports/status.ts";
 import { toPlain } from "../terminal/plain.ts";
 import { EventLog } from "./event-log.ts";
@@ -49,6 +50,8 @@ export class FeedSource {
   #frames: NodeJS.Timeout | undefined;
   #statuses: NodeJS.Timeout | undefined;
   #wereOut = false;
+  #kinds: KindTable | undefined;
+  #isCounting = false;
   #endedSeen = 0;
 
   constructor(mesh: Mesh, nowMs: () => number) {
@@ -78,6 +81,7 @@ export class FeedSource {
       samples: this.#load.all,
     });
     if (this.isLive) return;
+    void this.#countKinds();
     this.#eventsSent = this.#events.version;
     this.#load.begin(this.#reading(status));
     this.#endedSeen = this.#mesh.live.endedCount;
@@ -98,7 +102,16 @@ export class FeedSource {
     this.#cells.clear();
   }
 
+  /** The store answers later, so a status has the counts of the second before. */
+  async #countKinds(): Promise<void> {
+    if (this.#isCounting) return;
+    this.#isCounting = true;
+    this.#kinds = await kindsOf(this.#mesh);
+    this.#isCounting = false;
+  }
+
   #onSecond(): void {
+    void this.#countKinds();
     const status = this.#mesh.status();
     const sample = this.#load.add(this.#reading(status));
     const events = this.#events.since(this.#eventsSent);
@@ -177,7 +190,7 @@ export class FeedSource {
     const { operations, hourly, daily, ...kpis } = this.#mesh.kpis();
     return {
       nowMs: this.#nowMs(),
-      status: toPlain(statusDocument(status)),
+      status: toPlain(statusDocument(status, this.#kinds)),
       kpis: toPlain(kpis),
     };
   }

@@ -5,7 +5,7 @@
  *   mesh://kpis                                       as `kpis --json`
  *   mesh://sector/sector-7                            as `inspect sector-7 --json`, and so on
  *   mesh://cluster/sector-7/cluster-4
- *   mesh://agent/sector-7/cluster-4/agent-12          or spawned-3
+ *   mesh://agent/sector-7/cluster-4/agent-12          or spawned-3, or lamp:porch
  *
  * Sectors and clusters are listed. Agents are too many to list, so clients find them by completion.
  */
@@ -54,9 +54,9 @@ const KINDS: readonly Kind[] = [
   },
   {
     name: "agent",
-    address: /^(sector-\d+\/cluster-\d+\/agent-\d+|spawned-\d+)$/,
+    address: /^(sector-\d+\/cluster-\d+\/agent-\d+|spawned-\d+|[^/:]+:.*)$/s,
     depth: 3,
-    help: "An agent, such as sector-7/cluster-4/agent-12: state, current message, queue, restarts",
+    help: "An agent, such as sector-7/cluster-4/agent-12 or lamp:porch (percent-encoded): state, current message, queue, restarts",
   },
 ];
 
@@ -123,7 +123,7 @@ export function readingOf(
 ): { readonly command: string; readonly args: Record<string, unknown> } | undefined {
   const whole = WHOLE.find((known) => known.uri === uri);
   if (whole !== undefined) return { command: whole.name, args: {} };
-  const [, kindName, written] = /^mesh:\/\/(\w+)\/(.{1,200})$/.exec(uri) ?? [];
+  const [, kindName, written] = /^mesh:\/\/(\w+)\/(.{1,2000})$/.exec(uri) ?? [];
   const kind = KINDS.find(({ name }) => name === kindName);
   const address = decoded(written ?? "");
   if (kind === undefined || address === undefined || !kind.address.test(address)) return undefined;

@@ -2,6 +2,7 @@
  * The daily health check: each line has a grade, a finding and a command that fixes it. It reads only shared memory,
  * the conflict log and the data directory, and never queries an agent.
  */
+
 import type { RecordedConflict } from "../../api/mesh/conflict-api.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
@@ -14,6 +15,7 @@ import {
   formatNumber,
   formatShare,
 } from "../terminal/format.ts";
+import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { type KeptCopies, keptCopies } from "./kept-copies.ts";
 import { statusDocument } from "./status.ts";
@@ -96,7 +98,9 @@ function modeLine(mesh: Mesh): HealthLine {
   const { agents, sectors, frozen = [] } = status;
   const { mode } = statusDocument(status);
   const degraded = agents.degraded > 0 ? `, ${formatNumber(agents.degraded)} of them degraded` : "";
-  const active = `${mode}, ${formatShare(agents.active, agents.total)} of the agents active${degraded}`;
+  const share =
+    agents.total === 0 ? "no agent" : `${formatShare(agents.active, agents.total)} of the agents`;
+  const active = `${mode}, ${share} active${degraded}`;
   if (frozen.length > 0) {
     const scopes = frozen.slice(0, NAMED).map(({ scope }) => scope);
     const fix = frozen[0].scope === "all" ? "thaw" : `thaw ${frozen[0].scope}`;
@@ -242,7 +246,7 @@ function storedStateLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   if (unsaved.length === 0) return [];
   const [{ subject, error }] = unsaved;
   const found = `${formatNumber(unsaved.length)} could not be saved in the last hour; last: ${firstLine(error)}`;
-  return [line("stored states", "attention", found, `inspect ${subject}`)];
+  return [line("stored states", "attention", found, `inspect ${typedAddress(subject)}`)];
 }
 
 /** Empty unless keys are stored. Ephemeral keys are renewed for as long as the process runs. */
@@ -311,16 +315,17 @@ function workerLine(mesh: Mesh, nowMs: number): HealthLine {
   const [last] = lost;
   const found =
     `${formatNumber(lost.length)} lost in the last day, ${formatNumber(restarts.workers)} since the start` +
-    (last === undefined ? "" : `; last ${last.subject}: ${firstLine(last.error)}`);
+    (last === undefined ? "" : `; last ${shownAddress(last.subject)}: ${firstLine(last.error)}`);
   if (blocked.length > 0) {
     const { name, current } = blocked[0];
-    const fix = current === undefined ? `heal ${name}` : `why ${current.address}`;
+    const fix = current === undefined ? `heal ${name}` : `why ${typedAddress(current.address)}`;
     return line("workers", "critical", `${name} is blocked; ${found}`, fix);
   }
   const unwanted = lost.find(({ error }) => error !== BY_OPERATOR);
-  const fix = unwanted?.subject.includes("/agent-")
-    ? `why ${unwanted.subject}`
-    : "heal auto --dry-run";
+  const fix =
+    unwanted !== undefined && /\/agent-|:/.test(unwanted.subject)
+      ? `why ${typedAddress(unwanted.subject)}`
+      : "heal auto --dry-run";
   return line("workers", unwanted === undefined ? "ok" : "attention", found, fix);
 }
 
@@ -340,7 +345,7 @@ function impedanceLines({ looked, clusters, slow }: ImpedanceSurvey): readonly H
     .slice(0, NAMED)
     .map(
       ({ agent, score, usual }) =>
-        `${agent} ${formatNumber(score)} instead of ${formatNumber(usual)}`,
+        `${shownAddress(agent)} ${formatNumber(score)} instead of ${formatNumber(usual)}`,
     );
   return [
     line(
@@ -353,7 +358,7 @@ function impedanceLines({ looked, clusters, slow }: ImpedanceSurvey): readonly H
       "agents slow for their class",
       slow.length > 0 ? "attention" : "ok",
       slow.length === 0 ? none : `${formatNumber(slow.length)}: ${slowest.join(", ")}${SCALE}`,
-      `why ${slow[0]?.agent}`,
+      `why ${typedAddress(slow[0]?.agent ?? "")}`,
     ),
   ];
 }

@@ -21,17 +21,31 @@ export function renderInspection(found: Inspection, style: Style): string {
   const row = found.impedance;
   // Leads and coordinators are internal: they have no registry row, only a summary of their agents.
   const hasRow = found.kind === "agent" || found.kind === "spawned";
-  const kind = hasRow ? `${found.kind}, ${row.agentClass}` : found.kind;
+  const kind = found.named?.kind ?? (hasRow ? `${found.kind}, ${row.agentClass}` : found.kind);
   const pairs: [string, string][] = [
     ["address", style.bold(found.address)],
     ["kind", `${kind}, on ${found.worker}`],
-    ...(hasRow ? rowFacts(found, style) : []),
+    ...(hasRow && found.named?.active !== false ? rowFacts(found, style) : []),
+    ...storedFacts(found),
     ...summaryFacts(found),
     ["own state", ownState(found, style)],
     ["incidents", incidentLines(found.incidents, style)],
     ...lastErrorFacts(found.incidents),
   ];
   return facts(pairs, style);
+}
+
+function storedFacts({ named }: Inspection): [string, string][] {
+  if (named?.stored === undefined) return [];
+  const { version, revision, stateBytes, dueMs } = named.stored;
+  const pairs: [string, string][] = [
+    [
+      "stored",
+      `version ${version}, revision ${formatNumber(revision)}, ${formatBytes(stateBytes)}`,
+    ],
+    ["next scheduled call", dueMs === undefined ? "none" : new Date(dueMs).toISOString()],
+  ];
+  return named.active ? pairs : [["state", "unloaded; its next call activates it"], ...pairs];
 }
 
 /** The newest error that was thrown, with its stack and causes. */

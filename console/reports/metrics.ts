@@ -3,6 +3,7 @@
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Kpi } from "../../coordination/kpi.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
+import type { KindTable } from "./kind-counts.ts";
 import { MetricsText } from "./metrics-text.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 
@@ -15,9 +16,10 @@ const STATES = ["OPEN", "HALF_OPEN"] as const;
 const MODES = ["FULL", "DEGRADED_LIGHT", "DEGRADED_MODERATE", "DEGRADED_SEVERE", "EMERGENCY"];
 
 /** The text of `/metrics`. */
-export function metricsOf(mesh: Mesh): string {
+export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
   const text = new MetricsText();
   writeStatus(text, mesh);
+  writeKinds(text, kinds);
   writeWorkers(text, mesh);
   writeSectors(text, mesh);
   writeKpis(text, mesh);
@@ -134,6 +136,22 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
     status.frozen?.length ?? 0,
   );
   text.one("mesh_uptime_seconds", "gauge", "Time since the mesh started.", status.uptimeMs / 1_000);
+}
+
+function writeKinds(text: MetricsText, kinds: KindTable): void {
+  const entries = Object.entries(kinds);
+  text.family(
+    "mesh_named_agents_active",
+    "gauge",
+    "Named agents in this node's memory, by kind.",
+    entries.map(([kind, { active }]) => [{ kind }, active]),
+  );
+  text.family(
+    "mesh_named_agents_stored",
+    "gauge",
+    "Named agents in the store, by kind; the same on all nodes.",
+    entries.map(([kind, { stored }]) => [{ kind }, stored ?? undefined]),
+  );
 }
 
 function writeDisk(text: MetricsText, { journal, droppedLogLines = 0 }: StatusDocument): void {

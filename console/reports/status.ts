@@ -5,6 +5,7 @@ import { modeOf, type OperatingMode } from "../../coordination/operating-mode.ts
 import { box } from "../terminal/box.ts";
 import { formatDuration, formatMoment, formatNumber, formatShare } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
+import { type KindTable, kindLines } from "./kind-counts.ts";
 
 /** The status as `status --json` and the end of `start --json` print it. */
 export interface StatusDocument extends Omit<MeshStatus, "workers" | "lastCascadeMs"> {
@@ -15,10 +16,12 @@ export interface StatusDocument extends Omit<MeshStatus, "workers" | "lastCascad
   /** Number of workers; `workerDetails` lists them. */
   readonly workers: number;
   readonly workerDetails: readonly WorkerStatus[];
+  /** Named agents by kind; absent without kinds. */
+  readonly kinds?: KindTable;
 }
 
 /** Builds the status document, with defaults for fields that the mesh has not reported. */
-export function statusDocument(status: MeshStatus): StatusDocument {
+export function statusDocument(status: MeshStatus, kinds?: KindTable): StatusDocument {
   const { agents, sectors, workers, ...rest } = status;
   return {
     agents,
@@ -30,6 +33,7 @@ export function statusDocument(status: MeshStatus): StatusDocument {
     lastCascadeMs: status.lastCascadeMs ?? null,
     workers: workers.length,
     workerDetails: workers,
+    ...(kinds !== undefined && { kinds }),
   };
 }
 
@@ -45,7 +49,8 @@ export function renderStatus(status: StatusDocument, style: Style): string {
   );
   const lines = [
     ...frozen.slice(0, 5),
-    `Agents: ${active}`,
+    `Agents: ${agents.total === 0 ? "none active" : active}`,
+    ...kindLines(status.kinds),
     `Sectors: ${formatNumber(sectors.healthy)}/${formatNumber(sectors.total)} healthy`,
     `Mean Impedance: ${formatNumber(status.meanImpedance)}ms`,
     `Conflicts (last hour): ${formatNumber(status.conflictsLastHour)}`,

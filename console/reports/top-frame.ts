@@ -1,9 +1,11 @@
 /** One frame of `top`: mesh and worker activity, and the top rows by a column. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import { SHORTEST_RATE_MS } from "../../coordination/count-rates.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
+import { shownAddress } from "../terminal/names.ts";
 import { AGENT_COLUMNS, type AgentRow, agentCells, delayOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { table } from "../terminal/table.ts";
@@ -137,7 +139,7 @@ export function renderFrame(frame: TopFrame, style: Style): string {
 function summaryLines({ status, within }: TopFrame, style: Style): string[] {
   const { agents, messages, restarts } = status;
   const share = formatShare(agents.active, agents.total);
-  const where = within === undefined ? "" : `, showing ${within}`;
+  const where = within === undefined ? "" : `, showing ${shownAddress(within)}`;
   return [
     `${style.bold("MESH-30K")} ${styleState(status.mode, style)}, up ${formatDuration(status.uptimeMs)}${where}`,
     `agents ${formatNumber(agents.active)} / ${formatNumber(agents.total)} active (${share}), ` +
@@ -160,6 +162,8 @@ function workerLine(worker: WorkerStatus, style: Style): string {
     `${formatNumber(worker.restarts)} restarts`;
   const { current } = worker;
   const doing =
-    current === undefined ? "" : `, ${current.address} for ${formatDuration(current.sinceMs)}`;
+    current === undefined
+      ? ""
+      : `, ${shownAddress(current.address)} for ${formatDuration(current.sinceMs)}`;
   return `${name}${state}${counts}${doing}`;
 }

@@ -3,6 +3,7 @@
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { totalDelayMs } from "../../coordination/agent-impedance.ts";
 import { formatMs, formatNumber, formatRatio } from "./format.ts";
+import { shownAddress } from "./names.ts";
 import { type Style, styleState } from "./style.ts";
 import { type Column, table } from "./table.ts";
 
@@ -31,7 +32,7 @@ export function delayOf(row: AgentRow): number {
 /** An agent as cells of a table. */
 export function agentCells(row: AgentRow, style: Style): string[] {
   return [
-    row.agentId,
+    shownAddress(row.agentId),
     className(row.agentClass),
     styleState(row.operationalState, style),
     formatNumber(row.impedanceScore),

@@ -118,7 +118,9 @@ export class Reloads {
       name,
       known.length > 0
         ? `one of ${known.join(", ")}`
-        : "a reloadable agent module, but this mesh has none (isolated agents cannot be reloaded): start it with --agent FILE",
+        : this.#topology.named > 0
+          ? "a reloadable agent module, but kinds cannot be reloaded: stop and start the mesh, which keeps their stored states"
+          : "a reloadable agent module, but this mesh has none (isolated agents cannot be reloaded): start it with --agent FILE",
     );
   }
 

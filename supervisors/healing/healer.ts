@@ -235,13 +235,11 @@ export class Healer {
   /** Checks that every repaired agent takes a turn and that the problems are gone, and only then restores traffic. */
   async #verify(course: Course): Promise<void> {
     const { requests, thread } = this.#ports;
-    const { topology } = thread.view;
     for (let first = 0; first < course.treated.length; first += AT_ONCE) {
       const batch = course.treated.slice(first, first + AT_ONCE);
       const answers = await Promise.all(batch.map((agent) => requests.probe(agent, PROBE_MS)));
       for (const [i, isWell] of answers.entries())
-        if (!isWell)
-          course.failed.set(addressIn(this.#ports.thread.view, batch[i]), "does not answer");
+        if (!isWell) course.failed.set(addressIn(thread.view, batch[i]), "does not answer");
     }
     const { findings, circuits, left } = this.#examination.diagnose(course.scope);
     for (const { subject, problem, remedy } of findings) {

@@ -99,7 +99,7 @@ export class FailureClassifier implements FailureReport {
   /** Records an outside ask that got no answer within `waitedMs`, from an agent that is at fault or remote. */
   silent(agent: number, waitedMs: number): void {
     if (this.#ports.isPaused()) return;
-    const { registry, topology, placement } = this.#ports.thread.view;
+    const { registry, placement } = this.#ports.thread.view;
     const reason = "TRANSIENT_NETWORK: an ask was not answered";
     if (placement[agent] === 0) {
       const unanswered = { agents: [agent], least: 1, waitedMs };

@@ -1,0 +1,44 @@
+/** The numbers of named agents by kind. */
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { formatNumber } from "../terminal/format.ts";
+
+/** By kind. `stored` is null while the store does not answer. */
+export type KindTable = Readonly<
+  Record<string, { readonly active: number; readonly stored: number | null }>
+>;
+
+/** How long a status waits for the store, ms. */
+const STORE_MS = 2_000;
+/** Kinds that the status box lists. */
+const SHOWN_KINDS = 20;
+
+/** Undefined for a mesh without kinds. Never rejects: an operator needs the status most when the store is down. */
+export async function kindsOf(mesh: Mesh): Promise<KindTable | undefined> {
+  const { named } = mesh;
+  if (named === undefined) return undefined;
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise<undefined>((resolve) => {
+    timer = setTimeout(() => resolve(undefined), STORE_MS);
+  });
+  const counts = await Promise.race([named.counts().catch(() => undefined), late]);
+  clearTimeout(timer);
+  const limit = mesh.topology.named;
+  const activeOnly = (kind: string): KindTable[string] => ({
+    active: mesh.agents({ within: `${kind}:*`, limit }).length,
+    stored: null,
+  });
+  return counts ?? Object.fromEntries(named.kinds.map(({ name }) => [name, activeOnly(name)]));
+}
+
+/** One line of the status box for each kind. */
+export function kindLines(kinds: KindTable = {}): string[] {
+  const lines = Object.entries(kinds).map(([kind, { active, stored }]) => {
+    const kept = stored === null ? "store does not answer" : `${formatNumber(stored)} stored`;
+    return `Kind ${kind}: ${formatNumber(active)} active, ${kept}`;
+  });
+  if (lines.length <= SHOWN_KINDS) return lines;
+  return [
+    ...lines.slice(0, SHOWN_KINDS),
+    `and ${formatNumber(lines.length - SHOWN_KINDS)} more kinds`,
+  ];
+}
