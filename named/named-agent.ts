@@ -13,7 +13,7 @@ export interface NamedModuleOptions {
   readonly kinds: string;
 }
 
-let kinds: object = {};
+let imported: object = {};
 
 /** The name table. */
 export function sharedBytes(_options: unknown, topology: Topology): number {
@@ -24,11 +24,16 @@ export function sharedBytes(_options: unknown, topology: Topology): number {
 export async function configure(options: unknown): Promise<void> {
   // Seen by `createMesh`, whichever copy of the package the module imports.
   Reflect.set(globalThis, Symbol.for("mesh-30k.worker"), true);
-  kinds = await importUserModule((options as NamedModuleOptions).kinds, "kinds");
+  imported = await importUserModule((options as NamedModuleOptions).kinds, "kinds");
 }
 
-/** On main, which runs no agents, the behavior only has its settings. */
+/** The behavior of the imported kinds. */
 export function createAgent(_options: unknown, host: AgentHost): Behavior {
+  return namedBehavior(imported, host);
+}
+
+/** The behavior of named rows on one thread. On main, which runs no agents, it only has its settings. */
+export function namedBehavior(kinds: object, host: AgentHost): Behavior {
   if (host.thread === 0) return { init: () => undefined, receive: () => undefined };
   const store = remoteStore((request) => host.call(request));
   return new NamedHost({ kinds, store, table: host.shared }).behavior;

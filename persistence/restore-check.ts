@@ -3,6 +3,7 @@ import type { Incident } from "../api/mesh/incident-api.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
 import { addressOf } from "../coordination/address.ts";
 import { isUnrestored, STOPPED } from "../coordination/agent-state.ts";
+import { type Pause, realPause } from "../platform/scheduler.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** Timeout and polling interval for a worker's error report, ms. */
@@ -31,6 +32,7 @@ export async function checkRestored(
   { plan, view }: ThreadContext,
   snapshotAgents: readonly number[],
   incidentsOf: (agent: number) => readonly Incident[],
+  pause: Pause = realPause,
 ): Promise<void> {
   const failed = new Map<number, number[]>();
   const restored = new Set<number>();
@@ -43,7 +45,7 @@ export async function checkRestored(
   }
   for (const [module, agents] of failed) {
     if (restored.has(module)) continue;
-    const example = await firstReport(() => incidentsOf(agents[agents.length - 1]));
+    const example = await firstReport(() => incidentsOf(agents[agents.length - 1]), pause);
     throw new MeshError(
       "MESH_RESTORE_FAILED",
       `agent: ${plan.modules[module]} restored none of its stored states (${agents.length})` +
@@ -53,11 +55,14 @@ export async function checkRestored(
   }
 }
 
-async function firstReport(incidents: () => readonly Incident[]): Promise<Incident | undefined> {
+async function firstReport(
+  incidents: () => readonly Incident[],
+  pause: Pause,
+): Promise<Incident | undefined> {
   for (let waitedMs = 0; waitedMs < REPORT_MS; waitedMs += LOOK_MS) {
     const found = incidents().find(({ decision }) => decision === "keep-state");
     if (found !== undefined) return found;
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    await pause(LOOK_MS);
   }
   return undefined;
 }

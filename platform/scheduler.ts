@@ -9,6 +9,12 @@ export const systemLater: Scheduler = (delayMs, act) => {
   return () => clearTimeout(timer);
 };
 
+/** Resolves after a delay, ms. A port, like {@link Scheduler}. */
+export type Pause = (delayMs: number) => Promise<void>;
+
+/** Pauses on this thread's event loop timers. */
+export const realPause: Pause = (delayMs) => new Promise((resolve) => setTimeout(resolve, delayMs));
+
 /** Yields to this thread's event loop. */
 export function turnOfEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));

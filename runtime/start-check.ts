@@ -2,6 +2,7 @@ import { reviveError } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
 import { ACTIVE, DEGRADED, isOver, VACANT_SEAT } from "../coordination/agent-state.ts";
+import { type Pause, realPause } from "../platform/scheduler.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
 
 /** How long restarts may continue without any agent starting, ms. The default policy gives up after about 2 s. */
@@ -18,6 +19,7 @@ export async function checkStarted(
   dispatcher: Dispatcher,
   incidents: () => readonly Incident[],
   signal: AbortSignal | undefined,
+  pause: Pause = realPause,
 ): Promise<void> {
   for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
     signal?.throwIfAborted();
@@ -36,7 +38,7 @@ export async function checkStarted(
         exception && { cause: reviveError(exception) },
       );
     }
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    await pause(LOOK_MS);
   }
 }
 

@@ -105,6 +105,14 @@ export class Invariants {
       this.#oracle.accuse("lost", `${sent} messages were sent and ${accepted} accepted`);
   }
 
+  /** A number that grows whenever a message is sent, accepted or handled; as of the last check. */
+  get moved(): number {
+    let moved = 0;
+    for (const counts of this.#counts)
+      moved += counts[Count.SENT] + counts[Count.ACCEPTED] + counts[Count.HANDLED];
+    return moved;
+  }
+
   /** Messages in custody or in transit. */
   get inFlight(): number {
     let inFlight = 0;

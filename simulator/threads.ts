@@ -14,7 +14,7 @@ import { seededRandom } from "../platform/clock.ts";
 import type { Death } from "../runtime/dispatch/crash-recovery.ts";
 import { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 import type { WorkerHost } from "../runtime/main-services.ts";
-import { bootShard } from "../runtime/workers/shard-boot.ts";
+import { bootShard, stopShard } from "../runtime/workers/shard-boot.ts";
 import type { PoolListener } from "../supervisors/worker-host.ts";
 import type { Failpoint } from "../thread/context.ts";
 import { type MeshPlan, viewMemory } from "../thread/memory.ts";
@@ -35,10 +35,17 @@ export type Step = "worked" | "slept" | "none";
 /** Thrown at a failpoint to unwind a thread that has died. */
 class ThreadDeath extends Error {}
 
+/** One life of a simulated worker. */
+export interface Incarnation {
+  readonly dispatcher: Dispatcher;
+  isAlive(): boolean;
+}
+
 /** The dependencies of the simulated threads. */
 export interface ThreadsPorts {
   readonly plan: MeshPlan;
-  readonly behaviors: readonly Behavior[];
+  /** By module; or a function that makes them for each incarnation of a worker. */
+  readonly behaviors: readonly Behavior[] | ((incarnation: Incarnation) => readonly Behavior[]);
   readonly time: VirtualTime;
   readonly chance: SeededRandom;
   readonly trace: EventTrace;
@@ -86,6 +93,7 @@ export class Threads implements WorkerHost {
   readonly #ports: ThreadsPorts;
   readonly #threads: Thread[] = [];
   readonly #runnable: Thread[] = [];
+  #isHalted = false;
 
   constructor(ports: ThreadsPorts) {
     this.#ports = ports;
@@ -193,6 +201,38 @@ export class Threads implements WorkerHost {
     return nextMs;
   }
 
+  /** Like {@link nextMs}, but skips heartbeats and the turns of a timer wheel on which nothing is due. */
+  get nextWorkMs(): number {
+    let nextMs = Number.POSITIVE_INFINITY;
+    for (const { dispatcher, booting, stalledUntilMs, dueMs } of this.#threads) {
+      if (dispatcher === undefined || booting) continue;
+      const { wheel, releases } = dispatcher.thread;
+      const workMs = dispatcher.busy
+        ? 0
+        : Math.min(wheel.earliestMs(dispatcher.heartbeats), releases.earliestMs());
+      nextMs = Math.min(nextMs, Math.max(workMs, stalledUntilMs, dueMs));
+    }
+    return nextMs;
+  }
+
+  /** Stops the workers' agents as a stopping mesh does, and then the workers. */
+  async stop(): Promise<void> {
+    const workers = this.#threads.slice(1).filter(({ index }) => this.isUp(index));
+    // They run no more cycles of their own.
+    for (const thread of workers) thread.booting = true;
+    await Promise.all(workers.map(({ dispatcher }) => stopShard(dispatcher as Dispatcher)));
+    this.halt();
+  }
+
+  /** Ends all workers at once and for good, as the death of their process does. */
+  halt(): void {
+    this.#isHalted = true;
+    for (const thread of this.#threads.slice(1)) {
+      if (thread.dispatcher !== undefined) silence(thread.dispatcher);
+      thread.dispatcher = undefined;
+    }
+  }
+
   /** Call it when no thread can run. A sleeping thread that has work is then reported as a lost wake-up. */
   lookForSleepers(): void {
     const nowMs = this.#ports.time.currentMs;
@@ -259,6 +299,14 @@ export class Threads implements WorkerHost {
     this.kill(index, "lost for a while");
   }
 
+  /** Kills a worker between two cycles, blaming no message, and starts its successor without delay. */
+  async restartNow(index: number, reason: string): Promise<void> {
+    const thread = this.#threads[index];
+    if (!this.#end(thread, reason)) return;
+    thread.blameless = true;
+    await this.#boot(thread);
+  }
+
   /** A simulated worker is never given up. */
   revive(): boolean {
     return false;
@@ -274,12 +322,13 @@ export class Threads implements WorkerHost {
   }
 
   /** Makes the thread die the next time it reaches the failpoint, or after `withinMs` at the latest. */
-  arm(index: number, point: Failpoint, withinMs: number): void {
+  arm(index: number, point: Failpoint, withinMs: number, blameless = false): void {
     const { time } = this.#ports;
     const thread = this.#threads[index];
     const { dispatcher } = thread;
     if (dispatcher === undefined) return;
     thread.armed = point;
+    thread.blameless ||= blameless;
     time.later(withinMs, () => {
       if (thread.dispatcher === dispatcher && thread.armed === point) this.die(index, "crashed");
     });
@@ -287,10 +336,23 @@ export class Threads implements WorkerHost {
 
   /** Kills a thread, which loses its uncommitted work and its agents' pending promises. */
   die(index: number, reason: string): void {
-    const { time, chance, trace, listener } = this.#ports;
+    const { time, chance } = this.#ports;
     const thread = this.#threads[index];
-    const { dispatcher } = thread;
-    if (dispatcher === undefined || index === 0) return;
+    if (!this.#end(thread, reason)) return;
+    const absentMs = thread.absentMs ?? chance.between(REPLACED_FROM_MS, REPLACED_TO_MS);
+    thread.absentMs = undefined;
+    time.later(absentMs, () =>
+      this.inside(0, () => {
+        this.#boot(thread).catch((error) => this.#accuse(index, error));
+      }),
+    );
+  }
+
+  /** False if the thread is main or dead already. */
+  #end(thread: Thread, reason: string): boolean {
+    const { time, trace, listener } = this.#ports;
+    const { dispatcher, index } = thread;
+    if (dispatcher === undefined || index === 0) return false;
     thread.dispatcher = undefined;
     thread.armed = undefined;
     thread.stalledUntilMs = 0;
@@ -303,18 +365,13 @@ export class Threads implements WorkerHost {
     Atomics.store(thread.control, CONTROL_STATE, ThreadState.LOST);
     // Main reports the loss and starts the successor, and main may itself be stalled.
     this.inside(0, () => listener().onLost(index, reason));
-    const absentMs = thread.absentMs ?? chance.between(REPLACED_FROM_MS, REPLACED_TO_MS);
-    thread.absentMs = undefined;
-    time.later(absentMs, () =>
-      this.inside(0, () => {
-        this.#boot(thread).catch((error) => this.#accuse(index, error));
-      }),
-    );
+    return true;
   }
 
   async #boot(thread: Thread): Promise<void> {
     const { plan, time, log, behaviors, trace, listener, sabotage } = this.#ports;
     const { control, index } = thread;
+    if (this.#isHalted) return;
     // The same setup that the pool and a real worker do.
     const current = Atomics.exchange(control, CONTROL_CURRENT, 0);
     const epoch = Atomics.add(control, CONTROL_EPOCH, 1) + 1;
@@ -332,7 +389,9 @@ export class Threads implements WorkerHost {
     thread.booting = true;
     sabotage?.(dispatcher);
     try {
-      await bootShard(dispatcher, behaviors, death);
+      const isAlive = (): boolean => thread.dispatcher === dispatcher;
+      const own = typeof behaviors === "function" ? behaviors({ dispatcher, isAlive }) : behaviors;
+      await bootShard(dispatcher, own, death);
     } catch (error) {
       if (!(error instanceof ThreadDeath)) throw error;
       return;

@@ -16,12 +16,22 @@ const TICKS_PER_MS = 16;
  * at the same moment run in the order in which they were scheduled.
  */
 export class VirtualTime implements Clock {
-  #nowMs = BEGIN_MS;
-  readonly #agenda = new TimerWheel(BEGIN_MS, TICKS_PER_MS);
+  #nowMs: number;
+  readonly #beginMs: number;
+  readonly #readingMs: number;
+  readonly #agenda: TimerWheel;
+
+  /** `beginMs` is in ms since the epoch. With a `readingMs` of 0, work takes no time. */
+  constructor(beginMs: number = BEGIN_MS, readingMs: number = READING_MS) {
+    this.#nowMs = beginMs;
+    this.#beginMs = beginMs;
+    this.#readingMs = readingMs;
+    this.#agenda = new TimerWheel(beginMs, TICKS_PER_MS);
+  }
 
   /** Reads the clock, which advances it slightly. */
   nowMs(): number {
-    this.#nowMs += READING_MS;
+    this.#nowMs += this.#readingMs;
     return this.#nowMs;
   }
 
@@ -32,7 +42,7 @@ export class VirtualTime implements Clock {
 
   /** Since the beginning, ms. */
   get elapsedMs(): number {
-    return this.#nowMs - BEGIN_MS;
+    return this.#nowMs - this.#beginMs;
   }
 
   /** Advances time to `atMs`; does nothing if that is in the past. */
@@ -43,6 +53,11 @@ export class VirtualTime implements Clock {
   /** When to check the event queue again; Infinity when it is empty. */
   get nextMs(): number {
     return this.#nowMs + this.#agenda.nextDueMs(this.#nowMs);
+  }
+
+  /** When the next event is due; Infinity if there is none. Exact, and slower than {@link nextMs}. */
+  get earliestMs(): number {
+    return this.#agenda.earliestMs();
   }
 
   /** Schedules `act` for `atMs`, or as soon as possible if that is in the past. */

@@ -178,6 +178,17 @@ export class TimerWheel {
     return SLOTS / this.#ticksPerMs;
   }
 
+  /** When the first timer fires that is not for `except`, ms; Infinity if none. Visits every timer: for virtual time. */
+  earliestMs(except?: TimerTarget): number {
+    let dueMs = Number.POSITIVE_INFINITY;
+    if (this.#sinceStop !== undefined) return dueMs;
+    for (let node = 1; node < this.#nodes; node++) {
+      const target = this.#targets[node];
+      if (target !== undefined && target !== except) dueMs = Math.min(dueMs, this.#dueMs[node]);
+    }
+    return Math.max(Math.ceil(dueMs * this.#ticksPerMs), this.#tick + 1) / this.#ticksPerMs;
+  }
+
   #fire(slot: number, nowMs: number, limit: number): number {
     // Collect the due timers first: a firing timer may schedule and cancel others.
     const due = this.#due;

@@ -52,6 +52,14 @@ export class PendingAsks implements AskTable, TimerTarget {
     return this.#open;
   }
 
+  /** The agents that wait for an answer. Visits every ask. */
+  askers(): Set<number> {
+    const askers = new Set<number>();
+    for (let slot = 0; slot < this.#resolve.length; slot++)
+      if (this.#resolve[slot] !== undefined) askers.add(this.#asker[slot]);
+    return askers;
+  }
+
   /** Registers an ask; returns its id. TRANSIT after `deadlineMs` (0: never). */
   open(
     asker: number,

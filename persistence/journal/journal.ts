@@ -334,12 +334,17 @@ function planJournal(
   threads: number,
   restored: boolean,
 ): JournalPlan {
-  const { maxPayloadBytes, topology, checkpointMs } = settings;
-  // Half a ring must hold the longest entry (an operation with its map of agents), wherever the entry begins.
-  const longest = Math.max(2 * maxPayloadBytes, maxPayloadBytes + topology.agents / 8) + 64 * 1024;
-  const ringBytes = Math.max(LEAST_RING_BYTES, 2 ** Math.ceil(Math.log2(4 * longest)));
+  const { checkpointMs } = settings;
+  const ringBytes = journalRingBytes(settings);
   const memory = new SharedArrayBuffer(journalBytes(threads, ringBytes));
   return { run, restored, ringBytes, checkpointMs, memory };
+}
+
+/** The size of each thread's journal ring, bytes. */
+export function journalRingBytes({ maxPayloadBytes, topology }: JournalSettings): number {
+  // Half a ring must hold the longest entry (an operation with its map of agents), wherever the entry begins.
+  const longest = Math.max(2 * maxPayloadBytes, maxPayloadBytes + topology.agents / 8) + 64 * 1024;
+  return Math.max(LEAST_RING_BYTES, 2 ** Math.ceil(Math.log2(4 * longest)));
 }
 
 function meshOf(

@@ -66,10 +66,17 @@ export async function loadBehavior(
 
 /** Catalogs every behavior that the modules export, so that a child can be recreated on another thread. */
 export async function loadCatalog(urls: readonly string[]): Promise<BehaviorCatalog> {
+  const modules: AgentModule[] = [];
+  for (const url of urls) modules.push(await importModule(url));
+  return catalogOf(modules);
+}
+
+/** The same, of modules that are loaded already. */
+export function catalogOf(modules: readonly AgentModule[]): BehaviorCatalog {
   const origins = new Map<Behavior, Origin>();
   const behaviors = new Map<string, Behavior>();
-  for (const [module, url] of urls.entries()) {
-    for (const [name, value] of Object.entries(await importModule(url))) {
+  for (const [module, exported] of modules.entries()) {
+    for (const [name, value] of Object.entries(exported)) {
       if (!isBehavior(value)) continue;
       behaviors.set(behaviorKey({ module, name }), value);
       // A behavior that several modules export can be loaded from any of them.
@@ -88,7 +95,13 @@ function importModule(url: string): Promise<AgentModule> {
   return importUserModule(url, "agent");
 }
 
-function behaviorOf(url: string, module: AgentModule, options: unknown, host: AgentHost): Behavior {
+/** A module's behavior for one thread. Throws MESH_AGENT_MODULE if it has none. */
+export function behaviorOf(
+  url: string,
+  module: AgentModule,
+  options: unknown,
+  host: AgentHost,
+): Behavior {
   const behavior = module.createAgent?.(options, host) ?? module.default;
   if (!isBehavior(behavior)) {
     throw new MeshError(
@@ -101,7 +114,8 @@ function behaviorOf(url: string, module: AgentModule, options: unknown, host: Ag
   return behavior;
 }
 
-function isBehavior(value: unknown): value is Behavior {
+/** Whether a value has the hooks that every behavior needs. */
+export function isBehavior(value: unknown): value is Behavior {
   const { init, receive } = (value ?? {}) as Partial<Behavior>;
   return typeof init === "function" && typeof receive === "function";
 }

@@ -6,6 +6,9 @@ import type { SavedState } from "../../thread/control-requests.ts";
 import { type Death, recoverThread } from "../dispatch/crash-recovery.ts";
 import type { Dispatcher } from "../dispatch/dispatcher.ts";
 
+/** Limit on cycles after the agents have stopped; far more than needed to empty the lanes. */
+const LAST_CYCLES = 10_000;
+
 /**
  * Starts a shard on its dispatcher: recovers what a predecessor left, makes the agents ready and redelivers the
  * surviving messages. The duty cycle can begin once it resolves.
@@ -38,4 +41,19 @@ export async function bootShard(
   dispatcher.commit();
   // Before the first turn, not after it: the watchdog must see a message that hangs its thread again.
   Atomics.store(view.control, CONTROL_STATE, ThreadState.RUNNING);
+}
+
+/** Ends a shard after its last duty cycle: journals the changed states and stops the agents. */
+export async function stopShard(dispatcher: Dispatcher): Promise<void> {
+  const { control } = dispatcher.view;
+  Atomics.store(control, CONTROL_STATE, ThreadState.STOPPING);
+  dispatcher.thread.refreshClock();
+  await dispatcher.journal?.flushAll();
+  await dispatcher.lifecycle.stopAll();
+  dispatcher.supervisionTree.report();
+  // Messages that still arrive, and those waiting for capacity, become dead letters and are counted.
+  dispatcher.outbox.abandon();
+  for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
+  dispatcher.commit();
+  Atomics.store(control, CONTROL_STATE, ThreadState.STOPPED);
 }

@@ -7,11 +7,9 @@ import type { AgentHost } from "../../api/mesh/agent-api.ts";
 import {
   CONTROL_BOOTED,
   CONTROL_COMMAND,
-  CONTROL_STATE,
   CONTROL_THREAD_ID,
   CONTROL_TURNS,
   Command,
-  ThreadState,
 } from "../../mailbox/layout.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { shrinkHeap } from "../../platform/heap.ts";
@@ -34,10 +32,7 @@ import { type Changed, serveVersions, type VersionOrder } from "../modules/reloa
 import { runDuty } from "./duty.ts";
 import { warmUp } from "./jit-warmup.ts";
 import { MAIN_DESK, MainThreadRpc } from "./main-thread-rpc.ts";
-import { bootShard } from "./shard-boot.ts";
-
-/** Limit on cycles after the agents have stopped; far more than needed to empty the lanes. */
-const LAST_CYCLES = 10_000;
+import { bootShard, stopShard } from "./shard-boot.ts";
 
 /** A successor delays its warm-up this long, ms: by then it has cleared its backlog and repeated crashes are over. */
 const SETTLED_MS = 3_000;
@@ -195,16 +190,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     setTimeout(begin, task.first ? 0 : SETTLED_MS);
   }
   await runDuty(dispatcher, isStopped);
-  Atomics.store(control, CONTROL_STATE, ThreadState.STOPPING);
-  dispatcher.thread.refreshClock();
-  await dispatcher.journal?.flushAll();
-  await dispatcher.lifecycle.stopAll();
-  dispatcher.supervisionTree.report();
-  // Messages that still arrive, and those waiting for capacity, become dead letters and are counted.
-  dispatcher.outbox.abandon();
-  for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
-  dispatcher.commit();
-  Atomics.store(control, CONTROL_STATE, ThreadState.STOPPED);
+  await stopShard(dispatcher);
   task.lifeline.close();
   return { epoch };
 }

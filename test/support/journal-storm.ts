@@ -12,11 +12,11 @@ import { JournalWriter } from "../../persistence/journal/journal-writer.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { bootShard } from "../../runtime/workers/shard-boot.ts";
+import { JOURNAL_FAULTS, JournalDisk } from "../../simulator/journal-disk.ts";
 import { SeededRandom } from "../../simulator/random.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
 import { createMemory, type MeshPlan, planLanes, viewMemory } from "../../thread/memory.ts";
-import { JOURNAL_FAULTS, JournalDisk } from "./journal-disk.ts";
 
 const TOPOLOGY = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 4, spawnCapacity: 0 };
 const AGENTS = 8;

@@ -6,14 +6,14 @@ import { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { MainServices } from "../../runtime/main-services.ts";
 import { EventTrace } from "../../simulator/event-trace.ts";
+import type { JournalDisk } from "../../simulator/journal-disk.ts";
 import { Oracle } from "../../simulator/oracle.ts";
 import { SeededRandom } from "../../simulator/random.ts";
+import { SimulatedJournal } from "../../simulator/simulated-journal.ts";
 import { planOf, SILENT } from "../../simulator/simulation.ts";
 import { Threads } from "../../simulator/threads.ts";
 import { VirtualTime } from "../../simulator/virtual-time.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
-import type { JournalDisk } from "./journal-disk.ts";
-import { SimulatedJournal } from "./simulated-journal.ts";
 
 /** Microtask turns after each step. */
 const SETTLE_TURNS = 8;

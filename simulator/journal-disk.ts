@@ -1,4 +1,4 @@
-import type { JournalFile, JournalFolder } from "../../persistence/journal/journal-files.ts";
+import type { JournalFile, JournalFolder } from "../persistence/journal/journal-files.ts";
 
 /** Faults of a journal's disk: it is full; a write fails partway; a sync fails and loses the cached data. */
 export const JOURNAL_FAULTS = ["full", "short", "unsynced"] as const;

@@ -1,25 +1,25 @@
-import type { Cut } from "../../api/mesh/cut.ts";
-import { createTopology, topologySize } from "../../coordination/topology.ts";
-import { ringDoorbell } from "../../mailbox/doorbell.ts";
-import { controlOf } from "../../mailbox/lanes.ts";
-import { JOURNAL_BATCHES } from "../../mailbox/layout.ts";
-import type { Ring } from "../../mailbox/ring.ts";
-import type { RunningJournal } from "../../persistence/journal/journal.ts";
-import { LiveEntries } from "../../persistence/journal/journal-live.ts";
+import type { Cut } from "../api/mesh/cut.ts";
+import type { PredictorKind } from "../coordination/prediction.ts";
+import { createTopology, type TopologyOptions, topologySize } from "../coordination/topology.ts";
+import { ringDoorbell } from "../mailbox/doorbell.ts";
+import { controlOf } from "../mailbox/lanes.ts";
+import { JOURNAL_BATCHES } from "../mailbox/layout.ts";
+import type { Ring } from "../mailbox/ring.ts";
+import type { RunningJournal } from "../persistence/journal/journal.ts";
+import { LiveEntries } from "../persistence/journal/journal-live.ts";
 import {
   cutOfJournal,
   type RecoveredJournal,
   recoverJournal,
-} from "../../persistence/journal/journal-recovery.ts";
-import { isCopied, JournalTail } from "../../persistence/journal/journal-tail.ts";
-import { highestEpoch, JournalWriter } from "../../persistence/journal/journal-writer.ts";
-import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { SeededRandom } from "../../simulator/random.ts";
-import type { VirtualTime } from "../../simulator/virtual-time.ts";
-import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
-import type { JournalPlan } from "../../thread/memory.ts";
+} from "../persistence/journal/journal-recovery.ts";
+import { isCopied, JournalTail } from "../persistence/journal/journal-tail.ts";
+import { highestEpoch, JournalWriter } from "../persistence/journal/journal-writer.ts";
+import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
+import { journalBytes, journalControl, journalRing } from "../thread/journal-memory.ts";
+import type { JournalPlan } from "../thread/memory.ts";
 import type { JournalDisk } from "./journal-disk.ts";
-import type { MeshWorld, SimulatedMeshOptions } from "./simulated-mesh.ts";
+import { SeededRandom } from "./random.ts";
+import type { VirtualTime } from "./virtual-time.ts";
 
 const RING_BYTES = 1024 * 1024;
 /** Small, so that segments are closed and compacted constantly. */
@@ -30,6 +30,24 @@ const RUNS = 2 ** 16;
 const WRITE_MS = 2;
 const SLOW_MS = 150;
 
+/** The mesh that a simulated journal belongs to. The defaults suit a node that copies its journal to others. */
+export interface SimulatedJournalOptions {
+  readonly topology: TopologyOptions;
+  readonly workers: number;
+  /** From 1. Distinguishes this journal's id and random stream from those of other meshes. */
+  readonly number: number;
+  readonly ringBytes?: number;
+  readonly segmentBytes?: number;
+  readonly checkpointMs?: number;
+  readonly predictor?: PredictorKind;
+  /** False if a write is acknowledged without waiting for a copy. */
+  readonly isCopied?: boolean;
+  /** True if a write takes no time. */
+  readonly isInstant?: boolean;
+  /** Whether an agent has an `act` hook. */
+  readonly acts?: (agent: number) => boolean;
+}
+
 /** The journal of a simulated node: the real writer, recovery and tail, on a disk that takes virtual time. */
 export class SimulatedJournal implements RunningJournal {
   readonly plan: JournalPlan;
@@ -39,7 +57,8 @@ export class SimulatedJournal implements RunningJournal {
   readonly #chance: SeededRandom;
   readonly #disk: JournalDisk;
   readonly #isAlive: () => boolean;
-  readonly #found: RecoveredJournal;
+  readonly #options: SimulatedJournalOptions;
+  #found: RecoveredJournal;
   readonly #mesh: NonNullable<RecoveredJournal["mesh"]>;
   readonly #rings: readonly Ring[];
   readonly #control: Int32Array;
@@ -48,11 +67,14 @@ export class SimulatedJournal implements RunningJournal {
   #waits: "for entries" | "for the disk" | "for the copy" = "for entries";
 
   constructor(
-    { time, seed }: MeshWorld,
+    { time, seed }: { readonly time: VirtualTime; readonly seed: number },
     disk: JournalDisk,
-    { topology, workers, number }: SimulatedMeshOptions,
+    options: SimulatedJournalOptions,
     isAlive: () => boolean,
   ) {
+    const { topology, workers, number, predictor = "arrival" } = options;
+    const { ringBytes = RING_BYTES, checkpointMs = 50 } = options;
+    this.#options = options;
     this.#time = time;
     this.#chance = new SeededRandom(seed, `journal ${number}`);
     this.#disk = disk;
@@ -60,22 +82,25 @@ export class SimulatedJournal implements RunningJournal {
     const found = recoverJournal(disk);
     const { mesh, live, read, epoch } = found;
     this.#found = found;
-    this.cut = live.isEmpty ? undefined : cutOfJournal(found, "arrival", time.currentMs);
+    this.cut = live.isEmpty ? undefined : cutOfJournal(found, predictor, time.currentMs);
     const [id, run] = [mesh?.id ?? number * RUNS, (mesh?.run ?? 0) + 1];
     this.#mesh = {
       id,
       run,
       epoch,
-      topology: topologySize(createTopology(topology)),
+      topology: {
+        ...topologySize(createTopology(topology)),
+        ...(topology.classes !== undefined && { classes: topology.classes }),
+      },
       modules: [],
       moduleOf: "",
     };
     const plan = {
       run: id + run,
       restored: this.cut !== undefined,
-      ringBytes: RING_BYTES,
-      checkpointMs: 50,
-      memory: new SharedArrayBuffer(journalBytes(workers + 1, RING_BYTES)),
+      ringBytes,
+      checkpointMs,
+      memory: new SharedArrayBuffer(journalBytes(workers + 1, ringBytes)),
     };
     this.plan = plan;
     this.#rings = Array.from({ length: workers + 1 }, (_, thread) => journalRing(plan, thread));
@@ -100,7 +125,7 @@ export class SimulatedJournal implements RunningJournal {
           JSON.stringify({ ...this.#mesh, epoch: highestEpoch(control, plan.threads, epoch) }),
         shapes: () => view.shapes.text(),
         wake: (thread) => ringDoorbell(controlOf(control, thread)),
-        segmentBytes: SEGMENT_BYTES,
+        segmentBytes: this.#options.segmentBytes ?? SEGMENT_BYTES,
       },
       {
         run,
@@ -122,13 +147,24 @@ export class SimulatedJournal implements RunningJournal {
       return writer.release();
     }
     if (!writer.hasNews) return false;
+    if (this.#options.isInstant === true) return writer.pump();
     this.#waits = "for the disk";
     const takesMs = this.#chance.happens(0.01) ? SLOW_MS : this.#chance.wait(WRITE_MS);
     this.#time.later(takesMs, () => this.#isAlive() && this.#write(writer));
     return true;
   }
 
+  /** True while a write takes its time. */
+  get isWriting(): boolean {
+    return this.#waits === "for the disk";
+  }
+
   #write(writer: JournalWriter): void {
+    if (this.#options.isCopied === false) {
+      this.#waits = "for entries";
+      writer.pump();
+      return;
+    }
     this.#waits = writer.write() ? "for the copy" : "for entries";
     const end = { ...writer.end, batches: Atomics.load(this.#control, JOURNAL_BATCHES) };
     this.#inside(() => this.tail.written(end));
@@ -140,13 +176,14 @@ export class SimulatedJournal implements RunningJournal {
       await new Promise<void>((resolve) => this.#time.later(1, () => this.#inside(resolve)));
   }
 
-  /** Simulated nodes run no operations that change state. */
   takeUnfinished(): ReturnType<RunningJournal["takeUnfinished"]> {
-    return new LiveEntries();
+    const { live } = this.#found;
+    this.#found = { ...this.#found, live: new LiveEntries() };
+    return live;
   }
 
-  acts(): boolean {
-    return false;
+  acts(agent: number): boolean {
+    return this.#options.acts?.(agent) ?? false;
   }
 
   resumed(): void {}

@@ -1,0 +1,75 @@
+/** The object that a test holds. It forwards to the current process, and tells the driver of each call. */
+import { isThenable } from "../actors/awaiting-turns.ts";
+import type { OpenCalls } from "./open-calls.ts";
+
+/** Members that are data, not services with methods. */
+const DATA: ReadonlySet<PropertyKey> = new Set(["topology", "modules", "agentOptions"]);
+/** Methods that return a handle. It is made again for each call, so it outlasts the process. */
+const HANDLES: ReadonlySet<PropertyKey> = new Set(["get", "all"]);
+
+/** What the forwarding needs of the test's run. */
+export interface DrivenPorts {
+  readonly calls: OpenCalls;
+  wake(): void;
+}
+
+/** An object with the members of `own`, and otherwise those of whatever `current` returns. */
+export function drivenMesh(own: object, current: () => object, ports: DrivenPorts): object {
+  return new Proxy(own, {
+    has: (_, key) => key in own || key in current(),
+    get(_, key) {
+      if (Object.hasOwn(own, key)) return Reflect.get(own, key);
+      const value = memberOf(current, key, ports);
+      if (typeof value !== "object" || value === null || DATA.has(key)) return value;
+      return forward(() => Reflect.get(current(), key), ports);
+    },
+  });
+}
+
+function forward(current: () => object, ports: DrivenPorts): object {
+  return new Proxy(
+    {},
+    { has: (_, key) => key in current(), get: (_, key) => memberOf(current, key, ports) },
+  );
+}
+
+function memberOf(current: () => object, key: PropertyKey, ports: DrivenPorts): unknown {
+  const value: unknown = Reflect.get(current(), key);
+  if (typeof value !== "function" || key === "constructor") return value;
+  return (...args: unknown[]): unknown => {
+    const call = (): object => {
+      const target = current();
+      return Reflect.apply(Reflect.get(target, key), target, args);
+    };
+    const result: unknown = call();
+    ports.wake();
+    if (isHandle(key, result)) return forward(call, ports);
+    if (result instanceof Promise) return ports.calls.watch(result);
+    if (isStream(result)) return forward(() => result, ports);
+    return isThenable(result) ? watchedReceipt(result, ports.calls) : result;
+  };
+}
+
+/** Services have a `get` too, which returns data or a promise. */
+function isHandle(key: PropertyKey, result: unknown): boolean {
+  if (!HANDLES.has(key) || typeof result !== "object" || result === null) return false;
+  const isData = Array.isArray(result) || Object.getPrototypeOf(result) === Object.prototype;
+  return !isData && !isThenable(result);
+}
+
+function isStream(value: unknown): value is object {
+  if (typeof value !== "object" || value === null) return false;
+  return Symbol.asyncIterator in value || typeof Reflect.get(value, "next") === "function";
+}
+
+/** A receipt may be ignored, so it becomes a call only when it is awaited. */
+function watchedReceipt(receipt: PromiseLike<unknown>, calls: OpenCalls): object {
+  const then: PromiseLike<unknown>["then"] = (onValue, onError) =>
+    calls.watch(receipt).then(onValue, onError);
+  return {
+    get status(): unknown {
+      return Reflect.get(receipt, "status");
+    },
+    then,
+  };
+}

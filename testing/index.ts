@@ -1,0 +1,53 @@
+/** `mesh-30k/testing`: runs agents on the real runtime, on the calling thread and in virtual time. */
+import { readTestOptions } from "./options.ts";
+import type {
+  AgentDefinition,
+  AgentTestMesh,
+  Definitions,
+  TestAgents,
+  TestMesh,
+  TestMeshOptions,
+} from "./test-mesh-api.ts";
+import { TestRun } from "./test-run.ts";
+
+export type { FaultMixName } from "./fault-mixes.ts";
+export type {
+  AgentDefinition,
+  AgentTestMesh,
+  Definitions,
+  TestAgents,
+  TestControls,
+  TestMesh,
+  TestMeshOptions,
+} from "./test-mesh-api.ts";
+
+/**
+ * Starts a mesh for a test. It behaves like one with a `dataDir`, but has no threads or files, and need not be stopped.
+ * Virtual time passes only in `advance` and `settle`, and while an awaited call needs it. Rejects as `createMesh` does.
+ *
+ * @example
+ * const mesh = await testMesh({ kinds: { lamp } });
+ * await mesh.get("lamp", "porch").flash("red");
+ * await mesh.advance(60_000);
+ * await mesh.crash();
+ */
+export function testMesh<Kinds extends object>(
+  options: TestMeshOptions & { readonly kinds: Kinds; readonly agent?: undefined },
+): Promise<TestMesh<Kinds>>;
+export function testMesh<State, Message, Answer>(
+  options: TestMeshOptions & {
+    readonly agent: AgentDefinition<State, Message, Answer>;
+    readonly kinds?: undefined;
+  },
+): Promise<AgentTestMesh<Message, Answer>>;
+export function testMesh<Kinds extends object, State, Message, Answer>(
+  options: TestMeshOptions & {
+    readonly kinds: Kinds;
+    readonly agent: AgentDefinition<State, Message, Answer>;
+  },
+): Promise<TestMesh<Kinds> & TestAgents<Message, Answer>>;
+export async function testMesh(options: TestMeshOptions & Definitions): Promise<unknown> {
+  const run = new TestRun(readTestOptions(options));
+  await run.start();
+  return run.mesh;
+}

@@ -1,0 +1,42 @@
+import { MeshError } from "../api/actor/errors.ts";
+import type { Clock, Log } from "../api/actor/ports.ts";
+import type { AgentModule } from "../api/mesh/agent-api.ts";
+import { namedBehavior, sharedBytes } from "../named/named-agent.ts";
+import type { AgentStore } from "../named/store.ts";
+import { serveStore } from "../named/store-rpc.ts";
+import type { Settings } from "../runtime/config/options.ts";
+import { behaviorOf, type MainModule } from "../runtime/modules/behavior-modules.ts";
+import type { Code } from "./options.ts";
+
+/** What the modules need of the machine. */
+interface ModulePorts {
+  readonly settings: Settings;
+  readonly time: Clock;
+  readonly log: Log;
+  readonly store: AgentStore;
+}
+
+/** The user's definitions as the modules of a mesh, in the order of `settings.modules`. */
+export function mainModules(
+  { agent, kinds }: Code,
+  { settings, time: clock, log, store }: ModulePorts,
+): readonly MainModule[] {
+  const { topology, workers, moduleOptions } = settings;
+  const modules = [agent, kinds && namedModule(kinds, store)].filter((each) => each !== undefined);
+  const call = (): Promise<never> =>
+    Promise.reject(new MeshError("MESH_NO_DESK", "the main thread runs no agents"));
+  return modules.map((module, place) => {
+    const options = moduleOptions[place];
+    const shared = new SharedArrayBuffer(module.sharedBytes?.(options, topology, workers + 1) ?? 0);
+    const host = { thread: 0, topology, clock, log, shared, call };
+    return { module, shared, behavior: behaviorOf("the module", module, options, host) };
+  });
+}
+
+function namedModule(kinds: object, store: AgentStore): AgentModule {
+  return {
+    sharedBytes,
+    createAgent: (_options, host) => namedBehavior(kinds, host),
+    attend: () => ({ call: (request) => serveStore(store, request) }),
+  };
+}

@@ -1,0 +1,127 @@
+import type { Behavior } from "../api/actor/behavior.ts";
+import { InvalidOptionError } from "../api/actor/errors.ts";
+import type { AgentModule } from "../api/mesh/agent-api.ts";
+import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import { isKind } from "../api/named/kind.ts";
+import { withNamedRows } from "../runtime/config/named-topology.ts";
+import { isBehavior } from "../runtime/modules/behavior-modules.ts";
+import { FAULT_MIXES, type FaultMixName } from "./fault-mixes.ts";
+import type { Definitions, TestMeshOptions } from "./test-mesh-api.ts";
+
+/** The options of `createMesh` that mean the same in a test. */
+const MESH_OPTIONS = [
+  "agentOptions",
+  "topology",
+  "maxActive",
+  "workers",
+  "mailbox",
+  "values",
+  "maxPayloadBytes",
+  "custodyBytes",
+  "maxDeliveries",
+  "heartbeatMs",
+  "supervision",
+  "predictor",
+  "restart",
+  "checkpointMs",
+  "breakers",
+  "operators",
+  "log",
+  "seed",
+] as const satisfies readonly (keyof TestMeshOptions & keyof MeshOptions)[];
+const OPTIONS: readonly string[] = [
+  "kinds",
+  "agent",
+  "startMs",
+  "realWaitMs",
+  "faults",
+  ...MESH_OPTIONS,
+];
+
+/** Stands for a definition where the runtime's settings want a module's URL. Never imported. */
+export const AGENT_URL = "data:,testMesh-agent";
+const KINDS_URL = "data:,testMesh-kinds";
+
+/** Defaults that keep a test mesh small, and the same on every machine. */
+const TOPOLOGY = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 5 };
+const SPAWN_CAPACITY = 1024;
+const MAX_ACTIVE = 1024;
+const WORKERS = 2;
+const START_MS = Date.UTC(2030, 0, 1);
+const REAL_WAIT_MS = 1000;
+/** The end of the year 9999. */
+const LATEST_MS = Date.UTC(10_000, 0, 1);
+
+/** The user's code: a behavior is wrapped as a module. */
+export interface Code {
+  readonly kinds: object | undefined;
+  readonly agent: AgentModule | undefined;
+}
+
+/** The options of `testMesh`, with defaults filled in. */
+export interface TestSettings {
+  readonly code: Code;
+  readonly mesh: MeshOptions;
+  readonly seed: number;
+  readonly startMs: number;
+  readonly realWaitMs: number;
+  readonly faults: FaultMixName;
+}
+
+/** Checks the options that only `testMesh` has. Throws InvalidOptionError. */
+export function readTestOptions(options: TestMeshOptions & Definitions): TestSettings {
+  const code = readCode(options);
+  const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
+  if (unknown !== undefined)
+    throw new InvalidOptionError("options", unknown, `one of ${OPTIONS.join(", ")}`);
+  const { seed = 1, startMs = START_MS, realWaitMs = REAL_WAIT_MS, faults = "none" } = options;
+  if (!Object.hasOwn(FAULT_MIXES, faults))
+    throw new InvalidOptionError("faults", faults, `one of ${Object.keys(FAULT_MIXES).join(", ")}`);
+  if (!Number.isInteger(startMs) || startMs < 1 || startMs >= LATEST_MS)
+    throw new InvalidOptionError("startMs", startMs, "a whole number of ms since 1970, above 0");
+  checkDuration("realWaitMs", realWaitMs);
+  const given = MESH_OPTIONS.filter((name) => options[name] !== undefined);
+  const mesh = withNamedRows({
+    seed,
+    log: "warn",
+    trust: "off",
+    workers: options.topology?.sectors === 1 ? 1 : WORKERS,
+    ...(code.kinds && { kinds: KINDS_URL, maxActive: MAX_ACTIVE }),
+    ...Object.fromEntries(given.map((name) => [name, options[name]])),
+    ...(code.agent && {
+      agent: AGENT_URL,
+      topology: { spawnCapacity: SPAWN_CAPACITY, ...(options.topology ?? TOPOLOGY) },
+    }),
+  });
+  return { code, mesh, seed, startMs, realWaitMs, faults };
+}
+
+/** Checks `kinds` and `agent`. Throws InvalidOptionError. */
+export function readCode(definitions: Definitions): Code {
+  const { kinds, agent } = definitions ?? {};
+  if (kinds === undefined && agent === undefined)
+    throw new InvalidOptionError("options", definitions, "an object with `kinds` or `agent`");
+  if (kinds !== undefined && (!isObject(kinds) || kinds instanceof URL || isKind(kinds)))
+    throw new InvalidOptionError(
+      "kinds",
+      kinds,
+      'the definitions by name: { lamp }, or `import * as kinds from "./kinds.js"`',
+    );
+  return { kinds, agent: agent === undefined ? undefined : moduleOf(agent) };
+}
+
+function moduleOf(agent: Behavior | AgentModule): AgentModule {
+  if (isBehavior(agent)) return { default: agent };
+  if (isObject(agent) && ("default" in agent || "createAgent" in agent)) return agent;
+  throw new InvalidOptionError("agent", agent, "the result of defineAgent, or its imported module");
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === "object" && value !== null;
+}
+
+/** Throws InvalidOptionError unless `ms` is a length of time. */
+export function checkDuration(field: string, ms: number): void {
+  if (typeof ms !== "number" || !(ms >= 0 && ms < LATEST_MS))
+    throw new InvalidOptionError(field, ms, "a finite number of ms, 0 or more");
+}

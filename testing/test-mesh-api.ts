@@ -1,0 +1,104 @@
+import type { Behavior } from "../api/actor/behavior.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
+import type { AgentModule } from "../api/mesh/agent-api.ts";
+import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
+import type { UntypedKinds } from "../api/named/handle.ts";
+import type { FaultMixName } from "./fault-mixes.ts";
+
+/** A behavior, or its imported module. Only children that the module exports survive a crash. */
+export type AgentDefinition<State = unknown, Message = unknown, Answer = unknown> =
+  | Behavior<State, Message, Answer>
+  | (Omit<AgentModule, "default"> & { readonly default?: Behavior<State, Message, Answer> });
+
+/** The code under test: `kinds`, `agent`, or both. */
+export interface Definitions {
+  /** Kinds by name: `{ lamp }`, or an imported module. */
+  readonly kinds?: object | undefined;
+  readonly agent?: AgentDefinition | undefined;
+}
+
+/**
+ * The options of `testMesh` besides the definitions. These defaults differ from `createMesh`: `seed` 1, `workers` 2,
+ * `log` "warn", `maxActive` 1,024, and a `topology` of 10 agents in 2 sectors with room for 1,024 children.
+ */
+export interface TestMeshOptions
+  extends Pick<
+    MeshOptions,
+    | "agentOptions"
+    | "topology"
+    | "maxActive"
+    | "workers"
+    | "mailbox"
+    | "values"
+    | "maxPayloadBytes"
+    | "custodyBytes"
+    | "maxDeliveries"
+    | "heartbeatMs"
+    | "supervision"
+    | "predictor"
+    | "restart"
+    | "checkpointMs"
+    | "breakers"
+    | "operators"
+    | "log"
+    | "seed"
+  > {
+  /** The virtual time at the start, in ms since 1970. Default: 1 January 2030, 00:00 UTC. */
+  readonly startMs?: number;
+  /**
+   * How long the virtual clock waits for a handler that awaits something outside the mesh, in real ms. After that,
+   * `advance` and `settle` go on without the handler, and an awaited call lets virtual time follow real time. Default
+   * 1,000.
+   */
+  readonly realWaitMs?: number;
+  /**
+   * Random faults, drawn from `seed`. `"crashes"`: workers crash, threads stall and the disk is slow. `"storm"`: the
+   * process crashes too, as with `crash()`. Default `"none"`.
+   */
+  readonly faults?: FaultMixName;
+}
+
+/** What a test mesh has in addition to `Mesh`. */
+export interface TestControls {
+  /** With the same seed and code, threads interleave and `ctx.random` draws in the same way. */
+  readonly seed: number;
+  /** The virtual time, as `ctx.clock` gives it: ms since 1970. */
+  readonly nowMs: number;
+  /** Lets `ms` of virtual time pass, and runs everything that is due until then. */
+  advance(ms: number): Promise<void>;
+  /**
+   * Lets time pass until no message is in flight; timers and schedules do not count. Rejects with MESH_TIMEOUT after
+   * `timeoutMs` of virtual time, by default 60,000.
+   */
+  settle(timeoutMs?: number): Promise<void>;
+  /**
+   * Kills the process and starts it again from its simulated data directory. Open calls reject with MESH_STOPPED.
+   * Handles and listeners keep working.
+   */
+  crash(): Promise<void>;
+  /**
+   * Kills the worker of an agent (`lamp:porch`, an address or a ref), or without one every worker, and resolves when
+   * the successor runs. Unfinished messages are delivered again.
+   */
+  crashWorker(agent?: string | ActorRef): Promise<void>;
+  /** Stops the mesh cleanly and starts it again on the same data, with new kinds: for tests of `migrate`. */
+  redeploy<Kinds extends object>(
+    next: Definitions & { readonly kinds: Kinds },
+  ): Promise<TestMesh<Kinds>>;
+  /** The same with a new `agent`, or with unchanged code. */
+  redeploy(next?: Definitions): Promise<this>;
+}
+
+/** The agents of a test mesh's topology, typed by their behavior. */
+export interface TestAgents<Message = unknown, Answer = unknown> {
+  readonly refs: readonly ActorRef<Message, Answer>[];
+}
+
+/** A mesh of named agents that runs on the calling thread in virtual time. */
+export interface TestMesh<Kinds = UntypedKinds> extends MeshWithKinds<Kinds>, TestControls {}
+
+/** The same for a mesh that has only `agent`. */
+export interface AgentTestMesh<Message = unknown, Answer = unknown>
+  extends Mesh,
+    TestControls,
+    TestAgents<Message, Answer> {}

@@ -1,0 +1,248 @@
+import { InvalidOptionError, MeshError, MeshStoppedError } from "../api/actor/errors.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
+import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
+import { isOccupiedAtStart } from "../coordination/topology.ts";
+import { MemoryStore } from "../named/memory-store.ts";
+import { readOptions } from "../runtime/config/options.ts";
+import { Disk } from "../simulator/disk.ts";
+import { EventTrace } from "../simulator/event-trace.ts";
+import { JournalDisk } from "../simulator/journal-disk.ts";
+import { Oracle } from "../simulator/oracle.ts";
+import { SeededRandom } from "../simulator/random.ts";
+import { VirtualTime } from "../simulator/virtual-time.ts";
+import { drivenMesh } from "./driven-mesh.ts";
+import { Driver } from "./driver.ts";
+import { FaultInjector } from "./fault-injector.ts";
+import { FAULT_MIXES } from "./fault-mixes.ts";
+import { lazyLog } from "./lazy-log.ts";
+import { OpenCalls } from "./open-calls.ts";
+import { type Code, checkDuration, readCode, type TestSettings } from "./options.ts";
+import type { Definitions, TestMesh } from "./test-mesh-api.ts";
+import { type Machine, VirtualProcess } from "./virtual-process.ts";
+
+/** Defaults of `settle` and `stop`, ms. */
+const SETTLE_MS = 60_000;
+const DRAIN_MS = 10_000;
+/** Time that the agents get to stop, as on real threads, ms. */
+const STOP_GRACE_MS = 2000;
+
+/** A listener of the test. It is added again to each new process. */
+interface Subscription {
+  readonly add: (process: VirtualProcess) => () => void;
+  remove: () => void;
+}
+
+/** One test mesh: a machine, and the processes that run on it one after another. */
+export class TestRun {
+  readonly mesh: TestMesh;
+  readonly machine: Machine;
+  readonly faults: FaultInjector;
+  readonly #calls = new OpenCalls(() => this.#driver.wake());
+  readonly #driver: Driver;
+  readonly #subscriptions = new Set<Subscription>();
+  #code: Code;
+  #process!: VirtualProcess;
+  #starts = 0;
+  #stopping: Promise<void> | undefined;
+  #isEnded = false;
+
+  /** Throws InvalidOptionError. */
+  constructor({ code, mesh: options, seed, startMs, realWaitMs, faults }: TestSettings) {
+    const settings = readOptions(options);
+    const time = new VirtualTime(startMs, 0);
+    const trace = new EventTrace();
+    const diskChance = new SeededRandom(seed, "disk");
+    const mix = FAULT_MIXES[faults];
+    this.#code = code;
+    this.machine = {
+      options,
+      settings,
+      time,
+      trace,
+      oracle: new Oracle(seed, time, trace, settings.topology.agents),
+      chance: new SeededRandom(seed, "threads"),
+      log: lazyLog(settings.log),
+      journalDisk: new JournalDisk(() => diskChance.next()),
+      conflictDisk: new Disk(time),
+      store: new MemoryStore(),
+      slowDisk: mix.slowDisk,
+    };
+    this.faults = new FaultInjector(mix, new SeededRandom(seed, "faults"), () => {
+      this.#restart().catch((error) => this.machine.oracle.accuse("sound", `restart: ${error}`));
+    });
+    const [calls, process] = [this.#calls, () => this.#process];
+    this.#driver = new Driver({ time, calls, realWaitMs, process, onStep: () => this.#onStep() });
+    const wake = (): void => this.#driver.wake();
+    this.mesh = drivenMesh(this.#controls(), process, { calls, wake }) as TestMesh;
+  }
+
+  #controls(): object {
+    const { time, settings } = this.machine;
+    const { topology, seed } = settings;
+    const rows = Array.from({ length: this.#code.agent ? topology.agents : 0 }, (_, row) => row);
+    return {
+      seed,
+      refs: rows.filter((row) => isOccupiedAtStart(topology, row)),
+      get nowMs(): number {
+        return time.currentMs;
+      },
+      advance: async (ms: number) => {
+        checkDuration("ms", ms);
+        await this.#driver.pass(ms);
+      },
+      settle: (timeoutMs?: number) => this.settle(timeoutMs),
+      crash: () => this.#crash(),
+      crashWorker: (agent?: string | ActorRef) => this.#crashWorker(agent),
+      redeploy: (next?: Definitions) => this.#redeploy(next),
+      on: (event: keyof MeshEvents, listener: (detail: unknown) => void) =>
+        this.#on(event, listener),
+      stop: (options?: Parameters<Mesh["stop"]>[0]) => this.#end(options?.deadlineMs),
+      [Symbol.asyncDispose]: () => this.#end(),
+    };
+  }
+
+  /** Starts the first process, or the next one after a clean stop. */
+  async start(): Promise<void> {
+    await this.#code.agent?.configure?.(this.machine.options.agentOptions);
+    await this.#boot();
+    await this.#checkStart();
+  }
+
+  async #boot(): Promise<void> {
+    const process = new VirtualProcess(this.machine, this.#code, ++this.#starts);
+    this.#process = process;
+    this.#stopping = undefined;
+    for (const each of this.#subscriptions) each.remove = each.add(process);
+    try {
+      await process.start(this.mesh);
+    } catch (error) {
+      await process.halt();
+      throw error;
+    } finally {
+      this.#driver.wake();
+    }
+  }
+
+  async #checkStart(): Promise<void> {
+    const process = this.#process;
+    try {
+      await this.#driver.pass(0);
+      await process.checkStart((ms) => this.#driver.pass(ms));
+    } catch (error) {
+      await process.halt();
+      throw error;
+    }
+  }
+
+  #onStep(): void {
+    const process = this.#process;
+    const { oracle, settings } = this.machine;
+    process.invariants.lookAtCounts();
+    if (oracle.violation !== undefined) {
+      const { sentence, detail } = oracle.violation;
+      const text = `a bug in mesh-30k (seed ${settings.seed}): expected that ${sentence}, but ${detail}`;
+      throw new MeshError("MESH_INVARIANT", text);
+    }
+    if (process.main.state === "running") this.faults.afterStep(process);
+  }
+
+  /** See `TestControls.settle`. */
+  async settle(timeoutMs: number = SETTLE_MS): Promise<void> {
+    checkDuration("timeoutMs", timeoutMs);
+    await this.#driver.pass(timeoutMs, () => this.#process.isIdle);
+    if (this.#process.isIdle) return;
+    const { inFlight } = this.#process.status().messages;
+    const text = `settle: after ${timeoutMs} ms of virtual time, messages are still in flight (${inFlight})`;
+    throw new MeshError("MESH_TIMEOUT", text);
+  }
+
+  #on(event: keyof MeshEvents, listener: (detail: unknown) => void): () => void {
+    const add = (process: VirtualProcess) => process.on(event, listener);
+    const subscription = { add, remove: add(this.#process) };
+    this.#subscriptions.add(subscription);
+    return () => {
+      this.#subscriptions.delete(subscription);
+      subscription.remove();
+    };
+  }
+
+  async #crash(): Promise<void> {
+    if (this.#isEnded) throw new MeshStoppedError();
+    await this.#restart();
+    await this.#checkStart();
+  }
+
+  async #restart(): Promise<void> {
+    // A dying process tells nobody.
+    for (const each of this.#subscriptions) each.remove();
+    this.#calls.abandon(new MeshStoppedError());
+    const halting = this.#process.halt();
+    this.machine.journalDisk.crash();
+    await Promise.all([halting, this.#boot()]);
+  }
+
+  async #crashWorker(agent: string | ActorRef | undefined): Promise<void> {
+    const process = this.#process;
+    if (!process.isAlive) throw new MeshStoppedError();
+    const all = Array.from({ length: this.machine.settings.workers }, (_, i) => i + 1);
+    const workers = agent === undefined ? all : [process.workerOf(agent)];
+    if (workers[0] === 0)
+      throw new InvalidOptionError("agent", agent, "an agent that a worker runs");
+    for (const worker of workers) await process.threads.restartNow(worker, "crashed by the test");
+    await this.#calls.watch(Promise.resolve());
+  }
+
+  async #redeploy(next: Definitions | undefined): Promise<TestMesh> {
+    if (this.#isEnded) throw new MeshStoppedError();
+    const given = next === undefined ? this.#code : readCode(next);
+    for (const name of ["kinds", "agent"] as const)
+      if (given[name] !== undefined && this.#code[name] === undefined)
+        throw new InvalidOptionError(
+          name,
+          given[name],
+          "none, because the mesh started without it",
+        );
+    await this.#stop(DRAIN_MS);
+    this.#code = { kinds: given.kinds ?? this.#code.kinds, agent: given.agent ?? this.#code.agent };
+    await this.start();
+    return this.mesh;
+  }
+
+  #end(deadlineMs: number = DRAIN_MS): Promise<void> {
+    this.#isEnded = true;
+    return this.#stop(deadlineMs);
+  }
+
+  #stop(deadlineMs: number): Promise<void> {
+    this.#stopping ??= this.#shutDown(this.#process, deadlineMs);
+    return this.#stopping;
+  }
+
+  /** The steps of a real mesh's `stop`. */
+  async #shutDown(process: VirtualProcess, deadlineMs: number): Promise<void> {
+    if (!process.isAlive) return;
+    const driver = this.#driver;
+    process.beginStop();
+    try {
+      if (!process.main.freezer.isPaused) {
+        await driver.pass(deadlineMs, () => process.isIdle);
+        await this.#within(deadlineMs, process.named?.stop(deadlineMs));
+      }
+      await this.#within(STOP_GRACE_MS, process.stopWorkers());
+      await driver.pass(STOP_GRACE_MS, () => process.isWritten);
+    } finally {
+      this.#calls.abandon(new MeshStoppedError());
+      await process.halt();
+    }
+  }
+
+  /** Lets time pass until `work` has ended, or `ms` are over. */
+  async #within(ms: number, work: Promise<void> | undefined): Promise<void> {
+    let isDone = false;
+    const ended = Promise.resolve(work).finally(() => {
+      isDone = true;
+      this.#driver.wake();
+    });
+    await Promise.race([ended, this.#driver.pass(ms, () => isDone)]);
+  }
+}

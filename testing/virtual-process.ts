@@ -1,0 +1,313 @@
+import { resolve } from "../actors/resolve.ts";
+import type { Behavior } from "../api/actor/behavior.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import type { Log } from "../api/actor/ports.ts";
+import type { ActorRef } from "../api/actor/ref.ts";
+import type { LogEntry } from "../api/mesh/log-api.ts";
+import type { Mesh, MeshOptions, MeshStatus } from "../api/mesh/mesh-api.ts";
+import { addressOf } from "../coordination/address.ts";
+import { createCapabilityTable } from "../coordination/capability.ts";
+import { rowOfRef } from "../coordination/child-ref.ts";
+import { coordinatorOf, type Topology } from "../coordination/topology.ts";
+import { withOpenCircuits } from "../inspection/open-circuits.ts";
+import { NamedClient } from "../named/client.ts";
+import { hashOf, sectorOfHash } from "../named/names.ts";
+import type { AgentStore } from "../named/store.ts";
+import { journalRingBytes } from "../persistence/journal/journal.ts";
+import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
+import type { Pause } from "../platform/scheduler.ts";
+import { planMesh } from "../runtime/config/mesh-plan.ts";
+import type { Settings } from "../runtime/config/options.ts";
+import { haltMain } from "../runtime/drain.ts";
+import { localServices } from "../runtime/local-services.ts";
+import { MainServices } from "../runtime/main-services.ts";
+import { MeshFacade } from "../runtime/mesh-facade.ts";
+import { behaviorOf, catalogOf, type MainModule } from "../runtime/modules/behavior-modules.ts";
+import { checkStarted } from "../runtime/start-check.ts";
+import { AdapterServices } from "../runtime/workers/adapter-services.ts";
+import type { Disk } from "../simulator/disk.ts";
+import type { EventTrace } from "../simulator/event-trace.ts";
+import { Invariants } from "../simulator/invariants.ts";
+import type { JournalDisk } from "../simulator/journal-disk.ts";
+import type { Oracle } from "../simulator/oracle.ts";
+import { findOutsideWaits } from "../simulator/outside-waits.ts";
+import type { SeededRandom } from "../simulator/random.ts";
+import { SimulatedJournal } from "../simulator/simulated-journal.ts";
+import { type Incarnation, Threads } from "../simulator/threads.ts";
+import type { VirtualTime } from "../simulator/virtual-time.ts";
+import { mainModules } from "./modules.ts";
+import type { Code } from "./options.ts";
+
+/** The simulated disk copies a whole segment at each write, so segments are small. */
+const SEGMENT_BYTES = 256 * 1024;
+
+/** What outlasts a process: the settings, the clock and the simulated data directory. */
+export interface Machine {
+  readonly options: MeshOptions;
+  readonly settings: Settings;
+  readonly time: VirtualTime;
+  readonly trace: EventTrace;
+  readonly oracle: Oracle;
+  readonly chance: SeededRandom;
+  readonly log: Log & { read(): readonly LogEntry[] };
+  readonly journalDisk: JournalDisk;
+  readonly conflictDisk: Disk;
+  readonly store: AgentStore;
+  readonly slowDisk: boolean;
+}
+
+/** One run of a mesh from start to stop or crash: what `createMesh` assembles, on simulated threads and disks. */
+export class VirtualProcess
+  extends MeshFacade
+  implements Omit<Mesh, "stop" | keyof AsyncDisposable>
+{
+  readonly topology: Topology;
+  readonly named: NamedClient | undefined;
+  readonly modules: readonly string[];
+  readonly agentOptions: unknown;
+  readonly dataDir = undefined;
+  readonly journal = undefined;
+  readonly audits = undefined;
+  readonly trust = undefined;
+  readonly nodes = undefined;
+  readonly main: MainServices;
+  readonly threads: Threads;
+  readonly invariants: Invariants;
+  readonly #machine: Machine;
+  readonly #modules: readonly MainModule[];
+  readonly #journal: SimulatedJournal;
+  readonly #adapterServices: AdapterServices;
+  #isAlive = true;
+  /** Set while the workers start or stop, which may await the user's hooks. */
+  #transition: "start" | "stop" | undefined = "start";
+
+  /** Recovers the journal. Throws what `createMesh` would for the same code and data. */
+  constructor(machine: Machine, code: Code, number: number) {
+    super();
+    const { settings, time, log, store } = machine;
+    const { seed, moduleOf } = settings;
+    this.#machine = machine;
+    this.topology = settings.topology;
+    this.modules = settings.modules;
+    this.agentOptions = machine.options.agentOptions;
+    const modules = mainModules(code, machine);
+    this.#modules = modules;
+    const behaviors = modules.map(({ behavior }) => behavior);
+    const capabilities = createCapabilityTable(
+      behaviors.flatMap((behavior) => behavior.capabilities ?? []),
+    );
+    const journal = new SimulatedJournal(
+      { time, seed },
+      machine.journalDisk,
+      {
+        topology: machine.options.topology ?? {},
+        workers: settings.workers,
+        number,
+        ringBytes: journalRingBytes(settings),
+        segmentBytes: SEGMENT_BYTES,
+        checkpointMs: settings.checkpointMs,
+        predictor: settings.predictor,
+        isCopied: false,
+        isInstant: !machine.slowDisk,
+        acts: (agent) => behaviors[moduleOf?.[agent] ?? 0].act !== undefined,
+      },
+      () => this.#isAlive,
+    );
+    this.#journal = journal;
+    const from = journal.cut;
+    const memory = modules.map(({ shared }) => shared);
+    const facts = { capabilities: capabilities.names, memory };
+    const plan = planMesh(
+      settings,
+      { ...machine.options, ...(from && { from }) },
+      facts,
+      journal.plan,
+    );
+    this.#adapterServices = new AdapterServices(modules, settings.moduleOptions, log, time);
+    this.threads = new Threads({
+      ...machine,
+      plan,
+      behaviors: (incarnation) => this.#load(incarnation),
+      listener: () => this.main.losses,
+      onDeath() {},
+    });
+    const main = new MainServices({
+      plan,
+      capabilities,
+      clock: time,
+      later: (delayMs, act) => time.later(delayMs, () => this.#onMain(act)),
+      log,
+      workers: this.threads,
+      from,
+      journal,
+      behaviors,
+      breakers: settings.breakers,
+      operators: machine.options.operators,
+      openConflictLog: async () => machine.conflictDisk.log,
+    });
+    this.main = main;
+    this.invariants = new Invariants(main.dispatcher, machine.oracle);
+    this.named = code.kinds && new NamedClient({ main, table: memory[memory.length - 1], store });
+    this.connect(main, { ...localServices(main), reloads: { reload: refuseReload } });
+  }
+
+  #onMain(act: () => void): void {
+    this.threads.inside(0, () => this.#isAlive && act());
+  }
+
+  #load({ dispatcher, isAlive }: Incarnation): readonly Behavior[] {
+    const { settings, time: clock, log } = this.#machine;
+    const { thread, topology } = dispatcher.view;
+    dispatcher.resourceSnapshots.catalog = catalogOf(this.#modules.map(({ module }) => module));
+    return this.#modules.map(({ module, shared }, place) => {
+      const call = (request: unknown): Promise<unknown> => this.#callMain(place, request, isAlive);
+      const host = { thread, topology, clock, log, shared, call };
+      return behaviorOf("the module", module, settings.moduleOptions[place], host);
+    });
+  }
+
+  /** As between real threads, values are copied, and a dead worker gets no reply. */
+  #callMain(place: number, request: unknown, isAlive: () => boolean): Promise<unknown> {
+    return new Promise((resolveCall, reject) => {
+      if (!isAlive()) return;
+      const copy = structuredClone(request);
+      const serve = async (): Promise<unknown> => {
+        const service = (await this.#adapterServices.opened)[place];
+        if (service.call === undefined)
+          throw new MeshError("MESH_NO_DESK", `module ${place} has no main-thread handler`);
+        return this.#isAlive ? structuredClone(await service.call(copy)) : undefined;
+      };
+      serve().then(
+        (value) => isAlive() && resolveCall(value),
+        (error) => isAlive() && reject(error),
+      );
+    });
+  }
+
+  /** Starts the workers and their agents. `mesh` is what the modules' main-thread services get. */
+  async start(mesh: Mesh): Promise<void> {
+    const { main } = this;
+    this.#journal.begin(main.dispatcher, (act) => this.#onMain(act));
+    await this.threads.start(main.dispatcher);
+    await main.conflicts.open();
+    if (!this.#isAlive) return;
+    this.#adapterServices.open(mesh);
+    main.become("running");
+    main.resumePending();
+    this.#transition = undefined;
+  }
+
+  /** Rejects as `createMesh` does if no agent could start, or none could restore its state. */
+  async checkStart(pause: Pause): Promise<void> {
+    const { dispatcher, incidents } = this.main;
+    const restored = this.#journal.cut?.snapshots.map(({ agent }) => agent) ?? [];
+    const incidentsOf = (agent: number) => incidents.of(addressOf(this.topology, agent));
+    await checkRestored(dispatcher.thread, restored, incidentsOf, pause);
+    await checkStarted(dispatcher, () => incidents.list(), undefined, pause);
+  }
+
+  /** False once it has stopped or crashed. */
+  get isAlive(): boolean {
+    return this.#isAlive;
+  }
+
+  /** True until `start` has finished. */
+  get isStarting(): boolean {
+    return this.#isAlive && this.#transition === "start";
+  }
+
+  /** Whether no message is in flight and every worker runs. */
+  get isIdle(): boolean {
+    const { dispatcher, statusReader } = this.main;
+    if (!this.#isAlive) return true;
+    return (
+      this.threads.areUp &&
+      !dispatcher.busy &&
+      dispatcher.outbox.waiting === 0 &&
+      dispatcher.journal?.isWaiting !== true &&
+      this.isWritten &&
+      statusReader.inFlight() === 0
+    );
+  }
+
+  /** Whether the journal's writer has nothing left to write. */
+  get isWritten(): boolean {
+    return !this.#journal.isWriting;
+  }
+
+  /** Runs the journal's writer and one duty cycle; false if neither had anything to do at this time. */
+  step(): boolean {
+    if (!this.#isAlive) return false;
+    const hasWritten = this.#journal.step();
+    return this.threads.step() !== "none" || hasWritten;
+  }
+
+  /** Main's housekeeping. */
+  tick(): void {
+    if (this.#isAlive && this.#transition === undefined && !this.threads.isStalled(0))
+      this.main.tick();
+  }
+
+  /** A key for each wait that virtual time cannot end. */
+  outsideWaits(): readonly string[] {
+    // A turn may be waiting for this write.
+    if (!this.#isAlive || this.#journal.isWriting) return [];
+    if (this.#transition !== undefined) return [this.#transition];
+    const found: string[] = [];
+    for (let thread = 1; thread <= this.#machine.settings.workers; thread++) {
+      const dispatcher = this.threads.dispatcherOf(thread);
+      if (dispatcher !== undefined && !this.threads.isStalled(thread))
+        findOutsideWaits(dispatcher, found);
+    }
+    return found;
+  }
+
+  /** The worker that runs an agent, or would run a named agent that is not active. */
+  workerOf(agent: string | ActorRef): number {
+    const { topology, named } = this;
+    const { thread, view } = this.main.dispatcher;
+    if (typeof agent === "string" && named?.kinds.some(({ name }) => agent.startsWith(`${name}:`)))
+      return view.placement[coordinatorOf(topology, sectorOfHash(hashOf(agent), topology.sectors))];
+    return view.placement[rowOfRef(topology, resolve(thread, agent) as ActorRef)];
+  }
+
+  status(): MeshStatus {
+    const own = { ...this.main.status(), ...unrestoredStatus(this.main.dispatcher.thread) };
+    return withOpenCircuits(own, this.circuits);
+  }
+
+  logs(): readonly LogEntry[] {
+    return this.#machine.log.read();
+  }
+
+  /** Refuses new work. */
+  beginStop(): void {
+    this.main.become("stopping");
+    this.main.guards.close();
+  }
+
+  /** Stops the agents. The journal has their states once `isWritten`. */
+  async stopWorkers(): Promise<void> {
+    this.#transition = "stop";
+    this.main.dispatcher.outbox.abandon();
+    await this.threads.stop();
+    this.#transition = undefined;
+  }
+
+  /** Ends the process at once. What the journal has not written is lost. */
+  halt(): Promise<void> {
+    if (!this.#isAlive) return Promise.resolve();
+    this.#isAlive = false;
+    this.threads.halt();
+    this.main.become("stopped");
+    haltMain(this.main);
+    this.main.dispatcher.journal?.abandon();
+    return this.#adapterServices.close();
+  }
+}
+
+async function refuseReload(): Promise<never> {
+  const text =
+    "reload: a test mesh has no module files; use redeploy({ agent }) or redeploy({ kinds })";
+  throw new MeshError("MESH_INVALID_OPTION", text);
+}
