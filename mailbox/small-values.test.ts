@@ -6,7 +6,7 @@ import { PayloadCodec } from "./payload.ts";
 import { isPlainKey } from "./plain-values.ts";
 import { type Shape, ShapeTable, shapesBytes } from "./shapes.ts";
 import { SmallReader, UNREAD } from "./small-reader.ts";
-import { NOT_SMALL, SmallWriter } from "./small-writer.ts";
+import { declareTuple, NOT_SMALL, SmallWriter } from "./small-writer.ts";
 
 const SHAPES: Shape[] = [["t"], ["t", "n"], ["n", "t"], [], ["0", "7", "a b"], ["t", "n", "more"]];
 
@@ -81,6 +81,34 @@ describe("small values", () => {
       expect(read(bytes)).toEqual(value);
     }
     expect(read(packr.pack("é".repeat(40)))).toBe(UNREAD);
+  });
+
+  test("may be a short Buffer, a declared tuple, or a flat object with inline keys", () => {
+    const { writer, packr } = parts(SHAPES, true);
+    const written = (length: number) => packr.unpack(Buffer.from(writer.bytes.slice(0, length)));
+    expect(written(writer.write(Buffer.from("abc")))).toEqual(Buffer.from("abc"));
+    const flat = { t: 1 };
+    const call = ["lamp:a", 70, flat];
+    expect(writer.write(call)).toBe(NOT_SMALL);
+    declareTuple(call);
+    expect(written(writer.write(call))).toEqual(call);
+    for (const shared of [[flat, flat], [{ t: flat }], [[1]]]) {
+      declareTuple(shared);
+      expect(writer.write(shared)).toBe(NOT_SMALL);
+    }
+    const key = fc.oneof(fc.constantFrom("__proto__", "__keys__", "constructor"), fc.string());
+    fc.assert(
+      fc.property(fc.array(fc.tuple(key, small), { maxLength: 4 }), (entries) => {
+        const value = Object.fromEntries(entries);
+        const length = writer.writeKeyed(value);
+        if (length !== NOT_SMALL)
+          expect(Object.entries(written(length))).toEqual(Object.entries(value));
+      }),
+    );
+    expect(written(writer.writeKeyed({ unknown: 100, shape: "" }))).toEqual({
+      unknown: 100,
+      shape: "",
+    });
   });
 
   test("leave everything else to msgpackr", () => {

@@ -26,6 +26,16 @@ const buffer = Buffer.from(memory);
 
 const { hasOwnProperty: hasOwn } = Object.prototype;
 
+let tuple: unknown;
+
+/**
+ * Declares that an array has no properties besides its items, which takes longer to check than to write it. Exact mode
+ * then writes it as a small value. It holds until the next array is declared.
+ */
+export function declareTuple(array: readonly unknown[]): void {
+  tuple = array;
+}
+
 /** A node in the trie of shapes, reached by the keys of an object in their order. */
 class KeyNode {
   readonly key: string;
@@ -79,8 +89,18 @@ export class SmallWriter {
     let end: number;
     if (typeof value !== "object" || value === null) end = writePrimitive(value, 0);
     else if (Array.isArray(value))
-      end = this.#isExact ? NOT_SMALL : writeArray(value, 0, SMALL_DEPTH, this.#shapes);
+      end = this.#isExact
+        ? writeTuple(value, this.#shapes)
+        : writeArray(value, 0, SMALL_DEPTH, this.#shapes);
+    else if (value.constructor === Buffer) end = writeBinary(value as Buffer);
     else end = writeRecord(value, 0, this.#isExact ? 0 : SMALL_DEPTH, this.#shapes);
+    return end <= SMALL_BYTES ? end : NOT_SMALL;
+  }
+
+  /** Like {@link write}, with inline keys instead of a shape, for a primitive or a flat object. */
+  writeKeyed(value: unknown): number {
+    const isObject = typeof value === "object" && value !== null;
+    const end = isObject ? writeKeyedRecord(value, this.#shapes) : writePrimitive(value, 0);
     return end <= SMALL_BYTES ? end : NOT_SMALL;
   }
 }
@@ -125,6 +145,44 @@ function writeArray(array: readonly unknown[], at: number, depth: number, shapes
     end = item === undefined ? NOT_SMALL : writeMember(item, end, depth, shapes);
   }
   return end;
+}
+
+/** A declared tuple of primitives and at most one flat object: two objects might be the same one. */
+function writeTuple(array: readonly unknown[], shapes: KeyNode): number {
+  if (array !== tuple) return NOT_SMALL;
+  tuple = undefined;
+  let objects = 0;
+  for (let i = 0; i < array.length; i++) {
+    const item = array[i];
+    if (typeof item === "object" && item !== null && (Array.isArray(item) || ++objects > 1))
+      return NOT_SMALL;
+  }
+  return writeArray(array, 0, 1, shapes);
+}
+
+function writeKeyedRecord(record: object, shapes: KeyNode): number {
+  if (record.constructor !== Object) return NOT_SMALL;
+  let end = 3;
+  let count = 0;
+  for (const key in record) {
+    // msgpackr reserves keys that begin with underscores: see `isPlainKey`.
+    if (end >= SMALL_BYTES || key.charCodeAt(0) === 0x5f || !hasOwn.call(record, key))
+      return NOT_SMALL;
+    end = writeText(key, end);
+    if (end !== NOT_SMALL) end = writeMember(record[key as keyof object], end, 0, shapes);
+    if (end === NOT_SMALL) return NOT_SMALL;
+    count++;
+  }
+  write16(0xde, count, 0);
+  // An iterator also has no keys.
+  return count === 0 ? NOT_SMALL : end;
+}
+
+function writeBinary(binary: Buffer): number {
+  const { length } = binary;
+  if (length > 0xff) return NOT_SMALL;
+  bytes.set(binary, write8(length, write8(0xc4, 0)));
+  return length + 2;
 }
 
 function writePrimitive(value: unknown, at: number): number {

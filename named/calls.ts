@@ -32,6 +32,40 @@ export function peekName(words: Int32Array, bytes: Buffer, word: number): string
   return marker === 0xd9 ? bytes.toString(undefined, at + 3, at + 3 + bytes[at + 2]) : undefined;
 }
 
+/** A hash of that name for {@link isNameAt} to confirm, without making a string; −1 unless it is short and ASCII. */
+export function peekHash(words: Int32Array, bytes: Uint8Array, word: number): number {
+  const at = (word + FRAME_DATA) * 4;
+  const marker = bytes[at + 1];
+  if (words[word + FRAME_PAYLOAD] < 3 || (bytes[at] & 0xf0) !== 0x90) return -1;
+  if ((marker & 0xe0) !== 0xa0 && marker !== 0xd9) return -1;
+  const from = marker === 0xd9 ? at + 3 : at + 2;
+  const to = from + (marker === 0xd9 ? bytes[at + 2] : marker & 31);
+  let hash = 0;
+  let bits = 0;
+  for (let i = from; i < to; i++) {
+    bits |= bytes[i];
+    hash = (Math.imul(hash, 257) + bytes[i]) | 0;
+  }
+  return bits < 0x80 ? hash & 0x3fffffff : -1;
+}
+
+/** What {@link peekHash} gives for a call to this name, if it gives anything. */
+export function quickHashOf(name: string): number {
+  let hash = 0;
+  for (let i = 0; i < name.length; i++) hash = (Math.imul(hash, 257) + name.charCodeAt(i)) | 0;
+  return hash & 0x3fffffff;
+}
+
+/** Whether the frame at `word`, which has a {@link peekHash}, is a call to `name`. */
+export function isNameAt(name: string, bytes: Uint8Array, word: number): boolean {
+  const at = (word + FRAME_DATA) * 4;
+  const isLong = bytes[at + 1] === 0xd9;
+  if ((isLong ? bytes[at + 2] : bytes[at + 1] & 31) !== name.length) return false;
+  const from = isLong ? at + 3 : at + 2;
+  for (let i = 0; i < name.length; i++) if (bytes[from + i] !== name.charCodeAt(i)) return false;
+  return true;
+}
+
 /** The reply for a result. Objects are wrapped, so that no result can be taken for an error. */
 export function resultReply(result: unknown): unknown {
   return typeof result === "object" && result !== null ? { result } : result;

@@ -87,12 +87,17 @@ export function setRevision(record: Buffer, revision: number): void {
 
 /** Offset of the body of a record. */
 export function bodyAt(record: Buffer): number {
-  return HEADER_BYTES + record.readUInt16LE(NAME_BYTES_AT);
+  return HEADER_BYTES + (record[NAME_BYTES_AT] | (record[NAME_BYTES_AT + 1] << 8));
 }
 
 /** Offset of the state in a whole record. */
 export function stateAt(record: Buffer): number {
-  return bodyAt(record) + record.readUInt32LE(SCHEDULE_BYTES_AT);
+  // Read for every action, and Buffer's own methods check their arguments first.
+  const at = SCHEDULE_BYTES_AT;
+  return (
+    bodyAt(record) +
+    (record[at] | (record[at + 1] << 8) | (record[at + 2] << 16) | (record[at + 3] << 24))
+  );
 }
 
 /** The record that stands for a whole one whose body is in the store. */

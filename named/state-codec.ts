@@ -1,4 +1,5 @@
 import { PayloadCodec } from "../mailbox/payload.ts";
+import { NOT_SMALL, SmallWriter } from "../mailbox/small-writer.ts";
 import { valuePolicy } from "../thread/value-policy.ts";
 
 /** Below this many bytes, a loop is faster than a native call with its views. */
@@ -7,15 +8,20 @@ const SHORT_BYTES = 128;
 /** Encodes states and schedules exactly and without the mesh's shape table, so that any later mesh can read them. */
 export class StateCodec {
   readonly #codec = new PayloadCodec(undefined, valuePolicy("exact"));
+  readonly #small = new SmallWriter(true);
+  #bytes = this.#small.bytes;
 
   /** Encodes into a scratch buffer that the thread's next encoding overwrites; returns the length, bytes. */
   encode(value: unknown, root: string): number {
-    return this.#codec.encodeKeyed(value, root);
+    const small = this.#small.writeKeyed(value);
+    const length = small === NOT_SMALL ? this.#codec.encodeKeyed(value, root) : small;
+    this.#bytes = small === NOT_SMALL ? this.#codec.bytes : this.#small.bytes;
+    return length;
   }
 
   /** A view of the scratch buffer. */
   view(length: number): Uint8Array {
-    return this.#codec.bytes.subarray(0, length);
+    return this.#bytes.subarray(0, length);
   }
 
   /** The encoding of a value in memory of its own. */
@@ -27,14 +33,14 @@ export class StateCodec {
   equals(length: number, other: Uint8Array, at: number): boolean {
     if (other.length - at !== length) return false;
     if (length > SHORT_BYTES) return Buffer.compare(this.view(length), other.subarray(at)) === 0;
-    const { bytes } = this.#codec;
+    const bytes = this.#bytes;
     for (let i = 0; i < length; i++) if (bytes[i] !== other[at + i]) return false;
     return true;
   }
 
   /** Copies the scratch buffer into `target` at `at`. */
   copyTo(length: number, target: Uint8Array, at: number): void {
-    const { bytes } = this.#codec;
+    const bytes = this.#bytes;
     if (length > SHORT_BYTES) target.set(this.view(length), at);
     else for (let i = 0; i < length; i++) target[at + i] = bytes[i];
   }

@@ -6,6 +6,7 @@ import type { Answer } from "../api/actor/result.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { Topology } from "../coordination/topology.ts";
+import { declareTuple } from "../mailbox/small-writer.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
 import { checkKey, hashOf, hashPrefix, sectorOfHash } from "./names.ts";
 
@@ -39,7 +40,8 @@ class Stub {
     class AgentHandle extends Stub {}
     for (const action of Object.keys(actions)) {
       function value(this: Stub, ...args: unknown[]): unknown {
-        return this.#send([this.#name, action, ...args]);
+        const name = this.#name;
+        return this.#send(args.length === 1 ? [name, action, args[0]] : [name, action, ...args]);
       }
       Object.defineProperty(AgentHandle.prototype, action, { value });
     }
@@ -47,6 +49,7 @@ class Stub {
   }
 
   #send(call: Call): unknown {
+    declareTuple(call);
     if (this.#options.oneWay === true)
       return this.#caller.oneWay(this.#target, call, this.#options);
     return this.#caller.ask(this.#target, call, this.#options).then(
