@@ -19,6 +19,10 @@ function run(name: string): string {
   return stdout;
 }
 
+test("rooms: devices report to their rooms, and rooms to the building", () => {
+  assert.equal(run("rooms"), "kitchen 23, cellar 11, mean 17\n");
+});
+
 test("http-worker: 40 agents are a worker at the edge, which answers READY and CONFLICT", () => {
   const story = run("http-worker");
   assert.match(story, /READY .*fahrenheit: 68/);
