@@ -10,6 +10,7 @@ import type { ConflictDetail, Result } from "../../api/actor/result.ts";
 import { isOver } from "../../coordination/agent-state.ts";
 import { MARK_PLANNED, MARK_SENT, MARK_SKIPPED } from "../../coordination/operation-mark.ts";
 import { SKIP_MARKS } from "../../coordination/routes.ts";
+import { isNamedRow } from "../../coordination/topology.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { OperationFlag, ReportFlag, ROW_READY_ERROR } from "../../mailbox/operation-frame.ts";
@@ -242,6 +243,15 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return this.#parts.has(slot);
   }
 
+  /** Whether an unfinished operation includes the agent. */
+  isAddressed(agent: number): boolean {
+    for (const part of this.#parts.values()) {
+      const bit = agent - part.firstAgent;
+      if (bit >= 0 && bit < part.agents && part.addresses(bit)) return true;
+    }
+    return false;
+  }
+
   /** Whether the agent's turn of the operation is its `act`, after an earlier READY. */
   isActing(slot: number, agent: number): boolean {
     const part = this.#partOf(slot);
@@ -295,7 +305,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // Only the first outcome counts, and never the conflict of a hedging agent.
     if (!part.waitsFor(whose) && !isActing) return -1;
     if (result.state === -1) return whose === bit ? agent : -1;
-    return part.has(OperationFlag.ANSWERS) && !isActing ? part.firstAgent + whose : -1;
+    // A named agent that holds runs its action at T, so its answer is that of `act`.
+    const answersInAct = part.holds && isNamedRow(this.#thread.view.topology, agent);
+    return part.has(OperationFlag.ANSWERS) && isActing === answersInAct ? part.firstAgent + whose : -1;
   }
 
   /** Whether the agent's turn is a hedged attempt on behalf of another agent. */
