@@ -78,6 +78,7 @@ export function custodyProtocol(
   const stubs = {
     "api/actor/errors.js": { MeshError: Error },
     "coordination/profile.js": { observeHop: () => {} },
+    "coordination/registry.js": { rowsInUse: ({ rows }: { rows: number }) => rows },
   };
   const load = steppedCode(stepper, LOADED, [...SMALLER, ...mutant], stubs);
   const code: Module = Object.assign({}, ...LOADED.map((file) => load(file)));
