@@ -55,6 +55,8 @@ export class Directory {
   readonly #rows = new Map<string, number>();
   readonly #activations = new Map<number, Activation>();
   readonly #sectors = new Map<number, SectorRows>();
+  /** Calls from other workers that overtook the command to open their sector. */
+  readonly #early: number[] = [];
 
   constructor(parts: DirectoryParts) {
     this.#parts = parts;
@@ -74,6 +76,10 @@ export class Directory {
   /** The sectors that run here. */
   get sectors(): Iterable<SectorRows> {
     return this.#sectors.values();
+  }
+
+  isOpen(sector: number): boolean {
+    return this.#sectors.has(sector);
   }
 
   at(row: number): Activation | undefined {
@@ -117,6 +123,11 @@ export class Directory {
       this.begin(row);
     }
     this.#sectors.set(sector, { sector, free, waiting: new Map() });
+    this.#deliverEarly();
+  }
+
+  #deliverEarly(): void {
+    for (const slot of this.#early.splice(0)) this.#thread.inbox.deliver(slot);
   }
 
   /** Forgets a sector whose agents have left this thread. Calls that waited for a row follow them. */
@@ -126,6 +137,15 @@ export class Directory {
     const waiting = [...(this.#sectors.get(sector)?.waiting.values() ?? [])];
     this.#sectors.delete(sector);
     for (const slot of waiting.flat()) this.#thread.inbox.deliver(slot);
+    this.#deliverEarly();
+  }
+
+  /** Addresses a call in a row to its sector's coordinator again. */
+  toCoordinator(slot: number): void {
+    const { custody, topology } = this.#thread.view;
+    const row = custody.words[slot + SLOT_FRAME + FRAME_TARGET];
+    if (isNamedRow(topology, row) && this.#nameIn(slot)?.includes(":") === true)
+      this.#retarget(slot, coordinatorOf(topology, sectorOf(topology, row)));
   }
 
   /** The rows that have a snapshot, highest revision first. */
@@ -179,13 +199,20 @@ export class Directory {
 
   #routeToNew(slot: number, name: string): boolean {
     const { view, lifecycle, deadLetterRouter } = this.#thread;
-    const rows = this.#sectors.get(sectorOfHash(hashOf(name), view.topology.sectors));
+    const sector = sectorOfHash(hashOf(name), view.topology.sectors);
+    const rows = this.#sectors.get(sector);
     const isName =
       name.includes(":") && name.isWellFormed() && Buffer.byteLength(name) <= MAX_NAME_BYTES;
-    if (rows === undefined || !isName || this.#parts.catalog.find(kindOfName(name)) === undefined)
+    if (
+      !this.#isHere(sector) ||
+      !isName ||
+      this.#parts.catalog.find(kindOfName(name)) === undefined
+    )
       return false;
     if (lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) {
       deadLetterRouter.deadLetter(slot, DeadLetterCode.MESH_STOPPING);
+    } else if (rows === undefined) {
+      this.#early.push(slot);
     } else if (rows.free.length > 0 && rows.waiting.size === 0) {
       this.#deliver(slot, this.#activate(name, rows));
     } else {
@@ -193,6 +220,11 @@ export class Directory {
       this.#parts.onDemand(true);
     }
     return true;
+  }
+
+  #isHere(sector: number): boolean {
+    const { placement, topology, thread } = this.#thread.view;
+    return placement[coordinatorOf(topology, sector)] === thread;
   }
 
   #activate(name: string, rows: SectorRows): number {
@@ -276,6 +308,8 @@ export class Directory {
   /** Gives a sector's free rows to the calls that have waited longest. */
   admit(rows: SectorRows): void {
     if (this.#thread.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
+    // The last states of a sector that is leaving may have been read already.
+    if (!this.#isHere(rows.sector)) return;
     for (const [name, slots] of rows.waiting) {
       if (rows.free.length === 0) return;
       rows.waiting.delete(name);

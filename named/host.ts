@@ -131,7 +131,14 @@ export class NamedHost implements NamedRouter {
     return this.#writeBehind.flush();
   }
 
-  adopt(sector: number): void {
+  readdress(slot: number): void {
+    this.#directory.toCoordinator(slot);
+  }
+
+  adopt(sector: number, hasStates: boolean): void {
+    if (this.#directory.isOpen(sector)) return;
+    const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
+    for (let row = from; !hasStates && row < to; row++) this.#thread.checkpoints.forget(row);
     this.#directory.open(sector, false);
     this.#begin();
   }

@@ -1,6 +1,7 @@
 import { MeshError } from "../api/actor/errors.ts";
 import { kindOfName } from "./names.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent } from "./store.ts";
+import { type Dump, DumpWriter } from "./stores/dump.ts";
 
 /** Default capacity, bytes. */
 const MAX_BYTES = 1024 ** 3;
@@ -72,7 +73,14 @@ export class MemoryStore implements AgentStore {
     return Object.fromEntries([...this.#kinds].map(([kind, agents]) => [kind, agents.size]));
   }
 
-  async acquire(): Promise<void> {}
+  async dump(): Promise<Dump> {
+    const writer = new DumpWriter();
+    for (const agents of this.#kinds.values())
+      for (const agent of agents.values()) writer.addAgent(agent);
+    for (const [name, bodies] of this.#bodies)
+      for (const [revision, body] of bodies) writer.addBody({ name, revision, body });
+    return writer.finish();
+  }
 
   async close(): Promise<void> {}
 

@@ -1,3 +1,5 @@
+import type { Dump } from "./stores/dump.ts";
+
 /** A named agent as a store keeps it. `record` and `profile` are opaque to the store. */
 export interface StoredAgent {
   /** `kind:key`: any well-formed Unicode, NUL included. */
@@ -54,10 +56,25 @@ export interface AgentStore extends StoreAccess {
   names(kind: string, after: string | undefined, limit: number): Promise<readonly string[]>;
   /** Stored agents by kind, without a scan. */
   counts(): Promise<Record<string, number>>;
-  /**
-   * Fencing, for several nodes: this store now writes the hashes [fromHash, toHash) under `token`, and writes under a
-   * lower token are refused. Rejects with MESH_STORE_FENCED if another store has acquired them with a higher one.
-   */
-  acquire(fromHash: number, toHash: number, token: number): Promise<void>;
+  /** All agents and bodies as of this call. Rejects with MESH_STORE_TOO_LARGE above `MAX_DUMP_BYTES`. */
+  dump(): Promise<Dump>;
   close(): Promise<void>;
+}
+
+/** What the nodes of a mesh need of the store that they share. */
+export interface SharedStore extends Pick<AgentStore, "dump"> {
+  /** Whether other nodes could recover all that this node's journal has on disk. Otherwise `save` rejects. */
+  isCopied: () => boolean;
+  /**
+   * Makes this node the only writer of a sector, and fences off the previous one. Resolves with false if another node
+   * did so at the same time, or if this node's lease of the sector has run out.
+   */
+  acquire(sector: number, isLeased: () => boolean): Promise<boolean>;
+  /** Refuses this node's further writes to a sector. */
+  release(sector: number): void;
+  /**
+   * Sets all agents aside, and begins again with those of the cut of this name, or with none. Does nothing if another
+   * node has just done the same, or if `isWanted` is false once it is this node's turn.
+   */
+  reset(cut: string | undefined, dump: Dump, isWanted: () => boolean): Promise<void>;
 }

@@ -133,6 +133,9 @@ export class WriteBehind {
     if (batch.size > 0) {
       await this.#committed();
       await thawed(this.#thread);
+      // Their sector has left meanwhile, and its next holder may not have these changes.
+      for (const activation of batch.keys())
+        if (directory.at(activation.row) === undefined) batch.delete(activation);
       for (const name of await store.save([...batch.values()])) {
         // Another node has the sector, and is about to take it from this one.
         for (const activation of batch.keys())

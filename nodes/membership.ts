@@ -22,6 +22,7 @@ import { RegistryGossip } from "./registry-gossip.ts";
 import type { CutStart } from "./replication/cut-start.ts";
 import { SectorStates } from "./replication/sector-states.ts";
 import { SharedConfigStore } from "./replication/shared-config-store.ts";
+import { acquireSector, type StoreFencePorts } from "./replication/store-fences.ts";
 import type { NodeBus } from "./transport/node-bus.ts";
 
 /** Checks of leases and links per lease period. */
@@ -161,10 +162,9 @@ export class Membership {
     await discoverNodes(this.#leases, clock, wait);
     await beginMesh({
       ...this.#ports,
-      leases: this.#leases,
+      ...this.#fencePorts,
       config: this.#config,
       size: shapeOf(this.#ports.endpoint.topology),
-      wait,
       write: (write) => this.#write(write),
     });
     await this.#states.giveBack();
@@ -180,6 +180,11 @@ export class Membership {
       if (this.#isSettled()) return;
       await this.#wait(10);
     }
+  }
+
+  get #fencePorts(): StoreFencePorts {
+    const { endpoint, clock } = this.#ports;
+    return { store: endpoint.store, leases: this.#leases, clock, wait: (ms) => this.#wait(ms) };
   }
 
   #onForeign(key: string, revision: number): void {
@@ -299,6 +304,7 @@ export class Membership {
         this.#released.delete(leaseId);
         this.#retained.delete(leaseId);
         this.#states.outdated.add(leaseId);
+        endpoint.store?.release(leaseId);
         this.#then(leaseId, async () => {
           // Wait for the seal, so that the next holder does not find these agents stopped in the journal.
           await this.#onDeclaredDead;
@@ -330,6 +336,7 @@ export class Membership {
     const chunks = await endpoint.giveUp(leaseId, options.drainMs, async (states) => {
       left = await this.#states.leave(leaseId, states, holds);
     });
+    endpoint.store?.release(leaseId);
     if (holds()) this.#released.set(leaseId, left);
     else if (!this.#stopped) this.#states.reconcile(leaseId, chunks);
   }
@@ -358,6 +365,7 @@ export class Membership {
 
   async #takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
     const { states, past } = await this.#states.fetch(leaseId, holds);
+    await acquireSector(this.#fencePorts, leaseId, holds, this.#ports.log);
     if (!holds()) return;
     const settle = (): Promise<boolean> => this.#states.settle(leaseId, holds);
     await this.#ports.endpoint.takeOver(leaseId, epoch, states, { holds, settle }, past);

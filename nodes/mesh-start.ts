@@ -13,11 +13,12 @@ import {
   refuseWithoutCut,
   type StartPorts,
 } from "./replication/cut-start.ts";
+import { resetStore, type StoreFencePorts } from "./replication/store-fences.ts";
 
 /** Polling interval, ms. */
 const POLL_MS = 25;
 
-export interface MeshStartPorts extends StartPorts {
+export interface MeshStartPorts extends StartPorts, StoreFencePorts {
   readonly cut: CutStart | undefined;
   /** Start fresh, ignoring the state of any earlier run. */
   readonly isFresh: boolean;
@@ -36,7 +37,10 @@ export function shapeOf(topology: Topology): MeshShape {
  */
 export async function beginMesh(ports: MeshStartPorts): Promise<void> {
   const { cut, leases, config, size, isFresh } = ports;
-  if (cut !== undefined) return beginFromCut(cut, ports);
+  if (cut !== undefined) {
+    await beginFromCut(cut, ports);
+    return resetStore(ports, cut);
+  }
   refuseWithoutCut(leases, size.sectors);
   await untilConfigRestored(ports);
   for (;;) {
@@ -74,8 +78,10 @@ async function replace(theirs: MeshShape, ports: MeshStartPorts): Promise<void> 
 async function beginAgain(ports: MeshStartPorts): Promise<void> {
   const { config, size, onLoss } = ports;
   const hosts = await initializeAll(undefined, ports);
-  if (hosts.length === 0) await config.begin((stored) => resetConfig(stored, size));
-  else
+  if (hosts.length === 0) {
+    await config.begin((stored) => resetConfig(stored, size));
+    await resetStore(ports, undefined);
+  } else
     onLoss(
       "nodes",
       `a fresh start was ignored because the mesh is running on ${hosts.join(", ")}: its agents keep their states`,

@@ -209,9 +209,10 @@ export class NodeLayer implements Nodes {
 
 /** The identifier that all nodes use for the cut they start from, and the shared configuration that it implies. */
 function cutStartOf(cut: Cut): CutStart {
-  const { takenMs, epoch, routes, guards } = cut;
+  const { takenMs, epoch, routes, guards, stored } = cut;
   return {
     name: `${Math.round(takenMs * 1000).toString(36)}-${epoch}`,
+    stored,
     config: {
       mode: guards?.mode ?? "FULL",
       forced: guards?.mode !== undefined,

@@ -2,7 +2,8 @@ import { createRequire } from "node:module";
 import { MeshError } from "../api/actor/errors.ts";
 
 /** A query parameter; a list becomes a PostgreSQL array. */
-export type PgValue = string | number | null | readonly (string | number | null)[];
+export type PgValue = PgScalar | readonly PgScalar[];
+type PgScalar = string | number | Uint8Array | null;
 
 /** A row by column name; `bigint` values are strings. */
 export type PgRow = Readonly<Record<string, unknown>>;
@@ -15,8 +16,15 @@ export interface PgClient {
   on(event: "error" | "end", listener: (error?: Error) => void): unknown;
 }
 
+/** A connection that a pool has lent. */
+export interface PgPoolClient extends PgClient {
+  /** Returns it to the pool, or with `isBroken` closes it. */
+  release(isBroken: boolean): void;
+}
+
 /** A bounded pool of connections, opened on demand. */
 export interface PgPool {
+  connect(): Promise<PgPoolClient>;
   query(text: string, values?: readonly PgValue[]): Promise<{ readonly rows: readonly PgRow[] }>;
   end(): Promise<void>;
   on(event: "error", listener: (error: Error) => void): unknown;

@@ -71,7 +71,7 @@ async function boot(given: MeshOptions): Promise<Mesh> {
     if (settings.trust !== "off" && settings.dataDir !== undefined)
       await renewEndedKeys(settings.dataDir, process.env, systemClock.nowMs());
     if (options.kinds !== undefined)
-      named = await (await import("./named-agents.ts")).openNamed(settings, modules);
+      named = await (await import("./named-agents.ts")).openNamed(settings, options, modules);
     mesh = new ThreadedMesh(withRowsFor(journal?.cut, settings, options), all, {
       modules: named?.modules ?? modules,
       named,

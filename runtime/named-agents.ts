@@ -1,41 +1,45 @@
 /** Main's side of named agents. Loaded only by a mesh with `kinds`. */
-import { join } from "node:path";
-import { NamedClient, type NamedMain } from "../named/client.ts";
-import { MemoryStore } from "../named/memory-store.ts";
+import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import { NamedClient } from "../named/client.ts";
 import type { AgentStore } from "../named/store.ts";
 import { serveStore } from "../named/store-rpc.ts";
-import { SqliteStore } from "../named/stores/sqlite-store.ts";
-import { JOURNAL_FOLDER } from "../persistence/journal/journal-files.ts";
+import { PostgresStore } from "../named/stores/postgres-store.ts";
+import { openStore } from "./agent-store.ts";
 import type { Settings } from "./config/options.ts";
+import type { MainServices } from "./main-services.ts";
 import type { MainModule } from "./modules/behavior-modules.ts";
-
-/** It is in the journal's directory: neither is complete without the other, and `fresh` sets both aside in one rename. */
-const SQLITE_FILE = "agents.sqlite";
 
 /** The store of a mesh, and what the mesh needs to use it. */
 export interface NamedParts {
   readonly store: AgentStore;
   /** The mesh's modules, of which the named rows' one now serves the store to the workers. */
   readonly modules: readonly MainModule[];
-  client(main: NamedMain): NamedClient;
+  client(main: MainServices): NamedClient;
 }
 
 /** Opens the store. Call it with the data directory locked. The named rows' module is the last of `modules`. */
 export async function openNamed(
   settings: Settings,
+  options: MeshOptions,
   modules: readonly MainModule[],
 ): Promise<NamedParts> {
-  const store = await openStore(settings);
+  const store = await openStore(settings, options);
   const own = modules[modules.length - 1];
   const attend = () => ({ call: (request: unknown) => serveStore(store, request) });
   return {
     store,
     modules: modules.with(-1, { ...own, module: { attend } }),
-    client: (main) => new NamedClient({ main, table: own.shared, store }),
+    client: (main) => {
+      connectStore(main, store);
+      return new NamedClient({ main, table: own.shared, store });
+    },
   };
 }
 
-async function openStore({ dataDir }: Settings): Promise<AgentStore> {
-  if (dataDir === undefined) return new MemoryStore();
-  return SqliteStore.open(join(dataDir, JOURNAL_FOLDER, SQLITE_FILE));
+/** Cuts include the store, and several nodes fence it. */
+function connectStore({ freezer, nodes }: MainServices, store: AgentStore): void {
+  if (nodes !== undefined && store instanceof PostgresStore) {
+    nodes.store = store;
+    store.isCopied = () => nodes.isCopied();
+  } else freezer.store = store;
 }

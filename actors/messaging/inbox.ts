@@ -296,6 +296,7 @@ export class Inbox implements LocalDelivery {
 
   /** Forwards a message to its agent's current host, behind those that already wait for space. */
   passOn(slot: number): void {
+    this.#hooks.named?.readdress(slot);
     if (this.#leaving.length === 0 && sendOn(this.#thread, this.#hooks, this.#deduplicator, slot))
       return;
     this.#leaving.push(slot);

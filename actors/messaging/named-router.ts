@@ -6,8 +6,13 @@ export interface NamedRouter {
   rowsBehind(target: number): Iterable<number>;
   /** Resolves when the store has this thread's agents. With `isFinal`, scheduled calls stop first. */
   flush(isFinal: boolean): Promise<void>;
-  /** A sector arrives from another node: call it when its snapshots are here, and before its agents start. */
-  adopt(sector: number): void;
-  /** A sector has left for another node: call it after its agents have stopped. */
+  /** Addresses a call that leaves this thread by name again, because its agent's row is not the same elsewhere. */
+  readdress(slot: number): void;
+  /**
+   * A sector arrives from another node: call it before its agents start. Without `hasStates`, the snapshots here are
+   * stale. Repeating it does nothing.
+   */
+  adopt(sector: number, hasStates: boolean): void;
+  /** A sector leaves for another node: call it after its agents have halted. Repeating it does nothing. */
   release(sector: number): void;
 }

@@ -45,6 +45,8 @@ export interface Cut {
   readonly shapes: readonly Shape[];
   /** States of the agents that save them, by index. */
   readonly snapshots: readonly CutSnapshot[];
+  /** The named agents in the store, in opaque chunks; absent without `kinds`. A snapshot is newer, if there is one. */
+  readonly stored?: readonly Uint8Array[];
   /** Accepted, unfinished messages, in delivery order for each target. */
   readonly messages: readonly CutMessage[];
   /** Durable messages that became dead letters, oldest first; absent in a cut of 0.1.0. */

@@ -176,14 +176,7 @@ export class PostgresConnections {
   }
 
   #config(queryMs: number): PgConfig {
-    return {
-      connectionString: this.#plan.url,
-      application_name: `mesh-30k ${this.#node}`,
-      connectionTimeoutMillis: CONNECT_MS,
-      query_timeout: queryMs,
-      keepAlive: true,
-      keepAliveInitialDelayMillis: KEEP_ALIVE_MS,
-    };
+    return connectionConfig(this.#plan, this.#node, queryMs);
   }
 
   #error(errorText: string, cause?: unknown): MeshError {
@@ -191,9 +184,27 @@ export class PostgresConnections {
   }
 
   #spoken(error: unknown): MeshError {
-    if (error instanceof MeshError) return error;
-    return this.#error(errorTextFor(error as PgFailure, this.#plan.hasPassword), error);
+    return storeError(this.#plan, error);
   }
+}
+
+/** The settings of a connection that the server lists under `name`. A query is abandoned after `queryMs`. */
+export function connectionConfig({ url }: StorePlan, name: string, queryMs: number): PgConfig {
+  return {
+    connectionString: url,
+    application_name: `mesh-30k ${name}`,
+    connectionTimeoutMillis: CONNECT_MS,
+    query_timeout: queryMs,
+    keepAlive: true,
+    keepAliveInitialDelayMillis: KEEP_ALIVE_MS,
+  };
+}
+
+/** Translates an error of the driver or the server into MESH_STORE. A MeshError is returned as it is. */
+export function storeError({ shown, hasPassword }: StorePlan, cause: unknown): MeshError {
+  if (cause instanceof MeshError) return cause;
+  const text = errorTextFor(cause as PgFailure, hasPassword);
+  return new MeshError("MESH_STORE", `store ${shown}: ${text}`, { cause });
 }
 
 interface PgFailure {

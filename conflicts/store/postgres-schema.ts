@@ -97,74 +97,90 @@ const SIGNATURES = `
   ALTER TABLE ${SCHEMA_NAME}.log ADD COLUMN signature TEXT;
 `;
 
-const MIGRATIONS_TABLE =
-  `CREATE TABLE ${SCHEMA_NAME}.migrations ` +
-  "(version INTEGER PRIMARY KEY, done_at TIMESTAMPTZ NOT NULL DEFAULT now())";
+/** Tables that are versioned together. */
+export interface Schema {
+  readonly name: string;
+  /** In order. Never edit a released migration; add a new one instead. */
+  readonly migrations: readonly string[];
+  /** What {@link WRITER_ROLE} may do with the tables, each as in a GRANT statement. */
+  readonly grants: readonly string[];
+}
 
-/** In order. Never edit a released migration; add a new one instead. */
-const MIGRATIONS: readonly string[] = Object.freeze([FIRST, SIGNATURES]);
+const LOG_SCHEMA: Schema = {
+  name: SCHEMA_NAME,
+  migrations: [FIRST, SIGNATURES],
+  grants: [`SELECT, INSERT ON ${SCHEMA_NAME}.log`, `SELECT, INSERT, DELETE ON ${SCHEMA_NAME}.held`],
+};
 
-/** Version that this program reads and writes. */
-export const SCHEMA_VERSION: number = MIGRATIONS.length;
+/** Version of the conflict log's tables that this program reads and writes. */
+export const SCHEMA_VERSION: number = LOG_SCHEMA.migrations.length;
 
-/** A role for the mesh with the minimum privileges: it may read and append to the log. */
+/** A role for the mesh with the minimum privileges: it cannot change the log's entries. */
 export const WRITER_ROLE = "mesh_writer";
 
-/** The whole schema and the writer role as SQL, for the owner of an empty database. */
-export function schemaSql(): string {
-  const steps = MIGRATIONS.map(
+function migrationsTable({ name }: Schema): string {
+  return `CREATE TABLE ${name}.migrations (version INTEGER PRIMARY KEY, done_at TIMESTAMPTZ NOT NULL DEFAULT now())`;
+}
+
+/** A schema and the writer role as SQL, for the owner of a database that lacks it. By default the conflict log's. */
+export function schemaSql(schema: Schema = LOG_SCHEMA): string {
+  const { name, migrations, grants } = schema;
+  const steps = migrations.map(
     (step, before) =>
       `${step.replace(/^ {2}/gm, "").trim()}\n` +
-      `INSERT INTO ${SCHEMA_NAME}.migrations (version) VALUES (${before + 1});\n`,
+      `INSERT INTO ${name}.migrations (version) VALUES (${before + 1});\n`,
   );
   return [
-    "-- The tables of a mesh's store in PostgreSQL, and a role that may read and append, no more. For their owner,",
-    "-- once, in an empty database: psql -v ON_ERROR_STOP=1 -f postgres-tables.sql mesh. Made by `npm run tables`.",
+    `-- The tables of the schema ${name}, and a role with the privileges that a mesh needs, no more. For the`,
+    "-- database's owner, once: psql -v ON_ERROR_STOP=1 -f FILE mesh. Made by `npm run tables`.",
     "BEGIN;",
     `SELECT pg_advisory_xact_lock(${MIGRATION_LOCK});`,
-    `CREATE SCHEMA ${SCHEMA_NAME};`,
-    `${MIGRATIONS_TABLE};\n`,
+    `CREATE SCHEMA ${name};`,
+    `${migrationsTable(schema)};\n`,
     ...steps,
     `DO $$ BEGIN CREATE ROLE ${WRITER_ROLE}; EXCEPTION WHEN duplicate_object THEN NULL; END $$;`,
-    `GRANT USAGE ON SCHEMA ${SCHEMA_NAME} TO ${WRITER_ROLE};`,
-    `GRANT SELECT ON ${SCHEMA_NAME}.migrations TO ${WRITER_ROLE};`,
-    `GRANT SELECT, INSERT ON ${SCHEMA_NAME}.log TO ${WRITER_ROLE};`,
-    `GRANT SELECT, INSERT, DELETE ON ${SCHEMA_NAME}.held TO ${WRITER_ROLE};`,
+    ...[`USAGE ON SCHEMA ${name}`, `SELECT ON ${name}.migrations`, ...grants].map(
+      (grant) => `GRANT ${grant} TO ${WRITER_ROLE};`,
+    ),
     "COMMIT;\n",
   ].join("\n");
 }
 
-/** The schema version; 0 if there are no tables. */
-export async function schemaVersion(db: Pick<PgClient, "query">): Promise<number> {
+/** The version of a schema; 0 if there are no tables. */
+export async function schemaVersion(
+  db: Pick<PgClient, "query">,
+  { name }: Schema = LOG_SCHEMA,
+): Promise<number> {
   // Query the catalog directly: within a transaction, a session caches failed name lookups.
   const { rows } = await db.query(
     `SELECT EXISTS (SELECT 1 FROM pg_catalog.pg_tables
-       WHERE schemaname = '${SCHEMA_NAME}' AND tablename = 'migrations') AS made`,
+       WHERE schemaname = '${name}' AND tablename = 'migrations') AS made`,
   );
   if (rows[0].made !== true) return 0;
   const { rows: last } = await db.query(
-    `SELECT coalesce(max(version), 0) AS version FROM ${SCHEMA_NAME}.migrations`,
+    `SELECT coalesce(max(version), 0) AS version FROM ${name}.migrations`,
   );
   return Number(last[0].version);
 }
 
 /**
- * Migrates the tables to this program's version in one transaction. Of concurrent callers one migrates, and the others
+ * Migrates a schema to this program's version in one transaction. Of concurrent callers one migrates, and the others
  * wait for it. Rejects with MESH_STORE if a newer program created the tables.
  */
-export async function migrate(db: PgClient): Promise<void> {
-  if ((await mustKnow(db)) === SCHEMA_VERSION) return;
+export async function migrate(db: PgClient, schema: Schema = LOG_SCHEMA): Promise<void> {
+  const { name, migrations } = schema;
+  if ((await mustKnow(db, schema)) === migrations.length) return;
   await db.query("BEGIN");
   try {
     await db.query(`SELECT pg_advisory_xact_lock(${MIGRATION_LOCK})`);
-    const version = await mustKnow(db);
+    const version = await mustKnow(db, schema);
     if (version === 0) {
-      await db.query(`CREATE SCHEMA IF NOT EXISTS ${SCHEMA_NAME}`);
-      await db.query(MIGRATIONS_TABLE);
+      await db.query(`CREATE SCHEMA IF NOT EXISTS ${name}`);
+      await db.query(migrationsTable(schema));
     }
-    for (let next = version + 1; next <= SCHEMA_VERSION; next++) {
-      await db.query(MIGRATIONS[next - 1]);
-      await db.query(`INSERT INTO ${SCHEMA_NAME}.migrations (version) VALUES ($1)`, [next]);
+    for (let next = version + 1; next <= migrations.length; next++) {
+      await db.query(migrations[next - 1]);
+      await db.query(`INSERT INTO ${name}.migrations (version) VALUES ($1)`, [next]);
     }
     await db.query("COMMIT");
   } catch (error) {
@@ -173,12 +189,13 @@ export async function migrate(db: PgClient): Promise<void> {
   }
 }
 
-async function mustKnow(db: Pick<PgClient, "query">): Promise<number> {
-  const version = await schemaVersion(db);
-  if (version <= SCHEMA_VERSION) return version;
+async function mustKnow(db: Pick<PgClient, "query">, schema: Schema): Promise<number> {
+  const version = await schemaVersion(db, schema);
+  const known = schema.migrations.length;
+  if (version <= known) return version;
   throw new MeshError(
     "MESH_STORE",
-    `store: expected tables of version ${SCHEMA_VERSION} or less, got ${version}: a newer mesh-30k created them`,
+    `store: expected tables of version ${known} or less, got ${version}: a newer mesh-30k created them`,
   );
 }
 

@@ -3,6 +3,7 @@ import { dirname } from "node:path";
 import { syncFolder } from "../../platform/atomic-write.ts";
 import { openSqlite, type SqliteDatabase, type SqliteStatement } from "../../platform/sqlite.ts";
 import type { DueAgent, DueQuery, StoredAgent } from "../store.ts";
+import { type Dump, DumpWriter } from "./dump.ts";
 import { agentOfRow, bytesOf, kindRange, textOf } from "./rows.ts";
 
 /** The file's format, in `PRAGMA user_version`. */
@@ -11,6 +12,8 @@ const FORMAT = 1;
 const CACHE_KIB = 8 * 1024;
 /** The write-ahead log shrinks to this size after a large transaction, bytes. */
 const WAL_BYTES = 16 * 1024 * 1024;
+/** Agents in one page of a dump. */
+const PAGE = 1024;
 
 const KIND = (row: string): string => `substr(${row}.name, 1, instr(${row}.name, x'3a') - 1)`;
 /** Names are UTF-8 in blobs, because a key may contain NUL. `kinds` keeps the counts, so that none needs a scan. */
@@ -133,6 +136,23 @@ export class SqliteAgents {
   counts(): Record<string, number> {
     const rows = this.#sql("SELECT kind, agents FROM kinds WHERE agents > 0").all();
     return Object.fromEntries(rows.map((row) => [textOf(row.kind), Number(row.agents)]));
+  }
+
+  dump(): Dump {
+    const writer = new DumpWriter();
+    for (const row of this.#rowsOf("agents", PAGE))
+      writer.addAgent(agentOfRow(textOf(row.name), row));
+    for (const { name, revision, body } of this.#rowsOf("bodies", 1))
+      writer.addBody({ name: textOf(name), revision: Number(revision), body: bytesOf(body) });
+    return writer.finish();
+  }
+
+  *#rowsOf(table: string, limit: number): Iterable<Record<string, unknown>> {
+    const select = this.#sql(
+      `SELECT rowid, * FROM ${table} WHERE rowid > ? ORDER BY rowid LIMIT ?`,
+    );
+    let rows = select.all(0, limit);
+    for (; rows.length > 0; rows = select.all(rows[rows.length - 1].rowid, limit)) yield* rows;
   }
 
   close(): void {

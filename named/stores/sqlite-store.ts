@@ -3,6 +3,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { PendingRequests } from "../../platform/pending-requests.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent } from "../store.ts";
+import type { Dump } from "./dump.ts";
 import type { SqliteAgents } from "./sqlite-database.ts";
 
 /** A method call for the store's thread. */
@@ -17,6 +18,8 @@ export interface SqliteAnswer {
   readonly id: number;
   readonly value?: unknown;
   readonly error?: string;
+  /** Set if the error was a MeshError. */
+  readonly code?: string;
 }
 
 /** The thread's young generation, MiB. Its garbage is short-lived, and a larger one would only hold more of it. */
@@ -76,8 +79,9 @@ export class SqliteStore implements AgentStore {
     return this.#call("counts");
   }
 
-  /** The data directory's lock admits one writer, so there is no fence. */
-  async acquire(): Promise<void> {}
+  dump(): Promise<Dump> {
+    return this.#call("dump");
+  }
 
   close(): Promise<void> {
     const worker = this.#worker;
@@ -111,10 +115,10 @@ export class SqliteStore implements AgentStore {
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
     });
     let reason = "its thread has exited";
-    worker.on("message", ({ id, value, error }: SqliteAnswer) => {
+    worker.on("message", ({ id, value, error, code }: SqliteAnswer) => {
       const waiter = this.#pending.take(id);
       if (error === undefined) waiter?.resolve(value);
-      else waiter?.reject(this.#error(error));
+      else waiter?.reject(code === undefined ? this.#error(error) : new MeshError(code, error));
     });
     worker.on("error", (error) => {
       reason = error.message;

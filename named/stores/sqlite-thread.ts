@@ -1,5 +1,7 @@
 /** The thread that owns the agents' SQLite file, so that no other thread waits for the disk. See `sqlite-store.ts`. */
 import { parentPort, workerData } from "node:worker_threads";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Dump } from "./dump.ts";
 import { SqliteAgents } from "./sqlite-database.ts";
 import type { SqliteAnswer, SqliteRequest } from "./sqlite-store.ts";
 
@@ -13,11 +15,17 @@ function answer({ id, method, args }: SqliteRequest): SqliteAnswer {
     agents ??= new SqliteAgents(workerData as string);
     return { id, value: Reflect.apply(agents[method], agents, args) };
   } catch (error) {
+    if (error instanceof MeshError) return { id, error: error.message, code: error.code };
     return { id, error: String((error as Error).message) };
   }
 }
 
 port.on("message", (request: SqliteRequest) => {
-  port.postMessage(answer(request));
+  const reply = answer(request);
+  const chunks = request.method === "dump" ? ((reply.value ?? []) as Dump) : [];
+  port.postMessage(
+    reply,
+    chunks.map(({ buffer }) => buffer as ArrayBuffer),
+  );
   if (request.method === "close") port.close();
 });

@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import type { ConflictReporter } from "../../conflicts/conflict-reporter.ts";
-import { clusterOf, leadOf } from "../../coordination/topology.ts";
+import { clusterOf, isNamedRow, leadOf } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
+import { readHead } from "../../named/record.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SavedState } from "../../thread/control-requests.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
@@ -33,6 +34,13 @@ export class Divergences {
   async compare(agent: number, state: Uint8Array): Promise<void> {
     const received = this.#codec.decodeBytes(state);
     const { view, ports } = this.#thread;
+    if (isNamedRow(view.topology, agent)) {
+      // The row may have another agent here, so there is nothing to compare with.
+      const { name, revision } = readHead(received as Uint8Array);
+      const text = "a node changed this agent after losing its sector; that change is void";
+      ports.log.warn({ actor: name, revision }, text);
+      return;
+    }
     const lead = leadOf(view.topology, clusterOf(view.topology, agent));
     const request = { verb: "states", from: agent, to: agent + 1, isLast: false } as const;
     const answer = await this.#requests.ask(lead, request, REQUEST_MS).catch(() => undefined);

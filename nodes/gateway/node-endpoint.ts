@@ -10,6 +10,7 @@ import type { ConflictReporter } from "../../conflicts/conflict-reporter.ts";
 import { indexOfAddress } from "../../coordination/address.ts";
 import { sectorOf, type Topology } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { SharedStore } from "../../named/store.ts";
 import type { JournaledOperation } from "../../operations/orchestrator/operation-journal.ts";
 import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import type { RunningJournal } from "../../persistence/journal/journal.ts";
@@ -63,6 +64,8 @@ export class NodeEndpoint {
   /** The status gossip. Set when the mesh is created. */
   gossip: Gossip | undefined;
   listener: SectorListener | undefined;
+  /** The store of named agents; undefined without kinds. Set when the mesh is created. */
+  store: SharedStore | undefined;
   readonly rpc: NodeRpc;
   readonly topology: Topology;
   readonly operations: RelayedOperations;

@@ -7,7 +7,7 @@ import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import type { CutMessage } from "../../api/mesh/cut.ts";
-import { sectorOf } from "../../coordination/topology.ts";
+import { kindOf, sectorOf } from "../../coordination/topology.ts";
 import {
   FRAME_DEADLINE_F64,
   FRAME_LENGTH,
@@ -28,7 +28,7 @@ import { NameMap } from "../../persistence/journal/name-map.ts";
 import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { MessageBlock } from "../transport/message-block.ts";
-import { NodeKind, type NodeMessage, sizeOf } from "../transport/node-message.ts";
+import { NodeKind, type NodeMessage, nameOf, sizeOf } from "../transport/node-message.ts";
 import { AwaitingJournal } from "./awaiting-journal.ts";
 import { IdQueue } from "./id-queue.ts";
 import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
@@ -63,6 +63,8 @@ interface Held {
   isTaken: boolean;
   /** It waits for the journal: see {@link AwaitingJournal}. */
   isUnwritten: boolean;
+  /** It is a call of a named agent that `node` may have run. Sending it again could run it twice. */
+  isSentCall: boolean;
 }
 
 function nothingHeld(): Held {
@@ -76,6 +78,7 @@ function nothingHeld(): Held {
     name: null,
     isTaken: false,
     isUnwritten: false,
+    isSentCall: false,
   };
 }
 
@@ -260,6 +263,7 @@ export class NodeGateway implements Gateway {
     held.sector = sector;
     held.node = undefined;
     held.unsentTo = undefined;
+    held.isSentCall = false;
     return held;
   }
 
@@ -323,8 +327,8 @@ export class NodeGateway implements Gateway {
   }
 
   /**
-   * Reroutes the unfinished messages of a sector that has moved, in arrival order. A durable message that another node
-   * has or is about to get waits for that node's report, because it may have been handled there.
+   * Reroutes the unfinished messages of a sector that has moved, in arrival order. A durable message or a call that
+   * another node has or is about to get waits for that node's report, because it may have been handled there.
    */
   moved(sector: number): void {
     const { words } = this.#thread.view.custody;
@@ -336,8 +340,18 @@ export class NodeGateway implements Gateway {
       else if (!held.counted)
         held.counted = this.#rows.count(words[at + FRAME_TARGET], words[at + FRAME_LENGTH], 1);
       const isDurable = (frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) !== 0;
-      if (!isDurable || held.node === undefined) this.#route(held);
+      if (!(isDurable || this.#isCall(held)) || held.node === undefined) this.#route(held);
     }
+  }
+
+  /** Whether a message is a call of a named agent whose caller awaits the result. */
+  #isCall({ slot }: Held): boolean {
+    const { custody, topology } = this.#thread.view;
+    const at = slot + SLOT_FRAME;
+    return (
+      frameKind(custody.words[at + FRAME_TYPE]) === FrameKind.ASK &&
+      kindOf(topology, custody.words[at + FRAME_TARGET]) === "coordinator"
+    );
   }
 
   /** Delivers a held message whose agent is now local. Returns false if the lane is full. */
@@ -383,6 +397,7 @@ export class NodeGateway implements Gateway {
       // The message has finished, or its sector has moved.
       if (held?.node !== node || held.unsentTo !== node) continue;
       held.unsentTo = undefined;
+      held.isSentCall = this.#isCall(held);
       if (this.#write(held)) written++;
     }
     if (written > 0) out.push([NodeKind.MESSAGES, block.content]);
@@ -464,13 +479,18 @@ export class NodeGateway implements Gateway {
     this.#ports.wanted(node);
   }
 
-  /** A node is gone. Drops its queues and reroutes the messages held for it. */
+  /** A node is gone. Drops its queues and reroutes the messages held for it, except calls that it may have run. */
   gone(node: string): void {
     this.#queued.delete(node);
     this.#owed.gone(node);
     this.#unsent.delete(node);
-    for (const [, held] of this.#held) {
+    for (const [, held] of [...this.#held]) {
       if (held.node !== node) continue;
+      if (held.isSentCall) {
+        this.#answers.lose(held.slot, nameOf(node));
+        this.#end(held.id, held.slot);
+        continue;
+      }
       held.node = undefined;
       // The sector had already moved, and the message was waiting for the lost node's report.
       if (this.#map.hostOf(held.sector).node !== node) this.#route(held);
@@ -493,6 +513,7 @@ export class NodeGateway implements Gateway {
   back(node: string, ids: readonly number[]): void {
     const { wheel, nowMs } = this.#thread;
     const again = ids.filter((id) => this.#held.get(id)?.node === node);
+    for (const id of again) (this.#held.get(id) as Held).isSentCall = false;
     const retry = (): void => {
       for (const id of again) {
         const held = this.#held.get(id);

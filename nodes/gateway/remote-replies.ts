@@ -3,6 +3,7 @@ import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import {
   FRAME_LENGTH,
@@ -19,6 +20,7 @@ import {
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
+import { errorReply } from "../../named/calls.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { MAX_MESSAGE_BYTES, NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import type { PendingAcks } from "./pending-acks.ts";
@@ -67,6 +69,13 @@ export class RemoteReplies {
     const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
     if (frameKind(type) === FrameKind.ASK) this.#relay(slot, trinary, flags, value);
     else this.#replyControl(slot, value);
+  }
+
+  /** Rejects the call of a named agent in a slot, because the node that it was sent to is gone. */
+  lose(slot: number, node: string): void {
+    const text = `node ${node} was lost before it answered; the call has run once or not at all`;
+    const error = new MeshError("MESH_CALL_UNCERTAIN", text);
+    this.#relay(slot, 1, 0, errorReply(error, this.#thread.plan.maxPayloadBytes));
   }
 
   #relay(slot: number, trinary: number, flags: number, value: unknown): void {

@@ -2,7 +2,7 @@ import { isOver, NOT_STARTED, OFFLINE, VACANT_SEAT } from "../../coordination/ag
 import { foldCluster, foldSector } from "../../coordination/aggregate.ts";
 import { RouteMark } from "../../coordination/routes.ts";
 import { decodeShort, encodeShort } from "../../coordination/short-float.ts";
-import { sectorOf, type Topology } from "../../coordination/topology.ts";
+import { coordinatorOf, isNamedRow, sectorOf, type Topology } from "../../coordination/topology.ts";
 import { boundsAcrossNodes } from "../../mailbox/overflow.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import type { SectorMap } from "./sector-map.ts";
@@ -156,13 +156,24 @@ export class RemoteRows {
       const from = sector * agentsPerSector;
       for (let agent = from; agent < from + agentsPerSector; agent++)
         registry.queueDepth[agent] = Math.max(0, registry.queueDepth[agent] + change);
+      const coordinator = coordinatorOf(topology, sector);
+      if (topology.named > 0)
+        registry.queueDepth[coordinator] = Math.max(0, registry.queueDepth[coordinator] + change);
     }
+  }
+
+  /** Held calls of named agents are counted in the row of their sector's coordinator. */
+  #uncountCalls(sector: number): void {
+    const { topology, registry } = this.#view;
+    registry.queueDepth[coordinatorOf(topology, sector)] = 0;
+    registry.queueBytes[coordinatorOf(topology, sector)] = 0;
   }
 
   /** Invalidates a sector's rows, because it has no host yet or its host is gone. */
   vacate(sector: number): void {
     this.vacated.add(sector);
     this.#known.delete(sector);
+    this.#uncountCalls(sector);
     const { topology, registry } = this.#view;
     const { agentsPerSector } = topology;
     const from = sector * agentsPerSector;
@@ -180,6 +191,7 @@ export class RemoteRows {
   prepare(sector: number, isOfCut: boolean): void {
     this.vacated.delete(sector);
     this.#populationKnown.add(sector);
+    this.#uncountCalls(sector);
     const { topology, registry, routes } = this.#view;
     const { agentsPerSector } = topology;
     const from = sector * agentsPerSector;
@@ -223,7 +235,9 @@ export class RemoteRows {
       const row = from + place;
       changed.add(Math.floor(row / agentsPerCluster));
       const state = rows[at + 4] & 7;
-      isAnother ||= (registry.state[row] === VACANT_SEAT) !== (state === VACANT_SEAT);
+      isAnother ||=
+        !isNamedRow(topology, row) &&
+        (registry.state[row] === VACANT_SEAT) !== (state === VACANT_SEAT);
       registry.state[row] = state;
       this.#mark(row, view.getUint16(at + 30));
       registry.flags[row] = rows[at + 5];

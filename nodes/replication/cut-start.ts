@@ -5,6 +5,7 @@
  */
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshShape, SharedConfig } from "../../api/mesh/node-api.ts";
 import {
   cutMarker,
@@ -27,6 +28,8 @@ export interface CutStart {
   readonly name: string;
   /** The shared configuration stored in the cut. */
   readonly config: Partial<SharedConfig>;
+  /** Its stored named agents. */
+  readonly stored?: Cut["stored"];
 }
 
 /** Dependencies for writing the sectors' initial records. */

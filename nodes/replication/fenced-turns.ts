@@ -136,7 +136,7 @@ export function lostAgents(
   { topology }: NodeEndpoint,
   sectors: ReadonlySet<number>,
 ): (agent: number) => boolean {
-  return (agent) => agent >= topology.agents || sectors.has(sectorOf(topology, agent));
+  return (agent) => agent >= topology.orchestrator || sectors.has(sectorOf(topology, agent));
 }
 
 /** Whether a repeated turn or another node sends this message again, so that this node must not. */

@@ -1,4 +1,5 @@
 import type { Log } from "../../api/actor/ports.ts";
+import { coordinatorOf } from "../../coordination/topology.ts";
 import {
   FinishedMessages,
   type MessageNames,
@@ -29,12 +30,13 @@ export class LocalFinished {
 
   /** The finished messages of a sector whose agents are idle. Empty if the journal cannot be read. */
   async of(sector: number): Promise<MessageNames> {
-    const { agentsPerSector } = this.#endpoint.topology;
-    const from = sector * agentsPerSector;
+    const { topology } = this.#endpoint;
+    const from = sector * topology.agentsPerSector;
+    const to = from + topology.agentsPerSector;
     for (let tries = 1; ; tries++) {
       try {
         await this.#endpoint.flushed();
-        return (await this.#read()).between(from, from + agentsPerSector);
+        return (await this.#read()).between(from, to, coordinatorOf(topology, sector));
       } catch (error) {
         if (tries < TRIES) continue;
         const found = { sector: sector + 1, error: String(error) };

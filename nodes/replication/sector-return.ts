@@ -1,5 +1,5 @@
 import type { Log } from "../../api/actor/ports.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import { coordinatorOf, type Topology } from "../../coordination/topology.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import { OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
@@ -86,7 +86,11 @@ async function initialize(
 /** Builds a sector's handoff from a journal. */
 export function handoffOf(orphan: OrphanedJournal, topology: Topology, sector: number): Handoff {
   const from = sector * topology.agentsPerSector;
-  const finished = orphan.finishedOf(from, from + topology.agentsPerSector);
+  const finished = orphan.finishedOf(
+    from,
+    from + topology.agentsPerSector,
+    coordinatorOf(topology, sector),
+  );
   return { chunks: statesOf(orphan, topology, sector), finished };
 }
 

@@ -1,4 +1,5 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
+import { coordinatorOf } from "../../coordination/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { MessageNames } from "../../persistence/journal/finished-messages.ts";
 import { JournalCorruptError } from "../../persistence/journal/journal-segments.ts";
@@ -228,7 +229,11 @@ export class SectorStates {
     const { topology } = endpoint;
     const { chunks, finished } = handoffOf(orphan, topology, sector);
     const from = sector * topology.agentsPerSector;
-    const open = orphan.messagesFor(from, from + topology.agentsPerSector);
+    const open = orphan.messagesFor(
+      from,
+      from + topology.agentsPerSector,
+      coordinatorOf(topology, sector),
+    );
     return { states: chunks, past: { finished, open, offsetMs } };
   }
 

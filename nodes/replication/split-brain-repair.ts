@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock, Log } from "../../api/actor/ports.ts";
+import { sectorOf } from "../../coordination/topology.ts";
 import type { JournalFolder } from "../../persistence/journal/journal-files.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
@@ -169,7 +170,8 @@ export class SplitBrainRepair {
         .filter(([agent, state]) => !isDeepStrictEqual(before.get(agent), state));
       // Later messages were handled legitimately, after the sector came back.
       const repeated = handled.filter(
-        ({ target, createdMs }) => target >= from && target < to && createdMs < lostMs,
+        ({ target, createdMs }) =>
+          sectorOf(endpoint.topology, target) === sector && createdMs < lostMs,
       );
       // Report the states first. After the messages are redelivered, every state would differ.
       const isReported = changed.length === 0 || (await this.#sendStates(sector, changed));

@@ -363,7 +363,9 @@ export class DistributedFreezer implements MeshFreezer {
       const settled = names.map((name) => nodes.ask(name, "freeze.settled", []));
       await Promise.all([this.#settled(), ...settled]);
       const parts = await Promise.all(names.map((name) => this.#fetch(name)));
-      return joinCuts([await this.#localCut(), ...parts]);
+      const cut = joinCuts([await this.#localCut(), ...parts]);
+      const stored = await this.#ports.endpoint.store?.dump();
+      return stored === undefined ? cut : { ...cut, stored };
     } catch (cause) {
       const reason = (cause as Error).message;
       throw new MeshError(

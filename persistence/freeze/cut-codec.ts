@@ -48,12 +48,15 @@ const SECTIONS = [
   "gathers",
   "registry",
   "arrivals",
+  // Only in the file of a mesh with named agents.
+  "stored",
 ] as const;
 type SectionName = (typeof SECTIONS)[number];
 
 /** Maximum file size, bytes: the most that can be read in one call. */
 export const MAX_CUT_BYTES: number = 2 ** 31 - 1;
-const TABLE_BYTES = SECTIONS.length * ENTRY_BYTES;
+const LEAST_SECTIONS = SECTIONS.length - 1;
+type Sections = Readonly<Record<Exclude<SectionName, "stored">, Buffer> & { stored?: Buffer }>;
 
 /** A snapshot's header: agent and length. */
 const SNAPSHOT_BYTES = 8;
@@ -79,6 +82,7 @@ type About = Omit<
   | "registry"
   | "arrivals"
   | "deadLetters"
+  | "stored"
 > & {
   /** Here and not in a section, so that the layout stays that of 0.1.0. */
   readonly deadLetters?: readonly WrittenLetter[];
@@ -101,9 +105,10 @@ type WrittenLetter = Omit<CutDeadLetter, "payload"> & {
 
 /** Encodes a cut as consecutive chunks. */
 export function encodeCut(cut: Cut): readonly Uint8Array[] {
-  const sections = SECTIONS.map((name) => encodeSection(name, cut));
-  const table = Buffer.alloc(TABLE_BYTES);
-  let at = HEADER_BYTES + TABLE_BYTES;
+  const names = cut.stored === undefined ? SECTIONS.slice(0, LEAST_SECTIONS) : SECTIONS;
+  const sections = names.map((name) => encodeSection(name, cut));
+  const table = Buffer.alloc(names.length * ENTRY_BYTES);
+  let at = HEADER_BYTES + table.length;
   for (const [i, pieces] of sections.entries()) {
     const entry = i * ENTRY_BYTES;
     const length = lengthOf(pieces);
@@ -116,7 +121,7 @@ export function encodeCut(cut: Cut): readonly Uint8Array[] {
   const header = Buffer.alloc(HEADER_BYTES);
   MAGIC.copy(header);
   header.writeUInt32LE(CUT_FILE_VERSION, 8);
-  header.writeUInt32LE(SECTIONS.length, 12);
+  header.writeUInt32LE(names.length, 12);
   header.writeDoubleLE(at, 16);
   digestOf([header.subarray(0, DIGEST_AT), table]).copy(header, DIGEST_AT);
   return [header, table, ...sections.flat()];
@@ -132,6 +137,7 @@ export function decodeCut(bytes: Buffer): Cut {
   const cut: Cut = {
     ...about,
     ...(deadLetters !== undefined && { deadLetters: deadLetters.map(readLetter) }),
+    ...(sections.stored !== undefined && { stored: [sections.stored] }),
     snapshots: decodeSnapshots(sections.snapshots),
     messages: decodeMessages(sections.messages),
     belongings: decodeResources(sections.belongings),
@@ -177,6 +183,8 @@ function encodeSection(name: SectionName, cut: Cut): Uint8Array[] {
       return Object.values(cut.registry.columns);
     case "arrivals":
       return cut.arrivals.shares.map(({ bytes }) => bytes);
+    case "stored":
+      return [...(cut.stored ?? [])];
     default:
       return name satisfies never;
   }
@@ -184,7 +192,7 @@ function encodeSection(name: SectionName, cut: Cut): Uint8Array[] {
 
 function encodeAbout(cut: Cut): Buffer {
   const { snapshots: _1, messages: _2, belongings: _3, operations: _4, ...others } = cut;
-  const { gathers: _5, registry, arrivals, deadLetters, ...rest } = others;
+  const { gathers: _5, stored: _6, registry, arrivals, deadLetters, ...rest } = others;
   const about: About = {
     ...rest,
     ...(deadLetters !== undefined && { deadLetters: deadLetters.map(writtenLetter) }),
@@ -320,7 +328,7 @@ function formOf(payload: CutMessage["payload"]): number {
 }
 
 /** The sections by name, each verified against its digest. */
-function readTable(bytes: Buffer): Readonly<Record<SectionName, Buffer>> {
+function readTable(bytes: Buffer): Sections {
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
     throw new CutError("header", "this is not a frozen mesh");
   const version = bytes.readUInt32LE(8);
@@ -330,27 +338,30 @@ function readTable(bytes: Buffer): Readonly<Record<SectionName, Buffer>> {
       `layout: expected ${CUT_FILE_VERSION}, got ${version}: it was written by another version of mesh-30k`,
     );
   const count = bytes.readUInt32LE(12);
-  if (count !== SECTIONS.length)
-    throw new CutError("header", `sections: expected ${SECTIONS.length}, got ${count}`);
+  if (count !== LEAST_SECTIONS && count !== SECTIONS.length)
+    throw new CutError(
+      "header",
+      `sections: expected ${LEAST_SECTIONS} or ${SECTIONS.length}, got ${count}`,
+    );
   const length = bytes.readDoubleLE(16);
   if (length !== bytes.length)
     throw new CutError(
       "header",
       `expected ${length} bytes, got ${bytes.length}: it is truncated or has trailing bytes`,
     );
-  const table = bytes.subarray(HEADER_BYTES, HEADER_BYTES + TABLE_BYTES);
+  const table = bytes.subarray(HEADER_BYTES, HEADER_BYTES + count * ENTRY_BYTES);
   const digest = digestOf([bytes.subarray(0, DIGEST_AT), table]);
   if (!digest.equals(bytes.subarray(DIGEST_AT, SIGNATURE_AT)))
     throw new CutError("header", "its SHA-256 does not match");
   if (bytes.subarray(SIGNATURE_AT, HEADER_BYTES).some((byte) => byte !== 0))
     throw new CutError("signature", "it is signed, which this version cannot check");
-  return readSections(bytes, table);
+  return readSections(bytes, table, count);
 }
 
-function readSections(bytes: Buffer, table: Buffer): Readonly<Record<SectionName, Buffer>> {
+function readSections(bytes: Buffer, table: Buffer, count: number): Sections {
   const sections: Partial<Record<SectionName, Buffer>> = {};
-  let at = HEADER_BYTES + TABLE_BYTES;
-  for (const [i, name] of SECTIONS.entries()) {
+  let at = HEADER_BYTES + count * ENTRY_BYTES;
+  for (const [i, name] of SECTIONS.slice(0, count).entries()) {
     const entry = table.subarray(i * ENTRY_BYTES, (i + 1) * ENTRY_BYTES);
     const named = entry.toString("ascii", 0, NAME_BYTES).replace(/\0+$/, "");
     if (named !== name) throw new CutError("table", `expected section ${name}, got ${named}`);
@@ -366,7 +377,7 @@ function readSections(bytes: Buffer, table: Buffer): Readonly<Record<SectionName
   }
   if (at !== bytes.length)
     throw new CutError("table", `${bytes.length - at} bytes belong to no section`);
-  return sections as Record<SectionName, Buffer>;
+  return sections as Sections;
 }
 
 function parse(part: SectionName, section: Buffer): unknown {

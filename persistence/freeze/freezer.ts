@@ -29,6 +29,7 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
+import type { AgentStore } from "../../named/store.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 import { addressIn } from "../../thread/addresses.ts";
@@ -72,6 +73,10 @@ export interface FreezerPorts {
 export class Freezer {
   readonly #ports: FreezerPorts;
   readonly parts: PausedParts;
+  /** The store of named agents, whose contents are part of a cut. Unset on several nodes, which share theirs. */
+  store: Pick<AgentStore, "dump"> | undefined;
+  /** Its contents, while the mesh is frozen. No write begins meanwhile. */
+  #stored: Cut["stored"];
   #number = 0;
   #frozen: Frozen | undefined;
   /** True while the whole mesh is being frozen or thawed. Another request is then refused rather than queued. */
@@ -171,6 +176,20 @@ export class Freezer {
 
   /** The cut of a paused mesh. Throws MESH_NOT_FROZEN if the mesh is running. */
   cut(): Cut {
+    const cut = this.#cutOfMemory();
+    if (this.store === undefined) return cut;
+    if (this.#stored !== undefined) return { ...cut, stored: this.#stored };
+    const text = "cut: the freeze has not read the stored named agents; use liveCut()";
+    throw new MeshError("MESH_NOT_PRESERVED", text);
+  }
+
+  /** Adds the stored agents. The store takes calls in order, so the mesh may resume as soon as this is called. */
+  async #withStored(cut: Cut): Promise<Cut> {
+    if (this.store === undefined) return cut;
+    return { ...cut, stored: this.#stored ?? (await this.store.dump()) };
+  }
+
+  #cutOfMemory(): Cut {
     const frozen = this.#frozen;
     if (frozen === undefined)
       throw new MeshError("MESH_NOT_FROZEN", "cut: only a frozen mesh has a state to capture");
@@ -196,22 +215,28 @@ export class Freezer {
   async liveCut(): Promise<LiveCut> {
     while (this.#busy || this.#passing !== undefined) await this.#look();
     this.#mustRun("cut");
-    if (this.#frozen !== undefined) return { cut: this.cut(), stoodMs: 0 };
+    if (this.#frozen !== undefined)
+      return { cut: await this.#withStored(this.#cutOfMemory()), stoodMs: 0 };
     mustBeWhole(this.parts.list());
     const passing = { isKept: false };
     this.#passing = passing;
+    let cut: Promise<Cut>;
+    let stoodMs: number;
     try {
       await this.#pauseWorkers(PATIENCE_MS);
       if (!passing.isKept) this.#stands();
-      // `cut()` throws an error that names any late workers.
-      const cut = this.cut();
-      return { cut, stoodMs: await this.#passOn() };
+      // This throws an error that names any late workers.
+      cut = this.#withStored(this.#cutOfMemory());
+      // It is awaited below, when the mesh has resumed.
+      cut.catch(() => {});
+      stoodMs = await this.#passOn();
     } catch (error) {
       await this.#passOn();
       throw error;
     } finally {
       this.#passing = undefined;
     }
+    return { cut: await cut, stoodMs };
   }
 
   /** Resumes the mesh after a live cut. Returns how long it was paused, ms, or 0 if it stays frozen. */
@@ -325,7 +350,8 @@ export class Freezer {
   async #preserve(wanted: string | false | undefined, sinceMs: number): Promise<Preserved> {
     const { dataDir } = this.#ports;
     const file = wanted ?? (dataDir === undefined ? undefined : frozenFile(dataDir, sinceMs));
-    const cut = this.#take(sinceMs);
+    const cut = await this.#withStored(this.#take(sinceMs));
+    this.#stored = cut.stored;
     const { agents } = this.#ports.thread.view.topology;
     const saved = cut.snapshots.filter(({ agent }) => agent < agents).length;
     const held = {
@@ -358,6 +384,7 @@ export class Freezer {
     const { thread, outbox, listeners } = this.#ports;
     const stoodMs = startMs - whole.sinceMs;
     this.#isGoing = true;
+    this.#stored = undefined;
     for (const { thread: threadId, control } of this.#threads()) {
       controlDoublesOf(thread.plan.memory.control, threadId)[CONTROL_STOOD_F64] = stoodMs;
       // A stop command given meanwhile must not be overwritten.

@@ -67,13 +67,17 @@ export class FinishedMessages {
     }
   }
 
-  /** The latest finished messages of the sector with agents `from` up to `to`, since it started on this node. */
-  between(from: number, to: number): MessageNames {
+  /**
+   * The latest finished messages of the sector with agents `from` up to `to`, since it started on this node. Calls of
+   * named agents are addressed to its `coordinator`.
+   */
+  between(from: number, to: number, coordinator = -1): MessageNames {
     const ended = this.#ended;
     const names: number[] = [];
     const oldest = Math.max(0, ended.length - 3 * FINISHED_KEPT);
     for (let at = ended.length - 3; at >= oldest; at -= 3) {
-      if (ended[at + 2] < from || ended[at + 2] >= to) continue;
+      const target = ended[at + 2];
+      if ((target < from || target >= to) && target !== coordinator) continue;
       if (ended[at] === RESET) break;
       names.push(ended[at + 1], ended[at]);
     }

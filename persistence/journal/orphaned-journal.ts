@@ -58,8 +58,8 @@ export class OrphanedJournal {
   }
 
   /** See {@link FinishedMessages.between}. */
-  finishedOf(from: number, to: number): MessageNames {
-    return this.#journal.finished.between(from, to);
+  finishedOf(from: number, to: number, coordinator = -1): MessageNames {
+    return this.#journal.finished.between(from, to, coordinator);
   }
 
   /** The sequence number of the journal's next batch. */
@@ -98,11 +98,11 @@ export class OrphanedJournal {
     return this.messagesFor(0, Number.POSITIVE_INFINITY);
   }
 
-  /** Like {@link messages}, for the agents from `from` up to `to` only. */
-  messagesFor(from: number, to: number): LeftMessage[] {
+  /** Like {@link messages}, for the agents from `from` up to `to` and their `coordinator` only. */
+  messagesFor(from: number, to: number, coordinator = -1): LeftMessage[] {
     this.#open ??= messagesOf(this.#journal.live);
     return this.#open
-      .filter(({ target }) => target >= from && target < to)
+      .filter(({ target }) => (target >= from && target < to) || target === coordinator)
       .map((message) => this.#withValue(message));
   }
 

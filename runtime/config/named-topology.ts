@@ -21,6 +21,7 @@ export function withNamedRows(options: MeshOptions): MeshOptions {
   const given = topology ?? from?.topology;
   if (kinds === undefined && (maxActive ?? given?.named) !== undefined)
     throw new InvalidOptionError("kinds", kinds, "a module of kinds, for a mesh with named agents");
+  if (kinds !== undefined && options.nodes !== undefined) checkSharedStore(options);
   if (kinds === undefined || given?.named !== undefined) return options;
   if (agent === undefined && given !== undefined)
     throw new InvalidOptionError(
@@ -30,6 +31,19 @@ export function withNamedRows(options: MeshOptions): MeshOptions {
     );
   const fixed = agent === undefined ? undefined : (given ?? {});
   return { ...options, topology: namedTopology(maxActive, fixed) };
+}
+
+/** A sector's next node finds its unloaded agents in the store, and their latest changes in the journal's copy. */
+function checkSharedStore({ store, dataDir }: MeshOptions): void {
+  const why = "for named agents on several nodes";
+  if (store === undefined)
+    throw new InvalidOptionError(
+      "store",
+      store,
+      `a PostgreSQL database that all nodes share (postgres://user@host/database, --store), ${why}`,
+    );
+  if (dataDir === undefined)
+    throw new InvalidOptionError("dataDir", dataDir, `a directory for this node's journal, ${why}`);
 }
 
 /**

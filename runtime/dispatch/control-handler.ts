@@ -129,6 +129,9 @@ export class ControlHandler {
           sectorOf(this.#dispatcher.view.topology, request.from),
         );
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent, OFFLINE);
+        this.#dispatcher.hooks.named?.release(
+          sectorOf(this.#dispatcher.view.topology, request.from),
+        );
         return {};
       case "states":
         for (let agent = request.from; request.isLast && agent < request.to; agent++)
@@ -236,6 +239,7 @@ export class ControlHandler {
     const { cells, checkpoints, lifecycle, view, resourceSnapshots } = this.#dispatcher;
     const starting: Promise<void>[] = [];
     if (states !== "cut") resourceSnapshots.forget(from, to);
+    this.#dispatcher.hooks.named?.adopt(sectorOf(view.topology, from), states !== "none");
     for (let agent = from; agent < to; agent++) {
       if (states === "none" && cells.cellOf(agent)?.alive !== true) checkpoints.forget(agent);
       // It was down in the cut, or was isolated for a threat on its previous node.

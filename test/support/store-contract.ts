@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { hashOf } from "../../named/names.ts";
+import { readDump } from "../../named/stores/dump.ts";
 
 const bytes = (text) => new Uint8Array(Buffer.from(text));
 const text = (value) => value && Buffer.from(value).toString();
@@ -78,6 +79,33 @@ export function storeContract(open, declare = test) {
     await store.save([due("a:x", 20, undefined)]);
     const rest = await store.due({ fromHash: 20, toHash: 2 ** 32, limit: 9 });
     expect(rest).toEqual([{ name: "a:last", dueMs: 7 }]);
+  });
+
+  withStore("dumps all that it had at the call", async (store) => {
+    const agents = Array.from({ length: 2500 }, (_, i) => stored(`a:${i}`, i, "r".repeat(500)));
+    agents.push(stored("b:\0", 1, "head", { dueMs: 5, profile: bytes("learned") }));
+    await store.save(agents);
+    for (const revision of [1, 2])
+      await store.saveBody("b:\0", hashOf("b:\0"), revision, bytes("x".repeat(revision * 1e6)));
+    const [dump] = await Promise.all([store.dump(), store.save([stored("a:late", 1, "r")])]);
+    const batches = [...readDump(dump)];
+    const lines = (list) =>
+      list.map((each) => JSON.stringify(each, (_, v) => (ArrayBuffer.isView(v) ? text(v) : v)));
+    const fields = ({ name, hash, revision, dueMs, profile, record }) => [
+      name,
+      hash,
+      revision,
+      dueMs,
+      profile,
+      record,
+    ];
+    const dumped = batches.flatMap((batch) => batch.agents);
+    expect(lines(dumped.map(fields)).sort()).toEqual(lines(agents.map(fields)).sort());
+    const bodies = batches.flatMap((batch) => batch.bodies);
+    expect(bodies.map(({ name, revision, body }) => [name, revision, body.length])).toEqual([
+      ["b:\0", 1, 1e6],
+      ["b:\0", 2, 2e6],
+    ]);
   });
 
   withStore("lists and counts by kind", async (store) => {

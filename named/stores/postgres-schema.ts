@@ -1,0 +1,63 @@
+/**
+ * The PostgreSQL tables of named agents. They have their own schema and versions, so that a mesh without kinds needs
+ * neither them nor the right to create them.
+ *
+ * - `spaces`: a mesh has one current space. A fresh start, or one from a cut, begins another and keeps the old one.
+ * - `fences`: the token under which each sector is written.
+ * - `counts`: by sector too, so that nodes never wait for each other's rows.
+ */
+import type { Schema } from "../../conflicts/store/postgres-schema.ts";
+
+/** The schema's name. */
+export const AGENTS = "mesh_30k_agents";
+
+const FIRST = `
+  CREATE TABLE ${AGENTS}.spaces (
+    id INTEGER GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
+    mesh TEXT NOT NULL,
+    cut TEXT,
+    set_aside_at TIMESTAMPTZ
+  );
+  CREATE UNIQUE INDEX spaces_current ON ${AGENTS}.spaces (mesh) WHERE set_aside_at IS NULL;
+  CREATE TABLE ${AGENTS}.fences (
+    space INTEGER NOT NULL REFERENCES ${AGENTS}.spaces ON DELETE CASCADE,
+    sector INTEGER NOT NULL,
+    token TEXT NOT NULL,
+    PRIMARY KEY (space, sector)
+  );
+  CREATE TABLE ${AGENTS}.agents (
+    space INTEGER NOT NULL REFERENCES ${AGENTS}.spaces ON DELETE CASCADE,
+    name BYTEA NOT NULL,
+    hash BIGINT NOT NULL,
+    revision BIGINT NOT NULL,
+    due_ms DOUBLE PRECISION,
+    profile BYTEA,
+    record BYTEA NOT NULL,
+    PRIMARY KEY (space, name)
+  );
+  CREATE INDEX agents_due ON ${AGENTS}.agents (space, due_ms, name) WHERE due_ms IS NOT NULL;
+  CREATE TABLE ${AGENTS}.bodies (
+    space INTEGER NOT NULL REFERENCES ${AGENTS}.spaces ON DELETE CASCADE,
+    name BYTEA NOT NULL,
+    revision BIGINT NOT NULL,
+    body BYTEA NOT NULL,
+    PRIMARY KEY (space, name, revision)
+  );
+  CREATE TABLE ${AGENTS}.counts (
+    space INTEGER NOT NULL REFERENCES ${AGENTS}.spaces ON DELETE CASCADE,
+    sector INTEGER NOT NULL,
+    kind BYTEA NOT NULL,
+    agents BIGINT NOT NULL,
+    PRIMARY KEY (space, sector, kind)
+  );
+`;
+
+/** The migrations and grants. */
+export const AGENTS_SCHEMA: Schema = {
+  name: AGENTS,
+  migrations: [FIRST],
+  grants: [
+    `SELECT, INSERT, UPDATE ON ${AGENTS}.spaces, ${AGENTS}.fences, ${AGENTS}.counts`,
+    `SELECT, INSERT, UPDATE, DELETE ON ${AGENTS}.agents, ${AGENTS}.bodies`,
+  ],
+};

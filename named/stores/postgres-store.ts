@@ -1,0 +1,249 @@
+import { randomUUID } from "node:crypto";
+import { MeshError } from "../../api/actor/errors.ts";
+import { connectionConfig, storeError } from "../../conflicts/store/postgres-connections.ts";
+import { migrate } from "../../conflicts/store/postgres-schema.ts";
+import type { StorePlan } from "../../conflicts/store/store-plan.ts";
+import {
+  loadPostgres,
+  type PgPool,
+  type PgPoolClient,
+  type PgRow,
+  type PgValue,
+} from "../../platform/postgres.ts";
+import { hashOf, sectorOfHash } from "../names.ts";
+import type { AgentStore, DueAgent, DueQuery, SharedStore, StoredAgent } from "../store.ts";
+import { type Dump, DumpWriter, readDump } from "./dump.ts";
+import { columnsOf, SQL } from "./postgres-queries.ts";
+import { AGENTS_SCHEMA } from "./postgres-schema.ts";
+import { agentOfRow, bytesOf, kindRange, textOf } from "./rows.ts";
+
+/** Timeout of a statement, and the longest wait for the connections to close, ms. */
+const STATEMENT_MS = 60_000;
+const CLOSE_MS = 5_000;
+/** Agents in one page of a dump. */
+const PAGE = 2048;
+/**
+ * An answer must mean that the data is on disk. A node that hangs within a transaction must not keep its locks. JIT
+ * compilation would take longer than these statements.
+ */
+const SESSION = `
+  SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off';
+  SET idle_in_transaction_session_timeout = ${STATEMENT_MS};
+  SET jit = off`;
+
+type Query = (text: string, ...values: PgValue[]) => Promise<readonly PgRow[]>;
+
+/** The database, and the mesh whose agents it has. Meshes of different names can share a database. */
+export interface PostgresStoreOptions {
+  readonly plan: StorePlan;
+  readonly mesh: string;
+  readonly sectors: number;
+}
+
+/**
+ * The store that several nodes share. A node writes only the sectors that it has acquired, and each write checks their
+ * fences in its own transaction. Calls reject with MESH_STORE, and can be repeated.
+ */
+export class PostgresStore implements AgentStore, SharedStore {
+  isCopied: () => boolean = () => true;
+  readonly #options: PostgresStoreOptions;
+  readonly #pool: PgPool;
+  readonly #prepared = new WeakSet<PgPoolClient>();
+  /** By sector. */
+  readonly #tokens = new Map<number, string>();
+  /** Settles with the latest write. Later calls wait for it, so that they take effect in order. */
+  #written: Promise<unknown> = Promise.resolve();
+  #hasWritten = false;
+
+  private constructor(options: PostgresStoreOptions) {
+    const { plan, mesh } = options;
+    const config = connectionConfig(plan, `${mesh} agents`, STATEMENT_MS);
+    this.#options = options;
+    this.#pool = new (loadPostgres().Pool)({ ...config, max: plan.connections });
+    // A lost idle connection is replaced on demand.
+    this.#pool.on("error", () => {});
+  }
+
+  /** Connects, and creates or migrates the tables. */
+  static async open(options: PostgresStoreOptions): Promise<PostgresStore> {
+    const store = new PostgresStore(options);
+    try {
+      await store.#session(async (query, client) => {
+        await migrate(client, AGENTS_SCHEMA);
+        await query(SQL.newSpace, null);
+      });
+    } catch (error) {
+      await store.close();
+      throw error;
+    }
+    return store;
+  }
+
+  async load(names: readonly string[]): Promise<readonly (StoredAgent | undefined)[]> {
+    const keys = names.map((name) => Buffer.from(name));
+    const rows = new Map((await this.#read(SQL.load, keys)).map((row) => [textOf(row.name), row]));
+    return names.map((name) => {
+      const row = rows.get(name);
+      return row && agentOfRow(name, row);
+    });
+  }
+
+  async save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
+    // The next holder of a sector continues from the copy, and would repeat calls whose effects are stored.
+    if (!this.isCopied())
+      throw new MeshError("MESH_STORE", "the NATS server does not have this node's journal yet");
+    const { sectors } = this.#options;
+    const columns = columnsOf(agents, sectors);
+    const owned = await this.#write(SQL.save, columns[0] as number[], columns);
+    return agents.flatMap(({ name, hash }) => (owned.has(sectorOfHash(hash, sectors)) ? [] : name));
+  }
+
+  async saveBody(name: string, hash: number, revision: number, body: Uint8Array): Promise<void> {
+    const sector = sectorOfHash(hash, this.#options.sectors);
+    const owned = await this.#write(SQL.saveBody, [sector], [Buffer.from(name), revision, body]);
+    if (owned.size === 0)
+      throw new MeshError("MESH_STORE_FENCED", `another node has taken over ${name}`);
+  }
+
+  async loadBody(name: string, revision: number): Promise<Uint8Array | undefined> {
+    const [row] = await this.#read(SQL.loadBody, Buffer.from(name), revision);
+    return row && bytesOf(row.body);
+  }
+
+  async due({ fromHash, toHash, after, limit }: DueQuery): Promise<readonly DueAgent[]> {
+    const { dueMs, name } = after ?? { dueMs: -Number.MAX_VALUE, name: "" };
+    const rows = await this.#read(SQL.due, dueMs, Buffer.from(name), fromHash, toHash, limit);
+    return rows.map((row) => ({ name: textOf(row.name), dueMs: Number(row.due_ms) }));
+  }
+
+  async names(kind: string, after: string | undefined, limit: number): Promise<readonly string[]> {
+    const rows = await this.#read(SQL.names, ...kindRange(kind, after), limit);
+    return rows.map((row) => textOf(row.name));
+  }
+
+  async counts(): Promise<Record<string, number>> {
+    const rows = await this.#read(SQL.counts);
+    return Object.fromEntries(rows.map((row) => [textOf(row.kind), Number(row.agents)]));
+  }
+
+  dump(): Promise<Dump> {
+    const writer = new DumpWriter();
+    return this.#inOrder(async (query, client) => {
+      await client.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY");
+      for (let after: PgValue = Buffer.alloc(0), found = PAGE; found === PAGE; ) {
+        const rows = await query(SQL.dumpAgents, after, PAGE);
+        for (const row of rows) writer.addAgent(agentOfRow(textOf(row.name), row));
+        [after, found] = [rows.at(-1)?.name as Buffer, rows.length];
+      }
+      for (let [row] = await query(SQL.dumpBody, Buffer.alloc(0), 0); row !== undefined; ) {
+        const [name, revision] = [textOf(row.name), Number(row.revision)];
+        writer.addBody({ name, revision, body: row.body as Buffer });
+        [row] = await query(SQL.dumpBody, row.name as Buffer, revision);
+      }
+      await client.query("COMMIT");
+      return writer.finish();
+    });
+  }
+
+  reset(cut: string | undefined, dump: Dump, isWanted: () => boolean): Promise<void> {
+    return this.#inOrder(async (query, client) => {
+      await client.query("BEGIN");
+      await query(SQL.lockSpace);
+      const [space] = await query(SQL.space);
+      const isDone = cut === undefined ? space.is_used === false : space.cut === cut;
+      if (!isDone && isWanted()) {
+        await query(SQL.setAside);
+        await query(SQL.newSpace, cut ?? null);
+        await this.#fill(query, dump);
+      }
+      await client.query("COMMIT");
+    });
+  }
+
+  /** Writes a dump into a new space, under fences that the sectors' first holders replace. */
+  async #fill(query: Query, dump: Dump): Promise<void> {
+    const { sectors } = this.#options;
+    const all = Array.from({ length: sectors }, (_, sector) => sector);
+    const tokens = all.map(() => randomUUID());
+    for (const sector of all) await query(SQL.moveFence, sector, tokens[sector], null);
+    for (const { agents, bodies } of readDump(dump)) {
+      await query(SQL.save, all, tokens, ...columnsOf(agents, sectors));
+      for (const { name, revision, body } of bodies) {
+        const sector = sectorOfHash(hashOf(name), sectors);
+        await query(SQL.saveBody, [sector], [tokens[sector]], Buffer.from(name), revision, body);
+      }
+    }
+  }
+
+  acquire(sector: number, isLeased: () => boolean): Promise<boolean> {
+    const token = randomUUID();
+    return this.#session(async (query) => {
+      const [fence] = await query(SQL.fence, sector);
+      // Between the read and the swap: a later holder's token is then never the one that is replaced.
+      if (!isLeased()) return false;
+      const moved = await query(SQL.moveFence, sector, token, (fence?.token as string) ?? null);
+      if (moved.length > 0) this.#tokens.set(sector, token);
+      return moved.length > 0;
+    });
+  }
+
+  release(sector: number): void {
+    this.#tokens.delete(sector);
+  }
+
+  async close(): Promise<void> {
+    // Do not wait long for an unresponsive server.
+    await new Promise((resolve) => {
+      const late = setTimeout(resolve, CLOSE_MS);
+      const done = (): void => resolve(clearTimeout(late));
+      this.#written.then(() => this.#pool.end()).then(done, done);
+    });
+  }
+
+  async #read(text: string, ...values: PgValue[]): Promise<readonly PgRow[]> {
+    await this.#written;
+    return this.#session((query) => query(text, ...values));
+  }
+
+  /** Resolves to the sectors that were written. It uses the tokens of now, not those of when its turn comes. */
+  #write(text: string, sectors: readonly number[], values: PgValue[]): Promise<Set<number>> {
+    const held = [...new Set(sectors)].filter((sector) => this.#tokens.has(sector));
+    const tokens = held.map((sector) => this.#tokens.get(sector) as string);
+    return this.#inOrder(async (query) => {
+      if (!this.#hasWritten) await query(SQL.leaveCut);
+      this.#hasWritten = true;
+      const rows = await query(text, held, tokens, ...values);
+      return new Set(rows.map(({ sector }) => sector as number));
+    });
+  }
+
+  #inOrder<T>(work: (query: Query, client: PgPoolClient) => Promise<T>): Promise<T> {
+    const result = this.#written.then(() => this.#session(work));
+    this.#written = result.catch(() => {});
+    return result;
+  }
+
+  /** Lends a connection. It is closed after an error, which also rolls back an open transaction. */
+  async #session<T>(work: (query: Query, client: PgPoolClient) => Promise<T>): Promise<T> {
+    const { plan, mesh } = this.#options;
+    const client = await this.#pool.connect().catch((error) => {
+      throw storeError(plan, error);
+    });
+    try {
+      if (!this.#prepared.has(client)) {
+        this.#prepared.add(client);
+        // The running or the next query gets the error.
+        client.on("error", () => {});
+        await client.query(SESSION);
+      }
+      const query: Query = async (text, ...values) =>
+        (await client.query(text, [mesh, ...values])).rows;
+      const result = await work(query, client);
+      client.release(false);
+      return result;
+    } catch (error) {
+      client.release(true);
+      throw storeError(plan, error);
+    }
+  }
+}

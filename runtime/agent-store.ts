@@ -1,0 +1,67 @@
+/** Chooses and opens the store of named agents. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { MeshError } from "../api/actor/errors.ts";
+import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import type { StorePlan } from "../conflicts/store/store-plan.ts";
+import { MemoryStore } from "../named/memory-store.ts";
+import type { AgentStore } from "../named/store.ts";
+import { restoreDump } from "../named/stores/dump.ts";
+import { PostgresStore } from "../named/stores/postgres-store.ts";
+import { SqliteStore } from "../named/stores/sqlite-store.ts";
+import { JOURNAL_FOLDER } from "../persistence/journal/journal-files.ts";
+import { replaceFile } from "../platform/atomic-write.ts";
+import type { Settings } from "./config/options.ts";
+
+/**
+ * Files in the journal's directory. Neither journal nor store is complete without the other, and `fresh` sets both
+ * aside in one rename. The second file is empty: it says that this journal belongs to a shared store.
+ */
+const SQLITE_FILE = "agents.sqlite";
+const SHARED_FILE = "agents.shared";
+
+/**
+ * Opens PostgreSQL on several nodes, else SQLite in the data directory, else memory. A single node's store gets the
+ * agents of `from`. Call it with the journal open. Rejects with MESH_STORE or MESH_JOURNAL_NOT_EMPTY.
+ */
+export async function openStore(
+  { dataDir, store: plan, topology }: Settings,
+  { nodes, from }: MeshOptions,
+): Promise<AgentStore> {
+  if (dataDir === undefined) return withAgentsOf(from, new MemoryStore());
+  const folder = join(dataDir, JOURNAL_FOLDER);
+  const [sqlite, shared] = [join(folder, SQLITE_FILE), join(folder, SHARED_FILE)];
+  if (nodes === undefined) {
+    if (existsSync(shared)) throw otherStore(dataDir, "several nodes, in PostgreSQL");
+    return withAgentsOf(from, await SqliteStore.open(sqlite));
+  }
+  if (existsSync(sqlite)) throw otherStore(dataDir, "a single node, in SQLite");
+  if (!existsSync(shared)) replaceFile(shared, new Uint8Array(0));
+  const { mesh = "mesh" } = nodes;
+  return PostgresStore.open({ plan: plan as StorePlan, mesh, sectors: topology.sectors });
+}
+
+async function withAgentsOf(from: MeshOptions["from"], store: AgentStore): Promise<AgentStore> {
+  if (from === undefined) return store;
+  try {
+    if (Object.keys(await store.counts()).length > 0)
+      throw new MeshError(
+        "MESH_JOURNAL_NOT_EMPTY",
+        "from: the data directory already holds named agents; set them aside (start --fresh, or fresh: true), " +
+          "or start without the cut",
+      );
+    await restoreDump(from.stored ?? [], store);
+    return store;
+  } catch (error) {
+    await store.close();
+    throw error;
+  }
+}
+
+function otherStore(dataDir: string, whose: string): MeshError {
+  return new MeshError(
+    "MESH_STORE",
+    `nodes: ${dataDir} belongs to named agents of ${whose}; to move them, start that mesh as before, take a ` +
+      "backup, and start from it (--thaw) with a new data directory",
+  );
+}

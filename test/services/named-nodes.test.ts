@@ -1,0 +1,154 @@
+// Named agents on several nodes, with a real NATS server and a real PostgreSQL.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
+import { NatsServer } from "../../bench/nats-server.ts";
+import { schemaSql } from "../../conflicts/store/postgres-schema.ts";
+import { readStore } from "../../conflicts/store/store-plan.ts";
+import { AGENTS_SCHEMA } from "../../named/stores/postgres-schema.ts";
+import { PostgresStore } from "../../named/stores/postgres-store.ts";
+import { Bank } from "../support/bank.ts";
+import { until } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
+import { PostgresServer } from "../support/postgres-server.ts";
+import { testWith } from "../support/programs.ts";
+import { recordsOf, storeContract, stored } from "../support/store-contract.ts";
+
+const test = testWith("nats-server", "postgresql");
+const deployed = (name) => readFileSync(new URL(`../../deploy/${name}`, import.meta.url), "utf8");
+
+let postgres: PostgresServer;
+let meshes = 0;
+/** As the role with the fewest privileges. */
+const storeOption = () => ({ url: postgres.url("postgres", "mesh_writer"), password: "w" });
+
+beforeAll(async () => {
+  postgres = await PostgresServer.start({ durable: false });
+  postgres.sql(deployed("postgres-tables.sql"));
+  postgres.sql(deployed("postgres-agents.sql"));
+  postgres.sql("ALTER ROLE mesh_writer LOGIN PASSWORD 'w'");
+});
+afterAll(() => postgres?.stop());
+
+describe("the PostgreSQL store", () => {
+  async function open(mesh = `mesh-${meshes++}`) {
+    const store = await PostgresStore.open({
+      plan: readStore(storeOption(), {}),
+      mesh,
+      sectors: 2,
+    });
+    onTestFinished(() => store.close());
+    for (const sector of [0, 1]) expect(await store.acquire(sector, () => true)).toBe(true);
+    return store;
+  }
+
+  storeContract(open, test);
+
+  test("has the tables of deploy/postgres-agents.sql (npm run tables)", () => {
+    expect(deployed("postgres-agents.sql")).toBe(schemaSql(AGENTS_SCHEMA));
+  });
+
+  test("takes writes only from a sector's latest holder, once its journal is copied", async () => {
+    const [low, high] = [0, 2 ** 31].map(
+      (hash) => (text) => stored(`a:${hash}`, 1, text, { hash }),
+    );
+    const earlier = await open("fenced");
+    const later = await open("fenced");
+    expect(await earlier.acquire(0, () => false)).toBe(false);
+    expect(await earlier.acquire(1, () => true)).toBe(true);
+    expect(await later.save([low("later"), high("later")])).toEqual([high().name]);
+    expect(await earlier.save([low("earlier"), high("earlier")])).toEqual([low().name]);
+    await expect(earlier.saveBody("a:0", 0, 2, new Uint8Array(1))).rejects.toThrow("taken over");
+    later.release(0);
+    expect(await later.save([low(undefined)])).toEqual([low().name]);
+    earlier.isCopied = () => false;
+    await expect(earlier.save([high("uncopied")])).rejects.toMatchObject({ code: "MESH_STORE" });
+    expect(await recordsOf(later, low().name, high().name)).toEqual(["later", "earlier"]);
+  });
+
+  test("sets agents aside for a cut or a fresh start, and deletes none", async () => {
+    const store = await open("reset");
+    await store.save([stored("a:1", 1, "in the cut")]);
+    const dump = await store.dump();
+    await store.save([stored("a:1", 2, "later")]);
+    await store.reset("cut", dump, () => false);
+    expect(await recordsOf(store, "a:1")).toEqual(["later"]);
+    for (const _node of [1, 2]) await store.reset("cut", dump, () => true);
+    expect([await recordsOf(store, "a:1"), await store.counts()]).toEqual([
+      ["in the cut"],
+      { a: 1 },
+    ]);
+    await store.reset(undefined, [], () => true);
+    expect(await store.counts()).toEqual({});
+    const kept =
+      "SELECT count(*) FROM mesh_30k_agents.agents JOIN mesh_30k_agents.spaces ON id = space";
+    expect(postgres.sql(`${kept} WHERE mesh = 'reset'`)).toBe("2");
+  });
+});
+
+describe("bank transfers", () => {
+  /** Returns a function that starts a node of one mesh, always with the same data directory. */
+  async function nodesOf(bank) {
+    const nats = await NatsServer.start();
+    onTestFinished(() => nats.stop());
+    const [root, mesh] = [temporaryDirectory(), `mesh-${meshes++}`];
+    const secret = "the same for all nodes, ".repeat(2);
+    return (name, more = {}) =>
+      bank.start({
+        maxActive: 32,
+        workers: 2,
+        dataDir: join(root, name),
+        store: { ...storeOption(), node: `${mesh}-${name}` },
+        nodes: { join: nats.url, name, mesh, secret, leaseMs: 4000 },
+        ...more,
+      });
+  }
+  const hasSectors = (node) => until("a node gets sectors", () => node.ask("sectors"), 90_000);
+
+  test("survive nodes that join, are killed, return and leave", async () => {
+    const bank = new Bank();
+    const start = await nodesOf(bank);
+    const a = await start("a");
+    await a.transfer();
+    let b = await start("b");
+    await hasSectors(b);
+    await b.transfer();
+    await bank.progress(200);
+    await b.kill();
+    await bank.progress();
+    b = await start("b");
+    await hasSectors(b);
+    await b.transfer();
+    await bank.progress(200);
+    await a.kill();
+    await bank.progress();
+    const c = await start("c");
+    await hasSectors(c);
+    await bank.progress();
+    await c.ask("stop");
+    await bank.progress();
+    await b.ask("rest");
+    await bank.audit(b);
+  }, 600_000);
+
+  test("are all in the frozen file of several nodes, which one node or several can start from", async () => {
+    const bank = new Bank();
+    const start = await nodesOf(bank);
+    const [a, b] = await Promise.all([start("a"), start("b")]);
+    await Promise.all([hasSectors(a), hasSectors(b)]);
+    await b.transfer();
+    await bank.progress(200);
+    const from = join(temporaryDirectory(), "frozen.mesh");
+    const before = new Map(bank.outcomes);
+    await a.ask("freeze", from);
+    await Promise.all([a.kill(), b.kill()]);
+    bank.outcomes = before;
+    const alone = await bank.start({ dataDir: temporaryDirectory(), from, workers: 1 });
+    await bank.audit(alone);
+    await alone.kill();
+    const thaw = await nodesOf(bank);
+    const thawed = { from, maxActive: undefined };
+    const [c] = await Promise.all([thaw("c", thawed), thaw("d", thawed)]);
+    await bank.audit(c);
+  }, 600_000);
+});

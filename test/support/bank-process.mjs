@@ -1,0 +1,76 @@
+// A mesh with the accounts of `bank-kinds.mjs`, in a process that a test can kill. See `bank.ts`.
+import { setTimeout } from "node:timers/promises";
+import { createMesh, readCut } from "../../dist/index.js";
+
+const { from, ...options } = JSON.parse(process.argv[2]);
+const mesh = await createMesh({
+  kinds: new URL("../agents/bank-kinds.mjs", import.meta.url),
+  log: process.env.BANK_LOG ?? "silent",
+  ...(from && { from: await readCut(from) }),
+  ...options,
+});
+
+const FORMS = [
+  ["transfer"],
+  ["slowTransfer"],
+  ["transfer", { oneWay: true }],
+  ["scheduledTransfer"],
+  ["refusedTransfer"],
+];
+const LANES = 8;
+let isResting = false;
+let lanes = [];
+
+async function transfers(first, accounts) {
+  for (let id = first; !isResting; id += LANES) {
+    const [action, how] = FORMS[id % FORMS.length];
+    const [from, to] = [0, 0].map(() => String(Math.floor(Math.random() * accounts)));
+    const outcome = await mesh
+      .get("account", from, how ?? { timeoutMs: 20_000 })
+      [action](id, to)
+      .then(
+        () => "acknowledged",
+        (error) => error.code ?? error.message,
+      );
+    process.send({ transfer: id, outcome });
+    await setTimeout(5);
+  }
+}
+
+const actions = {
+  transfer(first, accounts) {
+    isResting = false;
+    lanes = Array.from({ length: LANES }, (_, lane) => transfers(first + lane, accounts));
+  },
+  async rest() {
+    isResting = true;
+    await Promise.all(lanes);
+  },
+  read: (accounts) =>
+    Promise.all(
+      Array.from({ length: accounts }, async (_, key) => {
+        const account = mesh.get("account", String(key));
+        return { scheduled: await account.scheduled(), ...(await account.read()) };
+      }),
+    ),
+  async killWorker(worker) {
+    const back = new Promise((resolve) => mesh.on("workerBack", resolve));
+    await mesh.kill(`worker-${worker}`);
+    await back;
+  },
+  sectors: () => mesh.nodes.status().nodes.find(({ here }) => here).sectors,
+  counts: () => mesh.named.counts(),
+  freeze: async (file) => void (await mesh.freeze("all", { file })),
+  thaw: async () => void (await mesh.thaw()),
+  stop: () => mesh.stop(),
+};
+
+process.on("message", async ({ id, action, args }) => {
+  try {
+    process.send({ id, value: await actions[action](...args) });
+  } catch (error) {
+    process.send({ id, error: `${error.code} ${error.message}` });
+  }
+});
+process.on("disconnect", () => process.exit());
+process.send({ id: 0 });
