@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from "node:util";
 import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
-import { withChildRows } from "../freeze/cut-rows.ts";
 import { createTopology, sizeInWords, topologySize } from "../../coordination/topology.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import {
@@ -32,6 +31,7 @@ import {
 import { broughtNameAt } from "../../mailbox/origin-id.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
 import { SEQUENCES_AN_EPOCH } from "../../thread/context.ts";
+import { withChildRows } from "../freeze/cut-rows.ts";
 import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
