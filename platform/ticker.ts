@@ -1,4 +1,4 @@
-import { performance } from "node:perf_hooks";
+import { systemClock } from "./clock.ts";
 
 /**
  * Calls `tick` at every multiple of the period on the thread's clock, until the returned function is called. Waking an
@@ -15,7 +15,7 @@ export function startTicker(
   let isStopped = false;
   const schedule = (): void => {
     const period = periodMs();
-    const nowMs = performance.now();
+    const nowMs = systemClock.nowMs();
     const dueMs = (Math.floor((nowMs + leastGapMs) / period) + 1) * period;
     timer = setTimeout(fire, Math.ceil(dueMs - nowMs)).unref();
   };

@@ -157,6 +157,14 @@ describe("at the server of another mesh", () => {
     assert.deepEqual(await countAll(next), [0, 0, 0, 0]);
   }, 60_000);
 
+  test("a node with another capacity for children joins", async () => {
+    const [a] = await start("a", { nodes: { join: server.url, name: "a", leaseMs: 1_200 } });
+    await countAll(a, 2);
+    const size = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5, growth: 20 };
+    const [b] = await start("b", { topology: { ...size, classes: { CLASS_A_EDGE: 1 } } });
+    assert.deepEqual(await countAll(b), [2, 2, 2, 2]);
+  }, 60_000);
+
   test("a fresh start is empty, unless other nodes are running", async () => {
     const nodes = await start("ab");
     await countAll(nodes[0], 4);
