@@ -272,7 +272,10 @@ export class Directory {
     const edge = words[at + FRAME_HASH] - 1;
     if (edge < 0 || frameKind(words[at + FRAME_TYPE]) !== FrameKind.ASK) return -1;
     const asker = words[at + FRAME_SOURCE];
-    return waits.retarget(asker, edge, previous, target) ? asker : -1;
+    if (!waits.retarget(asker, edge, previous, target)) return -1;
+    // For `why`. The asker's thread may be ending the wait at this moment.
+    Atomics.compareExchange(this.#thread.view.registry.waitsOn, asker, previous, target);
+    return asker;
   }
 
   #nameIn(slot: number): string | undefined {

@@ -14,7 +14,7 @@ import { isNamedRow, namedRowsOf } from "../coordination/topology.ts";
 import { MAX_STATE_TEXT, printed } from "../inspection/printed.ts";
 import type { StatusReader } from "../inspection/status.ts";
 import { restartOrder } from "../supervisors/healing/admin-actions.ts";
-import { coordinatorOfName, isName, rowIn } from "../thread/addresses.ts";
+import { coordinatorOfName, isName, rowAddressOf, rowIn } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { checkKey, hashOf, keyOfName, kindOfName, sectorOfHash } from "../thread/names.ts";
 import { NOT_LOADED } from "./activation.ts";
@@ -90,10 +90,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
 
   async kill(target: string): Promise<void> {
     const { view, rows } = this.#parts;
-    if (!isName(view, target)) return rows.kill(target);
-    const row = rowIn(view, target);
-    if (row < 0) throw new UnknownActorError(target, "a named agent that is active");
-    return rows.kill(addressOf(view.topology, row));
+    return rows.kill(isName(view, target) ? rowAddressOf(view, target) : target);
   }
 
   async restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {

@@ -3,6 +3,7 @@ import type { NamedClient } from "../named/client.ts";
 import { withNames } from "../named/named-access.ts";
 import type { LocalServices } from "../nodes/node-layer.ts";
 import { WhyReader } from "../supervisors/healing/why.ts";
+import { isName, rowAddressOf } from "../thread/addresses.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** The services of this node alone. A single-node mesh uses them directly, and the node layer builds on them. */
@@ -47,7 +48,12 @@ export function localServices(
       meshStatus: (local) => local,
     },
     freezer: main.freezer,
-    healer: { heal: (target = "auto", options) => interventions.heal(target, options) },
+    healer: {
+      heal: async (target = "auto", options) => {
+        if (!isName(view, target)) return interventions.heal(target, options);
+        return { ...(await interventions.heal(rowAddressOf(view, target), options)), target };
+      },
+    },
     events: main.listeners,
     admin: interventions,
     modes: guards.modes,

@@ -148,7 +148,7 @@ export class VirtualProcess
     this.main = main;
     this.invariants = new Invariants(main.dispatcher, machine.oracle);
     this.named = code.kinds && new NamedClient({ main, table: memory[memory.length - 1], store });
-    this.connect(main, { ...localServices(main), reloads: { reload: refuseReload } });
+    this.connect(main, { ...localServices(main, this.named), reloads: { reload: refuseReload } });
   }
 
   #onMain(act: () => void): void {

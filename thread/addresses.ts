@@ -1,5 +1,6 @@
 /** Translates between rows and the addresses that users see, which for named agents are `kind:key`. */
 
+import { UnknownActorError } from "../api/actor/errors.ts";
 import { addressOf, indexOfAddress } from "../coordination/address.ts";
 import { isNamedRow, type Topology } from "../coordination/topology.ts";
 import type { NameTable } from "./name-table.ts";
@@ -29,6 +30,13 @@ export function rowIn(view: AddressView, address: string): number {
   return isName(view, address)
     ? (view.names as NameTable).rowOf(address)
     : indexOfAddress(view.topology, address);
+}
+
+/** The address of the row that a named agent has now. Throws UnknownActorError if it is not active. */
+export function rowAddressOf(view: AddressView, name: string): string {
+  const row = rowIn(view, name);
+  if (row < 0) throw new UnknownActorError(name, "a named agent that is active");
+  return addressOf(view.topology, row);
 }
 
 /** Whether an address is `wanted`, or of the kind that `wanted` selects as `kind:*`. */

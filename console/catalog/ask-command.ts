@@ -2,7 +2,6 @@
 
 import type { AskOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -109,7 +108,6 @@ export const askCommand: MeshCommand = meshCommand({
     const select = /^[^:]+:\*$/.test(address ?? "") ? address : args.select;
     if (isNameIn(mesh, select))
       return mesh.ask(selectionOf({ ...args, select }), callIn("ask", message), options);
-    if (address === undefined) checkHasAction(mesh, message);
     if (address === undefined) return mesh.ask(selectionOf(args), message, options);
     const startedMs = systemClock.nowMs();
     const answer = isNameIn(mesh, address)
@@ -125,16 +123,6 @@ export const askCommand: MeshCommand = meshCommand({
         (outcome.truncated ? `\n${style.yellow("the stream had not ended")}` : ""),
   failed: (outcome) => ("groups" in outcome ? outcome.responses === 0 : outcome.state === 0),
 });
-
-/** In `ask lamp:porch`, the only word has been read as a message for a sample. */
-function checkHasAction({ named }: Mesh, message: unknown): void {
-  const kind = named?.kinds.find(
-    ({ name }) => typeof message === "string" && message.startsWith(`${name}:`),
-  );
-  if (kind === undefined) return;
-  const actions = Object.keys(kind.actions).join(", ");
-  throw new UsageError(`ask: the action is missing; ${kind.name} has ${actions}`, "ask", "message");
-}
 
 interface AskTargets {
   readonly sample: number | undefined;

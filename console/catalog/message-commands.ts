@@ -4,7 +4,6 @@ import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
 import type { BroadcastResult } from "../../api/mesh/mesh-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
-  MESSAGE,
   MESSAGE_OR_CALL,
   PRIORITY,
   TTL,
@@ -68,7 +67,7 @@ export const broadcastCommand: MeshCommand = meshCommand({
     "answered READY or CONFLICT in time. Exit code 1 if it was sent to no agent, or if fewer than --quorum " +
     "acknowledged.",
   parameters: {
-    message: MESSAGE,
+    message: MESSAGE_OR_CALL,
     select: SELECT,
     quorum: {
       schema: share(0, 1).optional(),

@@ -1,8 +1,16 @@
 /** Commands that give work to the best-suited agents: delegate, pipeline. */
+
 import type { Priority } from "../../api/actor/context.ts";
 import type { DelegationResult, PipelineResult } from "../../api/mesh/operation-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { MESSAGE, PRIORITY, renderAnswer, shown, timeoutParameter } from "../command/message.ts";
+import {
+  MESSAGE,
+  MESSAGE_OR_CALL,
+  PRIORITY,
+  renderAnswer,
+  shown,
+  timeoutParameter,
+} from "../command/message.ts";
 import { flag, text, words } from "../command/values.ts";
 import { formatMs } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -28,7 +36,7 @@ export const delegateCommand: MeshCommand = meshCommand({
     "Exit code 1 if no result came in time (TRANSIT); CONFLICT counts as an answer. With --idempotent, a slow " +
     "agent's task is also sent to another agent, and the first result wins.",
   parameters: {
-    task: { ...MESSAGE, help: "the task: JSON, or text when it is not JSON" },
+    task: { ...MESSAGE_OR_CALL, help: "the task: JSON, or text when it is not JSON" },
     to: {
       schema: text("best_available, an impedance class, a capability or an address").optional(),
       help: "best_available (default), an impedance class, a capability or an address",

@@ -25,6 +25,7 @@ import {
 } from "./blast-radius.ts";
 import type { FrontEnd } from "./front-end.ts";
 import type { MeshConnection } from "./mesh-connection.ts";
+import { forNamedAgents } from "./named-arguments.ts";
 import { flag, schemaOf, type ValueType } from "./values.ts";
 
 /** How a command uses a file argument. `elsewhere` means that the file need not be a frozen mesh. */
@@ -273,7 +274,8 @@ export function meshCommand<const P extends Parameters, Data>(
           : "operate",
     inverse: (args: Record<string, unknown>, data: unknown) =>
       spec.inverse?.(args as Arguments<P>, data as Data),
-    run: async (session: MeshSession, args: Record<string, unknown>) => {
+    run: async (session: MeshSession, given: Record<string, unknown>) => {
+      const args = forNamedAgents(session.mesh, spec.name, given);
       if (plansItself || !isDry(args)) return spec.run(session, args as Arguments<P>);
       const { mesh } = session;
       await spec.find?.(mesh, args as Arguments<P>);

@@ -24,10 +24,7 @@ export const MESSAGE: Parameter = Object.freeze({
 export const MESSAGE_OR_CALL: Parameter = Object.freeze({
   ...MESSAGE,
   help: `${MESSAGE.help}; for kind:key, an action and its arguments`,
-  fromWords: (words, { address, select }) =>
-    words.length > 1 && NAME.test(String(address ?? select ?? ""))
-      ? [words[0], ...words.slice(1).map(messageOf)]
-      : undefined,
+  fromWords: callWords,
 } satisfies Parameter);
 
 /** `--priority`. */
@@ -55,6 +52,15 @@ export function timeoutParameter(
     help: `${help} (default: ${standard})`,
     value: "duration",
   } as const);
+}
+
+/** `[action, ...args]` if these are several words for `kind:key` or `kind:*`, and otherwise undefined. */
+export function callWords(
+  words: readonly string[],
+  { address, select, to }: Readonly<Record<string, unknown>>,
+): unknown {
+  if (words.length < 2 || !NAME.test(String(address ?? select ?? to ?? ""))) return undefined;
+  return words.map(messageOf);
 }
 
 /** Parses the text as JSON, or returns it unchanged if it is not JSON. */

@@ -1,11 +1,12 @@
 /** Arguments shared by `forecast`, `scatter` and `cascade`: the operation and its target agents. */
+
 import type { Priority } from "../../api/actor/context.ts";
 import { VERBS, type Verb } from "../../api/actor/message.ts";
 import type { Operation } from "../../api/mesh/operation-api.ts";
 import type { ArrivalTime } from "../../coordination/arrival-time.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Parameter } from "./command.ts";
-import { DAY_MS, messageOf, PRIORITY, TTL, timeoutParameter } from "./message.ts";
+import { callWords, DAY_MS, messageOf, PRIORITY, TTL, timeoutParameter } from "./message.ts";
 import {
   anything,
   arrivalTime,
@@ -26,7 +27,7 @@ export const WORDS_HELP: string =
 /** `--select`. */
 export const SELECT: Parameter<string | undefined> = Object.freeze({
   schema: text("all, an address, an impedance class or a capability").optional(),
-  help: "all, an address such as sector-7, an impedance class or a capability (default: all)",
+  help: "all, an address such as sector-7, an impedance class, a capability, or a kind such as lamp:* (default: all)",
   value: "selection",
   complete: "address",
 } as const);
@@ -58,6 +59,7 @@ export const OPERATION: {
     help: "JSON, or text when it is not JSON (default: null)",
     place: "rest",
     fromText: messageOf,
+    fromWords: callWords,
   },
   at: {
     schema: arrivalTime().optional(),

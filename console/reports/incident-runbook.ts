@@ -10,7 +10,9 @@
 
 import type { Frozen } from "../../api/mesh/freeze-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Why } from "../../api/mesh/why-api.ts";
 import { clusterFails, isWidespread, SILENT_MS } from "../../coordination/failing-parts.ts";
+import { workersOf } from "../command/blast-radius.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
 
@@ -108,7 +110,7 @@ class Walk {
   async verify(): Promise<Finding> {
     const target = this.#target;
     const { worker } = await this.#mesh.inspect(target);
-    const why = await this.#mesh.why(`${target}/cluster-1/agent-1`);
+    const why = await this.#probe(worker);
     this.#worker = worker;
     this.#answers = why.workerAnswers;
     const { active, total } = this.#agents();
@@ -137,6 +139,18 @@ class Walk {
       ({ target: address }) => `whether its cause is gone: circuits reset ${address}`,
     );
     return { step: REACHED, state, found, proposals: frozen.map(thawOf), decide };
+  }
+
+  /** A sector of named agents may have no agent to ask; its worker's state then has to do. */
+  async #probe(worker: string): Promise<Pick<Why, "workerAnswers" | "blockedBy">> {
+    const mesh = this.#mesh;
+    if (mesh.named === undefined) return mesh.why(`${this.#target}/cluster-1/agent-1`);
+    const [first] = mesh.agents({ within: this.#target, limit: 1 });
+    if (first !== undefined) return mesh.why(first.agentId);
+    const { workers, nodes } = mesh.status();
+    const { state, current } = workersOf(workers, nodes).find(({ name }) => name === worker) ?? {};
+    const workerAnswers = state === "running" || state === "parked" || state === "frozen";
+    return { workerAnswers, ...(!workerAnswers && current && { blockedBy: current }) };
   }
 
   async coordinator(): Promise<Finding> {

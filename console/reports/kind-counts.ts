@@ -32,10 +32,13 @@ export async function kindsOf(mesh: Mesh): Promise<KindTable | undefined> {
 
 /** One line of the status box for each kind. */
 export function kindLines(kinds: KindTable = {}): string[] {
-  const lines = Object.entries(kinds).map(([kind, { active, stored }]) => {
-    const kept = stored === null ? "store does not answer" : `${formatNumber(stored)} stored`;
-    return `Kind ${kind}: ${formatNumber(active)} active, ${kept}`;
-  });
+  const lines = Object.keys(kinds)
+    .sort()
+    .map((kind) => {
+      const { active, stored } = kinds[kind];
+      const kept = stored === null ? "store does not answer" : `${formatNumber(stored)} stored`;
+      return `Kind ${kind}: ${formatNumber(active)} active, ${kept}`;
+    });
   if (lines.length <= SHOWN_KINDS) return lines;
   return [
     ...lines.slice(0, SHOWN_KINDS),

@@ -105,7 +105,8 @@ function clustersOf(mesh: Mesh, target: string): readonly ClusterSummary[] {
   const [sector] = target.split("/");
   const all = mesh.clusters(sector);
   const found = target === sector ? all : all.filter(({ clusterId }) => clusterId === target);
-  if (found.length > 0) return found;
+  // A sector of named agents has no clusters while none of them is active.
+  if (found.length > 0 || (target === sector && mesh.named !== undefined)) return found;
   throw new MeshError(
     "MESH_UNKNOWN_ACTOR",
     `status: target: ${sector} has ${all.length} clusters, got ${target}`,

@@ -21,7 +21,8 @@ export class Progress {
 
   /** Handles a progress event. Writes only if the percentage (or its step) has changed. */
   show({ ready, total }: MeshEvents["progress"]): void {
-    const percent = total > 0 ? Math.floor((100 * ready) / total) : 100;
+    if (total === 0) return;
+    const percent = Math.floor((100 * ready) / total);
     const counts = `booting: ${formatNumber(ready)} / ${formatNumber(total)} agents`;
     if (this.#out.isTTY) {
       if (percent === this.#toldPercent) return;

@@ -53,6 +53,11 @@ describe("a mesh of kinds", () => {
     expect(page).toContain("Kind lamp: 0 active, 0 stored");
     expect((await type("agents")).data).toEqual([]);
     await expect(type("reload")).rejects.toThrow(/kinds cannot be reloaded/);
+    await expect(type("cascade sync")).rejects.toThrow(/only named agents/);
+    await expect(type("scale")).rejects.toThrow(/does not apply/);
+    await expect(type("freeze lamp:porch")).rejects.toThrow(/does not apply/);
+    expect((await type("status sector-1")).data.agents.total).toBe(0);
+    await type("incident sector-1");
   });
 
   test("ask calls an action with its arguments", async () => {
@@ -65,6 +70,17 @@ describe("a mesh of kinds", () => {
     await expect(type("ask lamp:porch fail")).rejects.toThrow("burnt out");
     await expect(type("ask lamp:porch raed")).rejects.toThrow(/set, read/);
     await expect(type("ask lamp:porch")).rejects.toThrow(/action is missing/);
+  });
+
+  test("a kind is a selection, and a stream is read to its end", async () => {
+    await mesh.get("lamp", "porch").set("off");
+    expect((await type("cascade set green --select lamp:*")).data.achieved).toBe(1);
+    expect((await type("ask lamp:* read")).data.groups).toMatchObject([
+      { outcome: { value: { color: "green" } }, agents: ["lamp:porch"] },
+    ]);
+    expect((await type("delegate read --to lamp:*")).page).not.toContain('"result"');
+    expect((await type("ask lamp:porch count 3")).data.value).toEqual([1, 2, 3]);
+    await expect(type("scatter raed --select lamp:*")).rejects.toThrow(/expected an action/);
   });
 
   test("looking at a key that does not exist creates nothing", async () => {

@@ -1,0 +1,69 @@
+/** How commands that were made for a fixed topology apply to named agents. */
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { UsageError } from "../terminal/exit.ts";
+import { callIn, isNameIn } from "./named-call.ts";
+
+type Given = Readonly<Record<string, unknown>>;
+
+/** The commands that send one message to a selection, with the argument that has the selection. */
+const SELECTED_BY: Readonly<Record<string, string>> = {
+  scatter: "select",
+  cascade: "select",
+  forecast: "select",
+  broadcast: "select",
+  delegate: "to",
+};
+/** Commands whose effect stays with a row, which a named agent leaves when it is unloaded. */
+const OF_ROWS: readonly string[] = ["freeze", "thaw", "route", "circuits"];
+
+/**
+ * The arguments with a message for `kind:*` turned into a call of its agents. Throws UsageError if the command does not
+ * apply to named agents, or needs others that the mesh does not have.
+ */
+export function forNamedAgents(mesh: Mesh, command: string, args: Given): Given {
+  if (mesh.named === undefined) return args;
+  const { kinds } = mesh.named;
+  const refuse = (field: string, problem: string): never => {
+    throw new UsageError(`${command}: ${problem}`, command, field);
+  };
+  const kindOf = (value: unknown): (typeof kinds)[number] | undefined =>
+    kinds.find(({ name }) => isNameIn(mesh, value) && value.startsWith(`${name}:`));
+  const hasOnlyKinds = mesh.topology.agents === mesh.topology.named;
+  if (command === "scale" && hasOnlyKinds)
+    refuse(
+      "action",
+      "does not apply to named agents, which are created by their first call; see --max-active of start",
+    );
+  if (OF_ROWS.includes(command) && kindOf(args.target ?? args.scope) !== undefined)
+    refuse("scope" in args ? "scope" : "target", "does not apply to named agents; give a sector");
+  const alone = command === "ask" && args.address === undefined ? kindOf(args.message) : undefined;
+  if (alone !== undefined)
+    refuse(
+      "message",
+      `the action is missing; ${alone.name} has ${Object.keys(alone.actions).join(", ")}`,
+    );
+
+  const field = command === "ask" && args.address === undefined ? "select" : SELECTED_BY[command];
+  if (field === undefined) return args;
+  if (hasOnlyKinds && !isNameIn(mesh, args[field])) {
+    const example = `${command} ${Object.keys(kinds[0].actions)[0]} --${field} '${kinds[0].name}:*'`;
+    refuse(field, `this mesh has only named agents, so give an action and a kind: ${example}`);
+  }
+  const kind = kindOf(args[field]);
+  if (kind === undefined || command === "ask") return args;
+  const sent = command === "delegate" ? "task" : "message";
+  const given = args[sent] === undefined ? [] : [args[sent]];
+  // An action with the name of a verb has been read as the verb.
+  const isVerb = Object.hasOwn(kind.actions, String(args.verb));
+  const words = given.flatMap((message) =>
+    isVerb && typeof message !== "string" ? message : callIn(command, message),
+  );
+  const call =
+    isVerb && !Object.hasOwn(kind.actions, String(words[0])) ? [args.verb, ...words] : words;
+  if (!Object.hasOwn(kind.actions, String(call[0])))
+    refuse(
+      "message",
+      `expected an action of ${kind.name} (${Object.keys(kind.actions).join(", ")})`,
+    );
+  return { ...args, [sent]: [kind.name, ...call] };
+}
