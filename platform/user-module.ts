@@ -7,8 +7,14 @@ import { loadTypeScript } from "./source-loader.ts";
 /** Node's errors for `import`, `export` and `import.meta` in a file that it treats as CommonJS. */
 const ES_SYNTAX = /outside a module$|^Unexpected token 'export'$/;
 
-/** The exports of the module that an option names. Rejects with MESH_AGENT_MODULE or MESH_KINDS_MODULE. */
-export async function importUserModule(url: string, option: "agent" | "kinds"): Promise<object> {
+/**
+ * The exports of the module that an option names. Rejects with MESH_AGENT_MODULE, MESH_KINDS_MODULE or
+ * MESH_SCENARIO_MODULE.
+ */
+export async function importUserModule(
+  url: string,
+  option: "agent" | "kinds" | "scenario",
+): Promise<object> {
   // Not on main, where the host program decides how its stack traces look.
   if (!isMainThread) enableSourceMaps();
   try {
@@ -16,7 +22,7 @@ export async function importUserModule(url: string, option: "agent" | "kinds"): 
     return exportsOf(await import(url)) as object;
   } catch (cause) {
     throw new MeshError(
-      option === "agent" ? "MESH_AGENT_MODULE" : "MESH_KINDS_MODULE",
+      `MESH_${option.toUpperCase()}_MODULE`,
       `${option}: cannot import ${url}: ${loadErrorText(cause)}${fixHint(cause)}`,
       { cause },
     );

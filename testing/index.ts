@@ -15,6 +15,7 @@ export type {
   AgentDefinition,
   AgentTestMesh,
   Definitions,
+  Scenario,
   TestAgents,
   TestControls,
   TestMesh,

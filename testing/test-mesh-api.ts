@@ -1,4 +1,5 @@
 import type { Behavior } from "../api/actor/behavior.ts";
+import type { Random } from "../api/actor/ports.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
 import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
@@ -102,3 +103,12 @@ export interface AgentTestMesh<Message = unknown, Answer = unknown>
   extends Mesh,
     TestControls,
     TestAgents<Message, Answer> {}
+
+/**
+ * The default export of a module for `simulate --scenario`. It uses the mesh, and throws if the result is wrong. The
+ * module may also export `options` for `testMesh`. `random` is seeded, so that a run can be replayed.
+ */
+export type Scenario<Kinds = UntypedKinds> = (
+  mesh: TestMesh<Kinds>,
+  run: { readonly random: Random },
+) => Promise<void>;

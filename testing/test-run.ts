@@ -88,6 +88,7 @@ export class TestRun {
       },
       advance: async (ms: number) => {
         checkDuration("ms", ms);
+        if (this.#isEnded) throw new MeshStoppedError();
         await this.#driver.pass(ms);
       },
       settle: (timeoutMs?: number) => this.settle(timeoutMs),

@@ -3,17 +3,18 @@ import type { TraceMix } from "../../adapters/trace/traces.ts";
 import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
 import { FAULT_PROFILES } from "../../simulator/faults.ts";
 import { MAX_SIMULATED_AGENTS } from "../../simulator/shape.ts";
-import type { SimulationOutcome } from "../../simulator/simulation.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import type { FrontEnd } from "../command/front-end.ts";
-import { choice, duration, seedRange, wholeNumber } from "../command/values.ts";
+import { choice, duration, seedRange, text, wholeNumber } from "../command/values.ts";
 import { SimulationProgress } from "../reports/simulation-progress.ts";
 import { EXIT, UsageError } from "../terminal/exit.ts";
 import { formatDuration, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
+import { escapeControls } from "../terminal/text-width.ts";
 import { kpiTable, missedTargets } from "./kpis-command.ts";
-import { type SeedRange, type Sweep, sweep } from "./sweep.ts";
+import { loadScenario, type ScenarioDocument } from "./simulate-scenario.ts";
+import { type SeedRange, type SeedRun, type Sweep, sweep } from "./sweep.ts";
 
 const HOUR_MS = 3_600_000;
 /** Default durations in ms: of each run in a sweep, and of a `--scale` run. */
@@ -35,25 +36,21 @@ export interface SimulationRequest {
 }
 
 /** One run, as it is printed. */
-export interface RunDocument {
-  readonly seed: number;
+export interface RunDocument extends SeedRun {
   readonly agents: number;
   readonly faults: string;
   readonly forMs: number;
   readonly kpis: Readonly<Record<string, unknown>>;
   readonly missed: readonly string[];
-  readonly happened: Readonly<Record<string, number>>;
   readonly operations: number;
   readonly messages: MeshStatus["messages"];
   readonly restarts: Readonly<Record<string, number>>;
   readonly steps: number;
   readonly events: number;
   readonly digest: string;
-  readonly violation: SimulationOutcome["violation"] | null;
-  readonly replay: string;
 }
 
-type Outcome = { readonly run: RunDocument } | { readonly sweep: Sweep };
+type Outcome = { readonly run: RunDocument | ScenarioDocument } | { readonly sweep: Sweep };
 
 /** `simulate [--agents N] [--hours H] [--faults NAME] [--seed N | --seeds A..B]`. */
 export const simulateCommand: FrontEndCommand = frontEndCommand({
@@ -65,8 +62,19 @@ export const simulateCommand: FrontEndCommand = frontEndCommand({
     "against their targets, and the faults that occurred. --seeds searches for a broken invariant with many " +
     `short runs of a small mesh (${SWEEP_AGENTS} agents, ${SWEEP_MS / 1000} s, faults storm) on all cores, and ` +
     "prints the smallest failing seed with the command that replays it. Exit code 1 if an invariant broke, or 3 " +
-    "if none did but a single run missed a target.",
+    "if none did but a single run missed a target. With --scenario, your own agents run instead of the built-in " +
+    "load, and a run also fails if the scenario throws. Its faults are none, crashes (the default) or storm.",
   parameters: {
+    kinds: {
+      schema: text("the path of a module").optional(),
+      help: "module whose exports are the kinds that the scenario uses",
+      value: "kinds.js",
+    },
+    scenario: {
+      schema: text("the path of a module").optional(),
+      help: "module whose default export, async (mesh, { random }), uses the mesh and throws if a result is wrong",
+      value: "scenario.js",
+    },
     agents: {
       schema: wholeNumber(2, MAX_SIMULATED_AGENTS).optional(),
       help: `number of agents (default: ${formatNumber(AGENTS)})`,
@@ -86,7 +94,7 @@ export const simulateCommand: FrontEndCommand = frontEndCommand({
     },
     for: {
       schema: duration(1, 31 * 24 * HOUR_MS).optional(),
-      help: "duration in virtual time, instead of --hours",
+      help: "duration in virtual time, instead of --hours; for a scenario, its limit (default: 31 days)",
       value: "duration",
     },
     faults: {
@@ -97,7 +105,7 @@ export const simulateCommand: FrontEndCommand = frontEndCommand({
     },
     workers: {
       schema: wholeNumber(1, 254).optional(),
-      help: "number of simulated worker threads (default: 4; 3 in a small mesh)",
+      help: "number of simulated worker threads (default: 4; 3 in a small mesh, 2 for a scenario)",
       value: "N",
     },
     seed: {
@@ -122,6 +130,7 @@ export const simulateCommand: FrontEndCommand = frontEndCommand({
     "simulate --seeds 1..1000",
     "simulate --agents 60 --for 20s --faults storm --seed 42",
     "simulate --scale 1000000",
+    "simulate --kinds kinds.js --scenario scenario.js --seeds 1..1000",
   ],
   check: (args) => {
     const given = Object.entries(args).filter(([, value]) => value !== undefined);
@@ -130,21 +139,33 @@ export const simulateCommand: FrontEndCommand = frontEndCommand({
       ["agents", "scale"],
       ["hours", "for"],
       ["seed", "seeds"],
+      ["scenario", "agents"],
+      ["scenario", "scale"],
     ]) {
       if (names.has(one) && names.has(other))
         throw new UsageError(`simulate: --${one} and --${other} cannot be combined`, "simulate");
     }
+    if (names.has("kinds") && !names.has("scenario"))
+      throw new UsageError(
+        "simulate: --kinds needs --scenario, which calls the agents",
+        "simulate",
+      );
     if (names.has("jobs") && !names.has("seeds"))
       throw new UsageError("simulate: --jobs needs --seeds", "simulate");
   },
   run: (frontEnd, args): Promise<Outcome> => start(frontEnd, args),
-  render: (outcome, style) =>
-    "run" in outcome ? runPage(outcome.run, style) : sweepPage(outcome.sweep, style),
+  render: (outcome, style) => {
+    if ("sweep" in outcome) return sweepPage(outcome.sweep, style);
+    const { run } = outcome;
+    return "scenario" in run ? scenarioPage(run, style) : runPage(run, style);
+  },
   toJson: (outcome) => ("run" in outcome ? outcome.run : outcome.sweep),
   exitCode: (outcome) => exitCodeOf(outcome),
 });
 
 interface Given {
+  readonly kinds: string | undefined;
+  readonly scenario: string | undefined;
   readonly agents: number | undefined;
   readonly scale: number | undefined;
   readonly hours: number | undefined;
@@ -157,7 +178,7 @@ interface Given {
 }
 
 async function start(frontEnd: FrontEnd, given: Given): Promise<Outcome> {
-  const { seeds, scale } = given;
+  const { seeds, scale, scenario, seed = 1 } = given;
   const hoursMs = given.hours === undefined ? undefined : given.hours * HOUR_MS;
   const usualMs = seeds !== undefined ? SWEEP_MS : scale !== undefined ? SCALE_MS : HOUR_MS;
   const request: SimulationRequest = {
@@ -168,8 +189,20 @@ async function start(frontEnd: FrontEnd, given: Given): Promise<Outcome> {
   };
   const progress = new SimulationProgress(frontEnd.stderr);
   try {
-    if (seeds === undefined) return { run: await runOne(request, given.seed ?? 1, progress) };
-    return { sweep: await sweep(frontEnd, request, seeds, given.jobs, progress, runOne) };
+    const isSweep = seeds !== undefined;
+    const simulation =
+      scenario === undefined
+        ? {
+            words: wordsOf(request),
+            run: (each: number) => runOne(request, each, isSweep ? undefined : progress),
+          }
+        : await loadScenario(
+            { ...given, scenario, forMs: given.for ?? hoursMs },
+            frontEnd.cwd,
+            isSweep,
+          );
+    if (!isSweep) return { run: await simulation.run(seed) };
+    return { sweep: await sweep(frontEnd, simulation, seeds, given.jobs, progress) };
   } finally {
     progress.done();
   }
@@ -215,7 +248,7 @@ async function runOne(
     events: outcome.events,
     digest: outcome.digest,
     violation: outcome.violation ?? null,
-    replay: replayOf(request, seed),
+    replay: `mesh-30k simulate ${wordsOf(request).join(" ")} --seed ${seed}`,
   };
 }
 
@@ -248,22 +281,19 @@ function readShape<S extends { readonly workers: number; readonly topology: { se
   return { ...shape, workers };
 }
 
-/** The command line that replays a run. */
-function replayOf({ agents, forMs, faults, workers }: SimulationRequest, seed: number): string {
-  const how = workers === undefined ? "" : ` --workers ${workers}`;
-  return `mesh-30k simulate --agents ${agents} --for ${forMs}ms --faults ${faults}${how} --seed ${seed}`;
+/** The arguments that describe a run, except its seed. */
+function wordsOf({ agents, forMs, faults, workers }: SimulationRequest): readonly string[] {
+  const words = ["--agents", `${agents}`, "--for", `${forMs}ms`, "--faults", faults];
+  return workers === undefined ? words : [...words, "--workers", `${workers}`];
 }
 
 function exitCodeOf(outcome: Outcome): number {
   if ("sweep" in outcome) return outcome.sweep.smallest === null ? EXIT.ok : EXIT.failure;
   if (outcome.run.violation !== null) return EXIT.failure;
-  return outcome.run.missed.length === 0 ? EXIT.ok : TARGET_MISSED;
+  return "missed" in outcome.run && outcome.run.missed.length > 0 ? TARGET_MISSED : EXIT.ok;
 }
 
 function runPage(run: RunDocument, style: Style): string {
-  const happened = Object.entries(run.happened)
-    .filter(([, count]) => count > 0)
-    .map(([name, count]) => `${formatNumber(count)} ${name}`);
   const { accepted, handled, expired, deadLettered, redelivered } = run.messages;
   const lines = facts(
     [
@@ -271,7 +301,7 @@ function runPage(run: RunDocument, style: Style): string {
         "Simulated",
         `${formatNumber(run.agents)} agents for ${formatDuration(run.forMs)}, seed ${run.seed}`,
       ],
-      ["Faults", `${run.faults}: ${happened.join(", ") || "none happened"}`],
+      ["Faults", `${run.faults}: ${faultsOf(run.happened)}`],
       ["Operations", formatNumber(run.operations)],
       [
         "Messages",
@@ -289,23 +319,44 @@ function runPage(run: RunDocument, style: Style): string {
   return `${kpiTable(run.kpis, style)}\n\n${lines}`;
 }
 
-function violationOf({ violation, replay }: RunDocument): string {
+function scenarioPage(run: ScenarioDocument, style: Style): string {
+  return facts(
+    [
+      ["Simulated", `${run.scenario} for ${formatDuration(run.elapsedMs)}, seed ${run.seed}`],
+      ["Faults", `${run.faults}: ${faultsOf(run.happened)}`],
+      ["Steps", `${formatNumber(run.steps)}, SHA-256 ${run.digest}`],
+      [
+        "Invariants",
+        run.violation === null ? style.green("all held") : style.red(violationOf(run)),
+      ],
+    ],
+    style,
+  );
+}
+
+function faultsOf(happened: SeedRun["happened"]): string {
+  const counts = Object.entries(happened).filter(([, count]) => count > 0);
+  return (
+    counts.map(([name, count]) => `${formatNumber(count)} ${name}`).join(", ") || "none happened"
+  );
+}
+
+function violationOf({ violation, replay }: SeedRun): string {
   if (!violation) return "";
   const { invariant, sentence: message, detail, atMs, step, seed } = violation;
   return [
     `${invariant} broken: ${message}`,
-    detail,
+    ...detail.split("\n").map(escapeControls),
     `seed ${seed}, virtual time ${(atMs / 1000).toFixed(6)} s, step ${formatNumber(step)}`,
     `replay: ${replay}`,
   ].join("\n");
 }
 
 function sweepPage({ seeds, run, smallest, happened }: Sweep, style: Style): string {
-  const counts = Object.entries(happened).map(([name, count]) => `${formatNumber(count)} ${name}`);
   return facts(
     [
       ["Seeds", `${formatNumber(run)} of ${seeds.from}..${seeds.to} run`],
-      ["Faults", counts.join(", ") || "none happened"],
+      ["Faults", faultsOf(happened)],
       [
         "Invariants",
         smallest === null

@@ -9,15 +9,14 @@ import { sweep } from "./sweep.ts";
 
 test("a sweep tells its progress, the smallest failing seed and how to replay it, and exits with 1", async () => {
   const person = new Person({ cwd: tmpdir() });
-  const request = { agents: 60, forMs: 1_000, faults: "storm", workers: undefined };
-  const runOne = async (_: unknown, seed: number): Promise<RunDocument> => {
+  const run = async (seed: number): Promise<RunDocument> => {
     const broken = { invariant: "once", sentence: "nothing twice", detail: "agent 3", seed };
     const violation = seed % 7 === 0 ? { ...broken, atMs: 1_500, step: 12 } : null;
     const replay = `mesh-30k simulate --seed ${seed}`;
     return { seed, happened: { lost: 1 }, violation, replay } as unknown as RunDocument;
   };
   const progress = new SimulationProgress(person.face.stderr);
-  const swept = await sweep(person.face, request, { from: 1, to: 20 }, 1, progress, runOne);
+  const swept = await sweep(person.face, { words: [], run }, { from: 1, to: 20 }, 1, progress);
   progress.done();
   expect(person.talk).toMatch(/ of 20/);
   const page = simulateCommand.render({ sweep: swept }, createStyle(false));

@@ -1,16 +1,33 @@
 /** Runs one simulation for many seeds, in this process or split across child processes. */
 import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
+import type { ScenarioFailure } from "../../testing/scenario.ts";
 import type { FrontEnd } from "../command/front-end.ts";
 import { programScript } from "../command/program.ts";
 import type { SimulationProgress } from "../reports/simulation-progress.ts";
 import { ConsoleError } from "../terminal/exit.ts";
-import type { RunDocument, SimulationRequest } from "./simulate-command.ts";
 
 /** Seeds from the first to the last, both included. */
 export interface SeedRange {
   readonly from: number;
   readonly to: number;
+}
+
+/** What every run of a seed reports. */
+export interface SeedRun {
+  readonly seed: number;
+  /** Counts of the faults that occurred. */
+  readonly happened: Readonly<Record<string, number>>;
+  readonly violation: ScenarioFailure | null;
+  /** The command line that repeats the run. */
+  readonly replay: string;
+}
+
+/** Something to run with many seeds. */
+export interface Simulation<Run extends SeedRun = SeedRun> {
+  /** The arguments of `simulate` that describe it to a child process. */
+  readonly words: readonly string[];
+  run(seed: number): Promise<Run>;
 }
 
 /** The result of a sweep. */
@@ -21,10 +38,8 @@ export interface Sweep {
   /** Counts of the faults that occurred, over all runs. */
   readonly happened: Readonly<Record<string, number>>;
   /** The run of the smallest seed that broke an invariant. */
-  readonly smallest: RunDocument | null;
+  readonly smallest: SeedRun | null;
 }
-
-type RunOne = (request: SimulationRequest, seed: number) => Promise<RunDocument>;
 
 /** Number of seeds per child process. */
 const SEEDS_PER_PROCESS = 50;
@@ -32,30 +47,28 @@ const SEEDS_PER_PROCESS = 50;
 /** Runs the seeds in order until one fails, in several processes if there are cores for them. */
 export async function sweep(
   frontEnd: FrontEnd,
-  request: SimulationRequest,
+  simulation: Simulation,
   seeds: SeedRange,
   jobs: number | undefined,
   progress: SimulationProgress,
-  runOne: RunOne,
 ): Promise<Sweep> {
   const count = seeds.to - seeds.from + 1;
   const processes = Math.min(jobs ?? availableParallelism(), Math.ceil(count / SEEDS_PER_PROCESS));
   const script = processes > 1 ? programScript() : undefined;
   return script === undefined
-    ? runHere(request, seeds, progress, runOne)
-    : runShared(frontEnd, request, seeds, processes, script, progress);
+    ? runHere(simulation, seeds, progress)
+    : runShared(frontEnd, simulation, seeds, processes, script, progress);
 }
 
 async function runHere(
-  request: SimulationRequest,
+  simulation: Simulation,
   seeds: SeedRange,
   progress: SimulationProgress,
-  runOne: RunOne,
 ): Promise<Sweep> {
   const happened: Record<string, number> = {};
   let run = 0;
   for (let seed = seeds.from; seed <= seeds.to; seed++) {
-    const one = await runOne(request, seed);
+    const one = await simulation.run(seed);
     run++;
     add(happened, one.happened);
     if (one.violation !== null) return { seeds, run, happened, smallest: one };
@@ -67,7 +80,7 @@ async function runHere(
 /** Hands out seeds in order, so that all seeds below the smallest failing one have run by the time it is reported. */
 async function runShared(
   frontEnd: FrontEnd,
-  request: SimulationRequest,
+  simulation: Simulation,
   seeds: SeedRange,
   processes: number,
   script: string,
@@ -76,13 +89,13 @@ async function runShared(
   const happened: Record<string, number> = {};
   let next = seeds.from;
   let run = 0;
-  const failed: RunDocument[] = [];
+  const failed: SeedRun[] = [];
   const serve = async (): Promise<void> => {
     while (next <= seeds.to && failed.length === 0) {
       const from = next;
       const to = Math.min(seeds.to, from + SEEDS_PER_PROCESS - 1);
       next = to + 1;
-      const part = await runInChildProcess(frontEnd, request, { from, to }, script);
+      const part = await runInChildProcess(frontEnd, simulation, { from, to }, script);
       run += part.run;
       add(happened, part.happened);
       progress.seeds(run, seeds.to - seeds.from + 1);
@@ -97,16 +110,16 @@ async function runShared(
 /** Runs a range of seeds in a child process, with the same command. */
 function runInChildProcess(
   frontEnd: FrontEnd,
-  { agents, forMs, faults, workers }: SimulationRequest,
+  simulation: Simulation,
   { from, to }: SeedRange,
   script: string,
 ): Promise<Sweep> {
   const words = [script, "simulate", "--seeds", `${from}..${to}`, "--jobs", "1", "--json"];
-  words.push("--agents", `${agents}`, "--for", `${forMs}ms`, "--faults", faults);
-  if (workers !== undefined) words.push("--workers", `${workers}`);
+  words.push(...simulation.words);
   const child = spawn(process.execPath, words, {
     stdio: ["ignore", "pipe", "pipe"],
     env: { ...frontEnd.env },
+    cwd: frontEnd.cwd,
   });
   const out: Buffer[] = [];
   const stderrChunks: Buffer[] = [];
@@ -118,7 +131,9 @@ function runInChildProcess(
     child.on("error", reject);
     child.on("close", () => {
       try {
-        resolve(JSON.parse(Buffer.concat(out).toString()) as Sweep);
+        // The document comes last: a scenario may have printed before it.
+        const text = Buffer.concat(out).toString();
+        resolve(JSON.parse(text.slice(text.lastIndexOf("\n{") + 1)) as Sweep);
       } catch {
         const why = Buffer.concat(stderrChunks).toString().trim().split("\n").slice(-20).join("\n");
         reject(new ConsoleError("CONSOLE_SWEEP", `seeds ${from}..${to} could not be run: ${why}`));

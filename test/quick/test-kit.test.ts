@@ -1,10 +1,11 @@
 // biome-ignore-all lint/suspicious/noAssignInExpressions: one-line actions
 import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 import { setTimeout as realSleep } from "node:timers/promises";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { defineAgent, defineKind, ready } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
-import { projectWith } from "../support/project.ts";
+import { projectWith, ROOT } from "../support/project.ts";
 
 const DAY_MS = 86_400_000;
 const outside = vi.fn();
@@ -118,7 +119,7 @@ describe("virtual time", () => {
 
   test("is independent of fake timers", async () => {
     vi.useFakeTimers();
-    outside.mockImplementation(async () => (await readFile(import.meta.filename)).length && 4);
+    outside.mockImplementation(async () => (await readFile(join(ROOT, "LICENSE"))).length && 4);
     const mesh = await testMesh({ kinds });
     expect(await mesh.get("counter", "a").fetch()).toBe(4);
     await mesh.advance(5000);
@@ -147,7 +148,7 @@ describe("a handler that awaits the outside", () => {
   });
 
   test("does not block advance or a timeout for ever", async () => {
-    let answer;
+    let answer = (_) => {};
     outside.mockImplementation(() => new Promise((resolve) => (answer = resolve)));
     const mesh = await testMesh({ kinds, realWaitMs: 5 });
     const call = mesh.get("counter", "a").fetch();
@@ -353,4 +354,12 @@ test("a mesh that is never stopped keeps no process alive", async () => {
       console.log("end");`,
   });
   expect(await project.node("main.mjs")).toEqual({ code: 0, stdout: "end\n", stderr: "" });
+});
+
+test("is typed without casts", async () => {
+  const source = await readFile(join(ROOT, "test/fixtures/typed-test-kit.ts"), "utf8");
+  const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
+  const flags = "--strict --noEmit --skipLibCheck --module nodenext".split(" ");
+  const ended = await projectWith({ "test.ts": source }).node(tsc, ...flags, "test.ts");
+  expect(ended).toEqual({ code: 0, stdout: "", stderr: "" });
 });

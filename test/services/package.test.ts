@@ -181,6 +181,16 @@ describe("the package, installed in an empty project", () => {
     );
   });
 
+  test("its example of named agents runs, passes its test and survives the simulator", () => {
+    const rooms = join(project, "rooms");
+    cpSync(join(project, "node_modules/mesh-30k/examples/rooms"), rooms, { recursive: true });
+    assert.equal(run(process.execPath, ["main.js"], rooms), "kitchen 23, cellar 11, mean 17\n");
+    assert.match(run(process.execPath, ["--test", "--test-reporter=tap"], rooms), /^# pass 2$/m);
+    const words = "simulate --kinds kinds.js --scenario scenario.js --seeds 1..3".split(" ");
+    const page = run("npx", ["--no-install", "mesh-30k", ...words], rooms);
+    assert.match(page, /3 of 1\.\.3 run\n.*kill-worker.*\n.*all held/);
+  });
+
   test("its command boots 30,000 agents", () => {
     const args = ["--no-install", "mesh-30k", "start", "--for", "100ms", "--no-repl", "--json"];
     args.push("--http", "127.0.0.1:0");
@@ -199,12 +209,12 @@ describe("the package, installed in an empty project", () => {
     assert.match(mcp.stderr, /not installed: npm install @modelcontextprotocol\/sdk@/);
   });
 
-  test("it ships its license and its change log, and no tests", () => {
+  test("it ships its license and its change log, and no tests of its own", () => {
     const installed = join(project, "node_modules/mesh-30k");
     const files = readdirSync(installed, { recursive: true, encoding: "utf8" });
     assert.includeMembers(files, ["LICENSE", "README.md", "CHANGELOG.md", "dist/index.d.ts"]);
     assert.deepEqual(
-      files.filter((path) => /(^|\/)(test|bench)\/|\.test\./.test(path)),
+      files.filter((path) => /(^|\/)(test|bench)\/|^(?!examples\/).*\.test\./.test(path)),
       [],
     );
   });
