@@ -304,6 +304,7 @@ export class Membership {
         this.#released.delete(leaseId);
         this.#retained.delete(leaseId);
         this.#states.outdated.add(leaseId);
+        endpoint.losses++;
         endpoint.store?.release(leaseId);
         this.#then(leaseId, async () => {
           // Wait for the seal, so that the next holder does not find these agents stopped in the journal.

@@ -1,11 +1,35 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { type Bench, type Contestant, parameter } from "../harness.ts";
 import { askProcess } from "../processes.ts";
 import type { CallsQuestion } from "./calls-process.ts";
+import type { StoredAnswer } from "./stored-process.ts";
 
 const OUTSTANDING = parameter("named.calls outstanding", { smoke: 20, full: 1_000 });
 const EACH = parameter("named.calls each", { smoke: 5, full: 100 });
 const DURABLE_OUTSTANDING = parameter("named.durable outstanding", { smoke: 20, full: 1_000 });
 const DURABLE_EACH = parameter("named.durable each", { smoke: 2, full: 40 });
+const STORED = parameter("named.stored agents", { smoke: 2_000, full: 1_000_000 });
+const ACTIVE = parameter("named.stored active", { smoke: 50, full: 30_000 });
+
+function stored(agents: number): Contestant {
+  return async (measured) => {
+    const dataDir = mkdtempSync(join(tmpdir(), "mesh-30k-bench-"));
+    try {
+      await askProcess("named/stored-process", { dataDir, stored: agents });
+      const question = { dataDir, stored: agents, active: ACTIVE };
+      const { startMs, rssBytes } = await askProcess<StoredAnswer>(
+        "named/stored-process",
+        question,
+      );
+      measured("start", startMs);
+      measured("rss", rssBytes / 2 ** 20);
+    } finally {
+      rmSync(dataDir, { recursive: true, force: true });
+    }
+  };
+}
 
 function calls(runtime: CallsQuestion["runtime"], counters: number, each: number): Contestant {
   return async (measured) =>
@@ -31,5 +55,12 @@ export const NAMED: readonly Bench[] = [
     metrics: { perSecond: { unit: "1/s", better: "more" } },
     ours: calls("named on disk", DURABLE_OUTSTANDING, DURABLE_EACH),
     peers: { "SQLite, one transaction a call": calls("SQLite", DURABLE_OUTSTANDING, 1) },
+  },
+  {
+    name: "named.stored",
+    question: "Do start time and memory grow with the number of stored agents?",
+    metrics: { start: { unit: "ms", better: "less" }, rss: { unit: "MiB", better: "less" } },
+    ours: stored(STORED),
+    peers: { "a tenth as many stored": stored(STORED / 10) },
   },
 ];

@@ -66,6 +66,8 @@ export class NodeEndpoint {
   listener: SectorListener | undefined;
   /** The store of named agents; undefined without kinds. Set when the mesh is created. */
   store: SharedStore | undefined;
+  /** How many times another node has taken a sector from this one. */
+  losses = 0;
   readonly rpc: NodeRpc;
   readonly topology: Topology;
   readonly operations: RelayedOperations;

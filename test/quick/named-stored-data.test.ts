@@ -1,0 +1,94 @@
+// What happens to stored named agents: backups, fresh starts, a full disk, and data of an earlier release.
+import { execFileSync, spawnSync } from "node:child_process";
+import { cpSync, existsSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { restoreBackup, writeBackup } from "../../dist/console/reports/backup-folder.js";
+import { readCut } from "../../dist/index.js";
+import { until } from "../support/mesh.ts";
+import { run, startNamed, temporaryDirectory, unloaded } from "../support/named.ts";
+
+test("a backup has the active, unloaded, large and scheduled agents of its moment", async () => {
+  const dataDir = temporaryDirectory();
+  await using mesh = await startNamed({ dataDir, workers: 1 });
+  await mesh.get("brief", "unloaded").add(1);
+  await run(mesh, "large", (ctx) => {
+    ctx.state = "x".repeat(200_000);
+  });
+  await mesh.get("brief", "alarm").addIn(3_600_000, 1);
+  await unloaded(mesh, "brief:unloaded", "brief:alarm");
+  await mesh.get("counter", "active").add(2);
+  const { cut } = await mesh.liveCut();
+  await mesh.get("brief", "unloaded").add(100);
+  await mesh.stop();
+  await expect(startNamed({ dataDir, from: cut })).rejects.toMatchObject({
+    code: "MESH_JOURNAL_NOT_EMPTY",
+  });
+
+  const { path } = await writeBackup(temporaryDirectory(), { cut, dataDir: undefined });
+  const { data, state } = await restoreBackup(path, temporaryDirectory(), { env: {} });
+  await using restored = await startNamed({ dataDir: data, from: await readCut(state) });
+  expect(await restored.get("brief", "unloaded").read()).toBe(1);
+  expect(await restored.get("counter", "active").read()).toBe(2);
+  expect(await run(restored, "large", (ctx) => ctx.state.length)).toBe(200_000);
+  expect(await restored.get("brief", "alarm").scheduled()).toHaveLength(1);
+});
+
+test("the cut of a frozen mesh without a data directory has its unloaded agents", async () => {
+  await using mesh = await startNamed({ workers: 1 });
+  await mesh.get("brief", "a").add(3);
+  await unloaded(mesh, "brief:a");
+  await mesh.freeze();
+  await using copy = await startNamed({ workers: 1, from: mesh.cut() });
+  expect(await copy.get("brief", "a").read()).toBe(3);
+});
+
+test("a fresh start sets the stored agents aside", async () => {
+  const dataDir = temporaryDirectory();
+  for (const fresh of [false, true]) {
+    await using mesh = await startNamed({ dataDir, fresh, workers: 1 });
+    expect(await mesh.get("counter", "a").add(1)).toBe(1);
+  }
+  expect(existsSync(join(dataDir, "journal.aside-1", "agents.sqlite"))).toBe(true);
+});
+
+test("several nodes need a store and a data directory", async () => {
+  // The options are refused before anything connects.
+  const nodes = { join: "nats://127.0.0.1:1" };
+  await expect(startNamed({ nodes })).rejects.toThrow(/^store.*PostgreSQL.*named agents/);
+  const store = "postgres://mesh@127.0.0.1:1/mesh";
+  await expect(startNamed({ nodes, store })).rejects.toThrow(/^dataDir.*named agents/);
+});
+
+test.skipIf(spawnSync("prlimit", ["--version"]).status !== 0)(
+  "while the store cannot be written, its agents stay active and lose nothing",
+  async () => {
+    const limitFiles = (bytes) =>
+      execFileSync("prlimit", ["--pid", String(process.pid), `--fsize=${bytes}:`]);
+    await using mesh = await startNamed({ dataDir: temporaryDirectory(), workers: 1 });
+    await mesh.get("counter", "a").add(7);
+    limitFiles(0);
+    try {
+      await expect(mesh.named.flush()).rejects.toThrow("agents.sqlite");
+      expect(await mesh.get("counter", "a").read()).toBe(7);
+    } finally {
+      limitFiles("unlimited");
+    }
+    await until("it is stored", async () => (await mesh.named.counts()).counter.stored === 1);
+  },
+);
+
+test.each(["data", "frozen.mesh"])("the fixture's %s opens whole", async (name) => {
+  const fixture = (file) => new URL(`../fixtures/named-agents/${file}`, import.meta.url);
+  const dataDir = temporaryDirectory();
+  if (name === "data") cpSync(fixture(name), dataDir, { recursive: true });
+  const from = name === "data" ? undefined : await readCut(fixture(name));
+  await using mesh = await startNamed({ kinds: fixture("kinds.mjs"), dataDir, maxActive: 8, from });
+  const keys = ["stored \0é", "large", "later", "journaled"];
+  expect(await Promise.all(keys.map((key) => mesh.get("note", key).read()))).toEqual([
+    { state: new Map([[1, new Set(["x"])]]), scheduled: 0 },
+    { state: 70_000, scheduled: 0 },
+    { state: null, scheduled: 1 },
+    { state: "new", scheduled: 0 },
+  ]);
+});
