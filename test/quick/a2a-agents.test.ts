@@ -135,7 +135,7 @@ describe("a message to a remote agent of A2A", () => {
     assert.equal(mesh.status().restarts.agents, 0);
     mesh.tell(ONE, "anybody?");
     await until("the incident", () =>
-      mesh.incidents().some(({ error }) => error.includes("not done: http://127.0.0.1")),
+      mesh.incidents().some(({ error }) => error.includes("remote task failed: http://127.0.0.1")),
     );
   });
 

@@ -81,7 +81,10 @@ test.each<[string, Flood]>([
   const inFlight = (): number[] =>
     fleet.nodes.map((node) => node.mesh.mainServices.status().messages.inFlight);
   await fleet.pass(1000);
-  for (let second = 0; second < 20 && Math.max(...inFlight()) > 0; second++) await fleet.pass(1000);
+  // A message that is between two nodes is in flight on neither.
+  const count = (log: Log): number => [...log.values()].flat().length;
+  const isDone = (): boolean => count(handled) === count(sent) && Math.max(...inFlight()) === 0;
+  for (let second = 0; second < 20 && !isDone(); second++) await fleet.pass(1000);
   expect(inFlight()).toEqual([0, 0]);
   expect(sent.size).toBe(2 * flood.tellers * flood.targets);
   expect(handled).toEqual(sent);
