@@ -109,13 +109,28 @@ export type * from "./api/mesh/trace-api.ts";
 export type * from "./api/mesh/trust-api.ts";
 export type * from "./api/mesh/why-api.ts";
 export type {
+  AllForecastOptions,
+  AllOptions,
+  AllOutcome,
+  AllResult,
+  AllSkipReason,
+  KindDelegateOptions,
+} from "./api/named/all.ts";
+export type {
   AgentHandle,
   CallOptions,
+  GroupHandle,
   NamedAccess,
   OneWayHandle,
   OneWayOptions,
 } from "./api/named/handle.ts";
-export { type Action, defineKind, type Kind, type ValidatedAction } from "./api/named/kind.ts";
+export {
+  type Action,
+  defineKind,
+  type Kind,
+  type PreparedAction,
+  type ValidatedAction,
+} from "./api/named/kind.ts";
 export type { KindContext, Register, Schedule, ScheduledCall } from "./api/named/kind-context.ts";
 export type {
   ActionOutline,

@@ -13,12 +13,16 @@ import type { KindEntry } from "./catalog.ts";
 import type { Committer, PendingCommit } from "./committer.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import type { Loader } from "./loader.ts";
+import type { NameTable } from "./name-table.ts";
 import { hashOf, sectorOfHash } from "./names.ts";
+import { OperationTurns } from "./operation-turns.ts";
+import { DESTROYED, Verb } from "./protocol.ts";
 import { afterFailure, afterRun, isRetried } from "./schedule-table.ts";
 import { StateResets } from "./state-resets.ts";
+import type { StreamHost } from "./stream-host.ts";
 import { unknownAction } from "./stubs.ts";
 import { type NamedThread, pause, retryDelayMs } from "./thread.ts";
-import { Transaction } from "./transaction.ts";
+import { type Steps, Transaction } from "./transaction.ts";
 import type { Wakeups } from "./wakeups.ts";
 
 /** Delay before a commit that found no capacity is tried again, ms. */
@@ -31,6 +35,8 @@ export interface RunnerParts extends ContextParts {
   readonly loader: Loader;
   readonly committer: Committer;
   readonly wakeups: Wakeups;
+  readonly streams: StreamHost;
+  readonly table: NameTable;
 }
 
 /**
@@ -39,19 +45,21 @@ export interface RunnerParts extends ContextParts {
  *
  * Each step returns the turn's outcome, or a {@link TurnEnd} if it has to wait.
  */
-export class ActionRunner {
+export class ActionRunner implements Steps {
   readonly #parts: RunnerParts;
   readonly #thread: NamedThread;
   readonly #resets: StateResets;
+  readonly #operations: OperationTurns;
   #failedLoads = 0;
 
   constructor(parts: RunnerParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
     this.#resets = new StateResets(parts.codec);
+    this.#operations = new OperationTurns(parts);
   }
 
-  /** The `receive` of named rows. */
+  /** The `receive` and `act` of named rows. */
   receive(activation: Activation, message: unknown, cell: AgentCell): unknown {
     const { kind, name } = activation;
     this.#parts.committer.endRead(activation, cell);
@@ -95,8 +103,39 @@ export class ActionRunner {
 
   #run(activation: Activation, kind: KindEntry, call: Call, cell: AgentCell): unknown {
     const transaction = new Transaction(activation, kind, cell);
+    if (this.#frameKind(cell) === FrameKind.OPERATION && call.length > 1)
+      return this.#operations.run(this, transaction, call);
     if (call.length === 1) return this.#runScheduled(transaction);
+    if (typeof call[1] === "number") {
+      const exists = activation.record !== undefined;
+      if (!exists) this.#setListed(activation, false);
+      if (call[1] === Verb.LOAD) return ready(exists);
+      return this.#parts.streams.run(this, transaction, call);
+    }
+    // Only a call by name creates an agent.
+    if (activation.isDestroyed && call[0] === kind.name)
+      return refuse(DESTROYED, `${activation.name} does not exist`);
     return this.#runAction(transaction, call, call);
+  }
+
+  runAction(transaction: Transaction, call: Call): unknown {
+    return this.#runAction(transaction, call, call);
+  }
+
+  runStep(transaction: Transaction, call: Call, step: () => unknown): unknown {
+    const { activation, kind } = transaction;
+    let result: unknown;
+    try {
+      if (activation.record === undefined) this.#create(activation, kind);
+      result = step();
+    } catch (error) {
+      return this.#fail(transaction, call, error);
+    }
+    return this.#finish(transaction, call, result);
+  }
+
+  reject(transaction: Transaction, call: Call, error: unknown): unknown {
+    return this.#fail(transaction, call, error);
   }
 
   /** Runs the earliest scheduled call if it is due. It leaves the schedule in the same commit as its effects. */
@@ -121,20 +160,36 @@ export class ActionRunner {
 
   /** `message` is what the turn received: `call`, or the wake that made it run. */
   #runAction(transaction: Transaction, call: Call, message: Call): unknown {
-    const { activation, kind, cell } = transaction;
+    const { activation, kind } = transaction;
     let result: unknown;
     try {
       const action = kind.actions.get(call[1] as string) ?? this.#resets.find(call[1], transaction);
       if (action === undefined) throw unknownAction(kind.outline, call[1]);
-      if (activation.record === undefined) this.#parts.loader.create(activation, kind);
+      if (activation.record === undefined) this.#create(activation, kind);
       const ctx = new ActionContext(this.#parts, transaction);
       result = call.length === 3 ? action(ctx, call[2]) : action(ctx, ...call.slice(2));
     } catch (error) {
       return this.#fail(transaction, message, error);
     }
+    return this.#finish(transaction, message, result);
+  }
+
+  #create(activation: Activation, kind: KindEntry): void {
+    this.#parts.loader.create(activation, kind);
+    this.#setListed(activation, true);
+  }
+
+  /** An agent that has a row but does not exist must not be selected with its kind. */
+  #setListed({ row, name, kind }: Activation, isListed: boolean): void {
+    const { table } = this.#parts;
+    const index = isListed && kind !== undefined ? kind.index : -1;
+    if (table.kindOf(row) !== index) table.bind(row, name, index);
+  }
+
+  #finish(transaction: Transaction, message: Call, result: unknown): unknown {
     if (!isThenable(result)) return this.#commit(transaction, message, result);
     return this.#after(
-      cell,
+      transaction.cell,
       result,
       (value) => this.#commit(transaction, message, value),
       (error) => this.#fail(transaction, message, error),
@@ -149,6 +204,7 @@ export class ActionRunner {
       if (isRefusal(result)) throw result;
       const outcome = this.#resultOutcome(cell, result);
       const pending = this.#parts.committer.commit(transaction);
+      if (activation.record === undefined) this.#setListed(activation, false);
       return pending === undefined ? outcome : this.#commitLater(pending, message, outcome);
     } catch (error) {
       return this.#fail(transaction, message, error);
@@ -180,7 +236,7 @@ export class ActionRunner {
     const { activation, kind, cell, hasState } = transaction;
     transaction.isOver = true;
     activation.usedMs = this.#thread.context.nowMs;
-    if (hasState) activation.rollBack();
+    if (hasState) this.#parts.streams.rollBack(transaction);
     this.#parts.committer.endRead(activation, cell);
     if (message.length > 1) {
       if (this.#frameKind(cell) === FrameKind.TELL)

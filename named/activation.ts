@@ -38,6 +38,8 @@ export class Activation {
   writtenIn = 0;
   /** When a call last began or ended, ms of the mesh clock. */
   usedMs: number;
+  /** When it got its row, ms of the mesh clock; 0 if that was before this worker started. */
+  boundMs = 0;
   /** Above 0, it is not unloaded. */
   pins = 0;
   /** It is unloaded once it is saved, unless a call comes first. */
@@ -62,6 +64,11 @@ export class Activation {
     this.kind = kind;
     this.#codec = codec;
     this.usedMs = nowMs;
+  }
+
+  /** False for an agent that has only been read, which has no record after a restart either. */
+  get isDestroyed(): boolean {
+    return this.record === undefined && this.revision > 0;
   }
 
   /** The live state, which the running action may have changed. Needs a `record`. */
@@ -94,8 +101,8 @@ export class Activation {
   }
 
   /** Keeps what must outlive a restart of the agent, until its record is loaded again. */
-  continueFrom({ dueMs, timer, pins, profile }: Activation): void {
-    Object.assign(this, { dueMs, timer, pins, profile });
+  continueFrom({ dueMs, timer, pins, profile, boundMs }: Activation): void {
+    Object.assign(this, { dueMs, timer, pins, profile, boundMs });
   }
 
   /** Replaces the record. The live state is kept: see {@link rollBack}. */

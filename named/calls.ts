@@ -6,9 +6,10 @@ import { FRAME_DATA, FRAME_PAYLOAD } from "../mailbox/frame.ts";
 
 /**
  * `[name, action, ...args]`. Without an action, it wakes the agent to run a scheduled call. With only a kind in place
- * of the name, it is for whichever agent of that kind has the row that it is sent to.
+ * of the name, it is for whichever agent of that kind has the row that it is sent to. A number in place of the
+ * action is a verb of `protocol.ts`.
  */
-export type Call = readonly [name: string, action?: string, ...args: unknown[]];
+export type Call = readonly [name: string, action?: string | number, ...args: unknown[]];
 
 /** Default timeout of a call, ms. */
 export const CALL_TIMEOUT_MS = 30_000;

@@ -1,10 +1,12 @@
 import { MeshError } from "../api/actor/errors.ts";
-import { isKind, type Kind } from "../api/named/kind.ts";
+import { isGenerator, isKind, type Kind } from "../api/named/kind.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
+import { ActionContext } from "./context.ts";
 import { MAX_KIND_BYTES } from "./names.ts";
 import type { StateCodec } from "./state-codec.ts";
+import { streamNeedsReader } from "./stream-reader.ts";
 
 const DEFAULT_IDLE_MS = 60_000;
 const KIND_NAME = /^[\p{L}_$][\p{L}\p{N}_$-]*$/u;
@@ -14,6 +16,12 @@ const LISTED_ISSUES = 5;
 /** An action as the runtime calls it. */
 export type ActionFunction = (ctx: KindContext, ...args: unknown[]) => unknown;
 
+/** The two halves of a `{ prepare, act }` action. `prepare` rejects with MESH_READ_ONLY if it changes anything. */
+export interface Phases {
+  prepare(ctx: KindContext, ...args: unknown[]): Promise<unknown>;
+  act(ctx: KindContext, prepared: unknown): unknown;
+}
+
 /** A kind with its name and defaults. */
 export interface KindEntry {
   readonly name: string;
@@ -22,7 +30,10 @@ export interface KindEntry {
   readonly definition: Kind;
   readonly version: number;
   readonly idleMs: number;
+  /** Every action as a plain call, in which a generator throws and `{ prepare, act }` runs both. */
   readonly actions: ReadonlyMap<string, ActionFunction>;
+  readonly streams: ReadonlyMap<string, ActionFunction>;
+  readonly phases: ReadonlyMap<string, Phases>;
   readonly outline: KindOutline;
   /** The encoded result of an earlier `state()`. A new state that equals it can be made again, and needs no write. */
   readonly usualState: Uint8Array | undefined;
@@ -61,17 +72,63 @@ function entryOf(name: string, index: number, definition: Kind, codec: StateCode
   if (!KIND_NAME.test(name) || Buffer.byteLength(name) > MAX_KIND_BYTES)
     throw invalid(`${JSON.stringify(name)} is not an identifier of up to ${MAX_KIND_BYTES} bytes`);
   const { version = 1, idleMs = DEFAULT_IDLE_MS } = definition;
-  const given = definition.actions as Record<string, ActionFunction | Validated>;
+  const given = definition.actions as Record<string, ActionFunction | ActionObject>;
   const actions = new Map<string, ActionFunction>();
+  const streams = new Map<string, ActionFunction>();
+  const phases = new Map<string, Phases>();
   const outline = { name, version, actions: {} as Record<string, KindOutline["actions"][string]> };
   for (const [action, value] of Object.entries(given)) {
-    const validated = typeof value !== "function";
-    const stream = /Generator/.test(Object.prototype.toString.call(validated ? value.run : value));
-    actions.set(action, validated ? withValidation(`${name}.${action}`, value) : value.bind(given));
-    outline.actions[action] = { stream, validated };
+    const label = `${name}.${action}`;
+    const isPlain = typeof value === "function";
+    const parts: ActionObject = isPlain ? { run: value } : value;
+    const { input, act } = parts;
+    const first = (parts.run ?? parts.prepare) as ActionFunction;
+    const bound = first.bind(isPlain ? given : value);
+    const run = input === undefined ? bound : withValidation(label, { input, run: bound });
+    const stream = isGenerator(first);
+    outline.actions[action] = { stream, validated: input !== undefined };
+    if (stream) {
+      streams.set(action, run);
+      actions.set(action, () => Promise.reject(streamNeedsReader(name, action)));
+    } else if (act !== undefined) {
+      const both = phasesOf(label, run, act.bind(value));
+      phases.set(action, both);
+      actions.set(action, async (ctx, ...args) => both.act(ctx, await both.prepare(ctx, ...args)));
+    } else actions.set(action, run);
   }
   const usualState = sampleState(definition, codec);
-  return { name, index, definition, version, idleMs, actions, outline, usualState };
+  return {
+    name,
+    index,
+    definition,
+    version,
+    idleMs,
+    actions,
+    streams,
+    phases,
+    outline,
+    usualState,
+  };
+}
+
+/** An action that is not a plain function, as `defineKind` has checked it. */
+interface ActionObject {
+  readonly input?: StandardSchema;
+  readonly run?: ActionFunction;
+  readonly prepare?: ActionFunction;
+  readonly act?: ActionFunction;
+}
+
+function phasesOf(label: string, prepare: ActionFunction, act: ActionFunction): Phases {
+  return {
+    act,
+    async prepare(ctx, ...args) {
+      const prepared = await prepare(ctx, ...args);
+      if (ActionContext.isUnchanged(ctx)) return prepared;
+      const text = `${label}: prepare may be repeated or never followed by act, so it must not change the state or schedule, or send one-way calls; return the data, and do that in act`;
+      throw new MeshError("MESH_READ_ONLY", text);
+    },
+  };
 }
 
 function sampleState({ state }: Kind, codec: StateCodec): Uint8Array | undefined {

@@ -1,7 +1,5 @@
-import type { ControlSender } from "../actors/messaging/control-sender.ts";
-import type { AskOptions, TellOptions } from "../api/actor/context.ts";
+import type { TellOptions } from "../api/actor/context.ts";
 import { MeshError, UndeliverableError } from "../api/actor/errors.ts";
-import type { Receipt } from "../api/actor/receipt.ts";
 import type {
   KindCounts,
   KindOutline,
@@ -10,25 +8,20 @@ import type {
 } from "../api/named/named-agents.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import type { Call } from "./calls.ts";
+import { groupHandle } from "./group-calls.ts";
+import { type GroupRequest, GroupServer } from "./group-rpc.ts";
+import { GroupRunner } from "./group-runner.ts";
+import { KindSelections } from "./kind-selections.ts";
+import type { NamedMain } from "./main.ts";
 import { NameTable } from "./name-table.ts";
 import { keyOfName, kindOfName } from "./names.ts";
 import type { AgentStore } from "./store.ts";
+import { callIds, streamNeedsReader } from "./stream-reader.ts";
 import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./stubs.ts";
 
 /** Time that a worker gets to write its agents to the store, ms. */
 const FLUSH_MS = 60_000;
-
-/** The main thread's services that named calls go through. */
-export interface NamedMain {
-  readonly thread: Pick<ThreadContext, "plan" | "view" | "ports">;
-  readonly ingress: {
-    ask(target: number, message: unknown, options?: AskOptions): Promise<unknown>;
-  };
-  readonly requests: Pick<ControlSender, "ask">;
-  tell(target: number, message: unknown, options?: TellOptions): Receipt;
-}
 
 /** The dependencies of {@link NamedClient}. */
 export interface NamedClientOptions {
@@ -44,6 +37,8 @@ export class NamedClient implements NamedAgents {
   readonly store: AgentStore;
   readonly #main: NamedMain;
   readonly #caller: Caller;
+  readonly #groups: GroupRunner;
+  readonly #server = new GroupServer((call) => this.#groups.run(call));
   #kinds: readonly KindOutline[] = [];
   #stubs: Stubs | undefined;
 
@@ -51,7 +46,12 @@ export class NamedClient implements NamedAgents {
     this.table = new NameTable(table, main.thread.view.topology);
     this.store = store;
     this.#main = main;
+    const newId = callIds(main.thread.ports);
+    const selections = new KindSelections(main, this.table, () => this.kinds);
+    main.selector.kinds = selections;
+    this.#groups = new GroupRunner(main, store, selections, newId);
     this.#caller = {
+      newId,
       ask: (target, call, options) =>
         main.ingress.ask(target, call, options) as ReturnType<Caller["ask"]>,
       oneWay: (target, call, options) => this.#oneWay(target, call, options),
@@ -68,6 +68,21 @@ export class NamedClient implements NamedAgents {
     return this.#stubs.get(this.#caller, kind, key, options) as never;
   }
 
+  all(kind: string, options?: object): never {
+    const outline = this.kinds.find(({ name }) => name === kind);
+    if (outline === undefined)
+      throw unknownKind(
+        kind,
+        this.kinds.map(({ name }) => name),
+      );
+    return groupHandle("all", outline, options, (call) => this.#groups.run(call)) as never;
+  }
+
+  /** Carries out a worker's `ctx.all` or `ctx.delegate`. */
+  serve(request: GroupRequest): Promise<unknown> {
+    return this.#server.serve(request);
+  }
+
   async call(
     name: string,
     action: string,
@@ -81,6 +96,7 @@ export class NamedClient implements NamedAgents {
         this.kinds.map((kind) => kind.name),
       );
     if (!Object.hasOwn(outline.actions, action)) throw unknownAction(outline, action);
+    if (outline.actions[action].stream) throw streamNeedsReader(outline.name, action);
     const handle: Record<string, (...args: unknown[]) => unknown> = this.get(
       outline.name,
       keyOfName(name),
@@ -164,3 +180,4 @@ export class NamedClient implements NamedAgents {
     throw new UndeliverableError(call[0], reason);
   }
 }
+export type { NamedMain };

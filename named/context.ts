@@ -4,9 +4,12 @@ import { InvalidOptionError, PayloadTooLargeError } from "../api/actor/errors.ts
 import type { Clock, Log, Random } from "../api/actor/ports.ts";
 import type { Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
+import { isKind } from "../api/named/kind.ts";
 import type { KindContext, Schedule } from "../api/named/kind-context.ts";
 import { indexOfAddress } from "../coordination/address.ts";
-import type { Catalog } from "./catalog.ts";
+import type { Catalog, KindEntry } from "./catalog.ts";
+import { type GroupCall, groupHandle, type TaskCall } from "./group-calls.ts";
+import { callMain, type GroupRequest } from "./group-rpc.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { StateCodec } from "./state-codec.ts";
 import { type Caller, type GetOptions, type Stubs, unknownKind } from "./stubs.ts";
@@ -19,6 +22,9 @@ export interface ContextParts {
   readonly catalog: Catalog;
   readonly stubs: Stubs;
   readonly codec: StateCodec;
+  /** See `NamedHostOptions.callMain`. */
+  readonly callMain: (request: GroupRequest) => Promise<unknown>;
+  readonly newId: () => string;
 }
 
 /** The `ctx` of one run of an action. */
@@ -29,6 +35,14 @@ export class ActionContext implements KindContext {
   constructor(parts: ContextParts, transaction: Transaction) {
     this.#parts = parts;
     this.#transaction = transaction;
+  }
+
+  /** Whether the action of `ctx` has changed and sent nothing so far. */
+  static isUnchanged(ctx: KindContext): boolean {
+    const own = ctx as ActionContext;
+    const { isDestroying, newSchedule, sends } = own.#transaction;
+    if (isDestroying || newSchedule !== undefined || sends !== undefined) return false;
+    return !own.#transaction.hasChangedState(own.#parts.codec);
   }
 
   get kind(): string {
@@ -61,6 +75,7 @@ export class ActionContext implements KindContext {
   }
 
   get signal(): AbortSignal {
+    if (this.#transaction.signal !== undefined) return this.#transaction.signal;
     this.#transaction.checkOpen();
     return this.#transaction.cell.signal;
   }
@@ -85,18 +100,46 @@ export class ActionContext implements KindContext {
   }
 
   get(kind: unknown, key: string, options?: GetOptions): never {
-    const { catalog, stubs } = this.#parts;
-    const entry = catalog.find(kind);
-    if (entry === undefined)
-      throw unknownKind(
-        kind,
-        catalog.entries.map(({ name }) => name),
-      );
+    const { stubs, newId } = this.#parts;
+    const entry = this.#entryOf(kind);
     const caller: Caller = {
+      newId,
+      signal: this.#transaction.signal,
       ask: (target, call, each) => this.ask(target, call, each),
       oneWay: (target, call, { priority = 1 }) => this.tell(target, call, { priority }),
     };
     return stubs.get(caller, entry.name, key, options) as never;
+  }
+
+  all(kind: unknown, options?: object): never {
+    return this.#group("all", kind, options) as never;
+  }
+
+  delegate(task: unknown, options: object = {}): never {
+    if (isKind(task)) return this.#group("delegate", task, options) as never;
+    return this.#callMain({ verb: "task", task, options }, "a delegated task") as never;
+  }
+
+  #group(verb: GroupCall["verb"], kind: unknown, options: object | undefined): object {
+    return groupHandle(verb, this.#entryOf(kind).outline, options, (call) =>
+      this.#callMain({ ...call, caller: this.address }, `${verb}(${call.kind}).${call.action}`),
+    );
+  }
+
+  async #callMain(call: GroupCall | TaskCall, what: string): Promise<unknown> {
+    this.#transaction.checkOpen();
+    this.waitsFor(what);
+    return callMain(this.#parts.callMain, this.#parts.newId(), call);
+  }
+
+  #entryOf(kind: unknown): KindEntry {
+    const { catalog } = this.#parts;
+    const entry = catalog.find(kind);
+    if (entry !== undefined) return entry;
+    throw unknownKind(
+      kind,
+      catalog.entries.map(({ name }) => name),
+    );
   }
 
   async ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
@@ -122,7 +165,16 @@ export class ActionContext implements KindContext {
 
   sleep(delayMs: number): Promise<void> {
     this.#transaction.checkOpen();
-    return this.#transaction.cell.timers.sleep(delayMs);
+    const { cell, signal, isCleaningUp } = this.#transaction;
+    const sleep = cell.timers.sleep(delayMs);
+    if (signal === undefined || isCleaningUp) return sleep;
+    // A cancelled stream must not keep its agent waiting.
+    return new Promise((resolve, reject) => {
+      const abort = (): void => reject(signal.reason);
+      if (signal.aborted) abort();
+      else signal.addEventListener("abort", abort, { once: true });
+      sleep.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+    });
   }
 
   destroy(): void {

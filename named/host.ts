@@ -1,18 +1,24 @@
 import type { AgentCell } from "../actors/cell.ts";
 import type { NamedRouter } from "../actors/messaging/named-router.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
+import { MeshError } from "../api/actor/errors.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology.ts";
+import type { ListNamedRequest } from "../thread/control-requests.ts";
 import { ActionRunner } from "./action-runner.ts";
 import type { Activation } from "./activation.ts";
 import { Catalog } from "./catalog.ts";
 import { Committer } from "./committer.ts";
 import { Directory } from "./directory.ts";
+import type { GroupRequest } from "./group-rpc.ts";
+import { KindLeases } from "./listing.ts";
 import { Loader } from "./loader.ts";
 import { NameTable } from "./name-table.ts";
 import { Profiles } from "./profiles.ts";
 import { StateCodec } from "./state-codec.ts";
 import type { StoreAccess } from "./store.ts";
+import { StreamHost } from "./stream-host.ts";
+import { callIds } from "./stream-reader.ts";
 import { Stubs } from "./stubs.ts";
 import { type NamedThread, namedThread, type ThreadParts } from "./thread.ts";
 import { Unloader } from "./unloader.ts";
@@ -26,11 +32,20 @@ export interface NamedHostOptions {
   readonly store: StoreAccess;
   /** The mesh's `NameTable`: `nameTableBytes` long, zeroed at first, and the same for all threads. */
   readonly table: SharedArrayBuffer;
+  /** Reaches `NamedClient.serve`, for `ctx.all` and `ctx.delegate`. Without it they reject. */
+  readonly callMain?: (request: GroupRequest) => Promise<unknown>;
 }
 
 /** The behavior of named rows, and the last of a mesh's behaviors. A shard calls `attach` before any agent starts. */
 export interface NamedBehavior extends Behavior {
   attach(parts: ThreadParts): void;
+}
+
+async function noMain(): Promise<never> {
+  throw new MeshError(
+    "MESH_UNSUPPORTED",
+    "ctx.all and ctx.delegate are not available in this mesh",
+  );
 }
 
 /** Assembles the parts that run named agents on one incarnation of a worker. */
@@ -47,6 +62,7 @@ export class NamedHost implements NamedRouter {
   #unloader!: Unloader;
   #committer!: Committer;
   #runner!: ActionRunner;
+  #leases!: KindLeases;
 
   /** Throws MESH_KINDS_MODULE if `kinds` has no usable kind. */
   constructor(options: NamedHostOptions) {
@@ -58,6 +74,8 @@ export class NamedHost implements NamedRouter {
       // The context of a topology agent is its cell.
       receive: (state, message, ctx) =>
         this.#runner.receive(state as Activation, message, ctx as AgentCell) as undefined,
+      act: (state, message, ctx) =>
+        this.#runner.receive(state as Activation, message, ctx as AgentCell) as undefined,
       attach: (parts) => this.#attach(parts),
     };
   }
@@ -66,7 +84,7 @@ export class NamedHost implements NamedRouter {
     const thread = namedThread(parts);
     const { plan, view } = thread;
     const { topology } = view;
-    const { store } = this.#options;
+    const { store, callMain = noMain } = this.#options;
     // Only now: a module that is loaded with it must have `snapshot`, which here only a committing turn has.
     const behavior = Object.assign(this.behavior, { onFailure: "restore" } as const);
     const [catalog, codec] = [this.#catalog, this.#codec];
@@ -82,14 +100,23 @@ export class NamedHost implements NamedRouter {
     const writeBehind = new WriteBehind({ thread, store, directory, profiles, onSaved });
     const committer = new Committer({ thread, codec, store, writeBehind, wakeups, behavior });
     const stubs = new Stubs(outline, topology);
+    const shared = { thread, catalog, stubs, codec, callMain, newId: callIds(thread.ports) };
+    const streams = new StreamHost(shared);
+    const leases = new KindLeases(thread, table);
+    // An operation addresses rows, so an agent that changed its row meanwhile could run it twice.
+    const isNeeded = (activation: Activation): boolean =>
+      streams.has(activation) ||
+      leases.has(activation) ||
+      thread.sectorCoordinator.isAddressed(activation.row);
+    this.#leases = leases;
     this.#thread = thread;
     this.#directory = directory;
     this.#loader = loader;
     this.#wakeups = wakeups;
     this.#writeBehind = writeBehind;
     this.#committer = committer;
-    this.#unloader = new Unloader({ thread, catalog, directory, writeBehind, wakeups });
-    this.#runner = new ActionRunner({ thread, catalog, stubs, codec, loader, committer, wakeups });
+    this.#unloader = new Unloader({ thread, catalog, directory, writeBehind, wakeups, isNeeded });
+    this.#runner = new ActionRunner({ ...shared, loader, committer, wakeups, streams, table });
     parts.hooks.named = this;
     const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
     for (let sector = from; sector < to; sector++)
@@ -124,6 +151,12 @@ export class NamedHost implements NamedRouter {
     }
     const { from, to } = namedRowsOf(topology, sectorOf(topology, target));
     for (let row = from; row < to; row++) if (this.#directory.at(row) !== undefined) yield row;
+  }
+
+  list(request: ListNamedRequest): object {
+    const kind = this.#catalog.find(request.kind);
+    if (kind === undefined) throw new Error(`this node has no kind ${request.kind}`);
+    return this.#leases.list(request, kind.index);
   }
 
   flush(isFinal: boolean): Promise<void> {

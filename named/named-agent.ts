@@ -35,6 +35,7 @@ export function createAgent(_options: unknown, host: AgentHost): Behavior {
 /** The behavior of named rows on one thread. On main, which runs no agents, it only has its settings. */
 export function namedBehavior(kinds: object, host: AgentHost): Behavior {
   if (host.thread === 0) return { init: () => undefined, receive: () => undefined };
-  const store = remoteStore((request) => host.call(request));
-  return new NamedHost({ kinds, store, table: host.shared }).behavior;
+  const callMain = (request: unknown): Promise<unknown> => host.call(request);
+  const store = remoteStore(callMain);
+  return new NamedHost({ kinds, store, table: host.shared, callMain }).behavior;
 }

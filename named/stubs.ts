@@ -9,6 +9,7 @@ import type { Topology } from "../coordination/topology.ts";
 import { declareTuple } from "../mailbox/small-writer.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
 import { checkKey, hashOf, hashPrefix, sectorOfHash } from "./names.ts";
+import { readStream, streamNeedsReader } from "./stream-reader.ts";
 
 /** The options of either form of `get`. */
 export type GetOptions = CallOptions | OneWayOptions;
@@ -17,9 +18,13 @@ export type GetOptions = CallOptions | OneWayOptions;
 export interface Caller {
   ask(target: number, call: Call, options: AskOptions): Promise<Answer>;
   oneWay(target: number, call: Call, options: TellOptions): unknown;
+  /** An id that no other stream has. */
+  newId(): string;
+  /** Cancels the streams that have no signal of their own. */
+  readonly signal?: AbortSignal | undefined;
 }
 
-const OPTIONS: readonly string[] = ["timeoutMs", "signal", "priority", "oneWay"];
+const OPTIONS: readonly string[] = ["timeoutMs", "signal", "priority", "oneWay", "streamIdleMs"];
 const DEFAULTS: AskOptions = { timeoutMs: CALL_TIMEOUT_MS };
 
 class Stub {
@@ -36,14 +41,20 @@ class Stub {
   }
 
   /** A class with a method for each action. A Proxy would cost more than the rest of a call. */
-  static classFor({ actions }: KindOutline): typeof Stub {
+  static classFor({ name, actions }: KindOutline): typeof Stub {
     class AgentHandle extends Stub {}
     for (const action of Object.keys(actions)) {
       function value(this: Stub, ...args: unknown[]): unknown {
         const name = this.#name;
         return this.#send(args.length === 1 ? [name, action, args[0]] : [name, action, ...args]);
       }
-      Object.defineProperty(AgentHandle.prototype, action, { value });
+      function stream(this: Stub, ...args: unknown[]): unknown {
+        if (this.#options.oneWay === true) throw streamNeedsReader(name, action);
+        const call: Call = [this.#name, action, ...args];
+        return readStream(this.#caller, this.#target, call, this.#caller.newId(), this.#options);
+      }
+      const method = actions[action].stream ? stream : value;
+      Object.defineProperty(AgentHandle.prototype, action, { value: method });
     }
     return AgentHandle;
   }

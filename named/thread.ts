@@ -7,6 +7,7 @@ import type { Outbox } from "../actors/messaging/outbox.ts";
 import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { ReplyRouter } from "../actors/messaging/reply-router.ts";
 import type { TurnRunner } from "../actors/turn-runner.ts";
+import type { SectorCoordinator } from "../operations/sector/sector-coordinator.ts";
 import type { FreezeBarrier } from "../persistence/freeze/freeze-barrier.ts";
 import type { ThreadJournal } from "../persistence/journal/thread-journal.ts";
 import { backOffMs } from "../platform/back-off.ts";
@@ -24,6 +25,7 @@ export interface ThreadParts {
   readonly deadLetterRouter: DeadLetterRouter;
   readonly lifecycle: ActorLifecycle;
   readonly turnRunner: TurnRunner;
+  readonly sectorCoordinator: SectorCoordinator;
   readonly journal: ThreadJournal | undefined;
   readonly freezeBarrier: FreezeBarrier;
 }
@@ -39,12 +41,13 @@ export interface NamedThread
 /** Collects the parts of a thread that has been built. */
 export function namedThread(parts: ThreadParts): NamedThread {
   const { thread: context, hooks, inbox, payloadReader, checkpoints, outbox, replyRouter } = parts;
-  const { deadLetterRouter, lifecycle, turnRunner, journal, freezeBarrier } = parts;
+  const { deadLetterRouter, lifecycle, turnRunner, journal, freezeBarrier, sectorCoordinator } =
+    parts;
   const { plan, view, ports, codec, wheel, counters, mailboxes } = context;
   return {
     ...{ context, cycle: hooks.cycle, plan, view, ports, codec, wheel, counters, mailboxes },
     ...{ inbox, payloadReader, checkpoints, outbox, replyRouter, deadLetterRouter },
-    ...{ lifecycle, turnRunner, journal, freezeBarrier },
+    ...{ lifecycle, turnRunner, journal, freezeBarrier, sectorCoordinator },
   };
 }
 

@@ -2,8 +2,11 @@ import type { AgentCell } from "../actors/cell.ts";
 import type { TellOptions } from "../api/actor/context.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Activation } from "./activation.ts";
+import type { Call } from "./calls.ts";
 import type { KindEntry } from "./catalog.ts";
+import { stateAt } from "./record.ts";
 import type { ScheduleTable } from "./schedule-table.ts";
+import type { StateCodec } from "./state-codec.ts";
 
 /** Limits on the one-way calls and tells of one action, which must fit into the journal's ring together. */
 const MAX_SENDS = 10_000;
@@ -16,6 +19,16 @@ export interface PendingSend {
   readonly options: TellOptions;
   /** Encoded size. */
   readonly bytes: number;
+}
+
+/** Ways to end the turn of a call. Each returns the turn's outcome, or a promise of it. */
+export interface Steps {
+  /** Runs the call's action, and commits or rolls back. */
+  runAction(transaction: Transaction, call: Call): unknown;
+  /** Runs `step` in place of the action. */
+  runStep(transaction: Transaction, call: Call, step: () => unknown): unknown;
+  /** Gives the caller an error. */
+  reject(transaction: Transaction, call: Call, error: unknown): unknown;
 }
 
 /** What one run of an action has changed and sent so far. */
@@ -31,6 +44,10 @@ export class Transaction {
   sends: PendingSend[] | undefined = undefined;
   /** The action has returned or thrown. */
   isOver = false;
+  /** For a stream: aborts when it is cancelled, in whichever step. */
+  signal: AbortSignal | undefined = undefined;
+  /** The step runs the `finally` of a cancelled stream. */
+  isCleaningUp = false;
   #sendBytes = 0;
 
   constructor(activation: Activation, kind: KindEntry, cell: AgentCell) {
@@ -46,6 +63,27 @@ export class Transaction {
 
   set schedule(table: ScheduleTable) {
     this.newSchedule = table;
+  }
+
+  /** Begins the next step of a stream. `hasState` stays, because the generator may have kept a reference. */
+  reopen(): void {
+    this.isOver = false;
+    this.isDestroying = false;
+    this.newSchedule = undefined;
+    this.sends = undefined;
+    this.#sendBytes = 0;
+  }
+
+  /** Whether the live state differs from the committed one. */
+  hasChangedState(codec: StateCodec): boolean {
+    const { record } = this.activation;
+    if (!this.hasState) return false;
+    if (record === undefined) return true;
+    try {
+      return !codec.equals(codec.encode(this.activation.state, "state"), record, stateAt(record));
+    } catch {
+      return true;
+    }
   }
 
   /** Throws MESH_SEND_LIMIT beyond 10,000 messages or 1 MiB. */

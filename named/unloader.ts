@@ -24,6 +24,8 @@ export interface UnloaderParts {
   readonly directory: Directory;
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
+  /** Whether a stream or an operation needs the agent to stay in its row. */
+  readonly isNeeded: (activation: Activation) => boolean;
 }
 
 /** Makes the rows a cache: unloads idle agents, and the least recently used ones when a sector has no free row. */
@@ -104,10 +106,11 @@ export class Unloader implements TimerTarget {
   }
 
   /** A quarantined agent keeps its row, so that it stays quarantined. */
-  #isIdle({ row, pins }: Activation): boolean {
+  #isIdle(activation: Activation): boolean {
+    const { row, pins } = activation;
     const { view, mailboxes, turnRunner } = this.#thread;
     const state = view.registry.state[row];
-    if (pins > 0 || mailboxes.depth[row] > 0) return false;
+    if (pins > 0 || mailboxes.depth[row] > 0 || this.#parts.isNeeded(activation)) return false;
     return (
       state === STOPPED || ((state === ACTIVE || state === DEGRADED) && !turnRunner.isBusy(row))
     );

@@ -36,6 +36,11 @@ export interface IngressPorts {
   readonly spans: Spans;
 }
 
+/** A request for admission, with the selection that it is for. */
+interface Request extends OperationRequest {
+  readonly select: string | undefined;
+}
+
 /** Entry point for work from outside the mesh. The operating mode decides whether, when and how the work starts. */
 export class Ingress {
   readonly #ports: IngressPorts;
@@ -102,7 +107,7 @@ export class Ingress {
 
   delegate<V>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<V>> {
     const { modes, delegations } = this.#ports;
-    const request = { ...this.#request("delegate", options, undefined, []), agents: () => 1 };
+    const request = { ...this.#request("delegate", options, options?.to, []), agents: () => 1 };
     return this.#run("mesh delegate", request, () =>
       delegations.delegate<V>(task, modes.withScaledTimeout(options, DELEGATE_MS)),
     );
@@ -126,12 +131,17 @@ export class Ingress {
   /** Runs the task when the mode allows it, in a span that includes the wait. */
   #run<T>(
     name: string,
-    request: OperationRequest,
+    request: Request,
     task: () => Promise<T>,
     annotate?: (span: Span, result: T) => void,
   ): Promise<T> {
-    const { modes, spans } = this.#ports;
-    return spans.run({ name }, () => modes.run(request, spans.bound(task)), annotate);
+    const { modes, spans, selector } = this.#ports;
+    const admit = (): Promise<T> => {
+      const bound = spans.bound(task);
+      const run = (): Promise<T> => modes.run(request, bound);
+      return selector.refresh(request.select)?.then(run) ?? run();
+    };
+    return spans.run({ name }, admit, annotate);
   }
 
   #tell(span: Span, result: Omit<GatherResult, "status">): void {
@@ -149,11 +159,7 @@ export class Ingress {
     if (!quorum.achieved) this.#ports.spans.telemetry?.failed(span, quorum.reason);
   }
 
-  #operation(
-    name: string,
-    operation: Operation,
-    options: GatherOptions | undefined,
-  ): OperationRequest {
+  #operation(name: string, operation: Operation, options: GatherOptions | undefined): Request {
     // The orchestrator reports an invalid operation.
     const { priority, requiresCapabilities = [] } = operation ?? {};
     const { select, signal } = options ?? {};
@@ -166,10 +172,10 @@ export class Ingress {
     options: { readonly priority?: number; readonly signal?: AbortSignal } | undefined,
     select: string | undefined,
     needs: readonly string[],
-  ): OperationRequest {
+  ): Request {
     const { priority = 1, signal } = options ?? {};
     const agents = (): number => this.#count(select, needs);
-    return { operation, priority, signal, agents, scatters: true };
+    return { operation, priority, signal, agents, scatters: true, select };
   }
 
   #count(select: string | undefined, needs: readonly string[]): number {

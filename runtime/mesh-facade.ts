@@ -130,6 +130,11 @@ export abstract class MeshFacade {
     throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.get");
   }
 
+  all(kind: string, options?: object): unknown {
+    if (this.named !== undefined) return this.named.all(kind, options);
+    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.all");
+  }
+
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
     return this.#services.actors.tell(target, message, options);
   }

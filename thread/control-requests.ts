@@ -61,11 +61,22 @@ interface StatesRequest {
   readonly isLast: boolean;
 }
 
+/** Lists a sector's active agents of a kind, from the row `from` on. */
+export interface ListNamedRequest {
+  readonly verb: "list-named";
+  readonly kind: string;
+  readonly sector: number;
+  readonly from: number;
+  /** Keeps the worker's agents of the kind loaded for `ms`. 0 ends the lease, and lists nothing. */
+  readonly lease?: { readonly id: string; readonly ms: number };
+}
+
 /** A control request from main to a shard, or from one thread to another. */
 export type Request =
   | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
   | { readonly verb: "inspect" }
   | { readonly verb: "flush-named"; readonly isFinal: boolean }
+  | ListNamedRequest
   | RestartRequest
   | AbortRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }

@@ -1,9 +1,13 @@
+import type { ListNamedRequest } from "../../thread/control-requests.ts";
+
 /** A worker's directory of named agents, as the rest of the thread sees it. Absent in a mesh without kinds. */
 export interface NamedRouter {
   /** Takes charge of a message in custody whose target has no incarnation; false if it is for no named agent. */
   route(slot: number): boolean;
   /** The rows that a message sent to `target` may be in. */
   rowsBehind(target: number): Iterable<number>;
+  /** The reply to a `list-named` request. */
+  list(request: ListNamedRequest): object;
   /** Resolves when the store has this thread's agents. With `isFinal`, scheduled calls stop first. */
   flush(isFinal: boolean): Promise<void>;
   /** Addresses a call that leaves this thread by name again, because its agent's row is not the same elsewhere. */

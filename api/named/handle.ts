@@ -1,15 +1,22 @@
 import type { Priority } from "../actor/context.ts";
+import type { Forecast } from "../mesh/operation-api.ts";
+import type { AllForecastOptions, AllOptions, AllResult } from "./all.ts";
 import type { Kind } from "./kind.ts";
 import type { SchemaInput } from "./standard-schema.ts";
 
 /** Options of `get`; they apply to every call through the handle. */
 export interface CallOptions {
-  /** The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000. */
+  /**
+   * The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000. For a
+   * stream it applies to each value.
+   */
   readonly timeoutMs?: number;
   /** Rejects the call with the signal's reason. A waiting call is dropped; a running action's `ctx.signal` aborts. */
   readonly signal?: AbortSignal;
   /** Default 1. */
   readonly priority?: Priority;
+  /** A stream that is not read for this long is cancelled, ms, up to an hour. Default 60,000. */
+  readonly streamIdleMs?: number;
   readonly oneWay?: false;
 }
 
@@ -27,20 +34,48 @@ export type ArgumentsOf<Action> = Action extends (ctx: never, ...args: infer Arg
     ? undefined extends SchemaInput<Schema>
       ? [input?: SchemaInput<Schema>]
       : [input: SchemaInput<Schema>]
-    : never;
+    : Action extends { prepare(ctx: never, ...args: infer Args): unknown }
+      ? Args
+      : never;
 
 /** The value that a call of an action resolves to. */
 export type ResultOf<Action> = Action extends (...args: never[]) => infer Result
   ? Awaited<Result>
   : Action extends { run(...args: never[]): infer Result }
     ? Awaited<Result>
+    : Action extends { act(...args: never[]): infer Result }
+      ? Awaited<Result>
+      : never;
+
+type AnyGenerator<Value = unknown, Last = unknown> =
+  | AsyncGenerator<Value, Last, never>
+  | Generator<Value, Last, never>;
+
+/** What a call returns for an action's result: a stream for a generator, else a promise. Without types, either. */
+export type Returned<Result> = 0 extends 1 & Result
+  ? Promise<Result> & AsyncIterable<Result>
+  : [Result] extends [never]
+    ? Promise<never>
+    : [Result] extends [AnyGenerator<infer Value, infer Last>]
+      ? AsyncGenerator<Value, Last, void>
+      : Promise<Result>;
+
+/** A handle whose calls go to a group of agents, which a generator action cannot. `Form` chooses their result. */
+export type GroupHandle<Of extends Kind, Form extends "all" | "forecast" | "one"> = {
+  readonly [Name in keyof Of["actions"]]: Returned<ResultOf<Of["actions"][Name]>> extends Promise<
+    infer Value
+  >
+    ? (
+        ...args: ArgumentsOf<Of["actions"][Name]>
+      ) => Promise<{ all: AllResult<Value>; forecast: Forecast; one: Value }[Form]>
     : never;
+};
 
 /** A named agent as its caller sees it: one method for each action of its kind. */
 export type AgentHandle<Of extends Kind> = {
   readonly [Name in keyof Of["actions"]]: (
     ...args: ArgumentsOf<Of["actions"][Name]>
-  ) => Promise<ResultOf<Of["actions"][Name]>>;
+  ) => Returned<ResultOf<Of["actions"][Name]>>;
 };
 
 /** A handle whose methods return `Sent` instead of the action's result. */
@@ -80,4 +115,17 @@ export interface NamedAccess<Kinds = UntypedKinds> {
     key: string,
     options?: CallOptions,
   ): AgentHandle<KindAt<Kinds, Name>>;
+  /** A handle whose calls predict their outcome and run no action. They reject with MESH_NOBODY without an agent. */
+  all<Name extends KindName<Kinds>>(
+    kind: Name,
+    options: AllForecastOptions,
+  ): GroupHandle<KindAt<Kinds, Name>, "forecast">;
+  /**
+   * A handle whose calls run the action at every active agent of the kind, at the time `at`. An agent's error is part
+   * of the result. A call rejects with MESH_NOBODY_IN_TIME if no agent can be ready by then.
+   */
+  all<Name extends KindName<Kinds>>(
+    kind: Name,
+    options?: AllOptions,
+  ): GroupHandle<KindAt<Kinds, Name>, "all">;
 }

@@ -1,8 +1,11 @@
 import type { ActorContext, TellOptions } from "../actor/context.ts";
 import type { Target } from "../actor/ref.ts";
+import type { DelegateOptions, DelegationResult } from "../mesh/operation-api.ts";
+import type { AllOptions, KindDelegateOptions } from "./all.ts";
 import type {
   AgentHandle,
   CallOptions,
+  GroupHandle,
   KindAt,
   KindName,
   OneWayHandle,
@@ -85,6 +88,22 @@ export interface KindContext<State = unknown, Name = string>
     key: string,
     options?: CallOptions,
   ): AgentHandle<KindAt<Registered, Of>>;
+  /** As `mesh.all`, without this agent. Its calls leave at once and are not rolled back with this action. */
+  all<Of extends Kind>(kind: Of, options?: AllOptions): GroupHandle<Of, "all">;
+  all<Of extends KindName<Registered>>(
+    kind: Of,
+    options?: AllOptions,
+  ): GroupHandle<KindAt<Registered, Of>, "all">;
+  /**
+   * A handle whose calls each go to the active agent of a kind, other than this one, that is predicted to finish first.
+   * Takes the kind's definition, not its name. A call rejects with MESH_NO_CAPABLE_AGENT if there is no such agent.
+   */
+  delegate<Of extends Kind>(kind: Of, options?: KindDelegateOptions): GroupHandle<Of, "one">;
+  /** As `mesh.delegate`: gives any other value, as a task, to the best agent of the fixed topology. */
+  delegate<Value = unknown>(
+    task: unknown,
+    options?: DelegateOptions,
+  ): Promise<DelegationResult<Value>>;
   /** Sends to an agent of the fixed topology when the action returns; durably by default if there is a `dataDir`. */
   tell<M>(target: Target<M>, message: M, options?: TellOptions): void;
   /** Resolves after `delayMs`; rejects at the call's deadline. Other calls to this agent wait meanwhile. */

@@ -39,11 +39,29 @@ export interface ValidatedAction<State, Name, Schema> {
   run(ctx: KindContext<State, Name>, input: SchemaOutput<Schema>): unknown;
 }
 
+/**
+ * An action in two parts, for `all`: `prepare` does the slow work before T, and `act` gets its result at T. `prepare`
+ * may read and await, but fails with MESH_READ_ONLY if it changes anything. A direct call runs one after the other.
+ */
+export interface PreparedAction<State, Name> {
+  prepare(ctx: KindContext<State, Name>, ...args: never[]): unknown;
+  /** Annotate `prepared`; it is checked against the result of `prepare`. */
+  act(ctx: KindContext<State, Name>, prepared: never): unknown;
+}
+
+/** Requires that each `act` accepts what its `prepare` returns. */
+export type MatchingPhases<Actions> = {
+  [Name in keyof Actions]: Actions[Name] extends { prepare(...args: never[]): infer Prepared }
+    ? { act: (ctx: never, prepared: Awaited<Prepared>) => unknown }
+    : unknown;
+};
+
 /** Gives each action the types of its `ctx` and input. `Schemas` is inferred: by action, its `input`. */
 export type ActionsOf<State, Schemas> = {
   [Name in keyof Schemas]:
     | Action<State, keyof Schemas>
-    | ValidatedAction<State, keyof Schemas, Schemas[Name]>;
+    | ValidatedAction<State, keyof Schemas, Schemas[Name]>
+    | PreparedAction<State, keyof Schemas>;
 };
 
 /**
@@ -57,7 +75,7 @@ export type ActionsOf<State, Schemas> = {
  * });
  */
 export function defineKind<State, Schemas, Actions>(
-  definition: Kind<State, Actions & ActionsOf<State, Schemas>>,
+  definition: Kind<State, Actions & ActionsOf<State, Schemas> & NoInfer<MatchingPhases<Actions>>>,
 ): Kind<State, Actions>;
 export function defineKind(definition: Kind): Kind {
   if (typeof definition !== "object" || definition === null)
@@ -84,13 +102,23 @@ export function isKind(value: unknown): value is Kind {
   return typeof value === "object" && value !== null && BRAND in value;
 }
 
+/** Whether an action's function is a generator, synchronous or not. */
+export function isGenerator(run: unknown): boolean {
+  return Object.prototype.toString.call(run).includes("Generator");
+}
+
 function checkAction(name: string, action: unknown): void {
   if (RESERVED_ACTIONS.includes(name))
     throw invalid("actions", name, `a name other than ${RESERVED_ACTIONS.join(", ")}`);
   if (typeof action === "function") return;
-  const { input, run } = Object(action);
-  if (typeof run !== "function")
-    throw invalid(`actions.${name}`, action, "a function, or { input, run }");
+  const { input, run, prepare, act } = Object(action);
+  if (run === undefined && (prepare ?? act) !== undefined) {
+    for (const [part, value] of Object.entries({ prepare, act }))
+      if (typeof value !== "function" || isGenerator(value))
+        throw invalid(`actions.${name}.${part}`, value, "a function that is no generator");
+    if (input === undefined) return;
+  } else if (typeof run !== "function" || (prepare ?? act) !== undefined)
+    throw invalid(`actions.${name}`, action, "a function, { input, run } or { prepare, act }");
   if (typeof input?.["~standard"]?.validate !== "function")
     throw invalid(`actions.${name}.input`, input, "a Standard Schema, such as z.string()");
 }

@@ -107,6 +107,8 @@ export class Orchestrator {
   }
 
   async forecast(operation: Operation, options: ForecastOptions = {}): Promise<Forecast> {
+    const listed = this.#ports.selector.refresh(options.select);
+    if (listed !== undefined) await listed;
     const nowMs = this.#now();
     const plan = planOperation(operation, nowMs);
     const settings = planGather(options, 0.95);

@@ -31,6 +31,14 @@ export function pickAgents(agents: Int32Array, isMeant: (agent: number) => boole
   return picked.subarray(0, count);
 }
 
+/** Resolves the selections of named agents, `kind:*` and `kind:key`, which include only active ones. */
+export interface NamedSelections {
+  /** Undefined for any other selection. Other nodes' agents are as of the last `refresh`, or with `isLocal` left out. */
+  rowsOf(selection: string, isLocal: boolean): Int32Array | undefined;
+  /** Asks the other nodes for their agents of a selection; undefined if there is nothing to ask. */
+  refresh(selection: string): Promise<void> | undefined;
+}
+
 /** Resolves selections to agents. */
 export class Selector {
   readonly #topology: Topology;
@@ -39,6 +47,8 @@ export class Selector {
   readonly #routes: RouteMarks;
   readonly #capable: CapableAgents;
   #everyone: Int32Array | undefined;
+  /** Set in a mesh with kinds. */
+  kinds: NamedSelections | undefined;
 
   constructor(
     topology: Topology,
@@ -53,10 +63,23 @@ export class Selector {
     this.#capabilities = capabilities;
   }
 
-  /** The agents that a selection names, without named agents and vacant places; see {@link selectAgents}. */
+  /** The agents that a selection names, without vacant places; see {@link selectAgents} and {@link NamedSelections}. */
   named(selection: string | undefined): Iterable<number> {
+    const rows = this.#namedRows(selection, true);
+    if (rows !== undefined) return rows;
     const named = selectAgents(this.#topology, this.#registry, this.#capabilities, selection);
     return this.#occupied(named);
+  }
+
+  /** Await it before an operation: see {@link NamedSelections.refresh}. */
+  refresh(selection: unknown): Promise<void> | undefined {
+    return typeof selection === "string" ? this.kinds?.refresh(selection) : undefined;
+  }
+
+  #namedRows(selection: string | undefined, isLocal: boolean): Int32Array | undefined {
+    // A capability may contain a colon.
+    if (typeof selection !== "string" || this.#capabilities.bitOf(selection) >= 0) return undefined;
+    return this.kinds?.rowsOf(selection, isLocal);
   }
 
   /** Invalidates the cached list of all agents, after agents were added or removed. */
@@ -138,6 +161,8 @@ export class Selector {
   /** Do not mutate the result: the list of all agents, the most common selection, is cached. */
   #agentsOf(selection: string | undefined): Int32Array {
     if (selection !== undefined && selection !== "all") {
+      const rows = this.#namedRows(selection, false);
+      if (rows !== undefined) return rows;
       const bit = this.#capabilities.bitOf(selection);
       // An address and a class come first, as in `selectAgents`: no capability may hide them.
       if (bit < 0 || isPlace(this.#topology, selection))

@@ -97,6 +97,8 @@ export class ControlHandler {
       case "abort":
         this.#dispatcher.aborts.receive(asker, target, request);
         return undefined;
+      case "list-named":
+        return this.#dispatcher.hooks.named?.list(request);
       case "flush-named":
         return this.#dispatcher.hooks.named?.flush(request.isFinal);
       case "renew":

@@ -1,0 +1,86 @@
+/** Options and results of `all` and `delegate` for named agents. */
+import type { ArrivalTime } from "../../coordination/arrival-time.ts";
+import type { QuorumDecision } from "../../coordination/quorum.ts";
+import type { Priority } from "../actor/context.ts";
+import type { ErrorSummary, SkipReason } from "../mesh/operation-api.ts";
+
+/** Options of `all`. */
+export interface AllOptions {
+  /** T, the moment at which the agents run the action. Default "now": each as soon as it can. */
+  readonly at?: ArrivalTime;
+  /**
+   * Also loads the agents that are not active; a relative `at` counts from when they are loaded. Rejects with
+   * MESH_TOO_MANY_AGENTS if `maxActive` is too small for all of them. Default false.
+   */
+  readonly stored?: boolean;
+  /** Share of the agents that were not skipped that must finish the action, 0 to 1. Default 0.95. */
+  readonly quorum?: number;
+  /** With a T: how long after it results are awaited, ms. Default 500. */
+  readonly windowMs?: number;
+  /** Time for the whole operation, ms. Default: until T plus the window, or 30,000 without a T. */
+  readonly timeoutMs?: number;
+  /** Probability with which each agent should be ready by T, 0.5 to 0.999. Default 0.95. */
+  readonly readyBy?: number;
+  /** Default 1. At T the action runs before the agent's waiting calls. */
+  readonly priority?: Priority;
+  /** Rejects the call with the signal's reason. Before T, no agent then runs the action. */
+  readonly signal?: AbortSignal;
+  readonly forecast?: false;
+}
+
+/** Options of `all` for a prediction. No action runs, but `stored` loads the agents. */
+export interface AllForecastOptions extends Omit<AllOptions, "forecast"> {
+  readonly forecast: true;
+}
+
+/** Why an agent was left out. `unloaded`: it was unloaded between its selection and the operation's start. */
+export type AllSkipReason = SkipReason | "unloaded";
+
+/** What became of the action at one agent. */
+export type AllOutcome<Value> =
+  /** The action is committed. `lateMs` is its end − T. */
+  | { readonly status: "ready"; readonly value: Value; readonly lateMs?: number }
+  /** It threw and was rolled back. `code` is the error's code, or else its name. */
+  | {
+      readonly status: "failed";
+      readonly error: { readonly code: string; readonly message: string };
+    }
+  /** No result came in time; the action may still have run. */
+  | { readonly status: "transit" }
+  /** The action did not run. */
+  | { readonly status: "skipped"; readonly reason: AllSkipReason };
+
+/** The result of a call through `all`. `ready + failed + transit + skipped = selected`. */
+export interface AllResult<Value> {
+  /** SUCCESS if the quorum was reached, or the kind has no agents. */
+  readonly status: "SUCCESS" | "PARTIAL";
+  readonly quorum: QuorumDecision;
+  /** The results of the agents that are ready, by key. */
+  readonly values: ReadonlyMap<string, Value>;
+  /** Every selected agent, by key. */
+  readonly outcomes: ReadonlyMap<string, AllOutcome<Value>>;
+  readonly selected: number;
+  readonly ready: number;
+  readonly failed: number;
+  readonly transit: number;
+  readonly skipped: number;
+  readonly skippedBy: Readonly<Partial<Record<AllSkipReason, number>>>;
+  /** For `trace`; undefined if nothing was sent. */
+  readonly operationId: string | undefined;
+  /** T, ms of the mesh clock; undefined without one. */
+  readonly arrivalMs: number | undefined;
+  /** The distribution of |end of the action − T|. */
+  readonly acting: ErrorSummary;
+  readonly elapsedMs: number;
+}
+
+/** Options of `ctx.delegate` for a kind. */
+export interface KindDelegateOptions {
+  /** The call rejects with MESH_TIMEOUT after this time, ms. Default 30,000. */
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+  /** Default 1. */
+  readonly priority?: Priority;
+  /** The action is safe to run at two agents: a slow attempt is hedged, and the first result counts. Default false. */
+  readonly idempotent?: boolean;
+}

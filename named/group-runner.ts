@@ -1,0 +1,196 @@
+import { describeError } from "../api/actor/error-details.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import type { Answer } from "../api/actor/result.ts";
+import type { Forecast, GatherOptions, Operation } from "../api/mesh/operation-api.ts";
+import type { AllForecastOptions, AllOptions, AllResult } from "../api/named/all.ts";
+import { indexOfAddress } from "../coordination/address.ts";
+import { coordinatorOf } from "../coordination/topology.ts";
+import { planGather, planOperation } from "../operations/orchestrator/operation-plan.ts";
+import { allResult, type Outcomes, outcomeOf } from "./all-result.ts";
+import { CALL_TIMEOUT_MS, type Call, resultOf } from "./calls.ts";
+import type { GroupCall, TaskCall } from "./group-calls.ts";
+import type { KindSelections, Roster } from "./kind-selections.ts";
+import type { NamedMain } from "./main.ts";
+import { hashOf, keyOfName, sectorOfHash } from "./names.ts";
+import { Verb } from "./protocol.ts";
+import type { AgentStore } from "./store.ts";
+
+const QUORUM = 0.95;
+/** Names in one page of the store, which are also loaded together. */
+const PAGE = 1000;
+/** How long `stored` keeps a kind loaded if its caller dies, ms. */
+const LEASE_MS = 120_000;
+
+/** Carries out `all` as a scatter-gather and `delegate` as a delegation, on main. */
+export class GroupRunner {
+  readonly #main: NamedMain;
+  readonly #store: AgentStore;
+  readonly #selections: KindSelections;
+  readonly #newId: () => string;
+
+  constructor(main: NamedMain, store: AgentStore, selections: KindSelections, newId: () => string) {
+    this.#main = main;
+    this.#store = store;
+    this.#selections = selections;
+    this.#newId = newId;
+  }
+
+  run(call: GroupCall | TaskCall): Promise<unknown> {
+    if (call.verb === "task") return this.#main.ingress.delegate(call.task, call.options);
+    return call.verb === "all" ? this.#all(call) : this.#delegate(call);
+  }
+
+  async #all(call: GroupCall): Promise<unknown> {
+    const { kind, caller } = call;
+    const options = call.options as AllOptions | AllForecastOptions;
+    const startedMs = this.#nowMs();
+    // Checked now, so that a wrong option loads no agent and is reported for a kind without agents too.
+    const [operation, gather] = settingsOf(options);
+    planOperation(operation, startedMs);
+    planGather(gather, QUORUM);
+    options.signal?.throwIfAborted();
+    const lease = options.stored === true ? { id: this.#newId(), ms: LEASE_MS } : undefined;
+    const outcomes: Outcomes = new Map();
+    try {
+      // With the lease first, every agent is in this roster or already in the store.
+      let roster = await this.#selections.roster(kind, lease);
+      if (lease !== undefined) {
+        await this.#load(await this.#inactive(kind, roster), outcomes, options);
+        roster = await this.#selections.roster(kind, lease);
+      }
+      for (const [row, name] of roster.names) if (name === caller) roster.names.delete(row);
+      if (options.forecast === true) return await this.#forecast(call, roster);
+      return await this.#scatter(call, roster, outcomes, startedMs);
+    } finally {
+      if (lease !== undefined) this.#selections.roster(kind, { ...lease, ms: 0 }).catch(() => {});
+    }
+  }
+
+  /** The stored agents that are not active. Throws MESH_TOO_MANY_AGENTS if a sector has too few rows for its agents. */
+  async #inactive(kind: string, roster: Roster): Promise<string[]> {
+    const { sectors, named } = this.#main.thread.view.topology;
+    const active = new Set(roster.names.values());
+    const needed = new Int32Array(sectors);
+    const count = (name: string): void => {
+      if (++needed[sectorOfHash(hashOf(name), sectors)] <= named / sectors) return;
+      const text = `stored: the agents of ${kind} cannot all be active at once; raise maxActive, or call them one by one`;
+      throw new MeshError("MESH_TOO_MANY_AGENTS", text);
+    };
+    for (const name of active) count(name);
+    const inactive: string[] = [];
+    let page: readonly string[] = [];
+    do {
+      page = await this.#store.names(kind, page.at(-1), PAGE);
+      for (const name of page) {
+        if (active.has(name)) continue;
+        count(name);
+        inactive.push(name);
+      }
+    } while (page.length === PAGE);
+    return inactive;
+  }
+
+  /** Gives each agent the outcome that it has unless the operation reaches it. */
+  async #load(
+    names: string[],
+    outcomes: Outcomes,
+    given: Pick<AllOptions, "signal" | "priority">,
+  ): Promise<void> {
+    const { topology } = this.#main.thread.view;
+    const { signal, priority = 1 } = given;
+    const load = async (name: string): Promise<void> => {
+      const target = coordinatorOf(topology, sectorOfHash(hashOf(name), topology.sectors));
+      const options = { priority, timeoutMs: CALL_TIMEOUT_MS };
+      try {
+        const answer = await this.#main.ingress.ask(target, [name, Verb.LOAD], options);
+        const exists = resultOf(answer as Answer, [name, "a request to load it"]);
+        if (exists === true)
+          outcomes.set(keyOfName(name), { status: "skipped", reason: "unloaded" });
+      } catch (thrown) {
+        const { code, name: type, message } = describeError(thrown);
+        const error = { code: String(code ?? type), message };
+        outcomes.set(keyOfName(name), { status: "failed", error });
+      }
+    };
+    for (let from = 0; from < names.length; from += PAGE) {
+      await Promise.all(names.slice(from, from + PAGE).map(load));
+      signal?.throwIfAborted();
+    }
+  }
+
+  async #scatter(
+    { kind, action, args, options }: GroupCall,
+    { names, listedMs }: Roster,
+    outcomes: Outcomes,
+    startedMs: number,
+  ): Promise<AllResult<unknown>> {
+    const { topology } = this.#main.thread.view;
+    const [operation, gather] = settingsOf(options);
+    const payload: Call = [kind, Verb.LISTED, listedMs, action, ...args];
+    const result =
+      names.size === 0
+        ? undefined
+        : await this.#selections.select(kind, names.keys(), (select) =>
+            this.#main.ingress.scatterGather({ ...operation, payload }, { ...gather, select }),
+          );
+    for (const each of result?.outcomes() ?? []) {
+      const key = keyOfName(names.get(indexOfAddress(topology, each.address)) as string);
+      const outcome = outcomeOf(each);
+      if (outcome === undefined) outcomes.delete(key);
+      else outcomes.set(key, outcome);
+    }
+    return allResult(outcomes, result, gather.quorum ?? QUORUM, this.#nowMs() - startedMs);
+  }
+
+  async #forecast({ kind, options }: GroupCall, { names }: Roster): Promise<Forecast> {
+    const { topology } = this.#main.thread.view;
+    const [operation, gather] = settingsOf(options);
+    if (names.size === 0)
+      throw new MeshError("MESH_NOBODY", `forecast: ${kind} has no active agent`);
+    const forecast = await this.#selections.select(kind, names.keys(), (select) =>
+      this.#main.orchestrator.forecast(operation, { ...gather, select }),
+    );
+    const skips = forecast.skips.map((skip) => ({
+      ...skip,
+      address: names.get(indexOfAddress(topology, skip.address)) as string,
+    }));
+    return { ...forecast, skips };
+  }
+
+  async #delegate({ kind, action, args, options, caller }: GroupCall): Promise<unknown> {
+    const { topology } = this.#main.thread.view;
+    const { names } = await this.#selections.roster(kind);
+    const rows = [...names].flatMap(([row, name]) => (name === caller ? [] : [row]));
+    if (rows.length === 0) {
+      const text = `delegate: ${kind} has no active agent besides the caller; call some first, and give the kind a long idleMs`;
+      throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
+    }
+    const { agent, answer } = await this.#selections.select(kind, rows, (to) =>
+      this.#main.ingress.delegate([kind, action, ...args], {
+        timeoutMs: CALL_TIMEOUT_MS,
+        ...options,
+        to,
+      }),
+    );
+    return resultOf(answer, [names.get(indexOfAddress(topology, agent)) ?? kind, action]);
+  }
+
+  #nowMs(): number {
+    return this.#main.thread.ports.clock.nowMs();
+  }
+}
+
+/** The options of `all` as those of a scatter-gather, which still lacks its payload and selection. */
+function settingsOf(options: Omit<AllOptions, "forecast">): [Operation, GatherOptions] {
+  const { at = "now", readyBy = 0.95, priority = 1, quorum = QUORUM, windowMs, signal } = options;
+  const { timeoutMs = at === "now" ? CALL_TIMEOUT_MS : undefined } = options;
+  return [
+    { payload: undefined, at, readyBy, priority },
+    {
+      ...{ quorum, answers: true },
+      ...(windowMs !== undefined && { windowMs }),
+      ...(timeoutMs !== undefined && { timeoutMs }),
+      ...(signal !== undefined && { signal }),
+    },
+  ];
+}

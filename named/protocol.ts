@@ -1,0 +1,28 @@
+/** Calls that the runtime makes of a named agent. They have a number where a user's call has the action's name. */
+
+/** The second element of such a call, with the elements that follow it. */
+export const Verb = {
+  /** `id, idleMs, action, ...args`: starts a stream, and replies with its first {@link StreamReply}. */
+  OPEN: 1,
+  /** `id`: replies with the next one. */
+  NEXT: 2,
+  /** `id`: cancels a stream. */
+  CLOSE: 3,
+  /** `id`: cancels a stream, unless its caller has come back since this was sent. */
+  EXPIRE: 4,
+  /** Loads the agent without creating it, and replies whether it exists. */
+  LOAD: 5,
+  /** `listedMs, action, ...args`: an operation for the agents that had their rows at `listedMs[sector]`. */
+  LISTED: 6,
+} as const;
+
+/** How one step of a generator ended. */
+export const Step = { YIELDED: 0, RETURNED: 1, CANCELLED: 2 } as const;
+
+/** The reply to one step of a stream. */
+export type StreamReply = readonly [step: number, value?: unknown];
+
+/** Refusal of an operation by an agent that got its row after the selection: the selected one was unloaded. */
+export const UNLOADED = "MESH_UNLOADED";
+/** Refusal of an operation or a delegated task by an agent that has been destroyed. */
+export const DESTROYED = "MESH_DESTROYED";
