@@ -671,6 +671,38 @@ export class Outbox implements TimerTarget {
     this.#postLater(refusal);
   }
 
+  /**
+   * Like {@link sendAnswer}, once the open cycle is on disk. The answer waits in custody, so that a replacement worker
+   * sends it: the turn will not be repeated.
+   */
+  sendAnswerOnDisk(
+    agent: number,
+    asker: number,
+    id: number,
+    value: unknown,
+    priority: number,
+    flag: number,
+    beganMs: number,
+  ): void {
+    const length = this.#prepare(FrameKind.ANSWER, agent, asker, value, priority, id, beganMs);
+    this.#header.flags |= flag;
+    const entry = waitingPost(this.#header, this.#thread.codec.bytes.slice(0, length), 0);
+    this.#staged.keep(entry);
+    this.#postOnDisk(entry);
+  }
+
+  #postOnDisk(entry: WaitingSend): void {
+    this.#hooks.journal?.onDisk(() => {
+      this.#takeUp(entry);
+      if (this.#tryPost(entry.length)) {
+        this.#staged.release(entry);
+        return;
+      }
+      this.#posts.push(entry);
+      this.retrySoon();
+    });
+  }
+
   /** Reports incidents to main. They wait in the backlog if the lane is full. */
   incidents(incidents: readonly unknown[]): void {
     const main = this.#thread.view.topology.orchestrator;
@@ -790,7 +822,10 @@ export class Outbox implements TimerTarget {
     for (const slot of slots) {
       const { header, bytes } = this.#staged.adopt(slot);
       const backlog = isLastWord(header.kind) ? this.#posts : this.#backlog;
-      backlog.add(header, bytes, bytes.length, undefined, undefined, undefined, slot);
+      // An answer may have been waiting for the disk.
+      if (header.kind === FrameKind.ANSWER && this.#hooks.journal !== undefined)
+        this.#postOnDisk(waitingPost(header, bytes, slot));
+      else backlog.add(header, bytes, bytes.length, undefined, undefined, undefined, slot);
     }
     if (slots.length > 0) this.retrySoon();
   }
@@ -799,4 +834,18 @@ export class Outbox implements TimerTarget {
   nextSequence(): number {
     return ++this.#thread.sequence;
   }
+}
+
+/** A frame that no receipt or agent waits for. */
+function waitingPost(header: Header, bytes: Uint8Array, slot: number): WaitingSend {
+  const { length } = bytes;
+  return {
+    header: { ...header },
+    bytes,
+    length,
+    receipt: undefined,
+    cell: undefined,
+    sender: undefined,
+    slot,
+  };
 }

@@ -83,14 +83,14 @@ export class ReplyRouter implements AskEnd {
     const value = result.state === 1 ? result.value : result.conflict;
     const { journal } = this.#hooks;
     if (!durably || journal === undefined) this.#answer(slot, result.state, 0, value);
-    else this.#answerLater(slot, result.state, 0, this.copyOf(value), journal);
+    else this.#answerLater(slot, result.state, 0, value, journal);
   }
 
   /** Answers the ASK in `slot` with its handler's refusal: a FAILED answer whose payload is the reason, not text. */
   answerRefusal(slot: number, reason: RefusalReason, durably: boolean): void {
     const { journal } = this.#hooks;
     if (!durably || journal === undefined) this.#answer(slot, 0, FrameFlag.FAILED, reason);
-    else this.#answerLater(slot, 0, FrameFlag.FAILED, this.copyOf(reason), journal);
+    else this.#answerLater(slot, 0, FrameFlag.FAILED, reason, journal);
   }
 
   #answerLater(
@@ -109,9 +109,18 @@ export class ReplyRouter implements AskEnd {
     const urgency = framePriority(words[at + FRAME_TYPE]) === 3 ? 3 : 0;
     // Read it now: by the time of the write, the slot holds another message.
     const beganMs = this.#spans.beganMs(slot);
-    journal.onDisk(() =>
-      this.#send(agent, asker, id, edge, urgency, trinary, flag, value, beganMs),
-    );
+    const { placement, thread, topology, waits } = this.#thread.view;
+    if (asker < 0 || placement[asker] === thread) {
+      // This asker does not outlive the thread.
+      const copy = this.copyOf(value);
+      journal.onDisk(() =>
+        this.#send(agent, asker, id, edge, urgency, trinary, flag, copy, beganMs),
+      );
+      return;
+    }
+    const priority = answerPriority(urgency, trinary);
+    this.#outbox.sendAnswerOnDisk(agent, asker, id, value, priority, flag, beganMs);
+    if (asker !== topology.orchestrator) waits.settle(asker, agent, edge);
   }
 
   /** Answers the ASK in `slot` with the reason why it was not handled. */

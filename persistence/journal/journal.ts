@@ -57,6 +57,8 @@ const SEGMENT_BYTES = 8 * 1024 * 1024;
 /** Segment size with several nodes. It is smaller because agents wait while their new node reads the journal. */
 const COPIED_SEGMENT_BYTES = 1024 * 1024;
 const LEAST_RING_BYTES = 1024 * 1024;
+/** All one-way calls of a named agent's action must fit at once: see `named/transaction.ts`. */
+const NAMED_RING_BYTES = 8 * 1024 * 1024;
 /** Polling interval while waiting for a write, ms. */
 const LOOK_MS = 1;
 /** Time that the writer gets to finish at a stop, ms. */
@@ -344,7 +346,8 @@ function planJournal(
 export function journalRingBytes({ maxPayloadBytes, topology }: JournalSettings): number {
   // Half a ring must hold the longest entry (an operation with its map of agents), wherever the entry begins.
   const longest = Math.max(2 * maxPayloadBytes, maxPayloadBytes + topology.agents / 8) + 64 * 1024;
-  return Math.max(LEAST_RING_BYTES, 2 ** Math.ceil(Math.log2(4 * longest)));
+  const least = topology.named > 0 ? NAMED_RING_BYTES : LEAST_RING_BYTES;
+  return Math.max(least, 2 ** Math.ceil(Math.log2(4 * longest)));
 }
 
 function meshOf(

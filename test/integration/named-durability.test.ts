@@ -30,27 +30,25 @@ function breakStore(mesh, method) {
 }
 
 test.each([false, true])(
-  "no transfer is lost or repeated when workers die and agents unload (dataDir: %s)",
+  "every transfer is answered and applied once when workers die and agents unload (dataDir: %s)",
   async (isDurable) => {
     await using mesh = await startNamed({
       maxActive: 16,
       ...(isDurable && { dataDir: temporaryDirectory() }),
     });
     let isOver = false;
-    const counts = ACCOUNTS.map(() => ({ answered: 0, unknown: 0 }));
+    const counts = ACCOUNTS.map(() => 0);
     const senders = ACCOUNTS.map(async (from, i) => {
       for (let n = 0; !isOver; n++) {
-        const account = mesh.get("account", from, { timeoutMs: 10_000 });
-        await account[n % 2 === 0 ? "transfer" : "slowTransfer"](ACCOUNTS[(i + n) % 20], 1).then(
-          () => counts[i].answered++,
-          (error) => (error.code === "MESH_TIMEOUT" ? counts[i].unknown++ : Promise.reject(error)),
-        );
+        const account = mesh.get("account", from);
+        await account[n % 2 === 0 ? "transfer" : "slowTransfer"](ACCOUNTS[(i + n) % 20], 1);
+        counts[i]++;
         if (n % 10 === i % 10) await pause(60);
       }
     });
     for (const worker of [1, 2, 1, 2]) {
-      const before = sum(counts.map(({ answered }) => answered));
-      await until("progress", () => sum(counts.map(({ answered }) => answered)) > before + 100);
+      const before = sum(counts);
+      await until("progress", () => sum(counts) > before + 100);
       const back = new Promise((resolve) => mesh.on("workerBack", resolve));
       await mesh.kill(`worker-${worker}`);
       await back;
@@ -59,10 +57,7 @@ test.each([false, true])(
     await Promise.all(senders);
     const accounts = await accountsOf(mesh);
     expect(sum(accounts.map(({ balance }) => balance))).toBe(20_000);
-    for (const [i, { sent }] of accounts.entries()) {
-      expect(sent).toBeGreaterThanOrEqual(counts[i].answered);
-      expect(sent).toBeLessThanOrEqual(counts[i].answered + counts[i].unknown);
-    }
+    expect(accounts.map(({ sent }) => sent)).toEqual(counts);
   },
 );
 
@@ -112,6 +107,27 @@ test("changes share journal batches, and reads write nothing", async () => {
   await mesh.get("counter", "k0").add(0);
   await mesh.journal.flushed();
   expect(batches()).toBe(written);
+});
+
+test("an action commits as many one-way calls as its limit allows", async () => {
+  await using mesh = await startNamed({ dataDir: temporaryDirectory(), watchdogMs: 60_000 });
+  await run(mesh, "fan-out", (ctx) => {
+    for (let i = 0; i < 10_000; i++)
+      ctx.get("counter", `k${i % 10}`, { oneWay: true }).add(1, "x".repeat(80));
+  });
+  await settled(mesh);
+  for (let i = 0; i < 10; i++) expect(await mesh.get("counter", `k${i}`).read()).toBe(1000);
+});
+
+test("a dead letter can be replayed after its agent has lost its row", async () => {
+  await using mesh = await startNamed({ maxActive: 1, dataDir: temporaryDirectory() });
+  await mesh.get("account", "a", { oneWay: true }).transfer("b", 1500);
+  const { id } = await until("the letter", () => mesh.deadLetters.list()[0]);
+  await mesh.get("account", "a").deposit(500);
+  await unloaded(mesh, "account:a");
+  await mesh.get("counter", "other").add();
+  await mesh.deadLetters.replay(id);
+  await until("the transfer", async () => (await mesh.get("account", "b").read()).balance === 2500);
 });
 
 test("a first state that cannot be made again is saved by the first read", async () => {
