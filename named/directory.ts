@@ -15,7 +15,7 @@ import {
 } from "../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../mailbox/layout.ts";
 import { Activation } from "./activation.ts";
-import { errorReply, isCall, peekName } from "./calls.ts";
+import { errorReply, isCall, isNameAt, peekHash, peekName, quickHashOf } from "./calls.ts";
 import type { Catalog } from "./catalog.ts";
 import type { NameTable } from "./name-table.ts";
 import { hashOf, kindOfName, MAX_NAME_BYTES, sectorOfHash } from "./names.ts";
@@ -24,12 +24,23 @@ import { readHead } from "./record.ts";
 import type { StateCodec } from "./state-codec.ts";
 import type { NamedThread } from "./thread.ts";
 
+/** Share of a sector's rows in its reserve. */
+const RESERVE_SHARE = 1 / 32;
+
 /** The rows of one sector. */
 export interface SectorRows {
   readonly sector: number;
   readonly free: number[];
   /** Calls that wait for a free row: their custody slots by name, oldest first. */
   readonly waiting: Map<string, number[]>;
+  /**
+   * Free rows that only agents in `awaited` may take, at most `reserveSize`. Otherwise a burst of callers could fill
+   * the sector, and all wait for agents that find no row.
+   */
+  readonly reserve: number[];
+  readonly reserveSize: number;
+  /** The waiting names that another agent awaits. */
+  readonly awaited: Set<string>;
 }
 
 /** The dependencies of {@link Directory}. */
@@ -54,6 +65,8 @@ export class Directory {
   readonly #bytes: Buffer;
   readonly #rows = new Map<string, number>();
   readonly #activations = new Map<number, Activation>();
+  /** A shortcut for most calls. Of agents with the same hash it has only one. */
+  readonly #byQuickHash = new Map<number, Activation>();
   readonly #sectors = new Map<number, SectorRows>();
   /** Calls from other workers that overtook the command to open their sector. */
   readonly #early: number[] = [];
@@ -122,7 +135,19 @@ export class Directory {
         registry.state[row] = NOT_STARTED;
       this.begin(row);
     }
-    this.#sectors.set(sector, { sector, free, waiting: new Map() });
+    // A single sector has no rows beyond `maxActive`, so a small one keeps none back.
+    const reserveSize = (topology.sectors > 1 ? Math.ceil : Math.floor)(
+      (to - from) * RESERVE_SHARE,
+    );
+    const reserve = free.splice(0, reserveSize);
+    this.#sectors.set(sector, {
+      sector,
+      free,
+      waiting: new Map(),
+      reserve,
+      reserveSize,
+      awaited: new Set(),
+    });
     this.#deliverEarly();
   }
 
@@ -171,6 +196,7 @@ export class Directory {
     const previous = this.#activations.get(row);
     if (previous !== undefined) activation.continueFrom(previous);
     this.#activations.set(row, activation);
+    this.#byQuickHash.set(quickHashOf(name), activation);
     return activation;
   }
 
@@ -187,12 +213,18 @@ export class Directory {
 
   /** Takes a message whose target has no incarnation. False if it is no call of a kind that this thread has. */
   route(slot: number): boolean {
-    const name = this.#nameIn(slot);
-    if (name === undefined) return false;
-    const row = this.#rows.get(name);
-    if (row === undefined) return this.#routeToNew(slot, name);
+    const { words } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    const known = this.#byQuickHash.get(peekHash(words, this.#bytes, at));
+    let row = known !== undefined && isNameAt(known.name, this.#bytes, at) ? known.row : undefined;
+    if (row === undefined) {
+      const name = this.#nameIn(slot);
+      if (name === undefined) return false;
+      row = this.#rows.get(name);
+      if (row === undefined) return this.#routeToNew(slot, name);
+    }
     // Only if the row's agent has left with its sector, which `close` is about to follow.
-    if (this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TARGET] === row) return false;
+    if (words[at + FRAME_TARGET] === row) return false;
     this.#deliver(slot, row);
     return true;
   }
@@ -214,9 +246,11 @@ export class Directory {
     } else if (rows === undefined) {
       this.#early.push(slot);
     } else if (rows.free.length > 0 && rows.waiting.size === 0) {
-      this.#deliver(slot, this.#activate(name, rows));
+      this.#deliver(slot, this.#activate(name, rows.free));
     } else {
       if (rows.waiting.get(name)?.push(slot) === undefined) rows.waiting.set(name, [slot]);
+      // Only an agent's ask has an edge in the wait graph.
+      if (view.custody.words[slot + SLOT_FRAME + FRAME_HASH] > 0) rows.awaited.add(name);
       this.#parts.onDemand(true);
     }
     return true;
@@ -227,9 +261,9 @@ export class Directory {
     return placement[coordinatorOf(topology, sector)] === thread;
   }
 
-  #activate(name: string, rows: SectorRows): number {
+  #activate(name: string, free: number[]): number {
     const { table, catalog, profiles } = this.#parts;
-    const row = rows.free.pop() as number;
+    const row = free.pop() as number;
     this.#rows.set(name, row);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
     profiles.clear(row);
@@ -297,7 +331,9 @@ export class Directory {
   unload({ row }: Activation): void {
     this.#thread.lifecycle.leave(row);
     this.#unbind(row);
-    this.#sectors.get(sectorOf(this.#thread.view.topology, row))?.free.push(row);
+    const rows = this.#sectors.get(sectorOf(this.#thread.view.topology, row));
+    if (rows !== undefined)
+      (rows.reserve.length < rows.reserveSize ? rows.reserve : rows.free).push(row);
   }
 
   #unbind(row: number): void {
@@ -305,19 +341,31 @@ export class Directory {
     if (activation === undefined) return;
     this.#rows.delete(activation.name);
     this.#activations.delete(row);
+    this.#byQuickHash.delete(quickHashOf(activation.name));
     this.#parts.table.unbind(row);
   }
 
-  /** Gives a sector's free rows to the calls that have waited longest. */
+  /** Gives a sector's free rows to the calls that have waited longest, those of other agents first. */
   admit(rows: SectorRows): void {
     if (this.#thread.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
     // The last states of a sector that is leaving may have been read already.
     if (!this.#isHere(rows.sector)) return;
-    for (const [name, slots] of rows.waiting) {
-      if (rows.free.length === 0) return;
-      rows.waiting.delete(name);
-      const row = this.#activate(name, rows);
-      for (const slot of slots) this.#deliver(slot, row);
+    const { free, reserve, awaited, waiting } = rows;
+    for (const name of awaited) {
+      if (free.length + reserve.length === 0) return;
+      this.#admitOne(rows, name, free.length > 0 ? free : reserve);
     }
+    for (const name of waiting.keys()) {
+      if (free.length === 0) return;
+      this.#admitOne(rows, name, free);
+    }
+  }
+
+  #admitOne({ waiting, awaited }: SectorRows, name: string, free: number[]): void {
+    const slots = waiting.get(name) ?? [];
+    waiting.delete(name);
+    awaited.delete(name);
+    const row = this.#activate(name, free);
+    for (const slot of slots) this.#deliver(slot, row);
   }
 }

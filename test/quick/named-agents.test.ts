@@ -9,7 +9,7 @@ import { KINDS, kindsModule, run, startNamed, unloaded } from "../support/named.
 const keys = (count, prefix = "k") => Array.from({ length: count }, (_, i) => `${prefix}${i}`);
 
 describe("a mesh with only kinds", () => {
-  let mesh;
+  let mesh: Awaited<ReturnType<typeof startNamed>>;
   beforeAll(async () => {
     mesh = await startNamed({ watchdogMs: 60_000 });
   });
@@ -285,6 +285,14 @@ test("far more agents than rows take turns, least recently used first", async ()
   }
   await mesh.named.flush();
   expect((await mesh.named.counts()).counter).toEqual({ active: 8, stored: 321 });
+});
+
+test("callers that fill every row can still reach the agents that they await", async () => {
+  await using mesh = await startNamed({ maxActive: 16 });
+  const relay = (ctx) => ctx.get("counter", ctx.key).add();
+  expect(await Promise.all(keys(150).map((key) => run(mesh, key, relay)))).toEqual(
+    keys(150).map(() => 1),
+  );
 });
 
 test("kinds run beside a fixed topology, whose selections leave them out", async () => {
