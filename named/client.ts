@@ -8,7 +8,7 @@ import type {
 } from "../api/named/named-agents.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
-import type { Call } from "./calls.ts";
+import { CALL_TIMEOUT_MS, type Call } from "./calls.ts";
 import { groupHandle } from "./group-calls.ts";
 import { type GroupRequest, GroupServer } from "./group-rpc.ts";
 import { GroupRunner } from "./group-runner.ts";
@@ -29,6 +29,8 @@ export interface NamedClientOptions {
   /** The memory of the mesh's `NameTable`. */
   readonly table: SharedArrayBuffer;
   readonly store: AgentStore;
+  /** On several nodes: withholds a result until it would survive the loss of this node, for up to `timeoutMs`. */
+  readonly confirm?: (<T>(result: Promise<T>, timeoutMs: number) => Promise<T>) | undefined;
 }
 
 /** Named agents from outside the mesh. Usable once a worker has started, which publishes the kinds. */
@@ -42,7 +44,7 @@ export class NamedClient implements NamedAgents {
   #kinds: readonly KindOutline[] = [];
   #stubs: Stubs | undefined;
 
-  constructor({ main, table, store }: NamedClientOptions) {
+  constructor({ main, table, store, confirm = (result) => result }: NamedClientOptions) {
     this.table = new NameTable(table, main.thread.view.topology);
     this.store = store;
     this.#main = main;
@@ -53,8 +55,12 @@ export class NamedClient implements NamedAgents {
     this.#caller = {
       newId,
       ask: (target, call, options) =>
-        main.ingress.ask(target, call, options) as ReturnType<Caller["ask"]>,
-      oneWay: (target, call, options) => this.#oneWay(target, call, options),
+        confirm(
+          main.ingress.ask(target, call, options),
+          options.timeoutMs ?? CALL_TIMEOUT_MS,
+        ) as ReturnType<Caller["ask"]>,
+      oneWay: (target, call, options) =>
+        confirm(this.#oneWay(target, call, options), CALL_TIMEOUT_MS),
     };
   }
 

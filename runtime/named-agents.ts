@@ -4,6 +4,9 @@ import { NamedClient } from "../named/client.ts";
 import type { AgentStore } from "../named/store.ts";
 import { serveStore } from "../named/store-rpc.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
+import { callConfirmer } from "../nodes/replication/confirmed-calls.ts";
+import { systemClock } from "../platform/clock.ts";
+import { systemLater } from "../platform/scheduler.ts";
 import { openStore } from "./agent-store.ts";
 import type { Settings } from "./config/options.ts";
 import type { MainServices } from "./main-services.ts";
@@ -31,7 +34,8 @@ export async function openNamed(
     modules: modules.with(-1, { ...own, module: { attend } }),
     client: (main) => {
       connectStore(main, store);
-      return new NamedClient({ main, table: own.shared, store });
+      const confirm = main.nodes && callConfirmer(main.nodes, systemClock, systemLater);
+      return new NamedClient({ main, table: own.shared, store, confirm });
     },
   };
 }
