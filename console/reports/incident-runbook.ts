@@ -14,6 +14,7 @@ import type { Why } from "../../api/mesh/why-api.ts";
 import { clusterFails, isWidespread, SILENT_MS } from "../../coordination/failing-parts.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
+import { shownAddress } from "../terminal/names.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
 
 /** A command that the runbook recommends. */
@@ -122,7 +123,7 @@ class Walk {
     ];
     if (why.blockedBy !== undefined) {
       const { address, sinceMs } = why.blockedBy;
-      found.push(`${worker} is blocked by ${address} for ${formatDuration(sinceMs)}`);
+      found.push(`${worker} is blocked by ${shownAddress(address)} for ${formatDuration(sinceMs)}`);
     }
     const isSilent = silentMs > SILENT_MS;
     this.#wasUnhealthy = !this.#answers || isSilent || active < total;
