@@ -1,10 +1,11 @@
 /** Makes `kind:key` an address of `tell`, `ask`, `inspect`, `why`, `restart` and `kill`. */
+
 import { describeError, summaryOf } from "../api/actor/error-details.ts";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import { type Answer, ready } from "../api/actor/result.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import type { AskGroups } from "../api/mesh/operation-api.ts";
-import { coordinatorOfName, isName } from "../thread/addresses.ts";
+import { coordinatorOfName, isName, rowIn } from "../thread/addresses.ts";
 import { checkKey, keyOfName, kindOfName } from "../thread/names.ts";
 import { type Call, resultOf, withName } from "./calls.ts";
 import { NamedAdmin, type NamedAdminParts } from "./named-admin.ts";
@@ -49,6 +50,7 @@ export function withNames(parts: NamedAdminParts): ActorAccess {
     const sample = (await rows.ask(selection, call, options)) as AskGroups;
     const groups = sample.groups.map((group) => ({
       ...group,
+      agents: group.agents.map((agent) => view.names?.nameOf(rowIn(view, agent)) ?? agent),
       outcome: unwrapped(group.outcome, call),
     }));
     return { ...sample, groups };
