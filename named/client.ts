@@ -186,4 +186,3 @@ export class NamedClient implements NamedAgents {
     throw new UndeliverableError(call[0], reason);
   }
 }
-export type { NamedMain };

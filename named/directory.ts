@@ -264,10 +264,13 @@ export class Directory {
   #activate(name: string, free: number[]): number {
     const { table, catalog, profiles } = this.#parts;
     const row = free.pop() as number;
+    // Before the name is visible to `listSector`.
+    const boundMs = this.#thread.ports.clock.nowMs();
     this.#rows.set(name, row);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
     profiles.clear(row);
     this.#thread.lifecycle.join(row);
+    (this.at(row) ?? this.begin(row)).boundMs = boundMs;
     this.#parts.onDemand(false);
     return row;
   }

@@ -1,6 +1,7 @@
 /** Main's side of named agents. Loaded only by a mesh with `kinds`. */
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { NamedClient } from "../named/client.ts";
+import type { GroupRequest } from "../named/group-rpc.ts";
 import type { AgentStore } from "../named/store.ts";
 import { serveStore } from "../named/store-rpc.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
@@ -28,14 +29,18 @@ export async function openNamed(
 ): Promise<NamedParts> {
   const store = await openStore(settings, options);
   const own = modules[modules.length - 1];
-  const attend = () => ({ call: (request: unknown) => serveStore(store, request) });
+  let client: NamedClient;
+  const call = (request: unknown): Promise<unknown> =>
+    Array.isArray(request) ? serveStore(store, request) : client.serve(request as GroupRequest);
+  const attend = () => ({ call });
   return {
     store,
     modules: modules.with(-1, { ...own, module: { attend } }),
     client: (main) => {
       connectStore(main, store);
       const confirm = main.nodes && callConfirmer(main.nodes, systemClock, systemLater);
-      return new NamedClient({ main, table: own.shared, store, confirm });
+      client = new NamedClient({ main, table: own.shared, store, confirm });
+      return client;
     },
   };
 }
