@@ -1,14 +1,15 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import { lieDown } from "../../mailbox/doorbell.ts";
-import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_EPOCH, CONTROL_TURNS } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
 import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import { CustodyReader } from "../../operations/sector/custody-reader.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { shrinkHeap } from "../../platform/heap.ts";
-import { afterMicrotasks } from "../../platform/scheduler.ts";
+import { afterMicrotasks, turnOfEventLoop } from "../../platform/scheduler.ts";
 import type { MainSink } from "../../thread/main-sink.ts";
 import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
 import { barePlan } from "../config/bare-plan.ts";
@@ -18,6 +19,8 @@ import { CAST, LINES } from "./warmup-behaviors.ts";
 
 /** Number of timed operations after which V8 has compiled their code path. */
 const OPERATIONS = 40;
+/** An operation without a T has a shorter path of its own, which needs fewer runs. */
+const TIMED_PER_IMMEDIATE = 5;
 /** Number of takeovers after which V8 has compiled the recovery path, up to the answers of all agents. */
 const SUCCESSIONS = 12;
 /** Each takeover leaves buffers behind, and the allocator keeps as much memory as they took at their peak. */
@@ -44,6 +47,11 @@ const MANY = 5;
 
 /** Real time for which the warm-up may block the thread, ms. */
 const SLICE_MS = 1;
+/** The spare thread's pause while the mesh is busy, ms, and the most such pauses between two slices. */
+const BUSY_PAUSE_MS = 20;
+const MOST_PAUSES = 5;
+/** A worker is busy above this rate of turns. */
+const BUSY_TURNS_PER_MS = 200;
 /** Microtask turns that a handler needs to resume after its timer. */
 const SETTLE_TURNS = 4;
 
@@ -65,18 +73,19 @@ const deaf: MainSink = {
  *
  * Optimized code is valid only for the object shapes it has seen. That is why this takes `plan`, the plan of the
  * thread's real mesh, and uses many kinds of agents and messages. Resolves to the number of READY answers in the last
- * mesh that it built.
+ * mesh that it built. It awaits `betweenSlices` after each millisecond.
  */
 export async function warmUp(
   plan: MeshPlan,
   isOver: () => boolean,
   takesOver = false,
+  betweenSlices: () => Promise<void> = turnOfEventLoop,
 ): Promise<number> {
   let sinceMs = systemClock.nowMs();
   /** Yields the thread when the time slice is used up; true when the warm-up should end. */
   const pause = async (): Promise<boolean> => {
     if (systemClock.nowMs() - sinceMs < SLICE_MS) return false;
-    await new Promise(setImmediate);
+    await betweenSlices();
     sinceMs = systemClock.nowMs();
     return isOver();
   };
@@ -92,9 +101,40 @@ export async function warmUp(
     if (await stage.takeOver(i === 0 ? MANY : 1)) return stage.readyCount;
   }
   await stage.succeed(CAST[0]);
-  for (let i = 0; i < OPERATIONS; i++) if (await stage.ask(ARRIVAL_MS)) return stage.readyCount;
+  for (let i = 0; i < OPERATIONS; i++) {
+    if (await stage.ask(ARRIVAL_MS)) return stage.readyCount;
+    if (i % TIMED_PER_IMMEDIATE === 0 && (await stage.ask(0))) return stage.readyCount;
+  }
   await stage.leaveOpen();
   return stage.readyCount;
+}
+
+/**
+ * What the spare thread awaits between the slices of its warm-up: up to 100 ms while a worker is busy. At full speed,
+ * the warm-up and its compiler threads take a whole core for seconds. Under a moderate load it does not wait, so that
+ * the spare is soon ready for a crash.
+ */
+export function yieldToWorkers(plan: MeshPlan, clock: Clock = systemClock): () => Promise<void> {
+  const controls = Array.from({ length: plan.threads - 1 }, (_, worker) =>
+    controlOf(plan.memory.control, worker + 1),
+  );
+  const look = () => ({
+    atMs: clock.nowMs(),
+    turns: controls.map((control) => Atomics.load(control, CONTROL_TURNS)),
+  });
+  let last = look();
+  const isBusy = (): boolean => {
+    const before = last;
+    last = look();
+    const most = BUSY_TURNS_PER_MS * (last.atMs - before.atMs);
+    // The counters wrap around.
+    return last.turns.some((turns, worker) => ((turns - before.turns[worker]) | 0) > most);
+  };
+  return async () => {
+    for (let pauses = 0; pauses < MOST_PAUSES && isBusy(); pauses++)
+      await new Promise((resolve) => setTimeout(resolve, BUSY_PAUSE_MS));
+    await turnOfEventLoop();
+  };
 }
 
 /**

@@ -30,7 +30,7 @@ import {
 } from "../modules/behavior-modules.ts";
 import { type Changed, serveVersions, type VersionOrder } from "../modules/reload-channel.ts";
 import { runDuty } from "./duty.ts";
-import { warmUp } from "./jit-warmup.ts";
+import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
 import { MAIN_DESK, MainThreadRpc } from "./main-thread-rpc.ts";
 import { bootShard, stopShard } from "./shard-boot.ts";
 
@@ -109,7 +109,7 @@ function practise(plan: MeshPlan): void {
     if (!isNeeded) await shrinkHeap();
   };
   // A failed warm-up is retried when the thread gets its shard, and is logged then.
-  warmUp(plan, () => isNeeded, true).then(done, () => {});
+  warmUp(plan, () => isNeeded, true, yieldToWorkers(plan)).then(done, () => {});
 }
 
 /**
