@@ -84,8 +84,7 @@ export class LiveMesh implements Live, GatherWatcher {
     this.#endedCount++;
     if (this.#ended.length === MAX_ENDED) this.#ended.shift();
     this.#ended.push({
-      ...this.#describe(gather),
-      agents: countsOf(gather),
+      ...this.#describe(gather, countsOf(gather)),
       endedMs: this.#clock.nowMs(),
       end,
       moments: momentsOf(gather),
@@ -173,12 +172,12 @@ export class LiveMesh implements Live, GatherWatcher {
     }
   }
 
-  #describe(gather: Gather): LiveOperation {
+  #describe(gather: Gather, agents: OperationCounts = this.#countMarks(gather)): LiveOperation {
     const { plan, shares } = gather;
     const { facts, flags, createdMs } = plan;
     const strategy = strategyOf(plan);
     const { confirmed } = this.#gathers.gateOf(gather);
-    const seen = this.#look(gather);
+    const seen = this.#reach(gather);
     return {
       id: facts.messageId,
       verb: facts.verb,
@@ -188,42 +187,50 @@ export class LiveMesh implements Live, GatherWatcher {
       hold: (flags & OperationFlag.HOLD) !== 0,
       sectors: { expected: shares.size, confirmed: strategy === "wave" ? confirmed : seen.sectors },
       clusters: { expected: seen.expected, reached: seen.reached },
-      agents: seen.agents,
+      agents,
     };
   }
 
   /** Counts from the agents' registry marks, which are more recent than the sectors' reports. */
-  #look(gather: Gather): {
+  #countMarks(gather: Gather): OperationCounts {
+    const { mark } = this.#view.registry;
+    const counts = new Uint32Array(MARKS);
+    for (const share of gather.shares.values()) {
+      const first = share.sector * share.agents;
+      for (let bit = 0; bit < share.agents; bit++)
+        if (share.addresses(bit)) counts[markIn(mark[first + bit], gather.operation)]++;
+    }
+    return countsOfMarks(gather, counts);
+  }
+
+  /** The sectors and clusters (`reached`) in which an agent has the operation's mark, and the clusters addressed. */
+  #reach(gather: Gather): {
     readonly sectors: number;
     readonly expected: number;
     readonly reached: number;
-    readonly agents: OperationCounts;
   } {
     const { registry, topology } = this.#view;
     const { agentsPerCluster, agentsPerSector } = topology;
-    const counts = new Uint32Array(MARKS);
     let sectors = 0;
     let expected = 0;
     let reached = 0;
-    for (const { sector, map } of gather.shares.values()) {
-      const first = sector * agentsPerSector;
+    for (const share of gather.shares.values()) {
+      const first = share.sector * agentsPerSector;
       const before = reached;
       for (let from = 0; from < agentsPerSector; from += agentsPerCluster) {
-        let addressed = 0;
-        let touched = 0;
-        for (let bit = from; bit < from + agentsPerCluster; bit++) {
-          if ((map[bit >>> 5] & (1 << (bit & 31))) === 0) continue;
-          const mark = markIn(registry.mark[first + bit], gather.operation);
-          counts[mark]++;
-          addressed++;
-          if (mark !== 0) touched++;
+        let isAddressed = false;
+        let isReached = false;
+        for (let bit = from; bit < from + agentsPerCluster && !isReached; bit++) {
+          if (!share.addresses(bit)) continue;
+          isAddressed = true;
+          isReached = markIn(registry.mark[first + bit], gather.operation) !== 0;
         }
-        if (addressed > 0) expected++;
-        if (touched > 0) reached++;
+        if (isAddressed) expected++;
+        if (isReached) reached++;
       }
       if (reached > before) sectors++;
     }
-    return { sectors, expected, reached, agents: countsOfMarks(gather, counts) };
+    return { sectors, expected, reached };
   }
 }
 
