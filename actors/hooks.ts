@@ -132,6 +132,8 @@ export interface OperationTurns {
   begin(slot: number): void;
   /** True when the slot holds an operation of which this thread has a part. */
   has(slot: number): boolean;
+  /** Whether each agent simply takes one turn and is counted: no T, `act`, answers or earlier attempt. */
+  isImmediate(slot: number): boolean;
   /** Whether the agent's turn of the operation is its `act`, after an earlier READY. */
   isActing(slot: number, agent: number): boolean;
   /** True if no turn is needed: its work was done elsewhere, or it is an `act` that was aborted after T. */
@@ -152,6 +154,8 @@ export interface OperationTurns {
   respond(slot: number, agent: number, result: Result): void;
   /** An agent's turn of the operation in `slot` has ended: +1, −1, or 0 when its handler threw. */
   note(slot: number, agent: number, trinary: number): void;
+  /** The fast path of `respond` and `note`: an agent of an immediate operation is READY, without a value. */
+  noteReady(slot: number, agent: number): void;
   /**
    * The message left a mailbox without a turn, or its turn gave up: it expired, or the agent ended or moved (`goesOn`).
    */

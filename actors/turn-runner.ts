@@ -240,6 +240,7 @@ export class TurnRunner implements TurnHooks {
       if (slot === EMPTY) return turns;
       if (this.#isOrdinary(cell, slot)) this.#ordinaryTurn(cell, slot);
       else if (this.#isHeld(cell, slot)) return turns;
+      else if (this.#isImmediate(slot)) this.#immediateTurn(cell, slot);
       else this.#turn(cell, slot);
       if (mailboxes.depth[agent] === 0) return turns + 1;
     }
@@ -312,6 +313,43 @@ export class TurnRunner implements TurnHooks {
     } else {
       this.#hooks.cycle.finish(slot, true);
     }
+    cell.slot = 0;
+  }
+
+  /** Whether the message is an untraced operation that asks nothing of the agent but one turn. */
+  #isImmediate(slot: number): boolean {
+    const type = this.#custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    return (
+      frameKind(type) === FrameKind.OPERATION &&
+      !isTraced(type) &&
+      this.#hooks.operations.isImmediate(slot)
+    );
+  }
+
+  /** The fast path of an operation's turn. It reads the clock, because its deadline and reported latency are exact. */
+  #immediateTurn(cell: AgentCell, slot: number): void {
+    this.times.catchUp();
+    const deadlineMs = this.#custody.doubles[((slot + SLOT_FRAME) >> 1) + FRAME_DEADLINE_F64];
+    const maySkip = deadlineMs <= this.#thread.nowMs || !this.#routes.isClear;
+    if (maySkip && this.#skips(cell, slot)) return;
+    const message = this.#decode(cell, slot);
+    if (message === UNDECODABLE) return;
+    this.#enter(cell, slot, false);
+    let result: unknown;
+    try {
+      result = this.#receive(cell, slot, message);
+    } catch (error) {
+      this.#threw(cell, error);
+      return;
+    }
+    this.#leave();
+    if ((result !== undefined && result !== READY) || !this.#leavesNothing(cell)) {
+      this.#returned(cell, result);
+      return;
+    }
+    this.times.end(cell.self, true);
+    observeOutcome(this.#registry, cell.self, true);
+    this.#hooks.operations.noteReady(slot, cell.self);
     cell.slot = 0;
   }
 

@@ -2,6 +2,7 @@
  * The encoder on the per-message path. Most messages are a few numbers and short strings in a known shape. For those,
  * one pass checks the value and writes the same bytes as msgpackr would. Anything else is left to msgpackr.
  */
+import { interned } from "./interned.ts";
 import { isPlainKey } from "./plain-values.ts";
 import type { Shape } from "./shapes.ts";
 
@@ -247,11 +248,4 @@ function write32(marker: number, value: number, at: number): number {
   bytes[at] = marker;
   view.setUint32(at + 1, value);
   return at + 5;
-}
-
-/** V8's unique copy of a string, which it compares by address. Property keys are such copies. */
-function interned(text: string): string {
-  const holder: Record<string, number> = Object.create(null);
-  holder[text] = 0;
-  return Object.keys(holder)[0];
 }

@@ -4,6 +4,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { RoutingStrategy, Verb } from "../../api/actor/message.ts";
 import type { Trinary } from "../../api/actor/result.ts";
 import { FRAME_DATA, FRAME_HASH, FRAME_PAYLOAD, FRAME_SOURCE } from "../../mailbox/frame.ts";
+import { interned } from "../../mailbox/interned.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { DIGEST_WORDS, OPERATION_DIGEST } from "../../mailbox/operation-frame.ts";
 import type { ThreadContext } from "../../thread/context.ts";
@@ -38,13 +39,17 @@ export class HashMismatchError extends MeshError {
 /** Decoded payloads that a thread caches; with more running operations, some are decoded again. */
 const MAX_KEPT = 256;
 
+/** A string field of up to this many characters may be a tag. */
+const LONGEST_TAG = 32;
+
 /** A cached payload, or its hash mismatch. */
 interface Kept {
+  readonly slot: number;
   /** Identifies this use of the slot. */
   readonly hash: number;
   readonly message: unknown;
   /** The bytes of a payload that freezing cannot protect: each agent decodes its own copy. */
-  readonly encoded?: Uint8Array | undefined;
+  readonly encoded: Uint8Array | undefined;
   readonly facts: OperationFacts | undefined;
   readonly error: HashMismatchError | undefined;
 }
@@ -57,6 +62,8 @@ export class SharedPayloads {
   readonly #thread: ThreadContext;
   /** By slot: only main holds payloads. */
   readonly #kept = new Map<number, Kept>();
+  /** The latest one read without an error, which the next agent nearly always needs too. */
+  #last: Kept | undefined;
 
   constructor(thread: ThreadContext) {
     this.#thread = thread;
@@ -77,9 +84,19 @@ export class SharedPayloads {
   /** Clears the cache when no operation is running. */
   forget(): void {
     this.#kept.clear();
+    this.#last = undefined;
   }
 
   #read(words: Int32Array, word: number): Kept {
+    const last = this.#last;
+    const isLast =
+      last !== undefined &&
+      last.slot === words[word + FRAME_PAYLOAD] &&
+      last.hash === words[word + FRAME_HASH];
+    return isLast ? last : this.#lookUp(words, word);
+  }
+
+  #lookUp(words: Int32Array, word: number): Kept {
     const slot = words[word + FRAME_PAYLOAD];
     let kept = this.#kept.get(slot);
     // Compare the hash too: main may have reused the slot while the earlier operation is still in a mailbox.
@@ -89,6 +106,7 @@ export class SharedPayloads {
       this.#kept.set(slot, kept);
     }
     if (kept.error !== undefined) throw kept.error;
+    this.#last = kept;
     return kept;
   }
 
@@ -113,13 +131,15 @@ export class SharedPayloads {
     const copy = new Uint8Array((length + 7) & ~7);
     copy.set(payload);
     const error = mismatch(words, word, copy.subarray(0, length));
-    if (error !== undefined) return { hash, message: undefined, facts: undefined, error };
+    if (error !== undefined)
+      return { slot, hash, message: undefined, encoded: undefined, facts: undefined, error };
     const [message, facts] = codec.decode(new Int32Array(copy.buffer), copy, 0, length) as [
       unknown,
       OperationFacts,
     ];
+    internTags(message);
     const encoded = deepFreeze(message) ? undefined : copy.subarray(0, length);
-    return { hash, message, encoded, facts, error };
+    return { slot, hash, message, encoded, facts, error };
   }
 }
 
@@ -146,6 +166,15 @@ export function digestOf(bytes: Uint8Array): Int32Array {
 /** The hexadecimal form of such a digest. */
 export function hexOf(digest: Int32Array): string {
   return Buffer.from(digest.buffer, digest.byteOffset, digest.byteLength).toString("hex");
+}
+
+/** Interns the message's short string fields, so that each agent's `switch` on one compares only addresses. */
+function internTags(message: unknown): void {
+  if (typeof message !== "object" || message === null) return;
+  if (Object.getPrototypeOf(message) !== Object.prototype || Object.isFrozen(message)) return;
+  const fields = message as Record<string, unknown>;
+  for (const [key, value] of Object.entries(fields))
+    if (typeof value === "string" && value.length <= LONGEST_TAG) fields[key] = interned(value);
 }
 
 /** False when the value holds a Map, Set, typed array or the like. Buffers and dates are shared though writable. */

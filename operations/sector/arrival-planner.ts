@@ -262,7 +262,7 @@ export class ArrivalPlanner implements TurnTimings {
 
   /** Records a send: its deviation from the plan, and the agent's queue at that moment. */
   released(part: SectorOperation, bit: number, nowMs: number): void {
-    if (part.rows === undefined) return;
+    if (part.rows === undefined || part.arrivalMs === 0) return;
     const errorMs = nowMs - (part.arrivalMs - part.at(bit, ROW_LEAD));
     part.row(bit, ROW_RELEASE_ERROR, errorMs);
     const load = this.#loadOf(part, part.firstAgent + bit);

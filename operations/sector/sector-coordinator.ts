@@ -8,7 +8,12 @@ import type { TurnRunner } from "../../actors/turn-runner.ts";
 import type { OperationEnvelope } from "../../api/actor/context.ts";
 import type { ConflictDetail, Result } from "../../api/actor/result.ts";
 import { isOver } from "../../coordination/agent-state.ts";
-import { MARK_PLANNED, MARK_SENT, MARK_SKIPPED } from "../../coordination/operation-mark.ts";
+import {
+  MARK_PLANNED,
+  MARK_SENT,
+  MARK_SKIPPED,
+  markByte,
+} from "../../coordination/operation-mark.ts";
 import { SKIP_MARKS } from "../../coordination/routes.ts";
 import { isNamedRow } from "../../coordination/topology.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
@@ -137,7 +142,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (this.isOpen(part)) {
       // Keep the part open, or an agent that is refused at once would end it before the others are planned.
       part.open++;
-      for (let bit = 0; bit < part.agents; bit++) if (part.addresses(bit)) this.#take(part, bit);
+      if (part.isImmediate && !part.hasLeft && part.progress.isEmpty) this.#takeAll(part);
+      else
+        for (let bit = 0; bit < part.agents; bit++) if (part.addresses(bit)) this.#take(part, bit);
       part.open--;
       const { releases } = this.#thread;
       if (part.arrivalMs > 0)
@@ -147,6 +154,32 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     }
     part.plannedMs = this.#thread.refreshClock();
     this.#settle(part);
+  }
+
+  /** The fast path of {@link #take}, for an immediate part that has just begun: it needs no plan and no timers. */
+  #takeAll(part: SectorOperation): void {
+    const { view, mailboxes, runQueue } = this.#thread;
+    const { registry } = view;
+    const { state, mark } = registry;
+    const { marks } = view.routes;
+    const { slot, priority, firstAgent, agents } = part;
+    const requires = (part.requiresLow | part.requiresHigh) !== 0;
+    const sent = markByte(part.operation, MARK_SENT);
+    for (let bit = 0; bit < agents; bit++) {
+      if (!part.addresses(bit)) continue;
+      const agent = firstAgent + bit;
+      const isShut = (marks[agent] & SKIP_MARKS) !== 0;
+      if (isShut || isOver(state[agent]) || (requires && !part.suits(registry, agent))) {
+        this.#take(part, bit);
+        continue;
+      }
+      part.waitFor(bit);
+      part.standing++;
+      mark[agent] = sent;
+      mailboxes.push(agent, priority, slot, 0);
+      // The turn runner passes over a busy agent. Asking here would load every cell into the cache twice.
+      runQueue.push(agent);
+    }
   }
 
   /** Schedules one agent's message, or sends it immediately if there is no T. */
@@ -252,6 +285,11 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return false;
   }
 
+  /** See {@link SectorOperation.isImmediate}. */
+  isImmediate(slot: number): boolean {
+    return this.#partOf(slot).isImmediate;
+  }
+
   /** Whether the agent's turn of the operation is its `act`, after an earlier READY. */
   isActing(slot: number, agent: number): boolean {
     const part = this.#partOf(slot);
@@ -307,7 +345,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (result.state === -1) return whose === bit ? agent : -1;
     // A named agent that holds runs its action at T, so its answer is that of `act`.
     const answersInAct = part.holds && isNamedRow(this.#thread.view.topology, agent);
-    return part.has(OperationFlag.ANSWERS) && isActing === answersInAct ? part.firstAgent + whose : -1;
+    return part.has(OperationFlag.ANSWERS) && isActing === answersInAct
+      ? part.firstAgent + whose
+      : -1;
   }
 
   /** Whether the agent's turn is a hedged attempt on behalf of another agent. */
@@ -388,6 +428,15 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#settle(part);
   }
 
+  /** The fast path of {@link respond} and {@link note}: an agent of an immediate operation is READY, without a value. */
+  noteReady(slot: number, agent: number): void {
+    const part = this.#partOf(slot);
+    const bit = agent - part.firstAgent;
+    part.standing--;
+    this.#settleAs(part, bit, 1);
+    this.#settle(part);
+  }
+
   /** A hedged turn has ended. Only READY counts, and only once its `act` is done too. */
   #onHedgeAnswer(part: SectorOperation, peer: number, hedge: Hedge, trinary: number): void {
     const { straggler } = hedge;
@@ -402,7 +451,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#settle(part);
   }
 
-  /** Settles an agent without a turn: a hedging agent or another attempt did the work. */
+  /** Settles an agent without learning from it: there is no T, or a hedging agent or another attempt did the work. */
   #settleAs(part: SectorOperation, bit: number, trinary: number): void {
     this.#done(part, bit, trinary);
     part.row(bit, ROW_READY_ERROR, this.#thread.nowMs - (part.arrivalMs || part.createdMs));

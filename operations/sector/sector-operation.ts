@@ -220,6 +220,18 @@ export class SectorOperation {
     return this.has(OperationFlag.HOLD);
   }
 
+  /**
+   * Whether each agent simply takes one turn as soon as it can, and is counted: this is a first attempt without a T,
+   * and therefore without hedging, that wants neither an `act` nor answers.
+   */
+  get isImmediate(): boolean {
+    return (
+      this.arrivalMs === 0 &&
+      this.known === undefined &&
+      !this.has(OperationFlag.HOLD | OperationFlag.ANSWERS)
+    );
+  }
+
   /** True when nothing is left: no mailbox entry, no scheduled send and no holding agent. */
   get over(): boolean {
     return this.standing === 0 && this.scheduled === 0 && this.holding === 0;

@@ -43,6 +43,9 @@ export class SectorProgress {
   readonly #at: number;
   readonly #map: number;
   readonly #agents: number;
+  /** Word offsets of the two sets of bitmaps. */
+  readonly #committed: number;
+  readonly #working: number;
 
   /** Views the progress words that begin at the even word offset `at` in custody. */
   constructor(words: Int32Array, doubles: Float64Array, at: number, agents: number) {
@@ -51,6 +54,8 @@ export class SectorProgress {
     this.#at = at;
     this.#map = mapWords(agents);
     this.#agents = agents;
+    this.#committed = at + HEADER_WORDS;
+    this.#working = this.#committed + MAPS * this.#map;
   }
 
   /** Resets the progress for a new operation. */
@@ -102,7 +107,10 @@ export class SectorProgress {
 
   /** Saves the committed bitmaps before a cycle's first write. */
   #open(cycle: number): void {
-    if (this.#doubles[this.#at >>> 1] === cycle) return;
+    if (this.#doubles[this.#at >>> 1] !== cycle) this.#save(cycle);
+  }
+
+  #save(cycle: number): void {
     const words = this.#words;
     const committed = this.#committed;
     const working = this.#working;
@@ -125,6 +133,11 @@ export class SectorProgress {
       if (this.#doubles[this.#at >>> 1] === cycle) break;
     }
     return copy;
+  }
+
+  /** True when no agent is done or skipped. */
+  get isEmpty(): boolean {
+    return this.#count(DONE) + this.#count(SKIPPED) === 0;
   }
 
   /** True when the agent is done, in a committed cycle or the open one. */
@@ -178,13 +191,5 @@ export class SectorProgress {
     const from = this.#working + map * this.#map;
     for (let i = from; i < from + this.#map; i++) bits += popCount(this.#words[i]);
     return bits;
-  }
-
-  get #committed(): number {
-    return this.#at + HEADER_WORDS;
-  }
-
-  get #working(): number {
-    return this.#at + HEADER_WORDS + MAPS * this.#map;
   }
 }
