@@ -51,7 +51,7 @@ export function namedThread(parts: ThreadParts): NamedThread {
   };
 }
 
-/** Resolves after `delayMs` on the thread's timer wheel, which stands still while the mesh is frozen. */
+/** Resolves after `delayMs` on the thread's timer wheel, which is paused while the mesh is frozen. */
 export function pause(thread: NamedThread, delayMs: number): Promise<void> {
   return new Promise((resolve) => {
     thread.wheel.schedule(thread.ports.clock.nowMs() + delayMs, { onTimer: () => resolve() }, 0);

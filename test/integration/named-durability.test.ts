@@ -204,14 +204,14 @@ test("while the store is down, active agents go on, callers get its error, and o
   await using mesh = await startNamed();
   await mesh.get("brief", "stored").add(1);
   await unloaded(mesh, "brief:stored");
-  const mendSave = breakStore(mesh, "save");
+  const repairSave = breakStore(mesh, "save");
   await mesh.get("brief", "active").add(2);
-  const mends = [mendSave, breakStore(mesh, "load"), breakStore(mesh, "saveBody")];
+  const repairs = [repairSave, breakStore(mesh, "load"), breakStore(mesh, "saveBody")];
   await expect(mesh.get("brief", "stored").add(10)).rejects.toMatchObject({ code: "MESH_STORE" });
   await mesh.get("brief", "stored", { oneWay: true }).add(100);
   await expect(mesh.named.flush()).rejects.toThrow("the database is down");
   expect(await mesh.get("brief", "active").add(2)).toBe(4);
-  for (const mend of mends) mend();
+  for (const repair of repairs) repair();
   await unloaded(mesh, "brief:active");
   expect(await mesh.get("brief", "active").read()).toBe(4);
   expect(await mesh.get("brief", "stored").read()).toBe(101);
