@@ -3,8 +3,8 @@ import { isGenerator, isKind, type Kind } from "../api/named/kind.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
+import { MAX_KIND_BYTES } from "../thread/names.ts";
 import { ActionContext } from "./context.ts";
-import { MAX_KIND_BYTES } from "./names.ts";
 import type { StateCodec } from "./state-codec.ts";
 import { streamNeedsReader } from "./stream-reader.ts";
 

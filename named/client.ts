@@ -8,14 +8,14 @@ import type {
 } from "../api/named/named-agents.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
+import { NameTable } from "../thread/name-table.ts";
+import { keyOfName, kindOfName } from "../thread/names.ts";
 import { CALL_TIMEOUT_MS, type Call } from "./calls.ts";
 import { groupHandle } from "./group-calls.ts";
 import { type GroupRequest, GroupServer } from "./group-rpc.ts";
 import { GroupRunner } from "./group-runner.ts";
 import { KindSelections } from "./kind-selections.ts";
 import type { NamedMain } from "./main.ts";
-import { NameTable } from "./name-table.ts";
-import { keyOfName, kindOfName } from "./names.ts";
 import type { AgentStore } from "./store.ts";
 import { callIds, streamNeedsReader } from "./stream-reader.ts";
 import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./stubs.ts";

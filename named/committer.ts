@@ -4,8 +4,8 @@ import { thrownMessage } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { FRAME_BYTES } from "../mailbox/frame.ts";
 import { FULL } from "../mailbox/ring.ts";
+import { hashOf } from "../thread/names.ts";
 import type { Activation } from "./activation.ts";
-import { hashOf } from "./names.ts";
 import {
   bodyAt,
   createRecord,

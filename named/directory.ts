@@ -14,11 +14,11 @@ import {
   frameKind,
 } from "../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../mailbox/layout.ts";
+import type { NameTable } from "../thread/name-table.ts";
+import { hashOf, kindOfName, MAX_NAME_BYTES, sectorOfHash } from "../thread/names.ts";
 import { Activation } from "./activation.ts";
 import { errorReply, isCall, isNameAt, peekHash, peekName, quickHashOf } from "./calls.ts";
 import type { Catalog } from "./catalog.ts";
-import type { NameTable } from "./name-table.ts";
-import { hashOf, kindOfName, MAX_NAME_BYTES, sectorOfHash } from "./names.ts";
 import type { Profiles } from "./profiles.ts";
 import { readHead } from "./record.ts";
 import type { StateCodec } from "./state-codec.ts";

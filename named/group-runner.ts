@@ -6,12 +6,12 @@ import type { AllForecastOptions, AllOptions, AllResult } from "../api/named/all
 import { indexOfAddress } from "../coordination/address.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
 import { planGather, planOperation } from "../operations/orchestrator/operation-plan.ts";
+import { hashOf, keyOfName, sectorOfHash } from "../thread/names.ts";
 import { allResult, type Outcomes, outcomeOf } from "./all-result.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf } from "./calls.ts";
 import type { GroupCall, TaskCall } from "./group-calls.ts";
 import type { KindSelections, Roster } from "./kind-selections.ts";
 import type { NamedMain } from "./main.ts";
-import { hashOf, keyOfName, sectorOfHash } from "./names.ts";
 import { Verb } from "./protocol.ts";
 import type { AgentStore } from "./store.ts";
 

@@ -4,10 +4,10 @@ import { addressOf } from "../coordination/address.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
 import type { NamedSelections } from "../operations/orchestrator/selection.ts";
 import type { ListNamedRequest } from "../thread/control-requests.ts";
+import type { NameTable } from "../thread/name-table.ts";
+import { keyOfName, kindOfName } from "../thread/names.ts";
 import { type Listing, listSector } from "./listing.ts";
 import type { NamedMain } from "./main.ts";
-import type { NameTable } from "./name-table.ts";
-import { keyOfName, kindOfName } from "./names.ts";
 
 /** Time that a sector gets to list its agents, ms. */
 const LIST_MS = 5000;

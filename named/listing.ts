@@ -2,8 +2,8 @@
 import type { Clock } from "../api/actor/ports.ts";
 import { namedRowsOf, type Topology } from "../coordination/topology.ts";
 import type { ListNamedRequest } from "../thread/control-requests.ts";
+import type { NameTable } from "../thread/name-table.ts";
 import type { Activation } from "./activation.ts";
-import type { NameTable } from "./name-table.ts";
 import type { NamedThread } from "./thread.ts";
 
 /** Upper bound of the bytes that a reply needs besides its names, for the whole and for each agent. */

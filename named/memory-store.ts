@@ -1,5 +1,5 @@
 import { MeshError } from "../api/actor/errors.ts";
-import { kindOfName } from "./names.ts";
+import { kindOfName } from "../thread/names.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent } from "./store.ts";
 import { type Dump, DumpWriter } from "./stores/dump.ts";
 

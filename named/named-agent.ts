@@ -3,8 +3,8 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import type { AgentHost } from "../api/mesh/agent-api.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { importUserModule } from "../platform/user-module.ts";
+import { nameTableBytes } from "../thread/name-table.ts";
 import { NamedHost } from "./host.ts";
-import { nameTableBytes } from "./name-table.ts";
 import { remoteStore } from "./store-rpc.ts";
 
 /** The module's options. */

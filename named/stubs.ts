@@ -7,8 +7,8 @@ import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { declareTuple } from "../mailbox/small-writer.ts";
+import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../thread/names.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
-import { checkKey, hashOf, hashPrefix, sectorOfHash } from "./names.ts";
 import { readStream, streamNeedsReader } from "./stream-reader.ts";
 
 /** The options of either form of `get`. */

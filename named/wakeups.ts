@@ -1,11 +1,11 @@
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
+import { hashOf, hashRange, kindOfName, sectorOfHash } from "../thread/names.ts";
 import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
 import type { Activation } from "./activation.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Directory } from "./directory.ts";
-import { hashOf, hashRange, kindOfName, sectorOfHash } from "./names.ts";
 import type { DueAgent, StoreAccess } from "./store.ts";
 import { type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
 

@@ -1,7 +1,7 @@
 import { thrownMessage } from "../api/actor/error-details.ts";
+import { hashOf } from "../thread/names.ts";
 import type { Activation } from "./activation.ts";
 import type { Directory } from "./directory.ts";
-import { hashOf } from "./names.ts";
 import type { Profiles } from "./profiles.ts";
 import { ownCopy, readHead } from "./record.ts";
 import type { StoreAccess, StoredAgent } from "./store.ts";

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { createMesh } from "../../index.ts";
 import type { NamedClient } from "../../named/client.ts";
-import { hashOf } from "../../named/names.ts";
 import { createRecord } from "../../named/record.ts";
 import { StateCodec } from "../../named/state-codec.ts";
 import type { StoredAgent } from "../../named/store.ts";
+import { hashOf } from "../../thread/names.ts";
 import { answer, question } from "../processes.ts";
 import { moduleUrl } from "../threads.ts";
 import { liveBytes } from "../used.ts";

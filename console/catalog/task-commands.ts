@@ -1,7 +1,10 @@
 /** Commands that give work to the best-suited agents: delegate, pipeline. */
 
 import type { Priority } from "../../api/actor/context.ts";
+import { ready } from "../../api/actor/result.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { DelegationResult, PipelineResult } from "../../api/mesh/operation-api.ts";
+import { type Call, resultOf } from "../../named/calls.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE,
@@ -62,15 +65,18 @@ export const delegateCommand: MeshCommand = meshCommand({
     from: to === BEST ? first : to,
     most: 1,
   }),
-  run: ({ mesh, signal }, { task, to, requires, idempotent, timeout, priority }) =>
-    mesh.delegate(task, {
+  run: async ({ mesh, signal }, { task, to, requires, idempotent, timeout, priority }) => {
+    const result = await mesh.delegate(task, {
       ...(to !== undefined && { to }),
       ...(requires !== undefined && { requiresCapabilities: requires }),
       ...(idempotent === true && { idempotent }),
       ...(timeout !== undefined && { timeoutMs: timeout }),
       ...(priority !== undefined && { priority: priority as Priority }),
       signal,
-    }),
+    });
+    const isNamed = mesh.named?.kinds.some(({ name }) => to?.startsWith(`${name}:`)) === true;
+    return isNamed ? namedDelegation(mesh, result, task as Call) : result;
+  },
   render: renderDelegation,
   failed: ({ answer }) => answer.state === 0,
 });
@@ -106,6 +112,18 @@ export const pipelineCommand: MeshCommand = meshCommand({
   render: renderPipeline,
   failed: ({ answer }) => answer.state === 0,
 });
+
+/** With names in place of rows, and the action's own result. Throws what the action threw. */
+function namedDelegation(mesh: Mesh, result: DelegationResult, call: Call): DelegationResult {
+  const nameOf = (row: string): string => (row.includes(":") ? row : mesh.address(mesh.ref(row)));
+  const { agent, tried, answer } = result;
+  return {
+    ...result,
+    agent: nameOf(agent),
+    tried: tried.map(nameOf),
+    answer: answer.state === 1 ? ready(resultOf(answer, call)) : answer,
+  };
+}
 
 function renderDelegation(result: DelegationResult, style: Style): string {
   const { agent, answer, elapsedMs, tried, hedged } = result;

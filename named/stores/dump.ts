@@ -9,7 +9,7 @@
  */
 import { MeshError } from "../../api/actor/errors.ts";
 import { CutError } from "../../api/mesh/cut.ts";
-import { hashOf } from "../names.ts";
+import { hashOf } from "../../thread/names.ts";
 import type { StoreAccess, StoredAgent } from "../store.ts";
 import { bytesOf } from "./rows.ts";
 

@@ -1,6 +1,6 @@
 /** The statements of the PostgreSQL store. In each, `$1` is the mesh's name. */
 import type { PgValue } from "../../platform/postgres.ts";
-import { kindOfName, sectorOfHash } from "../names.ts";
+import { kindOfName, sectorOfHash } from "../../thread/names.ts";
 import type { StoredAgent } from "../store.ts";
 import { AGENTS } from "./postgres-schema.ts";
 

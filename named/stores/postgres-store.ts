@@ -10,7 +10,7 @@ import {
   type PgRow,
   type PgValue,
 } from "../../platform/postgres.ts";
-import { hashOf, sectorOfHash } from "../names.ts";
+import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import type { AgentStore, DueAgent, DueQuery, SharedStore, StoredAgent } from "../store.ts";
 import { type Dump, DumpWriter, readDump } from "./dump.ts";
 import { columnsOf, SQL } from "./postgres-queries.ts";

@@ -78,7 +78,10 @@ describe("a mesh of kinds", () => {
     expect((await type("ask lamp:* read")).data.groups).toMatchObject([
       { outcome: { value: { color: "green" } }, agents: ["lamp:porch"] },
     ]);
-    expect((await type("delegate read --to lamp:*")).page).not.toContain('"result"');
+    expect((await type("delegate read --to lamp:*")).data).toMatchObject({
+      agent: "lamp:porch",
+      answer: { value: { color: "green" } },
+    });
     expect((await type("ask lamp:porch count 3")).data.value).toEqual([1, 2, 3]);
     await expect(type("scatter raed --select lamp:*")).rejects.toThrow(/expected an action/);
   });

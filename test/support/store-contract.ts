@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { hashOf } from "../../named/names.ts";
 import { readDump } from "../../named/stores/dump.ts";
+import { hashOf } from "../../thread/names.ts";
 
 const bytes = (text) => new Uint8Array(Buffer.from(text));
 const text = (value) => value && Buffer.from(value).toString();
