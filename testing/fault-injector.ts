@@ -12,7 +12,7 @@ const FAILPOINTS: readonly Failpoint[] = [
   "commit-published",
 ];
 /** A worker that does not reach its failpoint dies after this time anyway, ms. */
-const ARMED_MS = 50;
+export const ARMED_MS = 50;
 const MEAN_STALL_MS = 50;
 
 /** Draws the random faults of a test mesh. */
@@ -22,6 +22,8 @@ export class FaultInjector {
   readonly #mix: FaultMix;
   readonly #chance: SeededRandom;
   readonly #crashProcess: () => void;
+  /** No more faults are drawn. */
+  isEnded = false;
   #moved = 0;
 
   constructor(mix: FaultMix, chance: SeededRandom, crashProcess: () => void) {
@@ -34,7 +36,7 @@ export class FaultInjector {
   afterStep({ threads, main, invariants }: VirtualProcess): void {
     const [mix, chance] = [this.#mix, this.#chance];
     const moved = invariants.moved;
-    if (moved === this.#moved) return;
+    if (this.isEnded || moved === this.#moved) return;
     this.#moved = moved;
     const count = main.dispatcher.plan.threads;
     const worker = 1 + chance.below(count - 1);

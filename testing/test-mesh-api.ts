@@ -72,6 +72,8 @@ export interface TestControls {
    * `timeoutMs` of virtual time, by default 60,000.
    */
   settle(timeoutMs?: number): Promise<void>;
+  /** Ends the random `faults`, and settles: for the checks at the end of a test. */
+  endFaults(): Promise<void>;
   /**
    * Kills the process and starts it again from its simulated data directory. Open calls reject with MESH_STOPPED.
    * Handles and listeners keep working.

@@ -12,7 +12,7 @@ import { SeededRandom } from "../simulator/random.ts";
 import { VirtualTime } from "../simulator/virtual-time.ts";
 import { drivenMesh } from "./driven-mesh.ts";
 import { Driver } from "./driver.ts";
-import { FaultInjector } from "./fault-injector.ts";
+import { ARMED_MS, FaultInjector } from "./fault-injector.ts";
 import { FAULT_MIXES } from "./fault-mixes.ts";
 import { lazyLog } from "./lazy-log.ts";
 import { OpenCalls } from "./open-calls.ts";
@@ -92,6 +92,7 @@ export class TestRun {
         await this.#driver.pass(ms);
       },
       settle: (timeoutMs?: number) => this.settle(timeoutMs),
+      endFaults: () => this.#endFaults(),
       crash: () => this.#crash(),
       crashWorker: (agent?: string | ActorRef) => this.#crashWorker(agent),
       redeploy: (next?: Definitions) => this.#redeploy(next),
@@ -155,6 +156,12 @@ export class TestRun {
     const { inFlight } = this.#process.status().messages;
     const text = `settle: after ${timeoutMs} ms of virtual time, messages are still in flight (${inFlight})`;
     throw new MeshError("MESH_TIMEOUT", text);
+  }
+
+  async #endFaults(): Promise<void> {
+    this.faults.isEnded = true;
+    await this.#driver.pass(ARMED_MS + 1);
+    await this.settle();
   }
 
   #on(event: keyof MeshEvents, listener: (detail: unknown) => void): () => void {

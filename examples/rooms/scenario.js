@@ -1,6 +1,12 @@
 // Run with `mesh-30k simulate --kinds kinds.js --scenario scenario.js --seeds 1..100`.
 import assert from "node:assert/strict";
 
+/** A crash can lose a call or its answer. A report is safe to repeat. */
+const retried = (call) =>
+  call().catch((error) =>
+    ["MESH_TIMEOUT", "MESH_STOPPED"].includes(error.code) ? retried(call) : Promise.reject(error),
+  );
+
 /** Ten devices move between three rooms. Whatever crashes, the building ends up with their last readings. */
 export default async function (mesh, { random }) {
   const below = (count) => Math.floor(random.next() * count);
@@ -8,13 +14,13 @@ export default async function (mesh, { random }) {
     let reading = { room: "", celsius: 0 };
     for (let i = 0; i < 5; i++) {
       reading = { room: `room-${below(3)}`, celsius: below(30) };
-      await mesh.get("device", `t-${id}`).report(reading.room, reading.celsius);
+      await retried(() => mesh.get("device", `t-${id}`).report(reading.room, reading.celsius));
       await mesh.advance(below(100));
     }
     return reading;
   };
   const last = await Promise.all(Array.from({ length: 10 }, move));
-  await mesh.settle();
+  await mesh.endFaults();
 
   const expected = {};
   for (const { room } of last) {

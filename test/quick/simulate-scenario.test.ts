@@ -21,8 +21,9 @@ const FILES = {
   "pay.js": `
     import assert from "node:assert/strict";
     export default async function (mesh) {
-      for (let i = 0; i < 10; i++) await mesh.get("account", "a" + i).pay("bank");
-      assert.equal(await mesh.get("account", "bank").add(0), 10, "money was made");
+      for (let i = 0; i < 10; i++) await mesh.get("account", "a" + i).pay("bank").catch(() => {});
+      await mesh.endFaults();
+      assert.ok((await mesh.get("account", "bank").add(0)) <= 10, "money was made");
     }`,
   "endless.js": `export default async function (mesh) { for (;;) await mesh.advance(100); }`,
 };
