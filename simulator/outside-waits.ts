@@ -3,11 +3,17 @@ import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
 
 /**
  * Adds to `found` a key for each turn or `init` of the worker that awaits something other than the mesh, such as a
- * socket or a mock. Virtual time cannot end such a wait. A key stays the same while its turn lasts.
+ * socket or a mock. Virtual time cannot end such a wait. A key stays the same while its turn lasts. `mainCalls` counts
+ * the worker's open calls of `ctx.all` and `ctx.delegate`, whose turns have said what they wait for.
  */
-export function findOutsideWaits({ view, cells, asks }: Dispatcher, found: string[]): void {
+export function findOutsideWaits(
+  { view, cells, asks }: Dispatcher,
+  mainCalls: number,
+  found: string[],
+): void {
   const { registry, placement, thread, topology } = view;
   const { currentSinceMs, currentMessage, generation, state } = registry;
+  let unmatched = mainCalls;
   let askers: Set<number> | undefined;
   for (let row = 0; row < topology.rows; row++) {
     if ((currentSinceMs[row] === 0 && state[row] !== STARTING) || placement[row] !== thread)
@@ -15,6 +21,7 @@ export function findOutsideWaits({ view, cells, asks }: Dispatcher, found: strin
     const cell = cells.cellOf(row);
     if (cell === undefined || !cell.alive) continue;
     if (cell.sendsWaiting > 0 || cell.extras?.timers?.isSleeping === true) continue;
+    if (cell.extras?.waitsFor !== undefined && unmatched-- > 0) continue;
     askers ??= asks.askers();
     if (!askers.has(row)) found.push(`${row} ${generation[row]} ${currentMessage[row]}`);
   }

@@ -77,6 +77,8 @@ export class VirtualProcess
   readonly #modules: readonly MainModule[];
   readonly #journal: SimulatedJournal;
   readonly #adapterServices: AdapterServices;
+  /** By thread: the calls of its named agents that main has not answered. */
+  readonly #namedCalls: { open: number }[] = [];
   #isAlive = true;
   /** Set while the workers start or stop, which may await the user's hooks. */
   #transition: "start" | "stop" | undefined = "start";
@@ -159,8 +161,16 @@ export class VirtualProcess
     const { settings, time: clock, log } = this.#machine;
     const { thread, topology } = dispatcher.view;
     dispatcher.resourceSnapshots.catalog = catalogOf(this.#modules.map(({ module }) => module));
+    const namedCalls = { open: 0 };
+    this.#namedCalls[thread] = namedCalls;
     return this.#modules.map(({ module, shared }, place) => {
-      const call = (request: unknown): Promise<unknown> => this.#callMain(place, request, isAlive);
+      const weight = this.named !== undefined && place === this.#modules.length - 1 ? 1 : 0;
+      const call = (request: unknown): Promise<unknown> => {
+        namedCalls.open += weight;
+        return this.#callMain(place, request, isAlive).finally(() => {
+          namedCalls.open -= weight;
+        });
+      };
       const host = { thread, topology, clock, log, shared, call };
       return behaviorOf("the module", module, settings.moduleOptions[place], host);
     });
@@ -257,7 +267,7 @@ export class VirtualProcess
     for (let thread = 1; thread <= this.#machine.settings.workers; thread++) {
       const dispatcher = this.threads.dispatcherOf(thread);
       if (dispatcher !== undefined && !this.threads.isStalled(thread))
-        findOutsideWaits(dispatcher, found);
+        findOutsideWaits(dispatcher, this.#namedCalls[thread].open, found);
     }
     return found;
   }

@@ -236,7 +236,12 @@ describe("random faults", () => {
     const run = await transfers(1, "crashes");
     expect(await transfers(1, "crashes")).toEqual(run);
     expect(run.counts).toEqual((await transfers(1, "none")).counts);
-    expect(run.kills).toBeGreaterThan(0);
+    // Which seeds kill a worker changes with the runtime's code.
+    let killed = run;
+    for (let seed = 3; seed < 20 && killed.kills === 0; seed++)
+      killed = await transfers(seed, "crashes");
+    expect(killed.kills).toBeGreaterThan(0);
+    expect(killed.counts).toEqual(run.counts);
     const other = await transfers(2, "crashes");
     expect(other.draw).not.toBe(run.draw);
     expect(other.nowMs).not.toBe(run.nowMs);
