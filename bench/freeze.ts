@@ -8,7 +8,7 @@ import { type Bench, type Measured, parameter, percentile } from "./harness.ts";
 import { startMesh } from "./mesh.ts";
 
 /*
- *   client ──tell everyone──▶ agents at work ──freeze──▶ all stand still (barrier) ─▶ file ──thaw──▶ they go on
+ *   client ──tell everyone──▶ agents at work ──freeze──▶ all pause (barrier) ─▶ file ──thaw──▶ they resume
  *                                                                      file ──start──▶ another mesh, all agents ready
  */
 /** Sectors of ten clusters of thirty. */

@@ -22,14 +22,14 @@ class Asker {
   readonly #done: Promise<void>;
   #stopped = false;
 
-  constructor(mesh: Mesh, whom: ActorRef<HangMessage, number>) {
-    this.#done = this.#run(mesh, whom);
+  constructor(mesh: Mesh, agent: ActorRef<HangMessage, number>) {
+    this.#done = this.#run(mesh, agent);
   }
 
-  async #run(mesh: Mesh, whom: ActorRef<HangMessage, number>): Promise<void> {
+  async #run(mesh: Mesh, agent: ActorRef<HangMessage, number>): Promise<void> {
     for (; !this.#stopped; await sleep(1)) {
       const startMs = performance.now();
-      const { state } = await mesh.ask(whom, "answer", { timeoutMs: 30_000 });
+      const { state } = await mesh.ask(agent, "answer", { timeoutMs: 30_000 });
       assert.equal(state, 1);
       this.tookMs.push(performance.now() - startMs);
     }

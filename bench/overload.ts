@@ -5,7 +5,7 @@ import { growNursery, growth } from "./memory-growth.ts";
 import { startMesh } from "./mesh.ts";
 
 /*
- *   main ══ tells of priority 0 and 1, several times what can be done ══▶ agents of one worker, 0.1 ms of work each
+ *   main ══ priority 0 and 1 tells, several times the capacity ══▶ agents of one worker, 0.1 ms of work each
  *        ── an urgent ask each 10 ms ──▶ one of them, which must not wait behind the flood
  */
 const AGENTS = parameter("overload agents a cluster", { smoke: 1, full: 10 });

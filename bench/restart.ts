@@ -8,7 +8,7 @@ import { erlang } from "./peer-erlang.ts";
 import { restartByNact } from "./peer-nact.ts";
 
 /*
- *   client ──crash──▶ agent 1 of each cluster ──fails──▶ its supervisor makes it anew
+ *   client ──crash──▶ agent 1 of each cluster ──fails──▶ its supervisor restarts it
  *          ───ask───▶         "               ──answers from its new state
  */
 const CLUSTERS = parameter("restart clusters, one crash in each", { smoke: 20, full: 1_000 });

@@ -224,7 +224,7 @@ export class Threads implements WorkerHost {
     this.halt();
   }
 
-  /** Ends all workers at once and for good, as the death of their process does. */
+  /** Ends all workers at once and permanently, as the death of their process does. */
   halt(): void {
     this.#isHalted = true;
     for (const thread of this.#threads.slice(1)) {

@@ -35,7 +35,7 @@ export interface AskSenderParts {
   readonly capabilityGuard: CapabilityGuard;
 }
 
-/** Sends asks, for agents and for callers outside the mesh, and keeps the graph of who waits for whom. */
+/** Sends asks, for agents and for callers outside the mesh, and keeps the wait graph. */
 export class AskSender {
   readonly #thread: ThreadContext;
   readonly #outbox: Outbox;

@@ -278,7 +278,7 @@ describe("freeze and thaw", () => {
     await expect(mesh.thaw()).rejects.toThrow("thaw: nothing is frozen");
     expect(() => mesh.cut()).toThrow("only a frozen mesh");
     await expect(mesh.freeze("sector-9")).rejects.toThrow();
-    await expect(mesh.freeze("sector-1", { file: "x" })).rejects.toThrow("file: expected none");
+    await expect(mesh.freeze("sector-1", { file: "x" })).rejects.toThrow("file: expected no file");
     const notes = join(await folder(), "notes.txt");
     await writeFile(notes, "buy milk");
     await expect(mesh.freeze("all", { file: notes })).rejects.toThrow(/notes.txt: expected a new/);
