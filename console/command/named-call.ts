@@ -1,7 +1,9 @@
 /** Calls of named agents from `ask` and `tell`. */
+
 import type { AskOptions } from "../../api/actor/context.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { keyOfName } from "../../thread/names.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { messageOf } from "./message.ts";
 import { wordsOf } from "./words.ts";
@@ -9,6 +11,8 @@ import { wordsOf } from "./words.ts";
 /** Items of a stream that `ask` reads, and its default time for them, ms. */
 const MAX_ITEMS = 1_000;
 const STREAM_MS = 5_000;
+
+type Streams = Record<string, (...args: unknown[]) => AsyncIterable<unknown>>;
 
 /** Whether an argument is `kind:key` or `kind:*` in this mesh. */
 export function isNameIn(mesh: Mesh, address: unknown): address is `${string}:${string}` {
@@ -41,8 +45,8 @@ export async function askNamed(
   const signal = AbortSignal.any([timeout, ...(options.signal ? [options.signal] : [])]);
   const items: unknown[] = [];
   try {
-    const stream = await mesh.named?.call(name, action, args, { signal });
-    for await (const item of stream as AsyncIterable<unknown>) {
+    const handle = mesh.named?.get(kind.name, keyOfName(name), { signal }) as unknown as Streams;
+    for await (const item of handle[action](...args)) {
       if (items.length === MAX_ITEMS) return { ...ready(items), truncated: true };
       items.push(item);
     }
