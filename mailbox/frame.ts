@@ -105,7 +105,8 @@ export const FrameFlag = {
   DURABLE: 128,
   /**
    * A durable message that will be sent again if this node loses its lease before the server has the journal entry:
-   * the turn of a durable message sent it, or (with NAMED) another node did. See `nodes/replication/fenced-turns.ts`.
+   * the turn of a durable message sent it, or (with NAMED) another node did. The sends of a named agent have it too,
+   * because its action is void as a whole. See `nodes/replication/fenced-turns.ts`.
    */
   PROVISIONAL: 16384,
 } as const;

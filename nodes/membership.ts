@@ -310,6 +310,8 @@ export class Membership {
           // Wait for the seal, so that the next holder does not find these agents stopped in the journal.
           await this.#onDeclaredDead;
           const chunks = await endpoint.giveUp(leaseId, 0);
+          // Again, for the calls that began while its agents were still running here.
+          endpoint.losses++;
           this.#states.reconcile(leaseId, chunks);
         });
         break;

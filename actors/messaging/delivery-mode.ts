@@ -1,6 +1,7 @@
 import type { TellOptions } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { ACCEPTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
+import { isNamedRow } from "../../coordination/topology.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { ThreadContext } from "../../thread/context.ts";
@@ -81,7 +82,9 @@ export class DeliveryMode {
       if (this.#deduplicator.repeats(this.#turn, this.#digest)) return this.#journal.receipt();
       // The key of an operation's turn is negative; a deadline may keep that turn from being repeated.
       const isOfDurableMessage = this.#turn.key !== undefined && this.#turn.key[0] >= 0;
-      if (isOfDurableMessage && this.#thread.plan.hasNodes === true)
+      // A named agent's sends are void with its state changes, whatever started the turn.
+      const isOfAction = isNamedRow(this.#thread.view.topology, header.source);
+      if ((isOfDurableMessage || isOfAction) && this.#thread.plan.hasNodes === true)
         header.flags |= FrameFlag.PROVISIONAL;
     }
     const fault = this.#faultFor(this.#turn);

@@ -66,7 +66,7 @@ export class NodeEndpoint {
   listener: SectorListener | undefined;
   /** The store of named agents; undefined without kinds. Set when the mesh is created. */
   store: SharedStore | undefined;
-  /** How many times another node has taken a sector from this one. */
+  /** Grows when another node has taken a sector from this one, and when that sector has stopped here. */
   losses = 0;
   readonly rpc: NodeRpc;
   readonly topology: Topology;

@@ -8,6 +8,7 @@ import { readStore } from "../../conflicts/store/store-plan.ts";
 import { AGENTS_SCHEMA } from "../../named/stores/postgres-schema.ts";
 import { PostgresStore } from "../../named/stores/postgres-store.ts";
 import { Bank } from "../support/bank.ts";
+import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
@@ -93,15 +94,17 @@ describe("bank transfers", () => {
     onTestFinished(() => nats.stop());
     const [root, mesh] = [temporaryDirectory(), `mesh-${meshes++}`];
     const secret = "the same for all nodes, ".repeat(2);
-    return (name, more = {}) =>
+    const nodes = { join: nats.url, mesh, secret, leaseMs: 4000 };
+    const start = (name, more = {}) =>
       bank.start({
         maxActive: 32,
         workers: 2,
         dataDir: join(root, name),
         store: { ...storeOption(), node: `${mesh}-${name}` },
-        nodes: { join: nats.url, name, mesh, secret, leaseMs: 4000 },
+        nodes: { ...nodes, name },
         ...more,
       });
+    return Object.assign(start, { nodes });
   }
   const hasSectors = (node) => until("a node gets sectors", () => node.ask("sectors"), 90_000);
 
@@ -129,6 +132,26 @@ describe("bank transfers", () => {
     await bank.progress();
     await b.ask("rest");
     await bank.audit(b);
+  }, 600_000);
+
+  test("survive a node that is cut off from NATS, but not from the store", async () => {
+    const bank = new Bank();
+    const start = await nodesOf(bank);
+    const cable = await Cable.to(Number(new URL(start.nodes.join).port));
+    onTestFinished(() => cable.close());
+    const nodes = { ...start.nodes, name: "b", join: `nats://127.0.0.1:${cable.port}` };
+    const [a, b] = await Promise.all([start("a"), start("b", { nodes })]);
+    await Promise.all([hasSectors(a), hasSectors(b)]);
+    await Promise.all([a.transfer(), b.transfer()]);
+    await bank.progress();
+    cable.cut();
+    await until("a has all sectors", async () => (await a.ask("sectors")) === 4, 90_000);
+    await bank.progress();
+    cable.reconnect();
+    await until("b is back", async () => (await a.ask("sectors")) < 4, 90_000);
+    await bank.progress();
+    await Promise.all([a.ask("rest"), b.ask("rest")]);
+    await bank.audit(a);
   }, 600_000);
 
   test("are all in the frozen file of several nodes, which one node or several can start from", async () => {

@@ -5,7 +5,7 @@ import { createMesh, readCut } from "../../dist/index.js";
 const { from, ...options } = JSON.parse(process.argv[2]);
 const mesh = await createMesh({
   kinds: new URL("../agents/bank-kinds.mjs", import.meta.url),
-  log: process.env.BANK_LOG ?? "silent",
+  log: "silent",
   ...(from && { from: await readCut(from) }),
   ...options,
 });
