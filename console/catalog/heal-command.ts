@@ -63,7 +63,7 @@ export const healCommand: MeshCommand = meshCommand({
 
 /** Renders the result, with one line for each kind of repair that was made. */
 export function renderHealing(result: Healing, style: Style): string {
-  const name = result.target.includes(":") ? result.target : result.target.toUpperCase();
+  const name = headline(result.target);
   if (result.dryRun) return renderPlan(name, result, style);
   if (result.found === 0) return `${name} is ${style.green("HEALTHY")}: nothing to heal`;
   const lines = [`Healing ${name}:`, ...doneLines(result).map((line) => `- ${line}`)];
@@ -79,20 +79,15 @@ export function renderHealing(result: Healing, style: Style): string {
 function doneLines(result: HealResult): string[] {
   const { restarted, replaced, workers, contexts, broughtHome, circuits, plan, failed } = result;
   const isFailed = (name: string): boolean => failed.some(({ subject }) => subject === name);
-  const lines = workers.map(
-    (worker) => `${worker.includes(":") ? worker : worker.toUpperCase()} replaced`,
-  );
+  const lines = workers.map((worker) => `${worker.toUpperCase()} replaced`);
   for (const { subject, remedy } of plan)
     if (remedy === "wait" && !workers.includes(subject) && !isFailed(subject))
-      lines.push(`${subject.includes(":") ? subject : subject.toUpperCase()} has recovered`);
+      lines.push(`${headline(subject)} has recovered`);
   if (restarted > 0) lines.push(`${formatCount(restarted, "agent")} restarted`);
   if (replaced > 0) lines.push(`${formatCount(replaced, "agent")} replaced`);
-  for (const { from } of contexts)
-    lines.push(`Context synced from ${from.includes(":") ? from : from.toUpperCase()}`);
+  for (const { from } of contexts) lines.push(`Context synced from ${headline(from)}`);
   for (const cluster of broughtHome)
-    lines.push(
-      `${cluster.includes(":") ? cluster : cluster.toUpperCase()} returned to its own lead`,
-    );
+    lines.push(`${cluster.toUpperCase()} returned to its own lead`);
   if (circuits.length > 0)
     lines.push(
       circuits.length === 1 ? "Circuit breaker reset" : `${circuits.length} circuit breakers reset`,
@@ -133,4 +128,9 @@ const VERBS: Readonly<Record<HealRemedy, string>> = Object.freeze({
 
 function more(count: number): string {
   return `and ${formatNumber(count - SHOWN)} more (--json lists all)`;
+}
+
+/** An address in upper case, except that case is part of a key. */
+function headline(address: string): string {
+  return address.includes(":") ? address : address.toUpperCase();
 }
