@@ -1,7 +1,7 @@
 # mesh-30k for amd64 and arm64, from the root of a clone:
 #   docker build -f deploy/Dockerfile -t mesh-30k .
 
-# The compiler runs on the machine that builds, whatever it builds for: what it writes is JavaScript.
+# The compiler runs on the build platform for every target, because its output is JavaScript.
 FROM --platform=$BUILDPLATFORM node:24-bookworm-slim AS build
 WORKDIR /src
 COPY package.json package-lock.json ./
@@ -9,12 +9,12 @@ RUN npm ci --ignore-scripts
 COPY . .
 RUN npm run build && rm -rf dist/bench dist/test dist/.tsbuildinfo*
 
-# Packages with native parts are those of the platform of the image.
+# Packages with native code are installed for the target platform.
 FROM node:24-bookworm-slim AS packages
 WORKDIR /app
 COPY package.json package-lock.json ./
-# What --join, /mcp and a2a need, of the versions that are tested: beside it, as npm leaves out what it knows to be for
-# tests.
+# Install the tested versions of the packages that --join, /mcp and a2a need. They are installed separately because
+# npm omits them as development dependencies.
 RUN npm ci --omit=dev --ignore-scripts \
   && npm install --prefix /beside --ignore-scripts \
     @nats-io/kv@3.4.0 @nats-io/transport-node@3.4.0 @modelcontextprotocol/sdk@1.32.3 @a2a-js/sdk@1.3.0 \
@@ -27,8 +27,8 @@ ENV NODE_ENV=production \
     MESH_HTTP_TOKEN_FILE=/data/http.token \
     MESH_HTTP_PLAIN=true \
     MESH_HTTP_NAME=localhost
-# Publish the port to the machine alone (-p 127.0.0.1:7300:7300), or behind a proxy that speaks TLS, with its name in
-# MESH_HTTP_NAME; with MESH_TLS_CERT and MESH_TLS_KEY the mesh speaks it itself. Who enters logs in: docs/operators.md
+# Publish the port on loopback only (-p 127.0.0.1:7300:7300), or behind a TLS proxy whose host name is set in
+# MESH_HTTP_NAME. With MESH_TLS_CERT and MESH_TLS_KEY the mesh serves TLS itself. For logins, see docs/operators.md
 WORKDIR /app
 COPY --from=packages /app/node_modules ./node_modules
 COPY --from=packages /beside/node_modules /node_modules
@@ -36,15 +36,15 @@ COPY --from=build /src/package.json /src/LICENSE ./
 COPY --from=build /src/dist ./dist
 COPY --from=build /src/runtime/index.js ./runtime/index.js
 COPY --from=build /src/examples ./examples
-# Agents that are mounted anywhere find it by its name, as where it is installed.
+# Lets agent modules mounted at any path import the package by name.
 RUN ln -s /app /node_modules/mesh-30k \
   && ln -s /app/runtime/index.js /usr/local/bin/mesh-30k && mkdir /data && chown node:node /data
-# By its number, so that Kubernetes sees that it is not root.
+# A numeric user ID lets Kubernetes verify that it is not root.
 USER 1000:1000
 VOLUME /data
 EXPOSE 7300
 STOPSIGNAL SIGTERM
-# Whether the process answers; whether it takes work is /readyz, which is for who sends it some.
+# Checks liveness only. Load balancers should use /readyz, which reports whether the mesh accepts work.
 HEALTHCHECK --interval=15s --timeout=5s --start-period=60s --retries=3 \
   CMD ["node", "-e", "require(process.env.MESH_TLS_CERT ? 'https' : 'http').get({ host: '127.0.0.1', port: 7300, path: '/healthz', rejectUnauthorized: false }, (r) => process.exit(r.statusCode === 200 ? 0 : 1)).on('error', () => process.exit(1))"]
 ENTRYPOINT ["node", "/app/runtime/index.js"]

@@ -1,11 +1,11 @@
-# A mesh with its store on one machine. Two passwords in deploy/.env, which only you can read:
-#   MESH_OWNER_PASSWORD=…   of the role that owns the tables
-#   MESH_STORE_PASSWORD=…   of the role that the mesh writes as, which may read and append, no more
+# A mesh and its store on one machine. Put two passwords in deploy/.env, readable only by you:
+#   MESH_OWNER_PASSWORD=…   for the role that owns the tables
+#   MESH_STORE_PASSWORD=…   for the mesh's role, which can only read and append
 # Then, in deploy/: docker compose up -d --build --wait; docker compose exec mesh mesh-30k status
 #
-# Two nodes over NATS: `mesh-30k certs init --hosts nats,localhost`, its certs/ here as ./certs (readable by user 1000), then
+# Two nodes over NATS: run `mesh-30k certs init --hosts nats,localhost`, copy certs/ here (readable by user 1000), then
 #   MESH_JOIN=tls://nats:4222 docker compose --profile nodes up -d --build
-# and in deploy/.env what they know each other by: MESH_JOIN_SECRET=…   (openssl rand -hex 32)
+# with the nodes' shared secret in deploy/.env: MESH_JOIN_SECRET=…   (openssl rand -hex 32)
 name: mesh-30k
 
 x-mesh: &mesh

@@ -1,5 +1,5 @@
-# A mesh in Kubernetes: kubectl apply -f deploy/kubernetes.yaml, after the secret has been given its password and the
-# image a name that your cluster can pull. The database is yours: deploy/postgres-tables.sql makes its tables and role.
+# A mesh in Kubernetes. Set the password in the secret and an image name that your cluster can pull, then run
+# kubectl apply -f deploy/kubernetes.yaml. Use your own database: deploy/postgres-tables.sql creates its tables and role.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -13,7 +13,7 @@ metadata:
 type: Opaque
 stringData:
   password: replace-me
-  # What several nodes know each other by: openssl rand -hex 32
+  # The shared secret that authenticates nodes to each other: openssl rand -hex 32
   join: replace-me
 ---
 apiVersion: v1
@@ -27,13 +27,13 @@ data:
     workers: 2
     http: 0.0.0.0:7300
     http-token-file: /data/http.token
-    # What is in front speaks TLS (an ingress, whose name goes into http-name), or kubectl port-forward to localhost.
+    # Terminate TLS at an ingress (put its host name in http-name), or use kubectl port-forward to localhost.
     http-plain: true
     http-name: localhost
     token-role: observe
     store: postgres://mesh_writer@postgres.mesh-30k.svc/mesh
     drain: 20s
-    # Several nodes of one mesh: replicas below, a NATS server, and certificates as a secret on /certs.
+    # For several nodes: raise replicas below, run a NATS server, and mount the certificates as a secret at /certs.
     # join: tls://nats.mesh-30k.svc:4222
     # nodes: 2
     # join-ca: /certs/ca.pem
@@ -48,7 +48,7 @@ metadata:
   labels:
     app: mesh-30k
 spec:
-  # Each pod by its own name: mesh-0.mesh.mesh-30k.svc
+  # Gives each pod its own DNS name: mesh-0.mesh.mesh-30k.svc
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
@@ -64,7 +64,7 @@ metadata:
   namespace: mesh-30k
 spec:
   serviceName: mesh
-  # Nodes share their sectors out when they start, and wait for each other.
+  # Nodes wait for each other at startup to divide the sectors.
   podManagementPolicy: Parallel
   replicas: 1
   selector:
@@ -90,7 +90,7 @@ spec:
           image: mesh-30k:latest
           args: [start, --no-repl, --config, /etc/mesh/mesh.yaml]
           env:
-            # The name of the pod stays with its volume: so does the chain of its conflicts.
+            # A pod keeps its name with its volume, and so keeps its chain in the conflict log.
             - name: MESH_NODE
               valueFrom:
                 fieldRef:

@@ -1,4 +1,4 @@
-# The edge agents of the mesh are the worker; the others replay measured latencies.
+# The mesh's edge agents call the worker; the others replay measured latencies.
 #   SECRET='any text of 16 bytes and more' node examples/http-worker/serve.js 8787
 #   MESH_WORKER_SECRET='any text of 16 bytes and more' node runtime start --config examples/http-worker/mesh.yaml
 sectors: 2

@@ -12,7 +12,7 @@ host, port = sys.argv[1], int(sys.argv[2])
 prefix = sys.argv[3] if len(sys.argv) > 3 else "mesh.agents"
 line = socket.create_connection((host, port))
 said = threading.Lock()
-answers = {}  # by id of the message: who asks again has not heard us, and nothing is done twice
+answers = {}  # by message id, so that a retry gets the same reply and the work is not repeated
 
 
 def send(text):
@@ -41,7 +41,7 @@ def here():
 lines = line.makefile("rb")
 lines.readline()  # INFO
 send('CONNECT {"verbose":false,"name":"worker.py"}\r\n')
-# Of those in one queue group one hears each request: start as many workers as it takes.
+# Each request goes to one member of the queue group, so start as many workers as you need.
 send(f"SUB {prefix}.ask.> workers 1\r\nSUB {prefix}.probe workers 2\r\n")
 threading.Thread(target=here, daemon=True).start()
 while said_to_us := lines.readline():
