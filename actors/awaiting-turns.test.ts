@@ -14,7 +14,7 @@ function recorded(): { suspensions: AwaitingTurns; heard: unknown[][] } {
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("a wait that is used again resumes who waits now", async () => {
+test("a reused wait object resumes the turn that is waiting now", async () => {
   const { suspensions, heard } = recorded();
   suspensions.begin(cell("one"), 1, Promise.resolve("first"));
   await settled();
@@ -28,7 +28,7 @@ test("a wait that is used again resumes who waits now", async () => {
   ]);
 });
 
-test("a thenable that settles twice, or a promise with a `then` of its own, resumes nobody twice", async () => {
+test("a thenable that settles twice, or a promise with an overridden `then`, resumes no turn twice", async () => {
   const { suspensions, heard } = recorded();
   let again: ((value: string) => void) | undefined;
   const twice = {
@@ -56,7 +56,7 @@ test("a thenable that settles twice, or a promise with a `then` of its own, resu
   ]);
 });
 
-test("a rejection without a reason is one all the same", async () => {
+test("a rejection without a reason still counts as a rejection", async () => {
   const { suspensions, heard } = recorded();
   suspensions.begin(cell("one"), 1, Promise.reject(undefined));
   await settled();

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { ChildIndex } from "./child-index.ts";
 
-test("a parent's children are those it spawned and who have not left, the youngest first", () => {
+test("a parent's children are those it spawned that have not left, youngest first", () => {
   const step = fc.record({ parent: fc.integer({ min: 0, max: 3 }), child: fc.nat(19) });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 100 }), (steps) => {

@@ -30,7 +30,7 @@ async function warmThread(onTurn: (ctx: ActorContext) => void = () => {}) {
 }
 
 describe("brief turns", () => {
-  test("share their readings of the clock", async () => {
+  test("share their clock readings", async () => {
     const { time, tell, run, registry } = await warmThread();
     for (let i = 0; i < 800; i++) tell(i % 4, BRIEF);
     time.readings = 0;
@@ -48,7 +48,7 @@ describe("brief turns", () => {
     for (const agent of [0, 1, 3]) expect(registry.processingMs[agent]).toBeLessThan(0.01);
   });
 
-  test("do not hide that a message has expired during a slow one", async () => {
+  test("do not hide that a message has expired during a slow turn", async () => {
     const { tell, run, registry } = await warmThread();
     tell(0, { ms: 50 });
     tell(1, BRIEF, 10);
@@ -56,7 +56,7 @@ describe("brief turns", () => {
     expect([registry.handled[0], registry.handled[1]]).toEqual([51, 50]);
   });
 
-  test("do not shorten the TTL of what a slow one sends", async () => {
+  test("do not shorten the TTL of messages that a slow turn sends", async () => {
     let isArmed = false;
     const { tell, run, registry } = await warmThread((ctx) => {
       if (isArmed && ctx.self === 0) ctx.tell(1, BRIEF, { ttlMs: 10 });

@@ -6,7 +6,7 @@ import type { NodeBus } from "./transport/node-bus.ts";
 test.each([
   ["jetstream", 256],
   ["core", 1_024],
-] as const)("a frame by %s is filled with %i messages at most", (frames, max) => {
+] as const)("a frame sent over %s holds at most %i messages", (frames, max) => {
   const asked: number[] = [];
   const next: NodeEndpoint["next"] = (_node, messages) => {
     asked.push(messages);

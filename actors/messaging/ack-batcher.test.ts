@@ -10,7 +10,7 @@ import { FrameRouter } from "./frame-router.ts";
 
 const RECEIPTS = [1, 2, 3];
 
-/** Main has told an agent of the shard something of other nodes, with these receipts. */
+/** Main has delivered messages from other nodes to an agent on the shard, with these receipts. */
 async function told() {
   const threads = await twoThreads({});
   const { main } = threads;
@@ -49,7 +49,7 @@ function successorOf(main: Dispatcher, { ports }: Dispatcher): Dispatcher {
   return successor;
 }
 
-test("receipts that wait for room on the way to main are told by the successor of their thread", async () => {
+test("receipts waiting for capacity on the lane to main are sent by their thread's successor", async () => {
   const { main, shard, settle, finished } = await told();
   fillLaneToMain(shard);
   for (let cycle = 0; cycle < 5; cycle++) shard.cycle();
@@ -58,7 +58,7 @@ test("receipts that wait for room on the way to main are told by the successor o
   expect(finished).toEqual(RECEIPTS);
 });
 
-test("so is an answer, and the asker receives it", async () => {
+test("a waiting answer is sent by the thread's successor, and the asker receives it", async () => {
   const { main, shard, settle } = await twoThreads({
     receive: () => ({ state: 1 as const, value: "done" }),
   });
@@ -75,7 +75,7 @@ test("so is an answer, and the asker receives it", async () => {
   expect(await asked).toMatchObject({ state: 1, value: "done" });
 });
 
-test("and once each by a thread that lives on", async () => {
+test("a thread that survives sends each waiting receipt once", async () => {
   const { main, shard, settle, finished } = await told();
   fillLaneToMain(shard);
   for (let cycle = 0; cycle < 5; cycle++) shard.cycle();

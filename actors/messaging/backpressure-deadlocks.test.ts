@@ -8,7 +8,7 @@ import type { AgentCell } from "../cell.ts";
 import type { Hooks } from "../hooks.ts";
 import { BackpressureDeadlocks } from "./backpressure-deadlocks.ts";
 
-/** Cells of the first agents of a mesh that has just been made, and what holds their turns. */
+/** Cells of the first agents of a new mesh, and the tracker of their blocked turns. */
 function agentsOf(count: number): { cells: readonly AgentCell[]; held: BackpressureDeadlocks } {
   const topology = createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: count });
   const memory = createMemory(topology, 2, planLanes(2, 1024), 65_536, "arrival");
@@ -23,14 +23,14 @@ function agentsOf(count: number): { cells: readonly AgentCell[]; held: Backpress
   return { cells: cells as unknown as readonly AgentCell[], held };
 }
 
-/** Whether it closes a ring that `cell` waits for `target`. */
+/** Whether `cell` waiting for `target` closes a cycle. */
 function waits(held: BackpressureDeadlocks, cell: AgentCell, target: number): boolean {
   held.note({ cell, header: { ...emptyHeader(), target } });
   return held.isRing(cell.self, target);
 }
 
-describe("agents that wait for room at each other", () => {
-  test("are a ring when the last one waits for the first, however many are between", () => {
+describe("agents that wait for each other's mailbox capacity", () => {
+  test("form a cycle of any length when the last one waits for the first", () => {
     const { cells, held } = agentsOf(5);
     const rings = cells.map((cell) => waits(held, cell, (cell.self + 1) % 5));
     assert.deepEqual(rings, [false, false, false, false, true]);
@@ -38,7 +38,7 @@ describe("agents that wait for room at each other", () => {
     assert.isFalse(waits(held, cells[3], 4));
   });
 
-  test("are in the way of who waits for one of them from outside of the ring, and of its own messages", () => {
+  test("block an agent outside the cycle that waits for one of them, and its messages", () => {
     const { cells, held } = agentsOf(4);
     assert.isFalse(waits(held, cells[1], 2));
     assert.isFalse(waits(held, cells[0], 1));
@@ -48,7 +48,7 @@ describe("agents that wait for room at each other", () => {
     assert.isFalse(held.isRing(3, 3));
   });
 
-  test("are none when one of them waits for nobody, as far as is known here", () => {
+  test("form no cycle when one of them is not known here to be waiting", () => {
     const { cells, held } = agentsOf(3);
     for (const cell of cells.slice(0, 2)) assert.isFalse(waits(held, cell, 2));
   });

@@ -13,7 +13,7 @@ function mailboxes(bounds: Partial<MailboxBounds>): { registry: Registry; room: 
   return { registry, room: new CapacityCache({ ...DEFAULT_BOUNDS, ...bounds }, view) };
 }
 
-/** Messages that `room` lets through when nothing is ever taken out of the mailbox. */
+/** The number of messages that `room` admits when the mailbox is never drained. */
 function untilFull(registry: Registry, room: CapacityCache, target: number, cycle: number): number {
   let sent = 0;
   while (room.has(target, BYTES, cycle)) {
@@ -24,15 +24,15 @@ function untilFull(registry: Registry, room: CapacityCache, target: number, cycl
   return sent;
 }
 
-describe("the room of another thread's mailbox", () => {
-  test("ends exactly at either bound for a sender that is alone", () => {
+describe("the cached capacity of another thread's mailbox", () => {
+  test("runs out exactly at either limit for a single sender", () => {
     const byCount = mailboxes({ maxMessages: 1000 });
     expect(untilFull(byCount.registry, byCount.room, 1, 1)).toBe(1000);
     const byBytes = mailboxes({ maxMessages: 1000, maxBytes: 5000 });
     expect(untilFull(byBytes.registry, byBytes.room, 1, 1)).toBe(50);
   });
 
-  test("is trusted for 32 messages at most, and for a sixteenth of what was free", () => {
+  test("is trusted for at most 32 messages, and a sixteenth of the free capacity", () => {
     for (const [maxMessages, trusted] of [
       [10_000, 32],
       [320, 20],
@@ -40,7 +40,7 @@ describe("the room of another thread's mailbox", () => {
     ]) {
       const { registry, room } = mailboxes({ maxMessages });
       expect(room.has(1, BYTES, 1)).toBe(true);
-      // Others fill it meanwhile.
+      // Other senders fill it meanwhile.
       registry.queueDepth[1] = maxMessages;
       let unseen = 0;
       while (room.has(1, BYTES, 1)) unseen++;
@@ -58,7 +58,7 @@ describe("the room of another thread's mailbox", () => {
     expect(unseen).toBe(5);
   });
 
-  test("is looked at again in another period, and for another mailbox", () => {
+  test("is refreshed in a new period, and for a different mailbox", () => {
     const { registry, room } = mailboxes({});
     expect(room.has(1, BYTES, 1)).toBe(true);
     registry.queueDepth[1] = DEFAULT_BOUNDS.maxMessages;

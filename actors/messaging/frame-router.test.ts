@@ -6,7 +6,7 @@ import { PayloadCodec } from "../../mailbox/payload.ts";
 import { twoThreads } from "../../test/support/two-threads.ts";
 import { FrameRouter } from "./frame-router.ts";
 
-test("what another node is to read as it stands carries its keys, and only what was said", async () => {
+test("a payload that another node reads in place carries its keys, and only the message's own data", async () => {
   const { shard } = await twoThreads({});
   const { codec } = shard.thread;
   const { plan, view } = shard;
@@ -28,18 +28,18 @@ test("what another node is to read as it stands carries its keys, and only what 
   expect(stranger.decodeOwn(keyed.length)).toEqual(message);
   expect(codec.decodeOwn(keyed.length)).toEqual(message);
 
-  // By its bytes a repeated turn knows what it has sent durably, wherever that goes now.
+  // A repeated turn recognizes its durable sends by their bytes, wherever they are routed now.
   expect(encode(message, true).equals(numbered)).toBe(true);
   expect(header.flags).toBe(0);
   const enclosed = new AuthorizedMessage(["summarise"], undefined, message);
   encode(enclosed);
   expect(header.flags).toBe(0);
-  // One that is too long only for its keys goes all the same.
+  // A message that only its keys would make too long is still sent.
   const many = Array.from({ length: 5000 }, (_, number) => ({ aRatherLongNameOfAField: number }));
   expect(encode(many).length).toBeLessThan(plan.maxPayloadBytes);
   expect(header.flags).toBe(0);
 
-  // Where the turn may be repeated at another node, which has other shapes, they are the same there.
+  // If the turn may be repeated on another node, which has different shapes, the bytes are the same there.
   Object.assign(plan, { hasNodes: true });
   for (const each of [message, enclosed]) {
     const length = stranger.encode(each);

@@ -1,4 +1,4 @@
-// What waits when a lane is full: two threads' dispatchers in one, so that main can be as slow as it takes.
+// Backlogs behind a full lane. Both dispatchers run on one thread, so that main can be arbitrarily slow.
 import { expect, test } from "vitest";
 import { STOPPED } from "../../coordination/agent-state.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
@@ -12,7 +12,7 @@ import { viewMemory } from "../../thread/memory.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Main and one shard, neither of which runs but by `cycle`. */
+/** Main and one shard, which run only when `cycle` is called. */
 function twoThreads(
   sink: Partial<MainSink> = {},
   clock: { nowMs: number } = { nowMs: 0 },
@@ -39,17 +39,17 @@ function twoThreads(
   return { main: dispatcherOf(0), shard: dispatcherOf(1) };
 }
 
-/** Cycles both until the shard has nothing left that waits. */
+/** Cycles both until the shard's backlog is empty. */
 function runOut(main: Dispatcher, shard: Dispatcher): void {
   for (let i = 0; i < 100_000 && (shard.outbox.waiting > 0 || main.busy); i++) {
     shard.cycle();
-    // All of the lane: each look of the shard goes through all that waits.
+    // Drain the whole lane, because each cycle of the shard scans its whole backlog.
     while (main.cycle());
   }
   expect(shard.outbox.waiting).toBe(0);
 }
 
-test("incidents that find no room all come, in their order, however many wait", () => {
+test("incidents that find the lane full all arrive in order, however many are queued", () => {
   const heard: unknown[] = [];
   const { main, shard } = twoThreads({ onIncidents: (values) => heard.push(...values) });
   const count = 100_000;
@@ -59,7 +59,7 @@ test("incidents that find no room all come, in their order, however many wait", 
   expect(heard).toEqual([...Array(count).keys()]);
 });
 
-test("each of more answers than may wait is answered: with its value, or with why not", async () => {
+test("when answers exceed the backlog limit, every ask still gets its value or an error", async () => {
   const { main, shard } = twoThreads();
   const { orchestrator } = main.view.topology;
   const value = "x".repeat(60_000);
@@ -77,7 +77,7 @@ test("each of more answers than may wait is answered: with its value, or with wh
   const answered = outcomes.filter((outcome) => outcome === "answered").length;
   const refused = outcomes.filter((outcome) => outcome === "MESH_UNDELIVERABLE").length;
   expect(answered + refused).toBe(1300);
-  // What waits takes at most 64 MiB.
+  // The backlog is limited to 64 MiB.
   expect(answered).toBeGreaterThan(1100);
   expect(refused).toBeGreaterThan(100);
 });
@@ -85,7 +85,7 @@ test("each of more answers than may wait is answered: with its value, or with wh
 test("an answer does not wait behind a message to the same agent whose mailbox is full", async () => {
   const { main, shard } = twoThreads();
   const agent = 0;
-  // Of one that is over, what arrives is buried: the lane runs empty.
+  // Messages for a stopped agent are dead-lettered, so the lane drains.
   main.view.registry.state[agent] = STOPPED;
   for (let id = 0; id < 100_000 && main.outbox.waiting === 0; id++) {
     main.outbox.tell(main.view.topology.orchestrator, agent, id, undefined, undefined);
@@ -111,7 +111,7 @@ test("an answer does not wait behind a message to the same agent whose mailbox i
   expect(main.outbox.waiting).toBe(1);
 });
 
-test("a backlog that takes long to go through leaves half of the time to turns", () => {
+test("a backlog that is slow to scan leaves half of the time for turns", () => {
   const clock = { nowMs: 0 };
   const { main } = twoThreads({}, clock);
   const { registry, topology } = main.view;
@@ -133,7 +133,7 @@ test("a backlog that takes long to go through leaves half of the time to turns",
   expect(triedMs / (clock.nowMs - beganMs)).toBeLessThan(0.55);
 });
 
-test("what is sent between cycles is committed in whole batches, counted from the last commit of any kind", () => {
+test("messages sent between cycles are committed in whole batches, counted from the last commit of any kind", () => {
   const { main } = twoThreads();
   const batch = framesPerCommit(main.thread.trust);
   const tell = (count: number): void => {

@@ -1,4 +1,4 @@
-// Durable messages of turns that are open when their thread or their process dies: on their way once, whatever comes.
+// Durable messages are sent exactly once, even if the thread or process dies while their turn is open.
 import { describe, expect, test } from "vitest";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
@@ -26,7 +26,7 @@ const FULL = 3;
 const WORDS = ["first", "first", "second"].map((word) => ({ word }));
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Main and a shard over a journal in memory; each life after the first goes on from what is on disk. */
+/** Main and a shard with an in-memory journal. Each restart recovers from the journal's contents. */
 class Process {
   readonly heard: unknown[] = [];
   main!: Dispatcher;
@@ -39,7 +39,7 @@ class Process {
   #run = 0;
   isBlocked = true;
 
-  /** The sender tells the target three words and waits after each; the full one takes no turn to its end. */
+  /** The sender sends the target three messages and awaits after each. The full agent never finishes a turn. */
   readonly #behavior = defineAgent({
     init: () => ({}),
     receive: (_state, message: { do?: string; ttlMs?: number }, ctx) => {
@@ -118,13 +118,13 @@ class Process {
     await bootShard(this.shard, [this.#behavior], { blameless: true, current: 0 });
   }
 
-  /** The shard dies between two cycles, and has a successor. */
+  /** The shard dies between two cycles and is replaced. */
   async killWorker(): Promise<void> {
     this.#waiting = [];
     await this.#boot(this.main.plan);
   }
 
-  /** The process dies, and begins again with what is on disk. */
+  /** The process dies and restarts from the data on disk. */
   async kill(): Promise<void> {
     this.#waiting = [];
     await this.begin(cutOfJournal(this.found(), "arrival", this.#clockMs));
@@ -134,7 +134,7 @@ class Process {
     return recoverJournal(this.#files);
   }
 
-  /** Everything goes on until nothing has anything to do, the disk included. */
+  /** Runs until everything is idle, including the disk. */
   async settle(): Promise<void> {
     for (let idle = 0; idle < 3; ) {
       const worked = [this.main, this.shard].map((thread) => thread.cycle()).some(Boolean);
@@ -144,13 +144,13 @@ class Process {
     }
   }
 
-  /** Lets those who wait go on, one step. */
+  /** Resumes the waiting turns for one step. */
   async go(): Promise<void> {
     for (const resolve of this.#waiting.splice(0)) resolve();
     await this.settle();
   }
 
-  /** Past the time after which what waits for room is tried again. */
+  /** Past the retry interval for messages that wait for capacity. */
   async later(ms = 5): Promise<void> {
     this.#clockMs += ms;
     await this.settle();
@@ -167,14 +167,14 @@ async function begun(): Promise<Process> {
   return process;
 }
 
-describe("what a turn has sent durably before it awaited", () => {
+describe("durable messages that a turn sent before it awaited", () => {
   test.each([
     ["its worker", 1],
     ["its worker, twice", 2],
     ["its process", 3],
     ["its process, twice", 4],
     ["its worker, and then its process", 5],
-  ])("is not sent again after the death of %s", async (_who, way) => {
+  ])("are not resent after the death of %s", async (_who, way) => {
     const process = await begun();
     process.tell(SENDER, { do: "tell" });
     await process.settle();
@@ -194,7 +194,7 @@ describe("what a turn has sent durably before it awaited", () => {
     });
   });
 
-  test("is noted only while the turn is open, and in no custody when it is over", async () => {
+  test("are tracked only while the turn is open, and leave custody when it ends", async () => {
     const process = await begun();
     process.tell(SENDER, { do: "tell" });
     await process.settle();
@@ -208,8 +208,8 @@ describe("what a turn has sent durably before it awaited", () => {
   });
 });
 
-describe("a turn whose durable sends wait for room", () => {
-  /** Its target takes no more: what it tells waits. */
+describe("a turn whose durable sends wait for capacity", () => {
+  /** The target's mailbox is full, so the sends wait. */
   async function waiting(ttlMs?: number): Promise<Process> {
     const process = await begun();
     const { maxMessages } = process.main.plan.bounds;
@@ -221,7 +221,7 @@ describe("a turn whose durable sends wait for room", () => {
     return process;
   }
 
-  test("ends at once, and the journal has its end and all of them", async () => {
+  test("ends at once, and the journal records its end and all its sends", async () => {
     const process = await waiting();
     expect(process.shard.thread.counters.counts[Count.HANDLED]).toBe(1);
     expect(process.shard.outbox.waiting).toBe(3);
@@ -234,7 +234,7 @@ describe("a turn whose durable sends wait for room", () => {
   test.each([
     ["its worker", false],
     ["its process", true],
-  ])("has sent each once after the death of %s", async (_who, all) => {
+  ])("has sent each message once after the death of %s", async (_who, all) => {
     const process = await waiting();
     process.isBlocked = false;
     if (all) await process.kill();
@@ -245,7 +245,7 @@ describe("a turn whose durable sends wait for room", () => {
     expect(process.found().live.messageCount).toBe(0);
   });
 
-  test("has not sent what expires while it waits, to the journal either", async () => {
+  test("does not send a message that expires while it waits, and the journal agrees", async () => {
     const process = await waiting(500);
     expect(process.shard.outbox.waiting).toBe(3);
     await process.later(1000);

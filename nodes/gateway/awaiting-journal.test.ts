@@ -8,7 +8,7 @@ import { AwaitingJournal } from "./awaiting-journal.ts";
 const WORKERS = 2;
 const RING_BYTES = 65_536;
 
-/** The gateway's side of a journal whose disk writes when it is told to. */
+/** The gateway's view of a journal that is flushed on demand. */
 function gateway() {
   const memory = new SharedArrayBuffer(journalBytes(WORKERS + 1, RING_BYTES));
   const plan = { run: 1, ringBytes: RING_BYTES, restored: true, checkpointMs: 1, memory };
@@ -49,7 +49,7 @@ const step = fc.oneof(
   fc.constant("look" as const),
 );
 
-test("what a turn has sent leaves when the turn is on disk and not before, all once and in its sender's order", () => {
+test("a turn's messages are sent only after the turn is on disk, once each and in sender order", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: "max" }), (steps) => {
       const node = gateway();
@@ -74,7 +74,7 @@ test("what a turn has sent leaves when the turn is on disk and not before, all o
   );
 });
 
-test("a disk that has failed is not waited for", () => {
+test("messages do not wait for a failed disk", () => {
   const node = gateway();
   node.send(7, 0, true);
   node.poll();

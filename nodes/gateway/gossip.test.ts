@@ -14,7 +14,7 @@ const COUNTS = { circuits: [], threatList: [] } as unknown as NodeCounts;
 interface Node {
   readonly incidents: Incidents;
   readonly desk: Gossip;
-  /** Events of other nodes. */
+  /** Events received from other nodes. */
   readonly heard: readonly string[];
 }
 
@@ -53,7 +53,7 @@ function happened(node: Node, ...errors: readonly string[]): void {
   }
 }
 
-/** What `to` hears of `from`, whose key there is `key`. */
+/** Delivers the gossip of `from` to `to`, which knows the sender as `key`. */
 function tell(from: Node, to: Node, key = "node.one 1", offsetMs = 0): void {
   for (const [, gossip] of from.desk.write(["node.two 1"])) to.desk.read(key, gossip, offsetMs);
 }
@@ -67,7 +67,7 @@ beforeEach(() => {
   two = open("two");
 });
 
-test("a node is told each thing once, and also what happened before it came", () => {
+test("a node receives each item once, including those from before it joined", () => {
   happened(one, "a", "b");
   tell(one, two);
   happened(one, "c");
@@ -75,11 +75,11 @@ test("a node is told each thing once, and also what happened before it came", ()
   tell(one, two);
   expect(errorsAt(two).sort()).toEqual(["a", "b", "c"]);
   expect(two.desk.incidents()[0].node).toBe("one");
-  // What was before is no event any more.
+  // Items from before the join are not emitted as events.
   expect(two.heard).toEqual(["one incident"]);
 });
 
-test("a node that was given up and is back tells from the beginning, and nothing is there twice", () => {
+test("a node that returns after being declared lost resends its history without creating duplicates", () => {
   happened(one, "a");
   tell(one, two);
   one.desk.gone("node.two 1");
@@ -90,7 +90,7 @@ test("a node that was given up and is back tells from the beginning, and nothing
   expect(errorsAt(two).sort()).toEqual(["a", "b"]);
 });
 
-test("a node that lives is remembered, however often others have come and gone", () => {
+test("a live node is remembered however often other nodes join and leave", () => {
   happened(one, "a");
   tell(one, two);
   for (let start = 0; start < 100; start++) {
@@ -102,13 +102,13 @@ test("a node that lives is remembered, however often others have come and gone",
   expect(errorsAt(two)).toEqual(["a"]);
 });
 
-test("times are moved to the clock of who is told", () => {
+test("timestamps are converted to the receiver's clock", () => {
   happened(one, "a");
   tell(one, two, "node.one 1", 400);
   expect(two.desk.incidents()[0].atMs).toBe(600);
 });
 
-test("what is much follows in parts that fit into a frame", () => {
+test("a large backlog is sent in parts that each fit in a frame", () => {
   happened(one, ...Array.from({ length: 450 }, (_, i) => `${i} ${"long ".repeat(1_000)}`));
   const sizes: number[] = [];
   for (let i = 0; i < 6; i++) {

@@ -1,7 +1,7 @@
 import { assert, test } from "vitest";
 import { IdQueue } from "./id-queue.ts";
 
-test("ids come out in the order in which they went in, however many are between", () => {
+test("ids are dequeued in FIFO order at any queue length", () => {
   const queue = new IdQueue();
   let next = 0;
   let expected = 0;

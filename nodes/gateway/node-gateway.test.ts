@@ -12,10 +12,10 @@ import { RemoteRows } from "./remote-rows.ts";
 import { SectorMap } from "./sector-map.ts";
 
 const SECTOR = 1;
-/** An agent of it. */
+/** An agent in the sector. */
 const AGENT = 5;
 
-/** A node of which the other one, `other`, has the sector, or that has it itself. */
+/** A node that hosts the sector itself, unless `other` names the node that does. */
 async function node(behavior: Partial<Behavior>, other?: string) {
   const threads = await twoThreads(behavior);
   const { main } = threads;
@@ -55,7 +55,7 @@ async function node(behavior: Partial<Behavior>, other?: string) {
   return { ...threads, map, rows, gateway, said, next, receive };
 }
 
-test("ends are said at once while a sector is on its way to another node, which would repeat them", async () => {
+test("completions are acknowledged at once while a sector migrates, so the new host does not repeat them", async () => {
   const handled: unknown[] = [];
   const one = await node({}, "node.two 1");
   const two = await node({ receive: (_state, message) => void handled.push(message) });
@@ -71,7 +71,7 @@ test("ends are said at once while a sector is on its way to another node, which 
   expect(two.said).toEqual(["soon", "at once"]);
 });
 
-test("an ask whose time is over before its turn is not owed to its node for ever", async () => {
+test("an ask that expires before its turn leaves no acknowledgement pending forever", async () => {
   let end = (): void => {};
   const takesLong = new Promise<void>((resolve) => {
     end = resolve;
@@ -92,7 +92,7 @@ test("an ask whose time is over before its turn is not owed to its node for ever
   expect(two.gateway.owed).toBe(0);
 });
 
-test("what is urgent stays so behind as many messages as may be open to an agent of another node", async () => {
+test("an urgent message keeps its priority when the in-flight limit for a remote agent is reached", async () => {
   const { main, shard, settle, next } = await node({}, "node.two 1");
   const open = 3 * DEFAULT_BOUNDS.maxMessages;
   for (let i = 0; i < open; i++) {
@@ -114,7 +114,7 @@ test("what is urgent stays so behind as many messages as may be open to an agent
   expect(priorities).toHaveLength(open + 1);
 });
 
-test("what waits to be sent goes once, though its sector was nobody's for a moment", async () => {
+test("a queued message is sent once, even if its sector briefly had no host", async () => {
   const handled: unknown[] = [];
   const one = await node({}, "node.two 1");
   const two = await node({ receive: (_state, message) => void handled.push(message) });
@@ -128,13 +128,13 @@ test("what waits to be sent goes once, though its sector was nobody's for a mome
   expect(handled).toEqual(["once"]);
 });
 
-test("messages that wait for room on their lane come once and in order, without those that go back", async () => {
+test("messages waiting for lane capacity arrive once and in order, except those returned to the sender", async () => {
   const handled: number[] = [];
   const one = await node({}, "node.two 1");
   const two = await node({
     receive: (_state, message) => void handled.push((message as { number: number }).number),
   });
-  // Of a sector that the first one takes for the other's, and that the other has not.
+  // In a sector that the first node wrongly believes the second one hosts.
   const stray = 0;
   one.map.place(0, false);
   one.map.setHost(0, { node: "node.two 1", epoch: 1 });
@@ -142,7 +142,7 @@ test("messages that wait for room on their lane come once and in order, without 
   const text = "x".repeat(8_000);
   const meant: number[] = [];
   const strayIds: number[] = [];
-  // The second time in blocks that have waited before.
+  // The second round uses blocks that have already been queued once.
   for (let round = 0, number = 0; round < 2; round++) {
     for (let block = 0; block < 12; block++) {
       for (let i = 0; i < 40; i++, number++) {
@@ -154,7 +154,7 @@ test("messages that wait for room on their lane come once and in order, without 
       one.settle();
       for (const [, messages] of one.next("node.two 1"))
         two.gateway.inbound.take("node.one 1", messages as Uint8Array, 0);
-      // Its custody is no larger than the lane that is to be filled.
+      // Its custody is no larger than the lane that the test fills.
       one.receive("node.two 1", [[NodeKind.DONE, [1, number]]]);
     }
     expect(two.gateway.isSettled).toBe(false);

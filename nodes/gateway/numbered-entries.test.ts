@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { assert, describe, test } from "vitest";
 import { NumberedEntries } from "./numbered-entries.ts";
 
-/** Far more than are found without a map. */
+/** Far more than can be looked up without a map. */
 const MANY = 20_000;
 
 const step = fc.oneof(
@@ -11,7 +11,7 @@ const step = fc.oneof(
 );
 
 describe("numbered entries", () => {
-  test("are what a map has, in its order", () => {
+  test("match the contents and order of a Map", () => {
     fc.assert(
       fc.property(fc.array(step), (steps) => {
         const entries = new NumberedEntries(() => ({ of: 0 }));
@@ -38,7 +38,7 @@ describe("numbered entries", () => {
     );
   });
 
-  test("may go while they are looked through", () => {
+  test("can be deleted during iteration", () => {
     const entries = new NumberedEntries(() => ({}));
     for (let i = 0; i < MANY; i++) entries.add();
     const seen: number[] = [];

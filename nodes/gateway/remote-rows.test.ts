@@ -9,7 +9,7 @@ const TOPOLOGY = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 };
 const SECTOR = 1;
 const AGENT = 3;
 
-/** A node that runs the sector, or knows of it by another one. */
+/** A node that hosts the sector, or learns of it from another node. */
 function openNode(runsSector: boolean): {
   view: ThreadView;
   rows: RemoteRows;
@@ -24,7 +24,7 @@ function openNode(runsSector: boolean): {
   return { view, rows, leadMs: () => forecasts.leadMs(AGENT, 0.5, 1, 0) };
 }
 
-test("an agent of another node is expected later by what its messages need to get there", () => {
+test("the prediction for a remote agent includes the network latency", () => {
   const there = openNode(true);
   there.view.registry.latencyMs[AGENT] = 2;
   there.view.registry.processingMs[AGENT] = 40;
@@ -38,7 +38,7 @@ test("an agent of another node is expected later by what its messages need to ge
   assert.equal(here.view.registry.score[AGENT], 72, "and others are asked rather");
 });
 
-test("how it varies, what waits for it there and that it has worked are known, too", () => {
+test("a remote agent's variance, queue and past activity are reported too", () => {
   const there = openNode(true);
   const row = { processingMs: 40, processingSpreadMs: 8, drift: 0.5, queueDepth: 3, handled: 7 };
   for (const [column, value] of Object.entries(row))

@@ -12,7 +12,10 @@ import { SectorMigration } from "./sector-migration.ts";
 const SECTOR = 1;
 const STATES = [{ from: 4, to: 6, states: [[4, "of the lost node"]] as const }];
 
-/** Takes a sector over while its worker answers so; gives its orders, and whether it has the sector then. */
+/**
+ * Takes over a sector with this worker response. Returns the commands sent, and whether the node then hosts the
+ * sector.
+ */
 async function takeOver(
   answer: (updateConfig: number) => unknown,
   holds = (_orders: number): boolean => true,
@@ -48,13 +51,13 @@ async function takeOver(
   return { config, isHere: map.isHere(SECTOR) };
 }
 
-test("no agent begins before its worker has taken its state, however often that is replaced", async () => {
+test("no agent starts before its worker has loaded its state, however often the worker is replaced", async () => {
   const { config, isHere } = await takeOver((updateConfig) => (updateConfig < 9 ? undefined : {}));
   assert.deepEqual(config, [...Array(9).fill("adopt"), "move-in", "move-in"]);
   assert.isTrue(isHere);
 });
 
-test("a sector that is another's before its states are taken does not begin", async () => {
+test("a sector that moves to another node before its states are loaded does not start", async () => {
   const { config, isHere } = await takeOver(
     () => undefined,
     (count) => count < 3,
@@ -63,13 +66,13 @@ test("a sector that is another's before its states are taken does not begin", as
   assert.isFalse(isHere);
 });
 
-test("nor does one whose mesh stops meanwhile", async () => {
+test("a sector does not start if the mesh stops while its states are loading", async () => {
   const { config, isHere } = await takeOver(() => Promise.reject(new MeshStoppedError()));
   assert.deepEqual(config, ["adopt"]);
   assert.isFalse(isHere);
 });
 
-test("what waits at who is frozen by itself does not hold up the others of their sector", async () => {
+test("messages queued for an individually frozen agent do not block the rest of its sector", async () => {
   const { main } = await twoThreads({});
   const map = new SectorMap(main.view, main.plan.threads);
   const rows = new RemoteRows(main.plan, main.view, map, () => {});

@@ -7,7 +7,7 @@ import { SectorLeases } from "./sector-leases.ts";
 const LEASE_MS = 1_000;
 const TICK_MS = 50;
 
-/** The bucket: one record a key, written by compare-and-set. */
+/** The bucket: one record per key, written by compare-and-set. */
 class Bucket {
   readonly records = new Map<string, { value?: NodeRecord | LeaseRecord; revision: number }>();
   readonly madeMs: number;
@@ -17,7 +17,7 @@ class Bucket {
     this.madeMs = madeMs;
   }
 
-  /** Somebody who is of no mesh writes over a record. */
+  /** Overwrites a record as a client outside the mesh would. */
   spoil(key: string): void {
     this.records.set(key, { revision: ++this.#revision });
   }
@@ -29,7 +29,7 @@ class Bucket {
   }
 }
 
-/** A node with a connection that can be cut, and a clock that is off and runs at a rate of its own. */
+/** A node whose connection can be cut, and whose clock has an offset and drifts. */
 class Node {
   readonly leases: SectorLeases;
   readonly changes: LeaseChange[] = [];
@@ -39,7 +39,7 @@ class Node {
   gone = false;
   #bucket: Bucket | undefined;
   readonly #seen = new Map<string, number>();
-  /** Posts that it works at, by what it was told, under which epoch. */
+  /** The leases that the node was told it holds, with their epochs. */
   readonly at = new Map<number, number>();
 
   constructor(
@@ -75,7 +75,7 @@ class Node {
     for (const leaseId of [...this.#leaving]) {
       this.at.delete(leaseId);
       const write = this.leases.release(leaseId);
-      // Its word may have been lost: it is said until it holds.
+      // The write may have been lost, so it is retried until it takes effect.
       if (write !== undefined) this.#write(write, bucket, nowMs, isLost);
       else if (!this.leases.holds(leaseId)) this.#leaving.delete(leaseId);
     }
@@ -96,7 +96,7 @@ class Node {
   }
 
   #write(write: LeaseWrite, bucket: Bucket, nowMs: number, isLost: () => boolean): void {
-    // The word may be lost on its way, or the answer to it.
+    // Either the write or its reply may be lost.
     if (this.cut || isLost()) {
       this.leases.onWritten(write, { ok: false, why: "unknown" }, nowMs);
       return;
@@ -118,7 +118,7 @@ class Node {
   }
 }
 
-/** Who works at each post, under which epoch. */
+/** The holders of each lease, with their epochs. */
 function workers(nodes: readonly Node[], leaseId: number): number[] {
   return nodes
     .filter((node) => !node.gone && node.at.has(leaseId))
@@ -130,8 +130,8 @@ function run(nodes: readonly Node[], bucket: Bucket, fromMs: number, toMs: numbe
     for (const node of nodes) node.step(atMs, bucket, () => false);
 }
 
-describe("leases of sectors", () => {
-  test("who comes back to a server without data leaves what it knows nothing of to others, for a while", () => {
+describe("sector leases", () => {
+  test("a node that reconnects to an empty server waits before taking leases it has no record of", () => {
     const bucket = new Bucket();
     const node = new Node("a", 3, 0, 1);
     node.leases.isReturning = true;
@@ -142,7 +142,7 @@ describe("leases of sectors", () => {
     assert.equal(node.leases.held, 3);
   });
 
-  test("two nodes that expect each other have half of the sectors each, and one the orchestrator's role", () => {
+  test("two nodes that expect each other take half of the sectors each, and one becomes the orchestrator", () => {
     const bucket = new Bucket();
     const nodes = [new Node("a", 10, 0, 2), new Node("b", 10, 777, 2)];
     run(nodes, bucket, 0, 1_000);
@@ -153,7 +153,7 @@ describe("leases of sectors", () => {
     assert.lengthOf(workers(nodes, 10), 1);
   });
 
-  test("the sectors of a node that is silent are another's after its lease, under the next epoch", () => {
+  test("a silent node's sectors fail over when its lease expires, under the next epoch", () => {
     const bucket = new Bucket();
     const [a, b] = [new Node("a", 6, 0, 2), new Node("b", 6, 0, 2)];
     run([a, b], bucket, 0, 1_000);
@@ -166,7 +166,7 @@ describe("leases of sectors", () => {
     assert.equal(Math.max(...epochs), 2);
   });
 
-  test("whose lease is longer is given up after that, whatever the others have", () => {
+  test("a node with a longer lease is declared lost only when its own lease expires", () => {
     const bucket = new Bucket();
     const [a, b] = [new Node("a", 6, 0, 2), new Node("b", 6, 0, 2, 1, 8 * LEASE_MS)];
     run([a, b], bucket, 0, 20_000);
@@ -179,7 +179,7 @@ describe("leases of sectors", () => {
     assert.equal(a.leases.held, 6);
   });
 
-  test("a node that comes to one that has all gets its share, given up in good order", () => {
+  test("a node that joins one holding every lease gets its share through a graceful handover", () => {
     const bucket = new Bucket();
     const [a, b] = [new Node("a", 6, 0, 1), new Node("b", 6, 0, 1)];
     run([a], bucket, 0, 1_000);
@@ -189,7 +189,7 @@ describe("leases of sectors", () => {
     assert.isFalse(a.changes.some(({ kind }) => kind === "lost"));
   });
 
-  test("a node that drains gives all to the others", () => {
+  test("a draining node hands all its leases to the others", () => {
     const bucket = new Bucket();
     const [a, b] = [new Node("a", 6, 0, 2), new Node("b", 6, 0, 2)];
     run([a, b], bucket, 0, 1_000);
@@ -199,7 +199,7 @@ describe("leases of sectors", () => {
     assert.equal(a.leases.hostOf(6)?.node, "a");
   });
 
-  test("a node that was given up while it was paused learns of it with its next renewal", () => {
+  test("a node declared lost while paused finds out at its next renewal", () => {
     const bucket = new Bucket();
     const [a, b] = [new Node("a", 6, 0, 2), new Node("b", 6, 0, 2)];
     run([a, b], bucket, 0, 1_000);
@@ -213,7 +213,7 @@ describe("leases of sectors", () => {
     assert.equal(a.leases.held + b.leases.held, 6);
   });
 
-  test("a bucket that is lost is written again by those who hold what was in it", () => {
+  test("lease holders rewrite their records after the bucket is lost", () => {
     const bucket = new Bucket();
     const nodes = [new Node("a", 6, 0, 2), new Node("b", 6, 0, 2)];
     run(nodes, bucket, 0, 1_000);
@@ -227,7 +227,7 @@ describe("leases of sectors", () => {
     assert.equal(empty.records.size, 2 + 7);
   });
 
-  test("records that a stranger writes over are written again, and no post changes hands", () => {
+  test("records overwritten by an outsider are rewritten, and no lease changes holder", () => {
     const seed = Number(process.env.SEED ?? 1);
     process.stdout.write(`seed ${seed}\n`);
     const keys = ["node.a", "node.b", "node.x", "orchestrator", "sector.1", "sector.4", "sector.6"];
@@ -253,7 +253,7 @@ describe("leases of sectors", () => {
     );
   });
 
-  test("who comes while a record is a stranger's leaves its post to whose it is", () => {
+  test("a node that joins while a record is overwritten leaves that lease with its holder", () => {
     const bucket = new Bucket();
     const [a, b] = [new Node("a", 6, 0, 1), new Node("b", 6, 0, 1)];
     run([a], bucket, 0, 1_000);
@@ -267,7 +267,7 @@ describe("leases of sectors", () => {
     assert.isFalse(b.leases.hasForeign);
   });
 
-  test("who comes to a bucket that has lost the word of a node which is cut off takes no epoch of its", () => {
+  test("a node that joins after the bucket lost a partitioned node's records does not reuse its epochs", () => {
     const [a, b] = [new Node("a", 6, 0, 1), new Node("b", 6, 0, 1)];
     run([a], new Bucket(), 0, 1_000);
     const bucket = new Bucket(1_000);
@@ -280,7 +280,7 @@ describe("leases of sectors", () => {
     assert.deepEqual([a.leases.held, b.leases.held], [3, 3]);
   });
 
-  test("a post that was given up just before the bucket lost its memory is somebody's again", () => {
+  test("a lease released just before the bucket lost its data is acquired again", () => {
     const bucket = new Bucket();
     const nodes = [new Node("a", 6, 0, 2), new Node("b", 6, 777, 2), new Node("c", 6, 41, 2)];
     const [a, b, c] = nodes;
@@ -295,7 +295,7 @@ describe("leases of sectors", () => {
       assert.lengthOf(workers(nodes, leaseId), 1, `post ${leaseId}`);
   });
 
-  test("who was cut off while its post was taken, and given up again, has lost it", () => {
+  test("a partitioned node has lost a lease that another node acquired and released meanwhile", () => {
     const node = new Node("a", 2, 0, 1);
     run([node], new Bucket(), 0, 1_000);
     const given = { epoch: node.leases.epochOf(0) + 1 };
@@ -303,7 +303,7 @@ describe("leases of sectors", () => {
     assert.deepEqual(node.leases.takeChanges()[0], { kind: "lost", leaseId: 0 });
   });
 
-  test("nodes agree on epochs, though the server came back with a clock that is behind", () => {
+  test("nodes agree on epochs after the server restarts with its clock behind", () => {
     const [a, b] = [new Node("a", 6, 0, 1), new Node("b", 6, 0, 1)];
     run([a], new Bucket(1_000_000), 0, 1_000);
     const bucket = new Bucket(1_000);
@@ -313,7 +313,7 @@ describe("leases of sectors", () => {
       assert.deepEqual(a.leases.hostOf(leaseId), b.leases.hostOf(leaseId), `post ${leaseId}`);
   });
 
-  test("who finds the way back later than others after an outage has lost nothing", () => {
+  test("a node that reconnects later than the others after an outage keeps its leases", () => {
     const bucket = new Bucket();
     const nodes = [new Node("a", 6, 0, 2), new Node("b", 6, 777, 2)];
     const [a, b] = nodes;
@@ -328,7 +328,7 @@ describe("leases of sectors", () => {
     assert.isFalse(nodes.some(({ changes }) => changes.some(({ kind }) => kind === "lost")));
   });
 
-  test("a renewal that nobody answers is made again while the lease lasts", () => {
+  test("an unanswered renewal is retried while the lease lasts", () => {
     const node = new Node("a", 2, 0, 1);
     const [first] = node.leases.tick(0);
     const times: number[] = [];
@@ -337,7 +337,7 @@ describe("leases of sectors", () => {
     assert.deepEqual(times, [LEASE_MS / 2]);
   });
 
-  test("who cannot renew its own lease takes no post", () => {
+  test("a node that cannot renew its own lease acquires no others", () => {
     const node = new Node("a", 2, 0, 1);
     const writesAt = (nowMs: number): string[] => node.leases.tick(nowMs).map(({ key }) => key);
     assert.lengthOf(writesAt(0), 1);
@@ -345,7 +345,7 @@ describe("leases of sectors", () => {
       assert.notMatch(writesAt(nowMs).join(" "), /sector/);
   });
 
-  test("whatever is cut, paused, killed, lost or forgotten, an epoch has one holder, as each post in quiet", () => {
+  test("under partitions, pauses, kills and data loss, each epoch has one holder, as does each lease afterwards", () => {
     const seed = Number(process.env.SEED ?? 1);
     process.stdout.write(`seed ${seed}\n`);
     const deed = fc.record({
@@ -368,7 +368,7 @@ describe("leases of sectors", () => {
             const now = deeds.filter((each) => atMs >= each.atMs && atMs < each.atMs + each.forMs);
             const does = (node: number, what: string): boolean =>
               now.some((each) => each.node === node && each.what === what);
-            // The server loses its memory.
+            // The server loses its data.
             if (now.some((each) => each.what === "forget" && atMs < each.atMs + TICK_MS))
               bucket = new Bucket(atMs);
             nodes.forEach((node, i) => {

@@ -3,7 +3,7 @@ import type { LeaseWrite, NodeRecord } from "../leases/lease-records.ts";
 import { SectorLeases } from "../leases/sector-leases.ts";
 import { initializeAll, type StartPorts } from "./cut-start.ts";
 
-test("what a mesh has at the server is not void while it runs, though its leases are longer", async () => {
+test("a running mesh's data on the server is not invalidated, even if its leases are longer", async () => {
   const leases = new SectorLeases({ name: "b", incarnation: "b1", sectors: 1, leaseMs: 1_000 });
   let revision = 0;
   const hear = (beat: number, nowMs: number): void => {
@@ -21,7 +21,7 @@ test("what a mesh has at the server is not void while it runs, though its leases
     clock: { nowMs: () => nowMs },
     wait: async (ms: number) => {
       nowMs += ms;
-      // Four times in its lease.
+      // Four times per lease period.
       if (nowMs > 2_000) hear(2, nowMs);
     },
     write: (write: LeaseWrite) => writes.push(write),

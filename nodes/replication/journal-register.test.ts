@@ -7,9 +7,9 @@ import { SharedConfigStore } from "./shared-config-store.ts";
 
 let config: SharedConfigStore;
 let writes: number;
-/** Nodes that live, each in the incarnation of its name. */
+/** Live nodes. Each node's incarnation equals its name. */
 let alive: Set<string>;
-/** Who has inherited which log. */
+/** Which node has inherited which log. */
 let inherited: string[];
 
 beforeEach(() => {
@@ -21,7 +21,9 @@ beforeEach(() => {
   inherited = [];
 });
 
-/** Of the node of this name, whose logs begin with that; `takes` is how its inheriting ends. */
+/**
+ * The register of the named node, whose log names start with that name. `takes` gives the result of inheriting a log.
+ */
 function registerOf(name: string, takes = async (): Promise<boolean> => true): JournalRegister {
   const isUp = (node: string, incarnation: string): boolean =>
     alive.has(node) && node === incarnation;
@@ -47,7 +49,7 @@ async function poll(...registers: JournalRegister[]): Promise<SharedConfig["jour
   return config.current.journals;
 }
 
-test("the log of a lost node has one heir, and is struck out when that has it", async () => {
+test("a lost node's log has one successor, and is unregistered once the successor has it", async () => {
   const [a, b, c] = ["a", "b", "c"].map((name) => registerOf(name));
   await a.enter("a-1");
   await poll(b, c);
@@ -60,14 +62,14 @@ test("the log of a lost node has one heir, and is struck out when that has it", 
 test.each([
   ["is lost before it has it", () => new Promise<boolean>(() => alive.delete("b"))],
   ["cannot write", async () => false],
-])("an heir that %s is followed by another", async (_, takes) => {
+])("a successor that %s is replaced by another", async (_, takes) => {
   await registerOf("a").enter("a-1");
   alive.delete("a");
   expect(await poll(registerOf("b", takes), registerOf("c"))).toEqual({});
   expect(inherited).toEqual(["b: a-1", "c: a-1"]);
 });
 
-test("the next log of a journal takes the place of the last", async () => {
+test("a journal's next log replaces the previous one", async () => {
   const a = registerOf("a");
   await a.enter("a-1");
   await a.enter("a-2");
@@ -76,7 +78,7 @@ test("the next log of a journal takes the place of the last", async () => {
   expect(config.current.journals).toEqual({});
 });
 
-test("who was never in it writes no orders when it leaves", async () => {
+test("a node that never registered writes no shared config when it leaves", async () => {
   await registerOf("a").leave("a-1");
   expect(writes).toBe(0);
 });

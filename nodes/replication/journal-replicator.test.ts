@@ -6,7 +6,7 @@ import { JournalReplicator } from "./journal-replicator.ts";
 
 const log = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** A journal of which nothing can be read. */
+/** A journal with nothing to read. */
 class Tail {
   readonly name = "journal";
   begin: JournalPlace = { segment: 0, offset: 0 };
@@ -28,7 +28,7 @@ class Tail {
 let tail: Tail;
 let copy: JournalReplicator;
 let nowMs: number;
-/** What the server says when it is asked for the end of the log. */
+/** The server's reply to a query for the end of the log. */
 let last: (entry: LogEntry | undefined) => void;
 beforeEach(() => {
   tail = new Tail();
@@ -56,7 +56,7 @@ beforeEach(() => {
   });
 });
 
-test("who stops while the server does not say how far the copy is does not wait for ever", async () => {
+test("stopping does not hang when the server never reports the replica's position", async () => {
   const going = copy.replicate();
   await copy.close(false);
   last(undefined);
@@ -64,7 +64,7 @@ test("who stops while the server does not say how far the copy is does not wait 
   expect(tail.isAwaited).toBe(false);
 });
 
-test("a journal that has gone on faster than is known here is copied when that is", async () => {
+test("a journal that is ahead of its known end is replicated once the end catches up", async () => {
   tail.begin = { segment: 5, offset: 0 };
   tail.end = { segment: 4, offset: 64 };
   last(undefined);

@@ -6,12 +6,12 @@ import type { NodeBus } from "../transport/node-bus.ts";
 import { SectorStates } from "./sector-states.ts";
 import type { SharedConfigStore } from "./shared-config-store.ts";
 
-test("a node that stops without a server goes on with no sector that it was about to begin", async () => {
+test("a node that stops without a server does not resume a sector that it was about to start", async () => {
   const leases = { incarnation: "a1", held: 1, holds: () => true, statesOf: () => 7 };
   const states = new SectorStates({
     bus: {} as NodeBus,
     endpoint: { flushed: async () => {} } as NodeEndpoint,
-    // Where the states are cannot be written.
+    // The location of the states cannot be written.
     leases: { ...leases, moveStates: () => undefined } as unknown as SectorLeases,
     config: {} as SharedConfigStore,
     patienceMs: 1_000,
@@ -27,7 +27,7 @@ test("a node that stops without a server goes on with no sector that it was abou
   expect(await settled).toBe(false);
 }, 5_000);
 
-test("the log of a silent node is read ahead, but not by one that does not hear itself", () => {
+test("a silent node's log is prefetched, except by a node that does not see its own heartbeats", () => {
   const read = (ownMs: number): string[] => {
     const logs: string[] = [];
     const entries = async (log: string) => logs.push(log) && [];

@@ -6,13 +6,13 @@ import { shapeOf } from "../mesh-start.ts";
 import type { NodeBus } from "../transport/node-bus.ts";
 import { SharedConfigStore } from "./shared-config-store.ts";
 
-/** The one record of a server, and the books that watch it; what they are told waits for {@link tell}. */
+/** A server with one record, and the stores that watch it. Notifications are held until {@link tell}. */
 class Bucket {
   readonly books: SharedConfigStore[] = [];
   #config: SharedConfig | undefined;
   #revision = 0;
   connected = true;
-  /** So many writes get no answer, and only the last of them is kept. */
+  /** This many writes get no reply, and only the last of them is stored. */
   electing = 0;
 
   readonly bus = {
@@ -37,7 +37,7 @@ class Bucket {
       if (this.#config !== undefined) book.onEntry(this.#config, this.#revision);
   }
 
-  /** The server comes back with nothing. */
+  /** The server restarts with no data. */
   reset(): void {
     this.#config = undefined;
     this.#revision = 0;
@@ -46,7 +46,7 @@ class Bucket {
 }
 
 let bucket: Bucket;
-/** Numbers of the orders that each book has obeyed. */
+/** Sequence numbers of the config versions that each store has applied. */
 let obeyed: number[][];
 
 function open(): SharedConfigStore {
@@ -65,7 +65,7 @@ beforeEach(() => {
   obeyed = [];
 });
 
-test("of two who change the orders at once one reads again, and both changes hold", async () => {
+test("one of two concurrent config changes is retried, and both apply", async () => {
   const [one, two] = [open(), open()];
   await Promise.all([
     one.change(() => ({ mode: "EMERGENCY" })),
@@ -80,7 +80,7 @@ test("of two who change the orders at once one reads again, and both changes hol
   ]);
 });
 
-test("what a server has lost is written again, and an older word does not count", async () => {
+test("config that the server lost is rewritten, and an older version is ignored", async () => {
   const one = open();
   await one.change(() => ({ mode: "DEGRADED_LIGHT" }));
   await one.change(() => ({ mode: "EMERGENCY" }));
@@ -93,14 +93,14 @@ test("what a server has lost is written again, and an older word does not count"
   expect(one.current.mode).toBe("EMERGENCY");
 });
 
-test("while no server answers nothing is ordered, and whoever wanted it is told", async () => {
+test("while no server responds, the config is unchanged and the caller gets an error", async () => {
   const one = open();
   bucket.connected = false;
   await expect(one.change(() => ({ mode: "EMERGENCY" }))).rejects.toThrow(/no NATS server answers/);
   expect([one.current.mode, obeyed]).toEqual(["FULL", [[]]]);
 });
 
-test("a mesh that begins waits for servers that are electing, and its orders are written once", async () => {
+test("a starting mesh waits for the servers' leader election, and writes its config once", async () => {
   const one = open();
   bucket.electing = 3;
   const size = shapeOf(createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }));

@@ -1,7 +1,7 @@
 import { assert, test } from "vitest";
 import { BufferPool, behind } from "./buffer-pool.ts";
 
-test("what is joined is whole, and in nobody else's memory until it is taken back", () => {
+test("a joined buffer is complete, and its memory is not shared until it is released", () => {
   const memory = new BufferPool();
   const open: [joined: Uint8Array, expected: Buffer][] = [];
   for (let i = 0; i < 200; i++) {

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { assert, test } from "vitest";
 import { DoneIds, type LinkFrame, LinkReceiver, LinkSender } from "./link.ts";
 
-test("over a network that loses, doubles and reorders, each payload arrives once and in order", () => {
+test("each payload arrives once and in order over a network that drops, duplicates and reorders", () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 60 }),
@@ -15,7 +15,7 @@ test("over a network that loses, doubles and reorders, each payload arrives once
         let nowMs = 0;
         let next = 0;
         const carry = (frame: LinkFrame<number>, fate: number): void => {
-          // Of ten frames two are lost and two come twice.
+          // Of every ten frames, two are dropped and two are duplicated.
           if (fate < 2) return;
           network.push(frame);
           if (fate > 7) network.push(frame);
@@ -24,7 +24,7 @@ test("over a network that loses, doubles and reorders, each payload arrives once
           const [frame] = network.splice(fate % Math.max(1, network.length), 1);
           if (frame === undefined) return;
           arrived.push(...receiver.take(frame));
-          // The word of it may be lost as well.
+          // The acknowledgement may be lost too.
           if (fate % 3 !== 0) sender.acknowledge(receiver.acknowledgement, nowMs);
         };
         for (const fate of [...fates, ...Array(2000).fill(4)]) {
@@ -56,7 +56,7 @@ test("a full window sends nothing more until something is acknowledged", () => {
   assert.equal(sender.send("c", 10)?.sequence, 3);
 });
 
-test("a frame is sent again when its time is over, each time after twice as long", () => {
+test("a frame is resent after its timeout, which doubles each time", () => {
   const sender = new LinkSender<string>(1, { firstRetryMs: 100 });
   sender.send("a", 0);
   assert.isEmpty(sender.retry(99));
@@ -67,7 +67,7 @@ test("a frame is sent again when its time is over, each time after twice as long
   assert.equal(sender.retries, 2);
 });
 
-test("what an older incarnation sent is history, and a newer one begins anew", () => {
+test("frames from an older incarnation are ignored, and a newer incarnation starts from scratch", () => {
   const receiver = new LinkReceiver<string>();
   assert.deepEqual(receiver.take({ epoch: 2, sequence: 1, payload: "new" }), ["new"]);
   assert.isEmpty(receiver.take({ epoch: 1, sequence: 1, payload: "old" }));
@@ -79,7 +79,7 @@ test("what an older incarnation sent is history, and a newer one begins anew", (
   assert.equal(sender.waiting, 1);
 });
 
-test("the last so many ids are remembered", () => {
+test("only the most recent ids are remembered", () => {
   const done = new DoneIds(20);
   for (let id = 1; id <= 30; id++) {
     assert.isFalse(done.has(id));

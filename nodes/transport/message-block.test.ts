@@ -24,7 +24,7 @@ function described(value: object): Uint8Array<ArrayBuffer> {
   return Uint8Array.from(codec.bytes.subarray(0, length));
 }
 
-/** Of so few kinds that they come again, and so many that not all are remembered. */
+/** Few enough shapes that they repeat, but too many to all be cached. */
 const withShapes = fc
   .tuple(fc.nat(15), fc.nat(2), fc.string())
   .map(([outer, inner, text]) => described({ [`key ${outer}`]: { [`key ${inner}`]: text } }));
@@ -74,7 +74,7 @@ function read(block: MessageBlock): (Message | string)[] {
   return all;
 }
 
-test("what is written is read at the other node, in order, whatever stood there before", () => {
+test("the other node reads the written messages in order, whatever the buffer held before", () => {
   const [here, there] = [new MessageBlock(), new MessageBlock()];
   fc.assert(
     fc.property(fc.array(message, { maxLength: 80, size: "max" }), (messages) => {
@@ -86,7 +86,7 @@ test("what is written is read at the other node, in order, whatever stood there 
   );
 });
 
-test("of bytes that are no messages, or not all of them, nothing is read beyond their end", () => {
+test("invalid or truncated bytes are never read past their end", () => {
   const [here, there] = [new MessageBlock(), new MessageBlock()];
   const cut = fc.record({
     messages: fc.array(message, { minLength: 1 }),
@@ -115,11 +115,11 @@ function twice(flags = 0): MessageBlock {
   return block;
 }
 
-test("shapes stand in a block once, but for durable messages, which are read where they stand", () => {
+test("shapes appear once per block, except in durable messages, which are read in place", () => {
   expect(twice().length).toBeLessThan(twice(FrameFlag.DURABLE).length - 100);
 });
 
-test("a frame is none that refers to what are no shapes before it, or that is durable and refers to any", () => {
+test("a frame is invalid if it refers to anything but earlier shapes, or is durable and refers to any", () => {
   const block = twice();
   const second = block.next(block.first as number) as number;
   const shapes = block.words[second + FRAME_HASH];

@@ -8,7 +8,7 @@ interface OnItsWay {
   readonly packet: LinkPacket<number[]>;
 }
 
-test("two nodes get all that the other says, once and in order, though the network loses and doubles", () => {
+test("two nodes receive every message once and in order despite dropped and duplicated packets", () => {
   const seed = Number(process.env.SEED ?? 1);
   process.stdout.write(`seed ${seed}\n`);
   fc.assert(
@@ -34,7 +34,7 @@ test("two nodes get all that the other says, once and in order, though the netwo
         ): void => {
           for (const packet of packets) {
             const isCut = atMs >= cut.fromMs && atMs < cut.fromMs + cut.forMs;
-            // A whole round of the dice without a hit would lose all, for ever.
+            // If no roll in the whole cycle let a packet through, every packet would be lost forever.
             if (isCut || (atMs < 8_000 && die() < lossPercent)) continue;
             const to = from === 0 ? 1 : 0;
             way.push({ atMs: atMs + 1 + (die() % 30), to, packet });

@@ -2,7 +2,7 @@ import { assert, test } from "vitest";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import { NodeRpc } from "./node-rpc.ts";
 
-test("a question that nobody has answered does not outlive the mesh that asked it", async () => {
+test("an unanswered request does not outlive the mesh that sent it", async () => {
   const timers = new Set<object>();
   const later = (): (() => void) => {
     const timer = {};

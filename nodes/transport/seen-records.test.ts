@@ -10,7 +10,7 @@ function seenAt100() {
   return seen;
 }
 
-test("records that are as new or newer are no loss, even if this node writes while they are read", () => {
+test("records that are as new or newer do not count as lost, even if this node writes during the read", () => {
   const seen = seenAt100();
   const before = seen.snapshot();
   seen.note("node.a", 21);
@@ -19,7 +19,7 @@ test("records that are as new or newer are no loss, even if this node writes whi
   );
 });
 
-test("a missing record is a loss", () => {
+test("a missing record counts as lost", () => {
   const seen = seenAt100();
   expect(seen.compare(seen.snapshot(), [version("node.a", 20, 100)])).toBe(true);
 });

@@ -19,7 +19,7 @@ const START_MS = 1_800_000_000_000;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-/** What a server does for all that reach it, whoever they are. */
+/** A server that serves every client without authentication. */
 class Server {
   readonly listeners: ((subject: string, bytes: Uint8Array) => void)[] = [];
   readonly watchers: RecordListener[] = [];
@@ -83,7 +83,7 @@ beforeEach(() => {
   root = passingRoot();
 });
 
-/** A node, with all that it hears and refuses. */
+/** A node that records the messages it accepts and rejects. */
 class Node {
   readonly heard: string[] = [];
   readonly refused: string[] = [];
@@ -132,8 +132,8 @@ class Node {
   }
 }
 
-describe("words between nodes", () => {
-  test("are heard by those of the same root, and by nobody else", () => {
+describe("messages between nodes", () => {
+  test("are accepted only by nodes with the same root key", () => {
     const [a, b, untrustedNode] = [new Node(), new Node(root, 60_000), new Node(passingRoot())];
     a.send("one");
     a.send("");
@@ -145,7 +145,7 @@ describe("words between nodes", () => {
     assert.deepEqual(b.refused, ["certificate: link.a.b"]);
   });
 
-  test("are heard though very many at another subject have overtaken them", () => {
+  test("are accepted even after many messages on another subject have overtaken them", () => {
     const a = new Node();
     a.send("through a stream", "link.a.b.stream");
     const [late] = server.said;
@@ -156,18 +156,18 @@ describe("words between nodes", () => {
     assert.deepEqual(b.refused, ["replay: link.a.b.stream"]);
   });
 
-  test("are heard once, at their own subject, and whole: no bit of one can be another", () => {
+  test("are accepted once, on their own subject only, and never with a flipped bit", () => {
     const [a, b] = [new Node(), new Node()];
     a.send("pay 1");
     const [{ bytes }] = server.said;
     server.send("link.a.b", bytes);
     server.send("link.a.c", bytes);
     assert.deepEqual(b.refused.splice(0), ["replay: link.a.b", "signature: link.a.c"]);
-    // Nobody has heard it yet: it is for another subject all the same.
+    // This node has not seen the message yet, but rejects it because it was signed for another subject.
     const late = new Node();
     server.send("link.a.c", bytes);
     assert.deepEqual(late.refused, ["signature: link.a.c"]);
-    // It knows the key by now, and has not heard this word.
+    // The node knows the key by now, and has not seen this message.
     a.send("pay 2");
     for (let at = 0; at < bytes.length; at++) {
       const bent = new Uint8Array(bytes);
@@ -180,7 +180,7 @@ describe("words between nodes", () => {
     assert.deepEqual([b.heard, late.heard], [["pay 1", "pay 2"], ["pay 2"]]);
   });
 
-  test("that are anything at all are refused, and harm nobody", () => {
+  test("with arbitrary content are rejected without harm", () => {
     const b = new Node();
     const a = new Node();
     a.send("true");
@@ -198,7 +198,7 @@ describe("words between nodes", () => {
     assert.lengthOf(b.refused, 1_000);
   });
 
-  test("need the session of a node: the key of a worker or a conductor does not do, nor one that has ended", () => {
+  test("require a node session: worker, conductor and expired keys are rejected", () => {
     const [a, b] = [new Node(), new Node()];
     const word = { about: "link.a.b", number: 7, bytes: Buffer.from("as conductor") };
     server.send("link.a.b", signWord(a.trust.lastingKey(), root.meshId, word));
@@ -207,7 +207,7 @@ describe("words between nodes", () => {
     const [, { bytes }] = server.said;
     server.send("link.a.b", bytes);
     assert.deepEqual(b.refused, ["certificate: link.a.b", "expired: link.a.b"]);
-    // Both go on with other sessions by themselves.
+    // Both nodes renew their sessions automatically.
     a.nowMs += HOUR_MS;
     a.send("an hour later");
     assert.deepEqual(b.heard, ["in time", "an hour later"]);
@@ -216,7 +216,7 @@ describe("words between nodes", () => {
   });
 });
 
-test("a flood of unknown keys has few of them verified, and an honest node is heard in the midst of it", () => {
+test("during a flood of unknown keys few are verified, and a legitimate node's messages still arrive", () => {
   const [b, untrustedNode, late] = [new Node(), new Node(passingRoot()), new Node()];
   untrustedNode.send("let me in");
   const [{ bytes }] = server.said;
@@ -231,10 +231,10 @@ test("a flood of unknown keys has few of them verified, and an honest node is he
   assert.isAtMost(verified, 32 + said / 100 + 1);
 });
 
-describe("records of nodes", () => {
+describe("node records", () => {
   const leaseId = (epoch: number): BucketWrite["value"] => ({ node: "a", incarnation: "i", epoch });
 
-  test("are those that a node of the mesh has written; whatever else stands there is foreign", async () => {
+  test("are trusted only if a node of the mesh wrote them; any other record is foreign", async () => {
     const [a, b] = [await new Node().watch(), await new Node().watch()];
     const first = await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 0 });
     assert.deepEqual(first, { ok: true, revision: 1 });
@@ -248,7 +248,7 @@ describe("records of nodes", () => {
       ["sector.1", leaseId(9)],
       ["sector.1", { ...leaseId(9), seal: 7 }],
       ["sector.2", signed ?? {}],
-      // One that held once is put back.
+      // A record that was once valid is replayed.
       ["sector.1", old ?? {}],
     ];
     for (const [key, value] of attempts) {
@@ -261,13 +261,13 @@ describe("records of nodes", () => {
       b.refused.map((text) => text.split(":")[0]),
       ["signature", "form", "form", "signature", "replay"],
     );
-    // Whose it is writes it again, over what stands there.
+    // The owner overwrites it with its own record.
     const revision = server.records.get("sector.1")?.revision ?? 0;
     await a.bus.write({ key: "sector.1", value: leaseId(3), revision });
     assert.deepEqual(b.records.at(-1), ["sector.1", leaseId(3), revision + 1]);
   });
 
-  test("are written again when the key that signed them is followed by another: later nodes believe them", async () => {
+  test("are rewritten when their signing key is rotated, so nodes that join later trust them", async () => {
     const a = await new Node().watch();
     await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 0 });
     a.nowMs += 20 * DAY_MS;
@@ -281,7 +281,7 @@ describe("records of nodes", () => {
   });
 });
 
-test("what is kept for others is theirs only as it was left, and under its name", async () => {
+test("data stored for other nodes is accepted only unmodified and under its original name", async () => {
   const [a, b] = [new Node(), new Node()];
   await a.bus.keep("1.0", Buffer.from("states"));
   assert.equal(String(Buffer.from((await b.bus.kept("1.0")) ?? [])), "states");
@@ -294,7 +294,7 @@ test("what is kept for others is theirs only as it was left, and under its name"
   assert.deepEqual(b.refused, ["signature: kept 1.1", "signature: kept 1.0"]);
 });
 
-test("a log has the entries that nodes have put there, each in its place, whatever strangers add", async () => {
+test("a log yields the entries that nodes wrote, in position, whatever outsiders add", async () => {
   const [a, b] = [new Node(), new Node()];
   const textOf = (entry?: LogEntry): string => Buffer.from(entry?.bytes ?? []).toString();
   const textsAt = async (node: Node): Promise<string[]> =>
@@ -310,7 +310,7 @@ test("a log has the entries that nodes have put there, each in its place, whatev
   assert.isTrue((await append("three")).ok);
   await b.bus.append("j", Buffer.from("end"), undefined);
   assert.deepEqual(await textsAt(b), ["one", "two", "three", "end"]);
-  // What is needed no more is gone from the beginning.
+  // Entries that are no longer needed are trimmed from the start.
   await a.bus.forget("j", two.number);
   assert.deepEqual(await textsAt(b), ["two", "three", "end"]);
 });
