@@ -231,15 +231,15 @@ describe("sector leases", () => {
     const seed = Number(process.env.SEED ?? 1);
     process.stdout.write(`seed ${seed}\n`);
     const keys = ["node.a", "node.b", "node.x", "orchestrator", "sector.1", "sector.4", "sector.6"];
-    const deed = fc.record({ key: fc.constantFrom(...keys), atMs: fc.nat({ max: 4_000 }) });
+    const fault = fc.record({ key: fc.constantFrom(...keys), atMs: fc.nat({ max: 4_000 }) });
     fc.assert(
-      fc.property(fc.array(deed, { maxLength: 30 }), fc.nat(99), (deeds, loss) => {
+      fc.property(fc.array(fault, { maxLength: 30 }), fc.nat(99), (faults, loss) => {
         const bucket = new Bucket();
         const nodes = [new Node("a", 6, 0, 2), new Node("b", 6, 777, 2)];
         run(nodes, bucket, 0, 1_000);
         let thrown = 0;
         for (let atMs = 1_000; atMs < 7_000; atMs += TICK_MS) {
-          for (const { key } of deeds.filter((each) => Math.abs(each.atMs + 1_000 - atMs) < 25))
+          for (const { key } of faults.filter((each) => Math.abs(each.atMs + 1_000 - atMs) < 25))
             bucket.spoil(key);
           const isLost = (): boolean => atMs < 5_000 && (thrown++ * 37) % 100 < loss / 5;
           for (const node of nodes) node.step(atMs, bucket, isLost);
@@ -348,7 +348,7 @@ describe("sector leases", () => {
   test("under partitions, pauses, kills and data loss, each epoch has one holder, as does each lease afterwards", () => {
     const seed = Number(process.env.SEED ?? 1);
     process.stdout.write(`seed ${seed}\n`);
-    const deed = fc.record({
+    const fault = fc.record({
       node: fc.integer({ min: 0, max: 2 }),
       what: fc.constantFrom("cut", "pause", "kill", "lose", "forget"),
       atMs: fc.integer({ min: 0, max: 8_000 }),
@@ -356,16 +356,16 @@ describe("sector leases", () => {
     });
     fc.assert(
       fc.property(
-        fc.array(deed, { maxLength: 8 }),
+        fc.array(fault, { maxLength: 8 }),
         fc.array(fc.integer({ min: 0, max: 99 }), { minLength: 8, maxLength: 64 }),
         fc.array(fc.integer({ min: -1e6, max: 1e6 }), { minLength: 3, maxLength: 3 }),
-        (deeds, dice, offsets) => {
+        (faults, dice, offsets) => {
           let bucket = new Bucket();
           const nodes = offsets.map((offset, i) => new Node(`n${i}`, 7, offset, 2));
           const holders = new Map<string, string>();
           let thrown = 0;
           for (let atMs = 0; atMs < 20_000; atMs += TICK_MS) {
-            const now = deeds.filter((each) => atMs >= each.atMs && atMs < each.atMs + each.forMs);
+            const now = faults.filter((each) => atMs >= each.atMs && atMs < each.atMs + each.forMs);
             const does = (node: number, what: string): boolean =>
               now.some((each) => each.node === node && each.what === what);
             // The server loses its data.
