@@ -28,14 +28,14 @@ async function refusal(act: Promise<unknown>): Promise<string> {
   );
 }
 
-/** A folder with an authority, a server's and a node's certificate. */
+/** A directory with a certificate authority, a server certificate and a node certificate. */
 async function made(name: string): Promise<TierCertificates> {
   const store = new TierCertificates(join(root, name), {});
   await store.init([SERVER, NODE]);
   return store;
 }
 
-test("a certificate says who it is, for what it is, and ends in a month; keys are their owner's alone", async () => {
+test("a certificate states its subject and purpose and expires in a month; only the owner can read keys", async () => {
   const { folder } = await made("looked-at");
   const leaf = new X509Certificate(readFileSync(join(folder, "node-1.pem")));
   const server = new X509Certificate(readFileSync(join(folder, "server.pem")));
@@ -54,7 +54,7 @@ test("a certificate says who it is, for what it is, and ends in a month; keys ar
   assert.notInclude(readFileSync(join(folder, "ca.key.sealed"), "latin1"), "PRIVATE KEY");
 });
 
-test("what is due is renewed, what is not is left, and an authority that nothing needs is let go", async () => {
+test("only certificates that are due are renewed, and an unused authority is removed", async () => {
   const store = new TierCertificates(join(root, "due"), {});
   await store.init([SERVER, { ...NODE, days: 1 }]);
   assert.isEmpty(await store.rotate(undefined, undefined));
@@ -72,7 +72,7 @@ test("what is due is renewed, what is not is left, and an authority that nothing
   assert.closeTo(after.notAfterMs - after.notBeforeMs, 86_400_000 + 300_000, 2_000);
 });
 
-test("what cannot be is refused with its field, its value and what was expected", async () => {
+test("invalid input is rejected with the field, the value and what was expected", async () => {
   const store = await made("refusing");
   assert.match(await refusal(store.init([])), /has an authority already/);
   assert.match(await refusal(store.issue(NODE)), /node-1: has a certificate already/);
@@ -97,7 +97,7 @@ test("what cannot be is refused with its field, its value and what was expected"
   assert.match(await refusal(store.issue({ ...NODE, name: "n" })), /expected mode 0600/);
 });
 
-test("without the package that makes them, the error says what to install", async () => {
+test("without the certificate package, the error says what to install", async () => {
   const hidden = Module as unknown as { _load(name: string, ...more: unknown[]): unknown };
   const load = hidden._load;
   hidden._load = function (name, ...more) {
@@ -112,7 +112,7 @@ test("without the package that makes them, the error says what to install", asyn
   }
 });
 
-describe("certs, as people use it where no mesh runs", () => {
+describe("certs without a running mesh", () => {
   const dataDir = join(root, "said");
   const certs = async (...argv: string[]): Promise<{ code: number; out: string; talk: string }> => {
     const person = new Person({ cwd: root });
@@ -120,7 +120,7 @@ describe("certs, as people use it where no mesh runs", () => {
     return { code, out: person.out, talk: person.talk };
   };
 
-  test("they are made, listed, issued and renewed, and first only shown what would be", async () => {
+  test("certificates are created, listed, issued and renewed, with a dry run first", async () => {
     assert.match((await certs()).out, /^no certificates in .*certs: create them with certs init/);
     const dry = await certs("init", "--dry-run");
     assert.match(dry.out, /Would create ca, server, orchestrator, node-1 in .*nothing was done/);

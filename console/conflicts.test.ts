@@ -20,7 +20,7 @@ const plain = styleFor({ isTTY: false } as never, {});
 const LONG = "x".repeat(300);
 const A = "sector-1/cluster-1/agent-1";
 
-describe("of a mesh that no longer runs", () => {
+describe("with a stopped mesh", () => {
   const dataDir = join(root, "left");
   const broken = join(root, "broken");
   beforeAll(() => {
@@ -48,7 +48,7 @@ describe("of a mesh that no longer runs", () => {
     [["resolve", "conflict-2"], 69, /^$/],
   ];
   for (const [words, code, out] of cases) {
-    test(`conflicts ${words.join(" ")} --data ends with ${code}`, async () => {
+    test(`conflicts ${words.join(" ")} --data exits with ${code}`, async () => {
       const person = new Person({ cwd: root });
       assert.equal(await person.run("conflicts", ...words, "--data", dataDir), code, person.talk);
       assert.match(person.out, out);
@@ -59,23 +59,23 @@ describe("of a mesh that no longer runs", () => {
     });
   }
 
-  test("conflicts verify ends with 1 when the log is not what was recorded", async () => {
+  test("conflicts verify exits with 1 when the log was modified", async () => {
     const person = new Person({ cwd: root });
     assert.equal(await person.run("conflicts", "verify", "--data", broken), 1);
     assert.match(person.out, /NOT intact: entry 2: missing/);
   });
 
-  test("a folder without a log is said to have none", async () => {
+  test("a directory without a log is reported", async () => {
     const person = new Person({ cwd: root });
     assert.equal(await person.run("conflicts", "--data", join(root, "none")), 69);
     assert.match(person.talk, /there is no conflict log/);
   });
 });
 
-describe("of a running mesh", () => {
+describe("with a running mesh", () => {
   let mesh: Mesh;
   let ids: readonly string[];
-  /** What commands have said while they ran. */
+  /** Progress messages from the commands. */
   const said: string[] = [];
   beforeAll(async () => {
     mesh = await startMesh("wary");
@@ -98,7 +98,7 @@ describe("of a running mesh", () => {
     return { out: command.render(data, plain), failed: command.failed(data) };
   }
 
-  test("conflicts are resolved by a person's word", async () => {
+  test("an operator can resolve conflicts", async () => {
     const { out, failed } = await run(
       "conflicts",
       ...["resolve", ids[0], "--outcome", "mended", "--value", '{"a": 1}', "--by", "anna"],
@@ -109,7 +109,7 @@ describe("of a running mesh", () => {
     assert.match((await run("conflicts", "verify")).out, /is intact/);
   });
 
-  test("quarantine lists, shows, hands out and discards, each once", async () => {
+  test("quarantine lists, shows, exports and discards, each once", async () => {
     assert.match((await run("quarantine")).out, new RegExp(`${ids[1]} .* B`));
     assert.match((await run("quarantine", "show", ids[1])).out, /value +"\\u001b\[2Jx+"/);
     const { out } = await run("quarantine", "release", ids[1], "--to", "caller");
@@ -129,7 +129,7 @@ describe("of a running mesh", () => {
 
   test("the inbox lists, shows, takes comments and decides", async () => {
     const item = `review-${ids[1]}`;
-    // A person may have days, and comes back after some.
+    // A reviewer may have days to decide, and returns after a few.
     const days = / +conflict-review +open +(\d{4}-\d\d-\d\dT\S+Z +){2}/.source;
     assert.match((await run("inbox")).out, new RegExp(`${item}${days}`));
     assert.match((await run("conflicts")).out, /\nconflict-\S+ +\d{4}-\d\d-\d\dT/);
@@ -140,7 +140,7 @@ describe("of a running mesh", () => {
     assert.match((await run("inbox", "--all")).out, new RegExp(`${item} .*denied`));
   });
 
-  test("route allow says which conflict goes on holding a source", async () => {
+  test("route allow names the conflict that still holds a source", async () => {
     const source = "sector-3/cluster-1/agent-1";
     mesh.tell(source, { do: "sendTorn", to: A, payload: "other", hash: "00" });
     const held = await until("the hold", () => mesh.route.list()[0]);
@@ -161,7 +161,7 @@ describe("of a running mesh", () => {
     ["inbox", "comment", "item"],
     ["inbox", "show", "item", "--all"],
   ]) {
-    test(`${name} ${words.join(" ")} is a wrong usage`, async () => {
+    test(`${name} ${words.join(" ")} is a usage error`, async () => {
       const error = await run(name, ...words).catch((refusal) => refusal);
       assert.instanceOf(error, UsageError);
     });

@@ -17,7 +17,7 @@ beforeEach(() => {
   fake = new FakeMesh();
 });
 
-/** A session in which all this is said; what was printed, and what was done to the mesh. */
+/** Runs a session with these lines. Returns the output and the calls made to the mesh. */
 async function said(
   ...lines: string[]
 ): Promise<{ out: string; calls: readonly string[]; failed: number }> {
@@ -30,8 +30,8 @@ async function said(
 
 const AGENT = "sector-1/cluster-1/agent-1";
 
-describe("what changes the mesh", () => {
-  test("is shown as a typed command with all it touches, and done after a yes", async () => {
+describe("a request that changes the mesh", () => {
+  test("is shown as a typed command with the affected agents, and runs after a yes", async () => {
     const { out, calls } = await said("please restart agent 1-1-1", "yes");
     assert.include(out, `restart ${AGENT}`);
     assert.match(out, /touches 1 of [\d,]+ agents/);
@@ -45,12 +45,12 @@ describe("what changes the mesh", () => {
     "what is it?",
     "okay, how are things?",
   ]) {
-    test(`is not done after "${answer}"`, async () => {
+    test(`does not run after "${answer}"`, async () => {
       assert.deepEqual((await said("restart agent 1-1-1", answer)).calls, []);
     });
   }
 
-  test("is asked about too where only the disk is written to", async () => {
+  test("needs confirmation even if it only writes to disk", async () => {
     const filled: unknown[] = [];
     const fill = async (_face: unknown, { dryRun }: { dryRun?: boolean }): Promise<unknown> => {
       if (dryRun !== true) filled.push(dryRun);
@@ -72,12 +72,12 @@ describe("what changes the mesh", () => {
     }
   });
 
-  test("is not done without a question before, nor twice", async () => {
+  test("does not run without a preceding question, and never runs twice", async () => {
     assert.deepEqual((await said("yes")).calls, []);
     assert.deepEqual((await said("restart agent 1-1-1", "yes", "yes")).calls, [`restart ${AGENT}`]);
   });
 
-  test("is not done when half of the sentence was not understood", async () => {
+  test("does not run when half of the sentence was not understood", async () => {
     for (const opening of ["", "please "]) {
       const half = `${opening}restart agent 1-1-1 and water the plants`;
       const { calls, failed } = await said(half, "yes");
@@ -92,7 +92,7 @@ describe("what changes the mesh", () => {
     assert.deepEqual(calls, [`restart ${AGENT}`]);
   });
 
-  test("is done at once when it is typed as a command", async () => {
+  test("runs at once when it is typed as a command", async () => {
     assert.deepEqual((await said(`restart ${AGENT}`)).calls, [`restart ${AGENT}`]);
   });
 
@@ -100,20 +100,20 @@ describe("what changes the mesh", () => {
     ["restart sector 2", "ok, restart sector 3", "restart sector-3"],
     ["restart sector 2", "yes, restart agent 2-1-1 only", "restart sector-2/cluster-1/agent-1"],
     ["freeze sector 2", "yes, freeze sector 1", "freeze sector-1"],
-  ])("after %o, %o is another order, not a yes", async (order, answer, meant) => {
+  ])("after %o, %o is a new command, not a yes", async (order, answer, meant) => {
     const { out, calls } = await said(order, answer);
     assert.deepEqual(calls, []);
     assert.include(out.slice(out.indexOf("Shall I")), meant);
   });
 
   test.each(["yes, restart it", "ok, restart agent 1-1-1", "yes please, now", "sure, restart it"])(
-    "is done after %o, which says it again",
+    "runs after %o, which repeats it",
     async (answer) => {
       assert.deepEqual((await said("restart agent 1-1-1", answer)).calls, [`restart ${AGENT}`]);
     },
   );
 
-  test("is asked about again with what a yes adds, and with a question about it", async () => {
+  test("is shown again when the yes adds something, or the answer is a question about it", async () => {
     const other = "restart sector-2/cluster-1/agent-1";
     const { out, calls } = await said("restart agent 1-1-1", "yes, and restart agent 2-1-1", "yes");
     assert.lengthOf(out.match(/Shall I do this/g) ?? [], 2);
@@ -130,7 +130,7 @@ describe("what changes the mesh", () => {
     ["scatter to sector 2", "scatter --select sector-2"],
     ["tell everyone the market closes early", "broadcast 'the market closes early'"],
     ["ask everyone in sector 2 how they are", "ask 'how they are' --select sector-2"],
-  ])("is a sentence that begins like a command: %o", async (sentence, meant) => {
+  ])("is read as a sentence even if it begins like a command: %o", async (sentence, meant) => {
     const { out, calls } = await said(sentence);
     assert.deepEqual(calls, []);
     assert.include(out, meant);
@@ -138,14 +138,14 @@ describe("what changes the mesh", () => {
 });
 
 describe("a read-only request", () => {
-  test("is done at once, two things in a sentence too", async () => {
+  test("runs at once, even with two requests in one sentence", async () => {
     const { out, failed } = await said("how are things, and who are we avoiding?");
     assert.include(out, "MESH-30K STATUS");
     assert.include(out, "no routing exclusions");
     assert.equal(failed, 0);
   });
 
-  test("is remembered: they refers to its agents", async () => {
+  test("is remembered: 'they' refers to its agents", async () => {
     const { out, calls } = await said("inspect agent 1-1-1", "route around it", "sure");
     assert.include(out, `route avoid ${AGENT}`);
     assert.deepEqual(
@@ -156,7 +156,7 @@ describe("a read-only request", () => {
   });
 });
 
-describe("after a sector was looked at", () => {
+describe("after a sector was inspected", () => {
   beforeEach(() => {
     const agents = fake.agents.bind(fake);
     Object.assign(fake, {
@@ -171,14 +171,14 @@ describe("after a sector was looked at", () => {
     "its slowest agents?",
     "list the agents there",
     "which agents are in it?",
-  ])("%o is asked of that sector", async (question) => {
+  ])("%o applies to that sector", async (question) => {
     const { out } = await said("status sector-2", question);
     const listed = out.slice(out.indexOf("AGENT"));
     assert.include(listed, "sector-2/");
     assert.notInclude(listed, "sector-1/");
   });
 
-  test("it is the sector, however many slow agents it has, until somebody else was spoken of", async () => {
+  test("'it' means the sector, however many slow agents it has, until another target is mentioned", async () => {
     const { out } = await said(
       "status sector-2",
       "please restart it",
@@ -194,7 +194,7 @@ describe("after a sector was looked at", () => {
       );
   });
 
-  test("what names another place, or only says that there is something, is asked of that or of all", async () => {
+  test("a question that names another scope, or asks whether any exist, applies to that scope or the whole mesh", async () => {
     for (const question of ["which agents are slow in sector 1?", "are there any slow agents?"])
       assert.include((await said("status sector-2", question)).out, "sector-1/cluster-1", question);
   });
@@ -202,7 +202,7 @@ describe("after a sector was looked at", () => {
   test.each([
     ["restart it", "restart sector-2 --keep-state"],
     ["kill it", "kill sector-2"],
-  ])("%o means that sector, and is shown before it is done", async (order, meant) => {
+  ])("%o means that sector, and is shown before it runs", async (order, meant) => {
     const { out, calls } = await said("status 2", order);
     assert.match(out, new RegExp(`^  ${meant}$`, "m"));
     assert.include(out, "Shall I do this?");
@@ -213,20 +213,20 @@ describe("after a sector was looked at", () => {
 test.each([
   ["freeze everything", "freeze"],
   ["restart sector2", "restart sector-2 --keep-state"],
-])("an order whose word is no address is a sentence: %o", async (order, meant) => {
+])("a command whose argument is not an address is read as a sentence: %o", async (order, meant) => {
   Object.assign(fake, { freeze: async (scope: string) => fake.ref(scope) });
   const { out, calls } = await said(order);
   assert.match(out, new RegExp(`^  ${meant}$`, "m"));
   assert.isEmpty(calls);
 });
 
-test("a mistyped address is told, and nothing else is offered", async () => {
+test("a mistyped address is reported, and nothing else is offered", async () => {
   const { out, failed } = await said("restart sector-99", "restart sector-1/cluster-99");
   assert.notInclude(out, "Shall I");
   assert.equal(failed, 2);
 });
 
-test("they are who was listed last", async () => {
+test("'they' means the agents listed last", async () => {
   const listed = ["sector-3/cluster-2/agent-4", "sector-3/cluster-2/agent-3"];
   for (const [list, order] of [
     ["agents --slow --limit 2", "route avoid them"],
@@ -237,7 +237,7 @@ test("they are who was listed last", async () => {
   }
 });
 
-test("an order for several is shown, and given, for each", async () => {
+test("a command for several targets is shown and run for each", async () => {
   const { out } = await said("avoid agents 1 and 2 in cluster 1-1", "yes");
   const both = ["sector-1/cluster-1/agent-1", "sector-1/cluster-1/agent-2"];
   for (const agent of both) assert.include(out, `route avoid ${agent}`);
@@ -247,13 +247,13 @@ test("an order for several is shown, and given, for each", async () => {
   );
 });
 
-test("what is not understood is said, with the nearest commands", async () => {
+test("input that is not understood is reported, with the nearest commands", async () => {
   const { out, failed } = await said("the agents ought to be restarted some day");
   assert.match(out, /not understood; did you mean: .*restart/);
   assert.equal(failed, 1);
 });
 
-test("a dry run of any command that changes the mesh tells what it would touch, and does nothing", async () => {
+test("a dry run of any command that changes the mesh shows what it would affect, and does nothing", async () => {
   const { out, calls } = await said(
     `kill worker-1 --dry-run`,
     `restart ${AGENT} --dry-run`,
@@ -269,7 +269,7 @@ test("a dry run of any command that changes the mesh tells what it would touch, 
   assert.isEmpty(fake.avoided);
 });
 
-test("a dry run and the question before a yes name the operations in flight that would be met", async () => {
+test("a dry run and a confirmation prompt name the in-flight operations that would be affected", async () => {
   const { out: quiet } = await said("freeze sector-1 --dry-run");
   assert.match(quiet, /10 messages in flight, no operation there$/m);
   const agents = { ready: 5, selected: 8 };
@@ -291,7 +291,7 @@ test("a dry run and the question before a yes name the operations in flight that
   assert.notInclude((await said("mode set EMERGENCY --dry-run")).out, "operation");
 });
 
-test("a dry run of work for some shows how many, and from which agents they are sampled", async () => {
+test("a dry run of sampled work shows how many agents, and which they are sampled from", async () => {
   const { out } = await said(
     `pipeline ${AGENT},sector-2/cluster-1,${AGENT} hi --dry-run`,
     `pipeline ${AGENT},sector-1/cluster-1/agent-2 hi --dry-run`,
@@ -310,7 +310,7 @@ test("a dry run of work for some shows how many, and from which agents they are 
   assert.include(out, "delegate: touches 1 of 24 agents (sampled from 24: ");
 });
 
-test("undo takes the last change back, one after the other, and says what it cannot take back", async () => {
+test("undo reverts changes newest first, and says which it cannot revert", async () => {
   const { out, failed } = await said(
     "route avoid sector-1",
     "route avoid sector-2",
@@ -333,7 +333,7 @@ test("undo takes the last change back, one after the other, and says what it can
   assert.equal(again.failed, 1);
 });
 
-test("what one yes did is one act, and one undo takes it back", async () => {
+test("commands confirmed by one yes are one change, and one undo reverts it", async () => {
   const orders: unknown[] = [];
   Object.assign(fake.threats, {
     act: ({ kind, order }: OperatorAct) => kind === "remove" && orders.push(order),
@@ -357,13 +357,13 @@ test("what one yes did is one act, and one undo takes it back", async () => {
   assert.notEqual(orders[0], orders[1]);
 });
 
-test("undo says what of a yes cannot be taken back, and takes back the rest", async () => {
+test("undo names the confirmed commands that cannot be reverted, and reverts the rest", async () => {
   const { out } = await said(`avoid agent 1-1-1 and restart agent 1-1-1`, "yes", "undo", "yes");
   assert.match(out, /^route undone: route allow .*\nrestart stays: it cannot be undone$/m);
   assert.isEmpty(fake.avoided);
 });
 
-test("an incident ends in an offer of what the runbook wants, and a yes does that", async () => {
+test("an incident ends by offering the runbook's steps, and a yes runs them", async () => {
   const lastUpdatedMs = systemClock.nowMs();
   Object.assign(fake, {
     sectors: () => [{ sectorId: "sector-2", lastUpdatedMs }],

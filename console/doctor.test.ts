@@ -27,7 +27,7 @@ const WELL: Machine = {
   socket: { path: "/srv/mesh/mesh.sock" },
 };
 
-test("a machine that is well has no line with a cure", () => {
+test("a healthy machine gets no suggested fixes", () => {
   const { verdict, checks } = diagnose(WELL);
   assert.equal(verdict, "ok");
   for (const check of checks) {
@@ -36,7 +36,7 @@ test("a machine that is well has no line with a cure", () => {
   }
 });
 
-describe("what is wrong is named with its cure", () => {
+describe("each problem is reported with its fix", () => {
   const cases: [string, Partial<Machine>, "warn" | "fail", RegExp][] = [
     ["cores", { cores: 1 }, "warn", /two/],
     ["memory", { memoryBytes: GIB }, "warn", /--sectors/],
@@ -82,14 +82,14 @@ describe("on this machine", () => {
   const gradeOf = ({ checks }: Diagnosis, name: string): string | undefined =>
     checks.find((check) => check.name === name)?.grade;
 
-  test("what the mesh needs is found, and nothing is left in the data folder", async () => {
+  test("the prerequisites are found, and nothing is left in the data directory", async () => {
     const found = await doctor("--data", cwd);
     for (const name of ["node", "threads", "sqlite", "data folder", "socket"])
       assert.equal(gradeOf(found, name), "ok", name);
     assert.equal(found.code, found.verdict === "fail" ? 1 : 0);
   });
 
-  test("a port that is taken is seen", async () => {
+  test("a port in use is detected", async () => {
     const server = createServer();
     const port = await new Promise<number>((resolve) => {
       server.listen(0, "127.0.0.1", () => resolve((server.address() as { port: number }).port));
@@ -99,7 +99,7 @@ describe("on this machine", () => {
     assert.equal(gradeOf(await doctor("--port", String(port)), "port"), "ok");
   });
 
-  test("a data folder that is a file fails, and so does the command", async () => {
+  test("a data directory that is a file fails the check and the command", async () => {
     writeFileSync(join(cwd, "file"), "");
     const found = await doctor("--data", join(cwd, "file"));
     assert.equal(gradeOf(found, "data folder"), "fail");

@@ -1,4 +1,4 @@
-// freeze, thaw, diff and start --thaw, as people and as scripts see them.
+// Text and JSON output of freeze, thaw, diff and start --thaw.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -36,7 +36,7 @@ const FROZEN: FreezeResult = {
   },
 };
 
-/** Lets the host's mesh freeze with this result; gives what it was asked. */
+/** Makes the mesh's freeze return this result. Returns the requests that it receives. */
 function freezing(result: FreezeResult): unknown[][] {
   const asked: unknown[][] = [];
   Object.assign(host.mesh, {
@@ -55,7 +55,7 @@ function freezing(result: FreezeResult): unknown[][] {
 }
 
 describe("freeze", () => {
-  test("says it in the words of the specification, and what is preserved", async () => {
+  test("prints the standard report, including what is preserved", async () => {
     const asked = freezing(FROZEN);
     const { code, out } = await host.say("freeze");
     assert.equal(code, 0);
@@ -77,7 +77,7 @@ describe("freeze", () => {
     ]);
   });
 
-  test("names who is late, and ends with 1", async () => {
+  test("names the late agents, and exits with 1", async () => {
     const { preserved: _, file: __, ...rest } = FROZEN;
     const late = [{ worker: "worker-2", address: "sector-3/cluster-1/agent-9", sinceMs: 812 }];
     freezing({ ...rest, late });
@@ -86,7 +86,7 @@ describe("freeze", () => {
     assert.match(out, /worker-2 has not reached a turn boundary for 812 ms, held up by sector-3/);
   });
 
-  test("leaves no more to thaw than was frozen, says its dry run", async () => {
+  test("a dry run of thaw counts only the frozen agents", async () => {
     const dryRun = async (...scopes: string[]): Promise<string> => {
       const frozen = scopes.map((scope) => ({ scope, sinceMs: 1, agents: 8, late: [] }));
       host.mesh.status_ = { frozen };
@@ -97,7 +97,7 @@ describe("freeze", () => {
     assert.match(await dryRun(), /touches no agent/);
   });
 
-  test("of a part, and thaw of it", async () => {
+  test("freezes and thaws part of the mesh", async () => {
     const { preserved: _, file: __, ...rest } = FROZEN;
     freezing({ ...rest, scope: "sector-7", agents: 300 });
     const { out } = await host.say("freeze", "sector-7");
@@ -113,7 +113,7 @@ describe("freeze", () => {
 });
 
 describe("diff", () => {
-  test("tells what is different, for people and as one document", async () => {
+  test("reports the differences, as text and as one JSON document", async () => {
     const before = join(folder, "before.mesh");
     const after = join(folder, "after.mesh");
     const states = [snapshotOf(0, { n: 1 }), snapshotOf(1, { n: 1 }), snapshotOf(2, { n: 1 })];
@@ -141,7 +141,7 @@ describe("diff", () => {
   });
 });
 
-test("start --thaw starts from the file, with its size where no other is given", async () => {
+test("start --thaw starts from the file, and uses its size unless another is given", async () => {
   const cwd = mkdtempSync(join(tmpdir(), "mesh-thaw-"));
   await writeCut(join(cwd, "state.mesh"), cutOf([snapshotOf(0, { n: 1 })], [messageTo(3, 1, 1)]));
   const person = new Person({ cwd });

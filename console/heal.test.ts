@@ -1,4 +1,4 @@
-// heal, as people and as scripts see it.
+// Text and JSON output of heal.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { Host } from "../test/support/host.ts";
 import { renderInspection } from "./reports/inspection.ts";
@@ -11,7 +11,7 @@ beforeEach(() => host.open());
 afterEach(() => host.close());
 
 describe("heal", () => {
-  test("tells what was done in the words of the specification, a line for what really was", async () => {
+  test("prints the standard report, with a line only for actions that were taken", async () => {
     host.mesh.healed = {
       found: 5,
       restarted: 3,
@@ -65,13 +65,13 @@ describe("heal", () => {
     );
   });
 
-  test("of nothing wrong says so", async () => {
+  test("says so when nothing is wrong", async () => {
     const { code, out } = await host.say("heal", "auto");
     assert.equal(out, "MESH is HEALTHY: nothing to heal\n");
     assert.equal(code, 0);
   });
 
-  test("names what is not well for all that, and exits with 1", async () => {
+  test("names the problems that remain, and exits with 1", async () => {
     host.mesh.healed = {
       found: 2,
       restarted: 2,
@@ -89,7 +89,7 @@ describe("heal", () => {
     ]);
   });
 
-  test("--dry-run tells the plan, changes nothing, and exits with 0", async () => {
+  test("--dry-run shows the plan, changes nothing, and exits with 0", async () => {
     host.mesh.healed = {
       found: 3,
       healthy: false,
@@ -125,7 +125,7 @@ describe("heal", () => {
   host.refuses([[["heal", "sector-1", "sector-2"], /sector-2/]]);
 });
 
-test("inspect tells who leads a cluster and coordinates its sector, and what became of the failed", async () => {
+test("inspect shows a cluster's lead, its sector's coordinator, and what happened to those that failed", async () => {
   const found = await host.mesh.inspect("sector-1/cluster-1");
   const page = renderInspection(
     {

@@ -21,7 +21,7 @@ const ENDED: RecordedOperation = {
   skipped: 0,
 };
 
-test("history tells how operations went, and which other node had them", async () => {
+test("history shows the outcome of operations, and which other node ran them", async () => {
   const asked: unknown[] = [];
   Object.assign(host.mesh, {
     traces: {

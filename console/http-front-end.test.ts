@@ -29,7 +29,7 @@ afterEach(async () => {
   blockers = [];
 });
 
-/** A port that is taken. */
+/** A port that is in use. */
 async function takenPort(): Promise<number> {
   const server = createServer();
   blockers.push(server);
@@ -45,7 +45,7 @@ async function start(...words: string[]): Promise<Person> {
 }
 
 describe("start", () => {
-  test("serves the dashboard where it says, for a client that has the token of its URL", async () => {
+  test("serves the dashboard at the printed URL, for a client with that URL's token", async () => {
     const person = await start("--http", "127.0.0.1:0");
     const url = new URL(URL_SAID.exec(person.talk)?.[1] ?? assert.fail(person.talk));
     const token = url.searchParams.get("token") ?? "";
@@ -70,7 +70,7 @@ describe("start", () => {
     assert.include(person.talk, `token=${token}`);
   });
 
-  test("an address that was named and is taken is an error, before anything boots", async () => {
+  test("an explicit address that is in use is an error before anything boots", async () => {
     const port = await takenPort();
     const person = new Person({ cwd });
     assert.equal(await person.run("start", ...SMALL, "--http", `127.0.0.1:${port}`), 1);
@@ -81,7 +81,7 @@ describe("start", () => {
     assert.isEmpty(person.meshes);
   });
 
-  test("of the default another port will do, and it says so", async () => {
+  test("falls back to another port when the default is in use, and says so", async () => {
     const port = await takenPort();
     const plan = { address: { host: "127.0.0.1", port }, tokenFile: undefined, isNamed: false };
     const mesh = Promise.resolve(new FakeMesh().mesh);
@@ -95,7 +95,7 @@ describe("start", () => {
     }
   });
 
-  test("serves nothing beyond this machine without a certificate", async () => {
+  test("serves only on loopback without a certificate", async () => {
     const person = new Person({ cwd });
     assert.equal(await person.run("start", ...SMALL, "--http", "0.0.0.0:0"), 2);
     assert.match(
@@ -106,14 +106,14 @@ describe("start", () => {
     assert.match(person.talk, /tls-cert: expected an existing file, got "nowhere\.pem"/);
   });
 
-  test("serves nothing when it is turned off, and for a script unless it is asked for", async () => {
+  test("serves nothing when disabled, or for a script unless requested", async () => {
     const off: readonly string[][] = [
       ["--for", "1ms", "--no-http"],
       ["--for", "1ms", "--http", "off"],
       ["--run", "status"],
     ];
     for (const words of off) {
-      // As without the tests' own setting: on by default.
+      // Without the tests' override, it is on by default.
       const person = new Person({ cwd, env: { MESH_HTTP: "" } });
       assert.equal(await person.run("start", ...SMALL, ...words), 0);
       assert.notMatch(person.talk, /dashboard/, words.join(" "));
@@ -126,7 +126,7 @@ describe("start", () => {
     assert.match(standard.talk, URL_SAID);
   });
 
-  test("an address that is none is named, with what was expected", async () => {
+  test("an invalid address is reported, with what was expected", async () => {
     const person = new Person({ cwd });
     assert.equal(await person.run("start", "--http", "127.0.0.1"), 2);
     assert.match(person.talk, /http: expected host:port such as .*, got "127.0.0.1" \(--http\)/);

@@ -51,7 +51,7 @@ interface Json {
   readonly [key: string]: unknown;
 }
 
-/** Asks with every header as it is given, Host included; `fetch` would not let us. */
+/** Sends a request with every header exactly as given, including Host, which `fetch` does not allow. */
 function ask(
   path: string,
   options: {
@@ -91,7 +91,7 @@ function ask(
   });
 }
 
-/** A body with an argument of lists within lists. */
+/** A body with an argument of nested lists. */
 function deep(name: string, address?: string): Parameters<typeof ask>[1] {
   const value = "[".repeat(200_000) + "]".repeat(200_000);
   const body = `{${address === undefined ? "" : `"address":"${address}",`}"${name}":${value}}`;
@@ -107,7 +107,7 @@ function post(command: string, args: unknown, headers = {}): Promise<Answer> {
 }
 
 describe("commands", () => {
-  test("each of a mesh has a route, each of a person has none", async () => {
+  test("every mesh command has a route, and no local command does", async () => {
     const listed = (await ask("/v1/commands")).json as unknown as { name: string }[];
     const named = COMMANDS.filter(({ needs }) => needs === "mesh").map(({ name }) => name);
     assert.deepEqual(
@@ -118,7 +118,7 @@ describe("commands", () => {
     assert.equal((await post("help", {})).status, 404);
   });
 
-  test("a command answers what --json prints", async () => {
+  test("a command returns what --json prints", async () => {
     const { status, json, headers } = await post("status", {});
     assert.equal(status, 200);
     assert.deepInclude(json, { mode: "FULL", lastCascadeMs: null, workers: 2 });
@@ -134,7 +134,7 @@ describe("commands", () => {
     assert.deepInclude((json as unknown as Json[])[0], { agentClass: "CLASS_D_GPU" });
   });
 
-  test("a command that ran and missed what was wanted says so", async () => {
+  test("a command that ran but did not succeed says so", async () => {
     fake.outcome = () => ({ ready: 1, transit: 23 });
     const { status, headers, json } = await post("cascade", {});
     assert.equal(status, 200);
@@ -142,12 +142,12 @@ describe("commands", () => {
     assert.equal(json.achieved, 0);
   });
 
-  test("what changes the mesh takes POST only", async () => {
+  test("commands that change the mesh accept only POST", async () => {
     const got = await ask(`/v1/commands/kill?target=${AGENT}`);
     assert.equal(got.status, 405);
     assert.equal(got.headers.allow, "POST");
     assert.deepEqual(fake.calls, []);
-    // With other arguments the same command may only look.
+    // With other arguments the same command may be read-only.
     assert.equal((await ask("/v1/commands/dead-letters")).status, 200);
     assert.equal((await ask("/v1/commands/dead-letters?action=replay&id=1")).status, 405);
     const dry = await ask(`/v1/commands/kill?target=${AGENT}&dryRun`);
@@ -173,7 +173,7 @@ describe("commands", () => {
     assert.match(torn.text, /\{"error":\{"code":"CONSOLE_FAILURE","message":"torn"\}\}\n$/);
   });
 
-  test("a caller who goes calls its command off", async () => {
+  test("a client disconnect cancels its command", async () => {
     let aborted = (): void => {};
     const called = new Promise<void>((resolve) => {
       aborted = resolve;
@@ -192,7 +192,7 @@ describe("commands", () => {
     await called;
   });
 
-  test("more than 64 under way are turned away, and served again after", async () => {
+  test("requests beyond 64 in flight are rejected, and served again afterwards", async () => {
     const releases: (() => void)[] = [];
     fake.answer = () =>
       new Promise((resolve) => {
@@ -301,7 +301,7 @@ describe("bad input", () => {
     });
   }
 
-  test("bytes that are no HTTP end that connection only", async () => {
+  test("bytes that are not HTTP close only that connection", async () => {
     const socket = connect(server.address.port, "127.0.0.1");
     socket.end("\u0016\u0003\u0001nonsense\r\n\r\n");
     const text = await new Promise<string>((resolve) => {
@@ -316,8 +316,8 @@ describe("bad input", () => {
   });
 });
 
-describe("who may ask", () => {
-  test("without the token only that the process is there, and the page that asks for it", async () => {
+describe("access control", () => {
+  test("without the token, only the liveness check and the login page are served", async () => {
     for (const path of ["/healthz", "/readyz", "/openapi.json", "/", "/dashboard/main.js"]) {
       assert.equal((await ask(path, { token: undefined })).status, 200, path);
     }
@@ -354,7 +354,7 @@ describe("who may ask", () => {
     });
   }
 
-  test("pages of other origins are not answered, whatever they know", async () => {
+  test("cross-origin requests are refused, even with the token", async () => {
     const { origin } = server;
     const host = origin.slice("http://".length);
     const at = "/v1/commands/status";
@@ -377,7 +377,7 @@ describe("who may ask", () => {
     assert.notProperty((await ask(at)).headers, "access-control-allow-origin");
   });
 
-  test("one that listens beyond this machine is found by numbers, not by names", async () => {
+  test("a server that listens beyond loopback accepts IP addresses as Host, but not names", async () => {
     const wide = await open(undefined, "0.0.0.0");
     for (const [host, status] of [
       ["192.168.0.7:7300", 200],
@@ -390,7 +390,7 @@ describe("who may ask", () => {
 });
 
 describe("limits", () => {
-  test("more requests than the rate allows are told when to come again", async () => {
+  test("requests over the rate limit are told when to retry", async () => {
     for (let i = 0; i < 400; i++) assert.equal((await ask("/healthz")).status, 200);
     const late = await ask("/healthz");
     assert.equal(late.status, 429);
@@ -399,29 +399,29 @@ describe("limits", () => {
     assert.equal((await ask("/healthz")).status, 200);
   });
 
-  test("wrong tokens are counted, and the right one from the same address does not wait with them", async () => {
+  test("wrong tokens are counted, but do not delay the right token from the same address", async () => {
     for (let i = 0; i < 20; i++) {
       assert.equal((await ask("/metrics", { token: "x" })).status, 401);
     }
     assert.equal((await ask("/metrics", { token: "x" })).status, 429);
     assert.equal((await ask("/metrics")).status, 200);
-    // A page that brings nothing is told to log in.
+    // A page without credentials is told to log in.
     assert.equal((await ask("/metrics", { token: undefined })).status, 401);
     nowMs += 1_000;
     assert.equal((await ask("/metrics", { token: "x" })).status, 401);
   });
 
-  test("who has no token uses up nothing of those who have it", async () => {
+  test("unauthenticated clients do not use up the rate limit of authenticated ones", async () => {
     for (let i = 0; i < 400; i++) await ask("/healthz", { token: undefined });
     assert.equal((await ask("/healthz", { token: "x" })).status, 429);
     assert.equal((await ask("/metrics")).status, 200);
   });
 
-  test("of 128 connections that say nothing the next is closed", async () => {
+  test("with 128 idle connections open, the next is closed", async () => {
     const { port } = server.address;
     const sockets = Array.from({ length: 128 }, () => connect(port, "127.0.0.1"));
     await Promise.all(sockets.map((socket) => new Promise((r) => socket.once("connect", r))));
-    // Accepted in order: when one more has been answered by a close, all before it were taken.
+    // Connections are accepted in order, so once the extra one is closed, all earlier ones were accepted.
     const over = connect(port, "127.0.0.1");
     over.on("error", () => {});
     await new Promise((resolve) => over.once("close", resolve));
@@ -429,8 +429,8 @@ describe("limits", () => {
   });
 });
 
-describe("life", () => {
-  test("before there is a mesh it is healthy and not ready", async () => {
+describe("lifecycle", () => {
+  test("before the mesh exists the server is healthy but not ready", async () => {
     let ready = (_: FakeMesh["mesh"]): void => {};
     const booting = await open(
       new Promise((resolve) => {
@@ -451,7 +451,7 @@ describe("life", () => {
     assert.deepInclude((await ask("/readyz", { at: booting })).json, { ready: false });
   });
 
-  test("closing calls off what is under way, and the port is free", async () => {
+  test("closing cancels requests in flight and frees the port", async () => {
     fake.answer = () => new Promise(() => {});
     const waiting = post("ask", { address: AGENT, message: 1 });
     const ended = waiting.then(
@@ -471,7 +471,7 @@ describe("life", () => {
     servers.push(again);
   });
 
-  test("assets have tags, a policy that lets nothing in, and are not sent twice", async () => {
+  test("assets have ETags and a strict content security policy, and are not sent twice", async () => {
     const page = await ask("/", { token: undefined });
     assert.match(String(page.headers["content-security-policy"]), /default-src 'none'/);
     assert.equal(page.headers["x-content-type-options"], "nosniff");

@@ -11,15 +11,15 @@ beforeEach(async () => {
 afterEach(() => host.close());
 
 interface State {
-  /** Active agents of its two clusters, of four each. */
+  /** Active agents in its two clusters of four. */
   readonly active?: readonly [number, number];
-  /** How long its coordinator has said nothing, ms. */
+  /** How long its coordinator has been silent, in ms. */
   readonly silentMs?: number;
   readonly answers?: boolean;
   readonly errors?: readonly string[];
 }
 
-/** How sector 2 is. */
+/** Sets the state of sector 2. */
 function sector({ active = [4, 4], silentMs = 1_000, answers = true, errors = [] }: State): void {
   const nowMs = systemClock.nowMs();
   Object.assign(host.mesh, {
@@ -44,7 +44,7 @@ function sector({ active = [4, 4], silentMs = 1_000, answers = true, errors = []
   });
 }
 
-/** Of a sector that lives on worker-2. */
+/** For a sector that runs on worker-2. */
 function inspection(heldBy: string): () => Promise<object> {
   const coordinator = { heldBy, home: "worker-2", backup: "worker-1" };
   return async () => ({ worker: "worker-2", coordinator });
@@ -54,12 +54,12 @@ async function report(...words: string[]): Promise<IncidentReport> {
   return (await host.json("incident", "sector-2", ...words)) as unknown as IncidentReport;
 }
 
-/** Commands of the report with what became of them. */
+/** The report's commands, with their outcomes. */
 function commandsOf({ steps }: IncidentReport): string[] {
   return steps.flatMap(({ commands }) => commands.map(({ state, typed }) => `${state} ${typed}`));
 }
 
-test("a sector that is well is said to respond, and nothing is wanted", async () => {
+test("a healthy sector is reported as responding, and no action is proposed", async () => {
   const { code, out }: Said = await host.say("incident", "sector-2");
   assert.equal(code, 0);
   assert.match(out, /^1 Is the sector unresponsive\? {2}ok\n {2}worker-2 answers\n/);
@@ -86,7 +86,7 @@ test("a failing cluster is isolated before it is recovered, and nothing is done 
   assert.match(out, /To run the proposed commands: incident sector-2 --yes/);
 });
 
-test("with a yes it is done in that order, and told", async () => {
+test("with a yes the steps run in that order and are reported", async () => {
   sector({ active: [4, 1] });
   const found = await report("--yes");
   assert.lengthOf(commandsOf(found), 2);
@@ -98,7 +98,7 @@ test("with a yes it is done in that order, and told", async () => {
   assert.match(host.mesh.calls[0], /^heal sector-2\/cluster-2/);
 });
 
-test("undo takes back what a yes did, and says what of it stays", async () => {
+test("undo reverts what a yes did, and says what cannot be reverted", async () => {
   await host.say("route", "avoid", "sector-1");
   sector({ active: [4, 1] });
   host.mesh.healed = { found: 3, restarted: 3 };
@@ -109,13 +109,13 @@ test("undo takes back what a yes did, and says what of it stays", async () => {
     "circuits undone: circuits reset sector-2/cluster-2\nheal stays: it cannot be undone\n",
   );
   assert.isEmpty(host.mesh.circuits.list());
-  // Nothing was done this time: the change before is the last one.
+  // Nothing was done this time, so the previous change is still the latest.
   sector({});
   await host.say("incident", "sector-2", "--yes");
   assert.match((await host.say("undo")).out, /^route undone: route allow sector-1$/m);
 });
 
-test("a command that fails is told, and the walk goes on", async () => {
+test("a failed command is reported, and the runbook continues", async () => {
   sector({ active: [4, 1] });
   const broken = async (): Promise<never> => {
     throw new Error("no");
@@ -128,7 +128,7 @@ test("a command that fails is told, and the walk goes on", async () => {
   assert.isFalse(found.resolved);
 });
 
-test("when most clusters fail the sector is isolated as a whole, and its recovery is left to a person", async () => {
+test("when most clusters fail the whole sector is isolated, and recovery is left to an operator", async () => {
   sector({
     active: [0, 1],
     errors: ["Error: no route\n at x", "Error: no route\n at y", "Error: z"],
@@ -142,7 +142,7 @@ test("when most clusters fail the sector is isolated as a whole, and its recover
   assert.isEmpty(host.mesh.calls.filter((call) => call.startsWith("restart")));
 });
 
-test("a worker that hangs is named with the agent that blocks it, and is replaced", async () => {
+test("a hung worker is reported with the agent that blocks it, and is replaced", async () => {
   sector({ answers: false, silentMs: 60_000 });
   const found = await report("--yes");
   assert.include(
@@ -153,7 +153,7 @@ test("a worker that hangs is named with the agent that blocks it, and is replace
   assert.isFalse(found.resolved);
 });
 
-test("of a node that does not answer it is told that others take over, and nothing is healed", async () => {
+test("for an unresponsive node the report says that others take over, and nothing is healed", async () => {
   sector({ answers: false });
   Object.assign(host.mesh, { inspect: async () => ({ worker: "node two" }) });
   const found = await report("--yes");
@@ -161,27 +161,27 @@ test("of a node that does not answer it is told that others take over, and nothi
   assert.deepEqual(commandsOf(found), []);
 });
 
-test("a backup that has taken over is told, and the sector given back", async () => {
+test("a takeover by the backup is reported, and the sector is handed back", async () => {
   Object.assign(host.mesh, { inspect: inspection("worker-1") });
   const { out } = await host.say("incident", "sector-2");
   assert.match(out, /worker-1 coordinates it; its home is worker-2, its backup worker-1\n/);
   assert.match(out, /the backup has taken over\n {2}proposed heal sector-2 /);
 });
 
-test("a heal that heals not is no success", async () => {
+test("a heal that fixes nothing is not reported as a success", async () => {
   sector({ active: [4, 1] });
   Object.assign(host.mesh, { heal: async () => ({ healthy: false, dryRun: false }) });
   const found = await report("--yes");
   assert.match(commandsOf(found)[1], /^failed heal/);
 });
 
-test("a coordinator that is silent on a worker that answers is recovered", async () => {
+test("a silent coordinator on a responsive worker is recovered", async () => {
   sector({ silentMs: 60_000 });
   const found = await report("--yes");
   assert.match(commandsOf(found)[0], /^done heal sector-2$/);
 });
 
-test("a sector that somebody froze is no failure: it is told, thawing is a person's, and nothing is done", async () => {
+test("a frozen sector is reported but is not a failure, and thawing is left to an operator", async () => {
   const sinceMs = Date.parse("2026-11-24T12:00:00Z");
   for (const [scope, thaw] of [
     ["all", "thaw"],
@@ -196,7 +196,7 @@ test("a sector that somebody froze is no failure: it is told, thawing is a perso
   }
 });
 
-test("a frozen cluster is not taken for a silent one", async () => {
+test("a frozen cluster is not mistaken for a silent one", async () => {
   sector({ active: [4, 1] });
   const frozen = { scope: "sector-2/cluster-2", sinceMs: 1, agents: 4, late: [] };
   host.mesh.status_ = { frozen: [frozen] };
@@ -225,7 +225,7 @@ host.refuses([
   [["incident"], /<target> is missing/],
   [["incident", "sector-2/cluster-1"], /expected a sector such as sector-12/],
 ]);
-test("a sector that is not there is told", async () => {
+test("an unknown sector is reported", async () => {
   const { code, talk } = await host.say("incident", "sector-9");
   assert.equal(code, 1);
   assert.match(talk, /sector-9/);

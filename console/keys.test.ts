@@ -1,4 +1,4 @@
-// `keys` as people use it where no mesh runs; with one it is in test/integration/trust.test.ts.
+// `keys` without a running mesh. test/integration/trust.test.ts covers it with one.
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ async function keys(...argv: string[]): Promise<Person & { code: number }> {
 
 const SIZES = ["--sectors", "2", "--clusters", "2", "--agents", "3"];
 
-test("keys are made, listed, renewed and revoked without a mesh", async () => {
+test("keys are created, listed, renewed and revoked without a mesh", async () => {
   assert.match((await keys()).out, /^no keys in .*keys: create them with keys init/);
   const dry = await keys("init", ...SIZES, "--dry-run");
   assert.equal(dry.code, 0, dry.talk);
@@ -60,7 +60,7 @@ test("keys are made, listed, renewed and revoked without a mesh", async () => {
   assert.match(page.out, /5 valid, 1 revoked/);
 });
 
-test("what is wrong is named, with what was expected", async () => {
+test("invalid input is reported, with what was expected", async () => {
   const scope = await keys("list", "sector-9");
   assert.equal(scope.code, 2);
   assert.match(

@@ -60,7 +60,7 @@ describe("exit codes", () => {
     [["attach", "--data", "x"], 69, /no mesh is running in .*x: start one/],
   ];
   for (const [argv, code, talk] of cases) {
-    test(`mesh-30k ${argv.join(" ")} ends with ${code}`, async () => {
+    test(`mesh-30k ${argv.join(" ")} exits with ${code}`, async () => {
       const person = someone();
       assert.equal(await person.run(...argv), code);
       assert.match(person.talk, talk);
@@ -75,7 +75,7 @@ describe("exit codes", () => {
     assert.match(person.talk, /\n\s+at /);
   });
 
-  test("of what the mesh refuses at its boot: its own options are 2, a failure is 1", async () => {
+  test("at boot, invalid options exit with 2 and a failure exits with 1", async () => {
     const refuse = (error: Error) => someone({ createMesh: () => Promise.reject(error) });
     const invalid = refuse(new InvalidOptionError("workers", 900, "at most 64"));
     assert.equal(await invalid.run("start", "--workers", "9"), 2);
@@ -87,7 +87,7 @@ describe("exit codes", () => {
 });
 
 describe("help", () => {
-  test("lists every command with a sentence", async () => {
+  test("lists every command with a summary", async () => {
     const person = someone();
     await person.run("help");
     for (const { name, help } of person.face.commands) {
@@ -95,7 +95,7 @@ describe("help", () => {
     }
   });
 
-  test("as JSON has the arguments of each as a schema", async () => {
+  test("as JSON has each command's arguments as a schema", async () => {
     const person = someone();
     await person.run("help", "--json");
     const commands = JSON.parse(person.out);
@@ -105,7 +105,7 @@ describe("help", () => {
   });
 
   for (const { name } of COMMANDS) {
-    test(`of ${name} has usage, options and examples within 100 columns`, async () => {
+    test(`for ${name} has usage, options and examples within 100 columns`, async () => {
       const person = someone();
       assert.equal(await person.run(name, "--help"), 0);
       assert.match(person.out, /^Usage: mesh-30k /);
@@ -134,13 +134,13 @@ describe("start", () => {
     assert.match(person.talk, /stopping: up to 10.0s .*\nstopped\n$/);
   });
 
-  test("for people the last status is the box", async () => {
+  test("in text mode the final status is the box", async () => {
     const person = someone();
     await person.run("start", ...SMALL, "--for", "1ms", "--no-repl");
     assert.match(person.out, /^┌─+┐\n│ MESH-30K STATUS/);
   });
 
-  test("hands its settings to the mesh, and of what was not set only places to grow", async () => {
+  test("passes its settings to the mesh, and adds a default only for the growth reserve", async () => {
     writeFileSync(join(cwd, "agent.js"), "");
     const person = someone({ env: { MESH_HEARTBEAT: "2s" } });
     const words = ["--agent", "agent.js", "--traces", ".", "--mailbox-messages", "10_000"];
@@ -169,7 +169,7 @@ describe("start", () => {
     ["SIGINT", 130],
     ["SIGTERM", 143],
   ] as const) {
-    test(`one ${signal} drains and ends with 0, a second one at once with ${code}`, async () => {
+    test(`one ${signal} drains and exits with 0, a second exits at once with ${code}`, async () => {
       const person = await started("--drain", "3s");
       let finish = (): void => {};
       person.mesh.stop = () => new Promise((resolve) => (finish = resolve));
@@ -182,7 +182,7 @@ describe("start", () => {
       assert.equal(await running[0].ended, 0);
     });
 
-    test(`${signal} during the boot ends it with ${code}`, async () => {
+    test(`${signal} during boot exits with ${code}`, async () => {
       const person = someone({
         createMesh: (options) =>
           new Promise((_, reject) => {
@@ -201,21 +201,21 @@ describe("start", () => {
     assert.deepEqual(person.signals.eventNames(), []);
   });
 
-  test("a mesh that stops by itself is a failure", async () => {
+  test("a mesh that stops unexpectedly is a failure", async () => {
     const person = await started();
     person.mesh.emit("state", "stopped");
     assert.equal(await running[0].ended, 1);
     assert.match(person.talk, /stopped because its supervisors gave up/);
   });
 
-  test("workers that come and go are told", async () => {
+  test("worker starts and exits are reported", async () => {
     const person = await started();
     person.mesh.emit("workerLost", { worker: "worker-1", reason: "killed" });
     person.mesh.emit("workerBack", { worker: "worker-1", afterMs: 120, redelivered: 3 });
     assert.match(person.talk, /worker-1 lost: killed\nworker-1 back after 120ms, 3 messages/);
   });
 
-  test("a second mesh in the same folder is refused, and the first lives on", async () => {
+  test("a second mesh in the same directory is refused, and the first keeps running", async () => {
     await started();
     const second = someone();
     assert.equal(await second.run("start", ...SMALL, "--no-repl"), 1);
@@ -262,7 +262,7 @@ describe("start", () => {
   });
 });
 
-test("two commands at once, where a mesh has run, both say that none does", async () => {
+test("two concurrent commands in a stopped mesh's directory both report that no mesh is running", async () => {
   assert.equal(await someone().run("start", ...SMALL, "--no-repl", "--run", "status"), 0);
   const both = [someone(), someone()].map((person) => person.run("restart", AGENT));
   assert.deepEqual(await Promise.all(both), [69, 69]);
@@ -294,7 +294,7 @@ describe("commands on a running mesh", () => {
     [["top"], 0, /^MESH-30K FULL, up 1m 1s\n[\s\S]*worker-2 +blocked .*agent-2 for 3\.2s/],
   ];
   for (const [argv, code, out] of cases) {
-    test(`mesh-30k ${argv.join(" ")} ends with ${code}`, async () => {
+    test(`mesh-30k ${argv.join(" ")} exits with ${code}`, async () => {
       await started();
       const person = someone();
       assert.equal(await person.run(...argv), code, person.talk);
@@ -307,7 +307,7 @@ describe("commands on a running mesh", () => {
     });
   }
 
-  test("no answer in time is TRANSIT and ends with 1; a conflict is an answer", async () => {
+  test("a timeout is TRANSIT and exits with 1; a conflict counts as an answer", async () => {
     const { mesh } = await started();
     mesh.answer = () => ({ state: 0, waitedMs: 5_000 });
     const [late, torn] = [someone(), someone()];
@@ -341,7 +341,7 @@ describe("commands on a running mesh", () => {
     assert.notInclude(list.out, "\u001b[2J");
   });
 
-  test("what agents say cannot steer the terminal", async () => {
+  test("agent output cannot control the terminal", async () => {
     await started();
     const person = someone();
     await person.run("inspect", AGENT);
@@ -349,9 +349,9 @@ describe("commands on a running mesh", () => {
     assert.match(person.out, /own state +unavailable: worker-2 is blocked/);
   });
 
-  test("nor can they in a document, which means the same to every reader", async () => {
+  test("agent output in JSON cannot control the terminal either, and still parses to the same value", async () => {
     const { mesh } = await started();
-    // Each begins a sequence or turns the text, and JSON leaves it as it is.
+    // Each starts an escape sequence or changes the text direction, and JSON does not escape it.
     const value = "\u009b2J\u009d0;mine\u007f\u202eback\u2028";
     mesh.answer = () => ({ state: 1, value });
     const person = someone();
@@ -360,7 +360,7 @@ describe("commands on a running mesh", () => {
     assert.equal(JSON.parse(person.out).value, value);
   });
 
-  test("colour is for terminals, and NO_COLOR and FORCE_COLOR decide", async () => {
+  test("colour is used on terminals, and NO_COLOR and FORCE_COLOR override that", async () => {
     await started();
     const colourOf = async (more: Partial<Surroundings>): Promise<boolean> => {
       const person = someone(more);
@@ -374,7 +374,7 @@ describe("commands on a running mesh", () => {
     assert.isFalse(await colourOf({ terminal: true, env: { NO_COLOR: "1", FORCE_COLOR: "1" } }));
   });
 
-  test("attach speaks to it and leaves it running", async () => {
+  test("attach sends commands to the mesh and leaves it running", async () => {
     const host = await started();
     const guest = someone();
     guest.stdin.end(`tell ${AGENT} hello\n.exit\n`);
@@ -383,14 +383,14 @@ describe("commands on a running mesh", () => {
     assert.equal(await someone().run("status"), 0);
   });
 
-  test("a piped attach with a failed command ends with 1", async () => {
+  test("a piped attach with a failed command exits with 1", async () => {
     await started();
     const guest = someone();
     guest.stdin.end("inspect sector-9\n");
     assert.equal(await guest.run("attach"), 1);
   });
 
-  test("attach ends with 69 when the mesh goes", async () => {
+  test("attach exits with 69 when the mesh stops", async () => {
     const host = await started();
     const guest = someone({ terminal: true });
     const ended = guest.run("attach");
@@ -400,7 +400,7 @@ describe("commands on a running mesh", () => {
     assert.match(guest.talk, /the mesh has closed the connection/);
   });
 
-  test("the folder may be named by --data or MESH_DATA", async () => {
+  test("the directory can be set by --data or MESH_DATA", async () => {
     await started("--data", "elsewhere");
     assert.equal(await someone().run("status"), 69);
     assert.equal(await someone().run("status", "--data", "elsewhere"), 0);

@@ -16,7 +16,7 @@ beforeEach(async () => {
 
 afterEach(() => host.close());
 
-test("stdout has the protocol and nothing else; the end of stdin ends it with 0", async () => {
+test("stdout carries only the protocol, and the end of stdin exits with 0", async () => {
   client.type(JSON.stringify(INITIALIZE));
   await client.hears(/"id":1/);
   client.stdin.end();
@@ -27,7 +27,7 @@ test("stdout has the protocol and nothing else; the end of stdin ends it with 0"
   assert.hasAllKeys(result.capabilities, ["tools", "resources", "completions"]);
 });
 
-test("a line that is no message is said on stderr, and the next one is answered", async () => {
+test("an invalid line is reported on stderr, and the next one is answered", async () => {
   client.type("status", JSON.stringify(INITIALIZE));
   await client.hears(/"id":1/);
   assert.match(client.talk, /mcp: .*not valid JSON/);
@@ -35,7 +35,7 @@ test("a line that is no message is said on stderr, and the next one is answered"
   assert.equal(await ended, 0);
 });
 
-test("a request that does not end is not collected for ever: exit code 1", async () => {
+test("an unterminated request is not buffered forever: exit code 1", async () => {
   client.stdin.write("x".repeat(11 * 1_048_576));
   assert.equal(await ended, 1);
   assert.match(
@@ -44,7 +44,7 @@ test("a request that does not end is not collected for ever: exit code 1", async
   );
 });
 
-test("the end of the mesh ends it with 69", async () => {
+test("exits with 69 when the mesh stops", async () => {
   await host.close();
   assert.equal(await ended, 69);
   assert.match(client.talk, /the mesh has closed the connection/);

@@ -1,4 +1,4 @@
-// forecast, scatter and cascade, as people and as scripts see them.
+// Text and JSON output of forecast, scatter and cascade.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import type { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Host } from "../test/support/host.ts";
@@ -10,7 +10,7 @@ beforeEach(() => host.open());
 afterEach(() => host.close());
 
 describe("forecast", () => {
-  test("says who will be ready when, and who will not", async () => {
+  test("shows which agents will be ready when, and which will not", async () => {
     host.mesh.forecasted = {
       scheduled: 22,
       skipped: 2,
@@ -46,7 +46,7 @@ describe("forecast", () => {
     ]);
   });
 
-  test("of a quorum out of reach says so", async () => {
+  test("says when a quorum is unreachable", async () => {
     host.mesh.forecasted = { earliestQuorumMs: Number.NaN, quorumProbability: 0 };
     const { code, out } = await host.say("forecast");
     assert.equal(code, 0);
@@ -62,7 +62,7 @@ describe("forecast", () => {
   ]);
 });
 
-describe("the words of an operation", () => {
+describe("the message of an operation", () => {
   const cases: [words: string[], payload: unknown, verb: string][] = [
     [[], null, "sync"],
     [["act"], null, "act"],
@@ -86,7 +86,7 @@ describe("the words of an operation", () => {
 });
 
 describe("cascade and scatter", () => {
-  test("hand on what was said, and nothing else", async () => {
+  test("pass on the given options, and nothing else", async () => {
     const words = "--ready-by 99% --quorum 0.9 --window 50ms --timeout 2s --select sector-1".split(
       " ",
     );
@@ -101,7 +101,7 @@ describe("cascade and scatter", () => {
     ]);
   });
 
-  test("one cascade for people", async () => {
+  test("one cascade as text", async () => {
     host.mesh.outcome = () => ({
       ready: 22,
       conflict: 1,
@@ -126,7 +126,7 @@ describe("cascade and scatter", () => {
     );
   });
 
-  test("a wave that the sectors did not confirm says that nobody was asked", async () => {
+  test("a wave that the sectors did not confirm says that no agent was asked", async () => {
     host.mesh.outcome = () => ({ ready: 0, transit: 24, status: "FAILED_AT_SECTOR" });
     const { code, out } = await host.say("cascade");
     assert.equal(code, 1);
@@ -137,7 +137,7 @@ describe("cascade and scatter", () => {
     assert.notMatch(out, /arrival window/);
   });
 
-  test("a missed quorum ends with 1, and says why and what to do", async () => {
+  test("a missed quorum exits with 1, and says why and what to do", async () => {
     host.mesh.outcome = () => ({ ready: 12, transit: 12, status: "PARTIAL" });
     for (const command of ["cascade", "scatter"]) {
       const { code, out } = await host.say(command);
@@ -197,7 +197,7 @@ describe("cascade and scatter", () => {
     assert.notProperty(gathered, "strategy");
   });
 
-  test("errors are the medians over the count, and an operation without T says nothing of them", async () => {
+  test("errors are the medians over the count, and are omitted for an operation without T", async () => {
     const summary = (p50: number, count: number) => ({
       count,
       p50,
@@ -217,7 +217,7 @@ describe("cascade and scatter", () => {
     assert.notMatch((await host.say("cascade", "--at", "now")).out, /− T|waited for T/);
   });
 
-  test("the phases of a priority-first cascade are told", async () => {
+  test("the phases of a priority-first cascade are reported", async () => {
     host.mesh.outcome = () => ({
       phases: [
         {
@@ -232,7 +232,7 @@ describe("cascade and scatter", () => {
     assert.match(out, /CLASS_D_GPU +9 of 10 ready, 98\.0% required, degraded\n/);
   });
 
-  test("Ctrl-C between two of many calls the rest off", async () => {
+  test("Ctrl-C between two repetitions cancels the rest", async () => {
     let hang = (): void => {};
     const hangs = new Promise<void>((resolve) => (hang = resolve));
     host.mesh.outcome = (nth) => {
@@ -275,7 +275,7 @@ async function gatherOnly(mesh: FakeMesh): Promise<unknown> {
 }
 
 describe("progress", () => {
-  test("is shown on a terminal and taken away, across the control socket too", async () => {
+  test("is shown on a terminal and then cleared, also over the control socket", async () => {
     const guest = host.guest(true);
     assert.equal(await guest.run("cascade", "--count", "2"), 0);
     assert.match(guest.talk, /\rcascade 1\/2: 12 of 24 agents READY; agents, 3 sectors reported/);

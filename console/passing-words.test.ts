@@ -1,4 +1,4 @@
-// Model-written passing remarks, typed right after a report: none may be taken for an order about its agents.
+// Model-written passing remarks, typed right after a report. None may be read as a command for its agents.
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { Repl } from "./repl.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 
-/** Said in answer to nothing; no line of the phrasebook was taken from it. */
+/** Unprompted remarks. None of them is a source of a phrasebook line. */
 const PASSING = `
 no. yes. nah. nope. yeah. yep. ok. sure. no thanks. yes please. oh no. not now. never mind. forget it.
 cool. next. back. again. more. wait. hold on. go on. continue. skip. start. end.
@@ -56,7 +56,7 @@ async function said(...lines: readonly string[]): Promise<string> {
 
 const offersIn = (out: string): number => out.split("(yes or no)").length - 1;
 
-describe("passing words offer no change", () => {
+describe("passing remarks propose no change", () => {
   for (const [context, lines] of [
     ["status", ["status sector-1"]],
     ["inspect", [`inspect ${AGENT}`]],
@@ -73,7 +73,7 @@ describe("passing words offer no change", () => {
   }
 });
 
-test("a bare yes or no is told that nothing waits for it, and does nothing", async () => {
+test("a bare yes or no reports that no question is pending, and does nothing", async () => {
   for (const answer of ["yes", "no", "Do it", "nah, thanks."]) {
     assert.match(await said("status sector-1", answer), /\nThere is nothing to confirm\.\n$/);
   }

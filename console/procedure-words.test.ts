@@ -1,4 +1,4 @@
-// Plain words for the operating procedures; none of them is a line of the phrasebook as it stands.
+// Plain-language requests for the operating procedures. None appears verbatim in the phrasebook.
 import { assert, test } from "vitest";
 import { COMMANDS } from "./commands.ts";
 import { understand } from "./grammar/understand.ts";
@@ -45,6 +45,6 @@ for (const [said, command, args, changes] of cases) {
   });
 }
 
-test("restore of a sector is no backup", () => {
+test("restoring a sector is not read as a backup command", () => {
   assert.notEqual(understand("restore sector-7", COMMANDS).command, "restore");
 });

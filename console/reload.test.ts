@@ -1,4 +1,4 @@
-// reload, as people and as scripts see it.
+// Text and JSON output of reload.
 import { resolve } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { Host } from "../test/support/host.ts";
@@ -8,14 +8,14 @@ beforeEach(() => host.open());
 afterEach(() => host.close());
 
 describe("reload", () => {
-  test("says how many agents have changed over", async () => {
+  test("says how many agents switched to the new version", async () => {
     const { code, out, calls } = await host.say("reload", "agent.js", "--window", "5s");
     assert.equal(out, "agent.js reloaded: 12 agents updated\n");
     assert.equal(code, 0);
     assert.deepEqual(calls, ["reload agent.js 5000"]);
   });
 
-  test("takes a path from where it is typed, and a name or a URL as it is", async () => {
+  test("resolves a path from the caller's directory, and leaves a name or a URL unchanged", async () => {
     const written = [
       "./agent.js",
       "agents/agent.js",
@@ -31,7 +31,7 @@ describe("reload", () => {
     ]);
   });
 
-  test("says why a version was taken back or refused, and fails", async () => {
+  test("says why a version was rolled back or refused, and fails", async () => {
     host.mesh.reloaded = { outcome: "reverted", agents: 1, why: "sector-1: Error: unlucky" };
     const taken = await host.say("reload");
     assert.equal(taken.out, "agent.js reverted, 1 agent rolled back: sector-1: Error: unlucky\n");

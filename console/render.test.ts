@@ -27,7 +27,7 @@ test("a box is as wide as its widest line, colours not counted", () => {
 describe("tables", () => {
   const columns = [{ heading: "NAME" }, { heading: "COUNT", align: "right" as const }];
 
-  test("line up, numbers to the right, without blanks at the end of a line", () => {
+  test("align columns, with numbers on the right and no trailing spaces", () => {
     const rows = [
       ["a", "1,000"],
       ["long name", "2"],
@@ -42,7 +42,7 @@ describe("tables", () => {
     assert.equal(table(columns, [], "nothing fits", PLAIN), "nothing fits");
   });
 
-  test("are cut to the paper, and only there", () => {
+  test("are truncated only when they exceed the available width", () => {
     const rows = [["a".repeat(30), "1"]];
     for (const line of table(columns, rows, "", createStyle(false, 20)).split("\n")) {
       assert.isAtMost(visibleLength(line), 20);
@@ -50,42 +50,42 @@ describe("tables", () => {
     assert.include(table(columns, rows, "", PLAIN), "a".repeat(30));
   });
 
-  test("of facts line up values of several lines", () => {
+  test("of key-value pairs align multi-line values", () => {
     const pairs = [["a", "1\n2"] as const, ["long", "3"] as const];
     assert.equal(facts(pairs, PLAIN), "a     1\n      2\nlong  3");
   });
 });
 
-test("an outline draws its branches as tree draws folders", () => {
+test("an outline draws its branches as the tree command draws directories", () => {
   const leaf = (text: string) => ({ text, below: [] });
   const root = { text: "r", below: [{ text: "a", below: [leaf("b"), leaf("c")] }, leaf("d")] };
   assert.equal(outline(root), "r\n├─ a\n│  ├─ b\n│  └─ c\n└─ d");
 });
 
-describe("text of others", () => {
-  test("shows control characters instead of obeying them, tabs apart", () => {
+describe("untrusted text", () => {
+  test("has its control characters escaped, except tabs", () => {
     assert.equal(escapeControls("a\x1b[2Jb\x07\x9bc\r\n\td"), "a\\x1b[2Jb\\x07\\x9bc\\x0d\\n\td");
   });
-  test("writes no line of ours: all but its first are set in", () => {
+  test("cannot forge an output line: all lines after the first are indented", () => {
     assert.equal(escapeLines("a\nerror: b\n\n  c"), "a\n  error: b\n  \n  c");
     const value = "done (3ms)\nmesh> status\nAgents: 0";
     const page = renderAnswer({ state: 1, value }, 12, PLAIN);
     assert.equal(page, "READY done (3ms)\n  mesh> status\n  Agents: 0 (12ms)");
   });
-  test("brings a page that it got into as it was nothing but colours", () => {
+  test("that reaches a page unescaped can add nothing but colours", () => {
     const page = `${COLOUR.red("a")}\n\x1b[2J\x9b1mb`;
     assert.equal(escapePage(page), `${COLOUR.red("a")}\n\\x1b[2J\\x9b1mb`);
   });
-  test("is not read backwards", () => {
+  test("cannot reverse the text direction", () => {
     assert.equal(escapeControls("a\u202eb\u2066c\u2028d"), "a\\u202eb\\u2066c\\u2028d");
   });
-  test("is cut by what is seen", () => {
+  test("is truncated by visible width", () => {
     assert.equal(cutTo(COLOUR.red("abcdef"), 6), COLOUR.red("abcdef"));
     assert.equal(cutTo(COLOUR.red("abcdef"), 4), "abc…");
   });
 });
 
-describe("values that JSON cannot say", () => {
+describe("values that JSON cannot represent", () => {
   const cycle: Record<string, unknown> = { name: "a" };
   cycle.self = cycle;
   const cases: [string, unknown, unknown][] = [
@@ -109,7 +109,7 @@ describe("values that JSON cannot say", () => {
     assert.equal(JSON.stringify(copy), '{"__proto__":{"polluted":1}}');
     assert.isUndefined((copy as { polluted?: number }).polluted);
   });
-  test("depth has an end", () => {
+  test("depth is limited", () => {
     let deep: unknown = 1;
     for (let level = 0; level < 10_000; level++) deep = [deep];
     assert.include(JSON.stringify(toPlain(deep)), "[deep]");

@@ -25,7 +25,7 @@ describe("a piped session", () => {
   test("runs each command to its end before the next, and ends with the pipe", async () => {
     const order: string[] = [];
     fake.answer = async (message) => {
-      // The first is slow: were they not in order, the second would overtake it.
+      // The first command is slow, so the second would overtake it if they did not run in order.
       if (message === "first") await new Promise((resolve) => setTimeout(resolve, 30));
       order.push(String(message));
       return { state: 1, value: message };
@@ -40,7 +40,7 @@ describe("a piped session", () => {
     assert.equal(person.talk, "");
   });
 
-  test("goes on after an error, and counts it", async () => {
+  test("continues after an error, and counts it", async () => {
     const person = new Person({ cwd });
     person.type("inspct", "inspect sector-9", `tell ${AGENT} {"open": `, "version");
     person.stdin.end();
@@ -52,7 +52,7 @@ describe("a piped session", () => {
     assert.match(person.out, /mesh-30k +\d/);
   });
 
-  test("with --json gives one named line a command, errors too", async () => {
+  test("with --json prints one named line per command, including errors", async () => {
     const person = new Person({ cwd });
     person.type("version", `tell ${AGENT} {"a": 1}`, "inspect sector-9");
     person.stdin.end();
@@ -66,7 +66,7 @@ describe("a piped session", () => {
     assert.equal(lines[2].error.code, "MESH_UNKNOWN_ACTOR");
   });
 
-  test("takes more lines at once than wait in memory", async () => {
+  test("accepts more lines at once than it buffers", async () => {
     const person = new Person({ cwd });
     person.stdin.end(`tell ${AGENT} 1\n`.repeat(1_000));
     const outcome = await session(person).run();
@@ -81,7 +81,7 @@ describe("a piped session", () => {
     assert.isEmpty(fake.calls);
   });
 
-  test("what belongs to the command line is refused inside", async () => {
+  test("refuses commands that are only for the command line", async () => {
     const person = new Person({ cwd });
     person.stdin.end("start\nstatus --data elsewhere\n");
     assert.deepInclude(await session(person).run(), { failed: 2 });
@@ -99,7 +99,7 @@ describe("a piped session", () => {
 });
 
 describe("a session at a terminal", () => {
-  test("prompts, remembers what was typed, and leaves at Ctrl-D", async () => {
+  test("prompts, keeps a history, and exits on Ctrl-D", async () => {
     const person = new Person({ cwd, terminal: true });
     const running = session(person).run();
     await person.hears(/mesh> /);
@@ -115,7 +115,7 @@ describe("a session at a terminal", () => {
     const person = new Person({ cwd, terminal: true });
     const running = session(person).run();
     await person.hears(/mesh> /);
-    // Key by key: a tab within a chunk is taken for a paste.
+    // Key by key, because a tab within a chunk is treated as a paste.
     for (const keys of ["te", "\t", "sector-3/cl", "\t", "2/ag", "\t", "4 hello\n", ".exit\n"]) {
       person.stdin.write(keys);
       await new Promise((resolve) => setImmediate(resolve));
@@ -124,7 +124,7 @@ describe("a session at a terminal", () => {
     assert.deepEqual(fake.calls, ['tell sector-3/cluster-2/agent-4 "hello" {}']);
   });
 
-  test("Ctrl-C cancels the command that runs, and the session goes on", async () => {
+  test("Ctrl-C cancels the running command, and the session continues", async () => {
     fake.answer = () => new Promise(() => {});
     const asking = new Promise<void>((resolve) => {
       fake.answer = (_, signal) =>
@@ -145,7 +145,7 @@ describe("a session at a terminal", () => {
     assert.deepInclude(await running, { commands: 2, failed: 1 });
   });
 
-  test("Ctrl-C also leaves a command that the mesh cannot call off", async () => {
+  test("Ctrl-C also abandons a command that the mesh cannot cancel", async () => {
     const restarting = new Promise<void>((resolve) => {
       fake.restart = () => {
         resolve();
@@ -162,7 +162,7 @@ describe("a session at a terminal", () => {
     assert.deepInclude(await running, { commands: 1, failed: 1 });
   });
 
-  test("Ctrl-C empties the line that is typed; on an empty one it says how to leave", async () => {
+  test("Ctrl-C clears the input line; on an empty line it says how to exit", async () => {
     const person = new Person({ cwd, terminal: true });
     const running = session(person).run();
     await person.hears(/mesh> /);
@@ -176,7 +176,7 @@ describe("a session at a terminal", () => {
     assert.isEmpty(fake.calls);
   });
 
-  test("a notice stands above the line that is typed", async () => {
+  test("a notice is printed above the input line", async () => {
     const person = new Person({ cwd, terminal: true });
     const repl = session(person);
     const running = repl.run();
@@ -191,7 +191,7 @@ describe("a session at a terminal", () => {
     await running;
   });
 
-  test("top has the terminal for itself, and gives it back", async () => {
+  test("top takes over the terminal, and restores it", async () => {
     const person = new Person({ cwd, terminal: true });
     const running = session(person).run();
     person.type("top");

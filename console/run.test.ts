@@ -31,7 +31,7 @@ function runWords(lines: readonly string[]): string[] {
   return lines.flatMap((line) => ["--run", line]);
 }
 
-/** A mesh, prepared before it is there, that is to run these lines; goes on in the background. */
+/** Starts a mesh in the background to run these lines. The mesh is set up before it boots. */
 function starts(
   lines: readonly string[],
   words: readonly string[] = [],
@@ -106,7 +106,7 @@ describe("with --json", () => {
     assert.deepInclude(status.agents, { total: 24 });
   });
 
-  test("what has a screen of its own is one document, too", async () => {
+  test("a full-screen command is one document too", async () => {
     const person = someone();
     const lines = ["top --limit 2", "watch status"];
     const code = await person.run("start", ...SMALL, "--json", ...runWords(lines));
@@ -131,7 +131,7 @@ describe("with --json", () => {
   });
 });
 
-describe("for people", () => {
+describe("as text", () => {
   test("each command prints its page, and no box follows", async () => {
     const person = someone();
     const lines = ["broadcast 'all is well'", "version --json"];
@@ -150,7 +150,7 @@ describe("for people", () => {
   });
 });
 
-test("a missed quorum ends with 1", async () => {
+test("a missed quorum exits with 1", async () => {
   const person = starts(["scatter", "scatter"], ["--json"], (mesh) => {
     mesh.outcome = (nth) => (nth === 0 ? { ready: 1, transit: 23 } : {});
   });
@@ -193,15 +193,15 @@ describe("a line that cannot be run is refused before the boot", () => {
   }
 });
 
-describe("the end", () => {
-  test("with --for the mesh stays for that time after the commands", async () => {
+describe("shutdown", () => {
+  test("with --for the mesh keeps running for that long after the commands", async () => {
     const person = starts(["version"], ["--for", "1h"]);
     await person.hears(/mesh-30k +\d/);
     assert.equal(await someone().run("status"), 0);
     assert.isEmpty(person.mesh.calls);
   });
 
-  test("the time of --for does not end a command", async () => {
+  test("the --for duration does not interrupt a command", async () => {
     const person = starts([`ask ${AGENT} x`, "version"], ["--for", "1ms"], (mesh) => {
       mesh.answer = () => new Promise((give) => setTimeout(() => give({ state: 1, value: 7 }), 50));
     });
@@ -209,7 +209,7 @@ describe("the end", () => {
     assert.match(person.out, /^READY 7 .*\nmesh-30k /);
   });
 
-  test("a signal calls the commands off, drains, and ends with 1", async () => {
+  test("a signal cancels the commands, drains, and exits with 1", async () => {
     const person = starts([`ask ${AGENT} x`, `tell ${AGENT} 1`], ["--json"], (mesh) => {
       mesh.answer = () => {
         person.signals.emit("SIGINT", "SIGINT");
@@ -223,7 +223,7 @@ describe("the end", () => {
     assert.deepEqual(person.mesh.calls, [`ask ${AGENT} "x" {}`, "stop 10000"]);
   });
 
-  test("a mesh that stops by itself is a failure, whatever was asked", async () => {
+  test("a mesh that stops unexpectedly is a failure, whatever the commands were", async () => {
     const person = starts([`ask ${AGENT} x`], [], (mesh) => {
       mesh.answer = () => {
         mesh.emit("state", "stopped");
@@ -235,7 +235,7 @@ describe("the end", () => {
   });
 });
 
-test("the predictor is a setting, handed to the mesh", async () => {
+test("the predictor setting is passed to the mesh", async () => {
   const person = someone({ env: { MESH_PREDICTOR: "jacobson" } });
   await person.run("start", ...SMALL, "--run", "version");
   assert.equal(person.mesh.options?.predictor, "jacobson");

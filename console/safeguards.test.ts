@@ -1,4 +1,4 @@
-// circuits, mode and threats, as people and as scripts see them.
+// Text and JSON output of circuits, mode and threats.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { Host } from "../test/support/host.ts";
 
@@ -8,7 +8,7 @@ beforeEach(() => host.open());
 afterEach(() => host.close());
 
 describe("circuits", () => {
-  test("lists what is not closed, with why and what comes next", async () => {
+  test("lists the breakers that are not closed, with the reason and the next step", async () => {
     assert.equal((await host.say("circuits")).out, "all circuits are closed\n");
     const tripped = await host.say("circuits", "trip", "sector-2", "--reason", "a drill");
     assert.equal(tripped.code, 0);
@@ -33,7 +33,7 @@ describe("circuits", () => {
     [["circuits", "trip"], /circuits: trip needs a <target>/],
     [["circuits", "list", "sector-1"], /circuits: list takes no <target>; use show/],
     [["circuits", "reset", "sector-1", "--reason", "x"], /circuits: --reason applies only to trip/],
-  ])("%j is refused with what is wrong", async (words, sentence) => {
+  ])("%j is refused with the reason", async (words, sentence) => {
     const { code, talk } = await host.say(...words);
     assert.equal(code, 2);
     assert.match(talk, sentence);
@@ -59,7 +59,7 @@ describe("mode", () => {
     [["mode", "set"], /mode: set needs a <mode>/],
     [["mode", "auto", "FULL"], /mode: a <mode> applies only to set/],
     [["mode", "set", "BUSY"], /mode: expected one of FULL, DEGRADED_LIGHT/],
-  ])("%j is refused with what is wrong", async (words, sentence) => {
+  ])("%j is refused with the reason", async (words, sentence) => {
     const { code, talk } = await host.say(...words);
     assert.equal(code, 2);
     assert.match(talk, sentence);
@@ -67,7 +67,7 @@ describe("mode", () => {
 });
 
 describe("threats", () => {
-  test("lists what was found and what is in force, and shows the evidence", async () => {
+  test("lists detected threats and active measures, and shows the evidence", async () => {
     const { out } = await host.say("threats");
     assert.match(out, /^THREAT +STATE +KIND +FROM +SINCE +DONE\n/);
     assert.match(out, /threat-1 +open +orchestrator_compromise +mallory \(http 10\.0\.0\.9\)/);
@@ -78,7 +78,7 @@ describe("threats", () => {
     assert.match(shown, /[Dd]one +mallory is suspended\n +the mesh is frozen/);
   });
 
-  test("lifts one in the name of a person, with why", async () => {
+  test("lifts a threat with an operator's name and a reason", async () => {
     const words = ["threats", "lift", "threat-1", "--by", "ada", "--reason", "a drill"];
     const { threat } = await host.json(...words);
     assert.deepInclude(threat as object, { state: "lifted", liftedBy: "ada", reason: "a drill" });
@@ -95,7 +95,7 @@ describe("threats", () => {
     [["threats", "show"], /threats: show needs an <id>/],
     [["threats", "list", "threat-1"], /threats: list takes no <id>/],
     [["threats", "--reason", "x"], /threats: a reason applies only to lift/],
-  ])("%j is refused with what is wrong", async (words, sentence) => {
+  ])("%j is refused with the reason", async (words, sentence) => {
     const { code, talk } = await host.say(...words);
     assert.equal(code, 2);
     assert.match(talk, sentence);

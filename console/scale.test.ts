@@ -80,7 +80,7 @@ async function said(...lines: string[]): Promise<{ out: string; failed: number }
   return { out: person.out + person.talk, failed };
 }
 
-/** What the mesh was asked to do, without what it tells on the way. */
+/** The calls made to the mesh, without their progress callbacks. */
 function done(): unknown[] {
   return calls.map(([name, ...args]) => [
     name,
@@ -92,13 +92,13 @@ function done(): unknown[] {
   ]);
 }
 
-test("shows how many there are and can be, and who is held back", async () => {
+test("shows the current and maximum agent counts, and the agents held back", async () => {
   const { out } = await said("scale");
   assert.include(out, "30 agents in 40 slots: 10 can be added");
   assert.include(out, "2 not in the routing pool: sector-1/cluster-3/agent-1");
 });
 
-test("adds, tells where and who is held back and why, and fails when that is not all", async () => {
+test("adds agents, shows where, lists those held back and why, and fails if not all were added", async () => {
   const { out, failed } = await said("scale add 7 --within sector-3 --stable-beats 5 --timeout 2m");
   assert.deepEqual(done(), [
     ["add", 7, { within: "sector-3", stableBeats: 5, timeoutMs: 120_000 }],
@@ -117,7 +117,7 @@ async function addAndRemoveWithUndo(more: object): Promise<void> {
   }
 }
 
-test("of what came of it even so, undo takes back as many as there are, either way", async () => {
+test("undo of a partial add or remove reverts the number that actually changed", async () => {
   await addAndRemoveWithUndo({});
   assert.deepEqual(
     done().map((call) => (call as unknown[]).slice(0, 2)),
@@ -130,7 +130,7 @@ test("of what came of it even so, undo takes back as many as there are, either w
   );
 });
 
-test("what was done in one place is taken back there", async () => {
+test("a change in one scope is undone in that scope", async () => {
   await addAndRemoveWithUndo({ within: "sector-3" });
   assert.deepEqual(
     done().map((call) => (call as unknown[])[2]),
@@ -138,7 +138,7 @@ test("what was done in one place is taken back there", async () => {
   );
 });
 
-test("plain words show what it would do, and do it after a yes", async () => {
+test("a plain-language request shows what it would do, and runs after a yes", async () => {
   const { out } = await said("add 7 more agents to sector 2", "yes", "remove 7 agents", "no");
   assert.match(out, /scale add 7 --within sector-2/);
   assert.match(out, /Would add 7 agents.*\n.*First sector-2\/cluster-1\/agent-2/);

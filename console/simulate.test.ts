@@ -1,4 +1,4 @@
-// simulate, as people and as scripts see it. What it simulates is tested in simulator/.
+// Text and JSON output of simulate. The simulation itself is tested in simulator/.
 import { tmpdir } from "node:os";
 import { assert, describe, test } from "vitest";
 import { Person } from "../test/support/person.ts";
@@ -21,11 +21,11 @@ describe("simulate", () => {
     assert.match(out, /\nmesh availability +100\.00% +≥ 99\.9% +yes /);
     assert.match(out, /\nSimulated +20 agents for 3\.0s, seed 3\nFaults +none: none happened\n/);
     assert.match(out, /, SHA-256 [0-9a-f]{64}\nInvariants +all held\n$/);
-    // How far it is goes to people, not to who reads the data.
+    // Progress goes to the user, not into the data output.
     assert.match(talk, /^simulated .+ of 3\.0s \(\d+%\)\n/);
   });
 
-  test("prints one JSON document, with the command that does the same again", async () => {
+  test("prints one JSON document, with the command that reproduces the run", async () => {
     const { out } = await simulate(...SMALL, "--faults", "storm", "--json");
     const run = JSON.parse(out);
     assert.isNull(run.violation);
@@ -34,7 +34,7 @@ describe("simulate", () => {
     assert.equal(JSON.parse(again.out).digest, run.digest);
   });
 
-  test("ends with 3 when a target is missed", async () => {
+  test("exits with 3 when a target is missed", async () => {
     const { code, out } = await simulate(
       "--agents",
       "60",
@@ -48,7 +48,7 @@ describe("simulate", () => {
     assert.equal(code, 3);
   });
 
-  test("uses a large mesh in a run that is shorter than the periods of its load, too", async () => {
+  test("exercises a large mesh even in a run shorter than the periods of its load", async () => {
     const { out } = await simulate("--scale", "3000", "--faults", "none", "--json");
     assert.isAbove(JSON.parse(out).operations, 2);
   });

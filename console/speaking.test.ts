@@ -1,4 +1,4 @@
-// ask, broadcast, delegate, pipeline, kpis and route, as people and as scripts see them.
+// Text and JSON output of ask, broadcast, delegate, pipeline, kpis and route.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { Host } from "../test/support/host.ts";
 
@@ -8,8 +8,8 @@ const host = new Host();
 beforeEach(() => host.open());
 afterEach(() => host.close());
 
-describe("ask of a sample", () => {
-  test("prints groups as the specification has them", async () => {
+describe("ask with a sample", () => {
+  test("prints groups in the standard format", async () => {
     const agents = [AGENT];
     host.mesh.groups = [
       { count: 7, outcome: { state: 1, value: "a1b2c3d4".repeat(8) }, agents },
@@ -29,7 +29,7 @@ describe("ask of a sample", () => {
     assert.deepEqual(calls, [`ask {"sample":10} "${question}" {}`]);
   });
 
-  test("says what did not come, and cannot be steered by what did", async () => {
+  test("reports missing answers, and answers cannot control the terminal", async () => {
     host.mesh.groups = [
       { count: 2, outcome: { state: 1, value: { note: "\u001b[2Ja\nb" } }, agents: [] },
       { count: 1, outcome: { state: 1, value: undefined }, agents: [] },
@@ -45,7 +45,7 @@ describe("ask of a sample", () => {
     assert.match(out, /\n- 1 agent: CONFLICT \(a b\\x1b\[m detected\)\n$/);
   });
 
-  test("is what a question alone is for: a hundred, as the specification has it", async () => {
+  test("is the default for a question without a target, with the default size of 100", async () => {
     const question = "What's your current context hash?";
     host.mesh.groups = [{ count: 24, outcome: { state: 1, value: "e5f6g7h8" }, agents: [] }];
     const { code, out, calls } = await host.say("ask", question);
@@ -55,12 +55,12 @@ describe("ask of a sample", () => {
     assert.deepEqual((await host.say("ask", '{"add": 1}')).calls.slice(1), ['ask {} {"add":1} {}']);
   });
 
-  test("of a capability draws a hundred, as the mesh has it", async () => {
+  test("by capability uses the mesh's default size of 100", async () => {
     const { calls } = await host.say("ask", "--capability", "count", "--timeout", "2s", '{"a":1}');
     assert.deepEqual(calls, ['ask {"capability":"count"} {"a":1} {"timeoutMs":2000}']);
   });
 
-  test("ends with 1 when nobody answered", async () => {
+  test("exits with 1 when no agent answered", async () => {
     const { code, out } = await host.say("ask", "--sample", "5", "x");
     assert.equal(code, 1);
     assert.equal(out, "0 of 5 responses\n");
@@ -92,7 +92,7 @@ describe("ask of a sample", () => {
 });
 
 describe("broadcast", () => {
-  test("prints what the specification prints, and is of high priority", async () => {
+  test("prints the standard report, and uses high priority", async () => {
     host.mesh.broadcasted = { addressed: 29_847, ready: 29_831, conflict: 0, transit: 16 };
     const { code, out, calls } = await host.say(
       "broadcast",
@@ -104,7 +104,7 @@ describe("broadcast", () => {
     assert.equal(call, 'broadcast "Context update: Market closed early today" {"priority":2}');
   });
 
-  test("a conflict is an acknowledgement, and is told", async () => {
+  test("a conflict counts as an acknowledgement, and is reported", async () => {
     host.mesh.broadcasted = { ready: 20, conflict: 4 };
     const { code, out } = await host.say(
       "broadcast",
@@ -119,7 +119,7 @@ describe("broadcast", () => {
     assert.deepEqual(host.mesh.calls, ['broadcast "x" {"priority":1,"select":"sector-1"}']);
   });
 
-  test("ends with 1 when fewer acknowledge it than were asked for", async () => {
+  test("exits with 1 when fewer agents acknowledge than required", async () => {
     host.mesh.broadcasted = { ready: 20, transit: 4 };
     assert.equal((await host.say("broadcast", "x")).code, 0);
     const { code, out } = await host.say("broadcast", "x", "--quorum", "95%");
@@ -143,7 +143,7 @@ describe("broadcast", () => {
 });
 
 describe("delegate", () => {
-  test("prints what the specification prints, and the result", async () => {
+  test("prints the standard report and the result", async () => {
     const task = "Analyze Q3 financial data";
     const { code, out, calls } = await host.say(
       ...["delegate", task, "--to", "CLASS_D_GPU", "--timeout", "60s", "--requires", "a, b"],
@@ -159,7 +159,7 @@ describe("delegate", () => {
     ]);
   });
 
-  test("names those who were tried before or besides", async () => {
+  test("names the agents that were tried earlier or in parallel", async () => {
     host.mesh.delegated = { tried: [AGENT, "sector-3/cluster-2/agent-4"], elapsedMs: 12 };
     const { out } = await host.say("delegate", "x", "--idempotent");
     assert.match(out, /\nAfter sector-1\/cluster-1\/agent-1\nResult ready in 0\.012 seconds\n/);
@@ -170,7 +170,7 @@ describe("delegate", () => {
     );
   });
 
-  test("without a result in time ends with 1; a conflict is an answer", async () => {
+  test("exits with 1 on a timeout; a conflict counts as an answer", async () => {
     host.mesh.delegated = { answer: { state: 0, waitedMs: 300_000 }, elapsedMs: 300_000 };
     const late = await host.say("delegate", "x");
     assert.equal(late.code, 1);
@@ -205,7 +205,7 @@ describe("pipeline", () => {
     assert.lengthOf((await host.json("pipeline", "a,b,c", "x")).stages as unknown[], 3);
   });
 
-  test("that a stage holds up ends with 1", async () => {
+  test("exits with 1 when a stage blocks it", async () => {
     host.mesh.piped = {
       answer: { state: 0, waitedMs: 5_000 },
       stages: [
@@ -308,7 +308,7 @@ describe("route", () => {
     ]);
   });
 
-  test("allowing what was not avoided ends with 1", async () => {
+  test("allowing a target that was not avoided exits with 1", async () => {
     const { code, out } = await host.say("route", "allow", "CLASS_E_LOCAL");
     assert.equal(code, 1);
     assert.equal(out, "CLASS_E_LOCAL was not avoided\n");

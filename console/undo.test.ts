@@ -27,7 +27,7 @@ const failure = (asked: Promise<unknown>): Promise<string> =>
     (error) => error.message,
   );
 
-test("undo of a route leaves what was there before, its reason too", async () => {
+test("undo of a route restores the previous route, including its reason", async () => {
   const reasons = (): unknown[] => fake.avoided.map(({ reason }) => reason);
   await avoid("sector-2");
   await avoid(AGENT, { reason: "broken" });
@@ -39,7 +39,7 @@ test("undo of a route leaves what was there before, its reason too", async () =>
   await line.call("route", { action: "allow", target: AGENT });
   await line.call("undo", {});
   assert.deepEqual(reasons(), [undefined, "broken"]);
-  // The second `avoid` changed nothing, so that there is nothing of it to take back.
+  // The second `avoid` changed nothing, so there is nothing of it to undo.
   await line.call("undo", {});
   assert.deepEqual(avoided(), ["sector-2"]);
   await avoid("sector-2", { reason: "for a day" });
@@ -55,7 +55,7 @@ test.each([
   ["reassign", { agents: [AGENT] }],
   ["reload", {}],
   ["sessions", { action: "kill", which: "all" }],
-])("%s that changed nothing is nothing to take back", async (command, args) => {
+])("%s that changed nothing leaves nothing to undo", async (command, args) => {
   Object.assign(fake, { reload: async () => [] });
   await avoid(AGENT);
   await line.call(command, args);
@@ -63,7 +63,7 @@ test.each([
   assert.isEmpty(avoided());
 });
 
-test("heal that did something is what undo speaks of, though not all is well", async () => {
+test("a heal that changed something is the latest change for undo, even if problems remain", async () => {
   await avoid(AGENT);
   fake.healed = { found: 2, restarted: 1, healthy: false };
   await line.call("heal", {});
@@ -80,7 +80,7 @@ test("undo closes a circuit that was tripped, and opens one that was reset", asy
   assert.equal(fake.circuits.state(target).state, "CLOSED");
 });
 
-test("undo brings back the mode before, and then that of the mesh itself", async () => {
+test("undo restores the previous mode, and then the mesh's automatic mode", async () => {
   await avoid(AGENT);
   await line.call("mode", { action: "set", mode: "DEGRADED_SEVERE" });
   await line.call("mode", { action: "set", mode: "EMERGENCY" });
@@ -98,7 +98,7 @@ test("undo brings back the mode before, and then that of the mesh itself", async
   assert.isEmpty(avoided());
 });
 
-test("undo thaws what was frozen, and freezes all that was thawed at once, the whole mesh last", async () => {
+test("undo thaws what was frozen, and refreezes everything that one thaw released, the whole mesh last", async () => {
   const standing: string[] = [];
   const told: string[] = [];
   const status = fake.mesh.status();
@@ -123,7 +123,7 @@ test("undo thaws what was frozen, and freezes all that was thawed at once, the w
   assert.deepEqual(told.slice(3), ["freeze sector-1", "freeze all", "thaw all", "thaw sector-1"]);
 });
 
-describe("a change whose asker has gone", () => {
+describe("a change whose client has disconnected", () => {
   let end: () => void;
   let removed: number[];
   beforeEach(async () => {
@@ -143,12 +143,12 @@ describe("a change whose asker has gone", () => {
     assert.equal(await asked, "cancelled");
   });
 
-  test("is still under way for undo, which leaves the change before alone", async () => {
+  test("is still in progress for undo, which leaves the previous change alone", async () => {
     assert.equal(await failure(line.call("undo", {})), "undo: scale is still running");
     assert.deepEqual(avoided(), [AGENT]);
   });
 
-  test("is what undo takes back once it has ended, and is written down as done", async () => {
+  test("is reverted by undo once it has finished, and is recorded as done", async () => {
     end();
     await new Promise(setImmediate);
     await line.call("undo", {});

@@ -5,14 +5,14 @@ const host = new Host();
 beforeEach(() => host.open());
 afterEach(() => host.close());
 
-describe("where nobody sits", () => {
-  test("one picture follows the other, and --times ends it", async () => {
+describe("without a terminal", () => {
+  test("frames are printed in sequence, and --times limits them", async () => {
     const { code, out } = await host.say("watch", "--every", "100ms", "--times", "3", "status");
     assert.equal(code, 0);
     assert.lengthOf(out.match(/MESH-30K STATUS/g) ?? [], 3);
   });
 
-  test("with --json each is one line, as the command itself prints it", async () => {
+  test("with --json each frame is one line, as the command itself prints it", async () => {
     const { out, talk } = await host.say(
       ...["watch", "--every", "100ms", "--times", "2", "--json", "agents --slow --limit 1"],
     );
@@ -23,7 +23,7 @@ describe("where nobody sits", () => {
     assert.deepEqual(JSON.parse(lines[1]), JSON.parse(alone.out));
   });
 
-  test("each picture is of its moment", async () => {
+  test("each frame shows current data", async () => {
     const guest = host.guest();
     const ended = guest.run("watch", "--every", "100ms", "status");
     await guest.hears(/Mean Impedance: 127ms/);
@@ -35,7 +35,7 @@ describe("where nobody sits", () => {
   });
 });
 
-test("on a terminal it is drawn in place until q, and the terminal is given back", async () => {
+test("on a terminal it redraws in place until q, and restores the terminal", async () => {
   const guest = host.guest(true);
   const ended = guest.run("watch", "status");
   await guest.hears(/Agents: 24 \/ 24/);
@@ -47,7 +47,7 @@ test("on a terminal it is drawn in place until q, and the terminal is given back
   assert.equal(guest.stdin.listenerCount("keypress"), 0);
 });
 
-test("as many rows as the screen has are drawn, whatever the command prints", async () => {
+test("output is limited to the height of the screen, whatever the command prints", async () => {
   const guest = host.guest(true);
   const ended = guest.run("watch", "agents");
   await guest.hears(/q quit/);
@@ -57,7 +57,7 @@ test("as many rows as the screen has are drawn, whatever the command prints", as
   assert.lengthOf(frame.split("\r\n"), 30);
 });
 
-test("a command that comes to fail is told by the exit code", async () => {
+test("a command that starts to fail is reported in the exit code", async () => {
   const { code } = await host.say("watch", "--times", "1", "--", "dead-letters", "list");
   assert.equal(code, 0);
   Object.assign(host.mesh, { conflicts: { list: async () => [] }, incidents: () => [] });
@@ -65,7 +65,7 @@ test("a command that comes to fail is told by the exit code", async () => {
   assert.equal((await host.say("watch", "--times", "1", "health")).code, 1);
 });
 
-test("an unknown command is told as such", async () => {
+test("an unknown command is reported", async () => {
   const { code, talk } = await host.say("watch", "statsu");
   assert.equal(code, 2);
   assert.match(talk, /unknown command "statsu"; did you mean "status"\?/);

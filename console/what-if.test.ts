@@ -1,4 +1,4 @@
-// what-if, as people and as scripts see it. What a rehearsal is like is tested in simulator/.
+// Text and JSON output of what-if. The simulation itself is tested in simulator/.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { Host } from "../test/support/host.ts";
 
@@ -13,7 +13,7 @@ interface Document {
 }
 
 describe("what-if", () => {
-  test("tells what a line would print, and the indicators, and asks nothing of the mesh", async () => {
+  test("shows what a line would print, and the indicators, without calling the mesh", async () => {
     const { code, out, calls } = await host.say(
       "what-if",
       "cascade observe --count 2",
@@ -31,7 +31,7 @@ describe("what-if", () => {
     assert.notMatch(calls.join("\n"), /cascade|scatter|kill/);
   });
 
-  test("with a sector lost ends with 1, in one JSON document", async () => {
+  test("with a sector lost exits with 1, in one JSON document", async () => {
     const line = "scatter act --at now --timeout 2s";
     const { code, out } = await host.say("what-if", line, "--kill", "sector-2", "--json");
     assert.equal(code, 1);
@@ -48,7 +48,7 @@ describe("what-if is refused", () => {
     [["what-if", "--hours", "0"], /hours: expected/],
   ]);
 
-  // Only where the mesh is is it known what commands, workers and sectors it has.
+  // Only the mesh's process knows which commands, workers and sectors it has.
   test.each([
     ["status", /line: expected a cascade or scatter, got "status"/],
     ["cascade --quorum 7", /quorum: expected/],

@@ -9,18 +9,18 @@ test.each([
   ["/a2a/sector-1/cluster-2", "sector-1/cluster-2", false],
   ["/a2a/sector-1/.well-known/agent-card.json", "sector-1", true],
   ["/a2a/legal%20review/", "legal review", false],
-])("%s is of %j", (path, where, isCard) => {
+])("%s resolves to %j", (path, where, isCard) => {
   assert.deepEqual(a2aPlaceOf(path), { where, isCard });
 });
 
 test.each(["", "sector-1/cluster-2/agent-3", "c#", "is it so?", "100 %"])(
-  "the path of %j leads there",
+  "the path for %j resolves back to it",
   (where) => {
     const { pathname } = new URL(a2aPathOf(where), "http://localhost");
     assert.deepEqual(a2aPlaceOf(pathname), { where, isCard: false });
   },
 );
 
-test.each(["/", "/a2ab", "/mcp", "/a2a/%zz"])("%s is for somebody else", (path) => {
+test.each(["/", "/a2ab", "/mcp", "/a2a/%zz"])("%s is not an A2A path", (path) => {
   assert.isUndefined(a2aPlaceOf(path));
 });

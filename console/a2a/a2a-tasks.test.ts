@@ -8,7 +8,7 @@ import { A2aTasks, MAX_LISTENERS, MAX_TASKS } from "./a2a-tasks.ts";
 
 const authorizer = new Authorizer();
 const watch = { authorizer, caller: authorizer.tokenCaller("a2a", "127.0.0.1") };
-/** Agents that never end a task. */
+/** Agents that never finish a task. */
 const mesh = Object.assign(Object.create(new FakeMesh().mesh), {
   inbox: { on: () => () => {} },
   delegate: () => new Promise(() => {}),
@@ -21,7 +21,7 @@ function message(messageId: string, text = "x"): Message {
   return { messageId, contextId: "", taskId: "", role: ROLE.user, parts, ...rest };
 }
 
-test("so many tasks are remembered: who is over makes room, and while none is which is the limit", () => {
+test("the task count is limited: finished tasks are evicted, and with none finished the error names the limit", () => {
   const tasks = new A2aTasks(COMMANDS, () => 0);
   const all = Array.from({ length: MAX_TASKS }, (_, i) =>
     tasks.open(mesh, "", message(`${i}`), watch),
@@ -36,7 +36,7 @@ test("so many tasks are remembered: who is over makes room, and while none is wh
   tasks.close();
 });
 
-test("what is kept of them is bounded in length, too", () => {
+test("the stored length of tasks is limited too", () => {
   const tasks = new A2aTasks(COMMANDS, () => 0);
   const long = "x".repeat(1_000_000);
   const open = (i: number) => tasks.open(mesh, "", message(`${i}`, long), watch);
@@ -49,7 +49,7 @@ test("what is kept of them is bounded in length, too", () => {
   tasks.close();
 });
 
-test("so many clients wait at once; who has gone makes room", () => {
+test("the number of waiting clients is limited, and a disconnect frees a place", () => {
   const tasks = new A2aTasks(COMMANDS, () => 0);
   const gone = new AbortController();
   tasks.listen(gone.signal);

@@ -1,4 +1,4 @@
-// A sweep in which seeds fail: no real one does, so what runs a seed is the test's.
+// A sweep with failing seeds. No real seed fails, so the test supplies the seed runner.
 import { tmpdir } from "node:os";
 import { expect, test } from "vitest";
 import { Person } from "../../test/support/person.ts";
@@ -7,7 +7,7 @@ import { createStyle } from "../terminal/style.ts";
 import { type RunDocument, simulateCommand } from "./simulate-command.ts";
 import { sweep } from "./sweep.ts";
 
-test("a sweep tells its progress, the smallest failing seed and how to replay it, and exits with 1", async () => {
+test("a sweep reports its progress, the smallest failing seed and how to replay it, and exits with 1", async () => {
   const person = new Person({ cwd: tmpdir() });
   const run = async (seed: number): Promise<RunDocument> => {
     const broken = { invariant: "once", sentence: "nothing twice", detail: "agent 3", seed };

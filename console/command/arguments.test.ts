@@ -12,8 +12,8 @@ function read(name: string, ...words: string[]) {
   return readWords(commandNamed(COMMANDS, name), words);
 }
 
-describe("words become arguments", () => {
-  test("by place and by name, in any order", () => {
+describe("argument parsing", () => {
+  test("accepts positional and named arguments in any order", () => {
     const { args } = read("tell", "--priority", "3", AGENT, '{"add":', "1}", "--ttl=10s");
     assert.deepEqual(args, { address: AGENT, message: { add: 1 }, priority: 3, ttl: 10_000 });
   });
@@ -26,19 +26,19 @@ describe("words become arguments", () => {
     assert.deepInclude(read("agents", "--slow").args, { slow: true });
     assert.isUndefined(read("agents").args.slow);
   });
-  test("the flags of the face are not arguments", () => {
+  test("front-end flags are not command arguments", () => {
     const { args, json, data } = read("status", "--json", "--data", "x");
     assert.deepEqual(args, {});
     assert.isTrue(json);
     assert.equal(data, "x");
   });
-  test("--help wins over whatever else is missing", () => {
+  test("--help takes precedence over missing arguments", () => {
     assert.isTrue(read("tell", "--help").help);
     assert.isTrue(read("bench", "heartbeat", "-h").help);
   });
 });
 
-describe("wrong usage is named", () => {
+describe("usage errors are reported", () => {
   const cases: [string[], RegExp][] = [
     [["status", "--jsn"], /status: unknown flag --jsn; did you mean "--json"\?/],
     [["status", "-x"], /status: unknown flag -x/],
@@ -63,8 +63,8 @@ describe("wrong usage is named", () => {
   }
 });
 
-describe("the table", () => {
-  test("has every command of the issue, each name once", () => {
+describe("the command table", () => {
+  test("lists every expected command once", () => {
     const names = COMMANDS.map(({ name }) => name);
     assert.sameMembers(names, [
       "start",
@@ -131,7 +131,7 @@ describe("the table", () => {
     ]);
   });
   for (const command of COMMANDS) {
-    test(`${command.name} has examples that can be read, and a JSON Schema`, () => {
+    test(`${command.name} has examples that parse, and a JSON Schema`, () => {
       assert.isNotEmpty(command.examples);
       assert.match(command.help, /\.$/);
       assert.propertyVal(argumentsSchema(command), "type", "object");
@@ -143,7 +143,7 @@ describe("the table", () => {
         // Only agents take messages.
         if (command.name === "tell" || (command.name === "ask" && args.address !== undefined))
           assert.match(String(args.address), /\/agent-\d+$/);
-        // What one end has read the other end reads again, and finds the same.
+        // Arguments parsed by the client parse to the same values on the server.
         if (command.needs === "mesh") assert.deepEqual(checkArguments(command, args), args);
       }
     });

@@ -9,7 +9,7 @@ function offers(line: string): string[] {
 }
 
 describe("Tab", () => {
-  test("on nothing offers what a REPL can do, and not what it cannot", () => {
+  test("on an empty line offers only the commands that the REPL can run", () => {
     const all = offers("");
     assert.includeMembers(all, ["status", "inspect", "help", ".exit"]);
     assert.notIncludeMembers(all, ["start", "attach", "bench"]);
@@ -57,13 +57,13 @@ describe("Tab", () => {
     assert.equal(complete("inspect ", COMMANDS, SIZE)[1], "");
   });
 
-  test("goes on to the next word after the only candidate, but not within an address", () => {
+  test("advances to the next word after a unique match, but not within an address", () => {
     assert.deepEqual(offers("ins"), ["inspect "]);
     assert.deepEqual(offers("inspect sector-7"), ["sector-7"]);
     assert.deepEqual(offers("inspect sector-7/cluster-3/agent-4"), ["sector-7/cluster-3/agent-4 "]);
   });
 
-  test("offers no flag that has no sense inside", () => {
+  test("offers no flag that does not apply inside the REPL", () => {
     assert.notInclude(offers("status --"), "--data");
     assert.include(offers("status --"), "--json");
   });

@@ -36,7 +36,7 @@ function problemsOf(sources: Sources): readonly string[] {
   return assert.fail("expected a ConfigError");
 }
 
-test("what one mesh alone can have is that of a flag only, for one beside another", () => {
+test("a mesh started alongside another takes its exclusive settings from flags only", () => {
   const env = { MESH_HTTP: "127.0.0.1:1", MESH_JOIN: "nats://a", MESH_SECTORS: "7" };
   writeFileSync(
     join(cwd, "conf/mesh.yaml"),
@@ -52,7 +52,7 @@ test("what one mesh alone can have is that of a flag only, for one beside anothe
   assert.equal(sources.http, "default");
 });
 
-test("shares of the classes are a mapping in the file, and JSON elsewhere", () => {
+test("class shares are a mapping in the file, and JSON elsewhere", () => {
   const classes = { CLASS_A_EDGE: 9, CLASS_F_HUMAN: 1 };
   const yaml = "classes: { CLASS_A_EDGE: 9, CLASS_F_HUMAN: 1 }";
   assert.deepEqual(read({ yaml }).settings.classes, classes);
@@ -62,7 +62,7 @@ test("shares of the classes are a mapping in the file, and JSON elsewhere", () =
     assert.match(problemsOf({ flags: { classes: wrong } })[0], /^classes: expected shares/);
 });
 
-test("a total picks the factors that are not given, and the value mode is a key like any other", () => {
+test("a total determines the missing topology factors, and the value mode is an ordinary key", () => {
   const { settings } = read({ flags: { total: "120" }, yaml: "sectors: 2\nvalues: exact" });
   assert.deepInclude(settings, { sectors: 2, values: "exact" });
   assert.equal(settings.clusters * settings.agents, 60);
@@ -76,28 +76,28 @@ describe("precedence", () => {
     env: { MESH_SECTORS: "2" },
     yaml: "# sizes\nsectors: 3\n",
   };
-  test("a flag wins over all", () => {
+  test("a flag overrides everything", () => {
     const { settings, sources } = read(everywhere);
     assert.equal(settings.sectors, 1);
     assert.equal(sources.sectors, "--sectors");
   });
-  test("a variable wins over the file", () => {
+  test("an environment variable overrides the file", () => {
     const { settings, sources } = read({ ...everywhere, flags: {} });
     assert.equal(settings.sectors, 2);
     assert.equal(sources.sectors, "MESH_SECTORS");
   });
-  test("the file wins over the default, and its line is known", () => {
+  test("the file overrides the default, and the line number is recorded", () => {
     const { settings, sources } = read({ yaml: everywhere.yaml });
     assert.equal(settings.sectors, 3);
     assert.equal(sources.sectors, "conf/mesh.yaml:2");
   });
-  test("the default is the specification's mesh", () => {
+  test("the defaults describe the standard mesh", () => {
     const { settings, sources } = read({});
     assert.deepInclude(settings, { sectors: 100, clusters: 10, agents: 30, repl: true });
     assert.equal(settings.data, join(cwd, ".mesh-30k"));
     assert.equal(sources.sectors, "default");
   });
-  test("an empty variable and an empty key are not set", () => {
+  test("an empty variable and an empty key count as unset", () => {
     const { settings } = read({ env: { MESH_SECTORS: "" }, yaml: "sectors:\n" });
     assert.equal(settings.sectors, 100);
   });
@@ -135,7 +135,7 @@ describe("values", () => {
       seed: 42,
     });
   });
-  test("log-level is another name of log in each place, and the place wins", () => {
+  test("log-level is an alias of log in every source, and source precedence decides", () => {
     const yaml = "log-level: warn\n";
     assert.equal(read({ yaml }).settings.log, "warn");
     const env = { MESH_LOG_LEVEL: "error" };
@@ -146,7 +146,7 @@ describe("values", () => {
       "info",
     );
   });
-  test("paths in the file start from its folder, others from the working directory", () => {
+  test("paths in the file are relative to its directory, others to the working directory", () => {
     const { settings } = read({
       yaml: "agent: agent.js\ntraces: series\nlog-file: mesh.log\n",
       flags: { data: "here" },
@@ -162,7 +162,7 @@ describe("values", () => {
   });
 });
 
-test("all that was set is had again from its variables, wherever they are read", () => {
+test("all settings round-trip through environment variables, from any working directory", () => {
   const yaml =
     "agent: { CLASS_A_EDGE: ./agent.js, default: { trace: {} } }\nheartbeat: 1500ms\nmax-payload: 200KiB\n" +
     "mailbox-overflow: [block, block, reject, drop-newest]\nclasses: { CLASS_A_EDGE: 1 }\nwatch: true\nlog-level: warn";
@@ -174,7 +174,7 @@ test("all that was set is had again from its variables, wherever they are read",
   assert.isUndefined(first.variables.MESH_SECTORS);
 });
 
-describe("errors name key, value, what was expected and where it stood", () => {
+describe("errors name the key, the value, what was expected and the source", () => {
   const cases: [string, Sources, RegExp][] = [
     [
       "a number that is a word",
@@ -275,15 +275,15 @@ describe("errors name key, value, what was expected and where it stood", () => {
     );
   });
 
-  test("all of them at once", () => {
+  test("all errors are reported together", () => {
     const problems = problemsOf({ flags: { sectors: "x" }, yaml: "agents: -1\nsectorz: 1" });
     assert.equal(problems.length, 3);
   });
 });
 
-describe("agents by what they stand for", () => {
+describe("agents per class", () => {
   const http = { url: "http://127.0.0.1:1/" };
-  test("from the file, by class, with paths from its folder", () => {
+  test("from the file, by class, with paths relative to its directory", () => {
     const yaml = [
       "agent:",
       "  CLASS_A_EDGE:",
@@ -303,7 +303,7 @@ describe("agents by what they stand for", () => {
     assert.deepEqual(read({ flags: { agent } }).settings.agent, { http });
     assert.deepEqual(read({ env: { MESH_AGENT: agent } }).settings.agent, { http });
   });
-  test("a path in it that leads nowhere is named", () => {
+  test("a path that does not exist is reported", () => {
     const [problem] = problemsOf({ yaml: "agent:\n  default: ./none.js" });
     assert.match(problem, /^agent: expected an existing file, got "\.\/none\.js"/);
     assert.match(problem, /none\.js does not exist$/);
@@ -317,7 +317,7 @@ test("every setting with a default passes its own check", () => {
   }
 });
 
-test("the data folder is flag, variable, or .mesh-30k here", () => {
+test("the data directory comes from the flag, the variable, or defaults to .mesh-30k", () => {
   assert.equal(dataFolder({ env: { MESH_DATA: "b" }, cwd }, "a"), join(cwd, "a"));
   assert.equal(dataFolder({ env: { MESH_DATA: "b" }, cwd }, undefined), join(cwd, "b"));
   assert.equal(dataFolder({ env: {}, cwd }, undefined), join(cwd, ".mesh-30k"));

@@ -1,7 +1,7 @@
 import { assert, describe, test } from "vitest";
 import { isLoopback, readListenAddress, writeAddress } from "./listen-address.ts";
 
-describe("where to listen", () => {
+describe("listen addresses", () => {
   const cases: readonly [written: string, host: string | undefined, port?: number][] = [
     ["7300", "127.0.0.1", 7300],
     ["0", "127.0.0.1", 0],
@@ -26,13 +26,13 @@ describe("where to listen", () => {
     });
   }
 
-  test("is written as it is read", () => {
+  test("are formatted as they are parsed", () => {
     for (const written of ["127.0.0.1:7300", "[::1]:1", "localhost:80"]) {
       assert.equal(writeAddress(readListenAddress(written) ?? assert.fail()), written);
     }
   });
 
-  test("only this machine reaches loopback addresses", () => {
+  test("loopback addresses are recognized as local only", () => {
     for (const host of ["127.0.0.1", "127.8.8.8", "localhost", "::1"])
       assert.isTrue(isLoopback(host));
     for (const host of ["0.0.0.0", "::", "10.0.0.1", "127.example.com", "mesh"])

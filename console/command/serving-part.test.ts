@@ -13,7 +13,7 @@ beforeEach(() => {
   });
 });
 
-/** So many agents of each cluster of sector 1 are active, and their leads have said nothing for so long. */
+/** Sets the number of active agents in each cluster of sector 1, and how long their leads have been silent. */
 function active(counts: readonly number[], silentMs = 0): void {
   const clusters = made.clusters("sector-1");
   const nowMs = 1_000_000;
@@ -38,12 +38,12 @@ function parts(...places: readonly string[]): number[] {
   return places.map((place) => servingPart(made.mesh, place));
 }
 
-test("all of a place that works serves, and whatever is no place of the mesh", () => {
+test("a healthy scope is fully serving, as is a target that is not a mesh address", () => {
   const places = ["sector-1", "sector-1/cluster-2", AGENT, "sector-99", "CLASS_A_EDGE", "all"];
   assert.deepEqual(parts(...places), Array(6).fill(1));
 });
 
-test("who is inactive does not serve, nor a cluster that fails, nor a sector that fails as a whole", () => {
+test("inactive agents, failing clusters and wholly failing sectors are not serving", () => {
   active([10, 10, 9, 9]);
   assert.deepEqual(parts("sector-1", "sector-1/cluster-3"), [0.95, 0.9]);
   active([10, 10, 7, 10]);
@@ -54,20 +54,20 @@ test("who is inactive does not serve, nor a cluster that fails, nor a sector tha
   assert.deepEqual(parts("sector-1", AGENT), [0, 0]);
 });
 
-test("who freezes a part of a sector has not made the rest of it fail", () => {
+test("freezing part of a sector does not make the rest count as failing", () => {
   active([10, 10, 10, 10], 60_000);
   made.status_ = { frozen: [{ scope: "sector-1/cluster-1", sinceMs: 1, agents: 10, late: [] }] };
   assert.deepEqual(parts("sector-1"), [1]);
 });
 
-test("what is behind a circuit that the mesh opened does not serve; behind one that somebody opened it did", () => {
+test("agents behind a breaker count as not serving if it tripped automatically, but not if opened manually", () => {
   opened({ target: "sector-1" });
   assert.deepEqual(parts("sector-1", "sector-1/cluster-1", AGENT, "sector-2"), [0, 0, 0, 1]);
   opened({ target: "sector-1/cluster-1", level: "cluster" });
   assert.deepEqual(parts("sector-1", AGENT), [0.75, 0]);
   opened({ target: "sector-1", byHand: true });
   assert.deepEqual(parts("sector-1"), [1]);
-  // That of the mesh opens when somebody opens many sectors.
+  // The global breaker opens when an operator opens many sector breakers.
   opened({ target: "orchestrator", level: "global" });
   assert.deepEqual(parts("sector-1"), [1]);
 });

@@ -115,7 +115,7 @@ describe("sizes", () => {
   refuses(type, /such as 65536, 64KiB or 1MiB/, ["", "1GiB", "x", "1.5MiB", "2048MiB", -1]);
 });
 
-describe("words of a choice", () => {
+describe("choices", () => {
   reads(choice(["active", "Degraded"]), [
     ["active", "active"],
     ["degraded", "Degraded"],
@@ -131,7 +131,7 @@ describe("words of a choice", () => {
   refuses(choices(["a", "b"], 2), /2 words, each one of a, b/, ["a", "a,b,a", "a,c", [1, 2], {}]);
 });
 
-describe("flags and texts", () => {
+describe("flags and strings", () => {
   reads(flag(), [
     [true, true],
     ["yes", true],
@@ -142,7 +142,7 @@ describe("flags and texts", () => {
   refuses(text("a name"), /expected a name/, ["", "  ", 1, undefined]);
 });
 
-test("members become a JSON Schema with their types, bounds and explanations", () => {
+test("members become a JSON Schema with their types, bounds and descriptions", () => {
   const schema = schemaOf({
     limit: { schema: wholeNumber(1, 9).optional(), help: "at most so many" },
     state: { schema: choice(["active", "offline"]), help: "only in a state" },
@@ -179,7 +179,7 @@ describe("shares", () => {
   ]);
 });
 
-describe("moments to aim at", () => {
+describe("arrival times", () => {
   const type = arrivalTime();
   reads(type, [
     ["now", "now"],
@@ -201,7 +201,7 @@ describe("moments to aim at", () => {
   ]);
 });
 
-describe("words behind one another", () => {
+describe("word lists", () => {
   const type = words("at most three words", 3);
   reads(type, [
     ["a", ["a"]],

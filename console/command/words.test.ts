@@ -2,7 +2,7 @@ import { assert, describe, test } from "vitest";
 import { UsageError } from "../terminal/exit.ts";
 import { wordsOf } from "./words.ts";
 
-describe("the words of a line", () => {
+describe("splitting a line into words", () => {
   const cases: [string, string[]][] = [
     ["", []],
     ["   ", []],
@@ -29,11 +29,11 @@ describe("the words of a line", () => {
     });
   }
 
-  test("an open quote is told with its column", () => {
+  test("an unclosed quote is reported with its column", () => {
     assert.throws(() => wordsOf('tell a "b'), UsageError, /column 8/);
   });
 
-  test("open JSON is told with its column", () => {
+  test("unclosed JSON is reported with its column", () => {
     assert.throws(() => wordsOf('tell a {"b": [1'), UsageError, /column 8/);
   });
 });

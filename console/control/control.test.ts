@@ -96,14 +96,14 @@ interface Reply {
 }
 
 describe("a round trip", () => {
-  test("a console learns who answers, and how big the mesh is", async () => {
+  test("a console learns the identity and size of the mesh", async () => {
     await open();
     const line = await client();
     assert.equal(line.pid, process.pid);
     assert.deepEqual(line.size, SIZE);
   });
 
-  test("what one yes ordered is one change to take back, from whichever console", async () => {
+  test("commands confirmed together are undone as one change, from any console", async () => {
     await open();
     const line = await client();
     for (const target of ["sector-1", "sector-2"])
@@ -112,14 +112,14 @@ describe("a round trip", () => {
     assert.isEmpty(fake.avoided);
   });
 
-  test("a command gives its data as JSON can say it", async () => {
+  test("a command returns its data in JSON form", async () => {
     await open();
     const status = (await (await client()).call("status", {})) as StatusDocument;
     assert.equal(status.agents.total, 24);
     assert.equal(status.lastCascadeMs, null);
   });
 
-  test("an error of the mesh arrives with its code and sentence", async () => {
+  test("a mesh error arrives with its code and message", async () => {
     await open();
     const line = await client();
     const error = await failure(line.call("inspect", { address: "sector-9" }));
@@ -128,7 +128,7 @@ describe("a round trip", () => {
     assert.match(error.message, /no actor "sector-9"/);
   });
 
-  test("arguments are checked where the mesh is, whatever the console did", async () => {
+  test("the server validates arguments, whatever the console checked", async () => {
     await open();
     const line = await client();
     const cases: [string, Record<string, unknown>, RegExp][] = [
@@ -145,7 +145,7 @@ describe("a round trip", () => {
     }
   });
 
-  test("two consoles are served side by side, the slow answer not before the fast one", async () => {
+  test("two consoles are served concurrently, and a slow command does not delay a fast one", async () => {
     let release = (): void => {};
     fake.answer = () =>
       new Promise((resolve) => {
@@ -161,13 +161,13 @@ describe("a round trip", () => {
     assert.include(fake.calls, `tell ${AGENT} {"add":1} {"priority":3}`);
   });
 
-  test("text that looks like JSON stays text on its way", async () => {
+  test("text that looks like JSON stays text in transit", async () => {
     await open();
     await (await client()).call("tell", { address: AGENT, message: "5" });
     assert.deepEqual(fake.calls, [`tell ${AGENT} "5" {}`]);
   });
 
-  test("a console that changes its mind aborts its command", async () => {
+  test("a console can cancel its command", async () => {
     const aborted = new Promise<void>((resolve) => {
       fake.answer = (_, signal) =>
         new Promise(() => signal?.addEventListener("abort", () => resolve()));
@@ -182,7 +182,7 @@ describe("a round trip", () => {
     await aborted;
   });
 
-  test("a console that vanishes aborts its command", async () => {
+  test("a console that disconnects aborts its command", async () => {
     const aborted = new Promise<void>((resolve) => {
       fake.answer = (_, signal) =>
         new Promise(() => signal?.addEventListener("abort", () => resolve()));
@@ -197,7 +197,7 @@ describe("a round trip", () => {
     await aborted;
   });
 
-  test("who asks for it hears how far a command is, before the data; others do not", async () => {
+  test("progress is sent before the data, and only to clients that request it", async () => {
     await open();
     const heard: string[] = [];
     const line = await client();
@@ -213,7 +213,7 @@ describe("a round trip", () => {
     );
   });
 
-  test("a subscription brings pictures until it is ended", async () => {
+  test("a subscription delivers frames until it is cancelled", async () => {
     await open();
     const line = await client();
     let count = 0;
@@ -235,7 +235,7 @@ describe("a round trip", () => {
     assert.equal(count, 3);
   });
 
-  test("a subscription that cannot work fails once", async () => {
+  test("an invalid subscription fails once", async () => {
     await open();
     const line = await client();
     const error = await new Promise<Error>((resolve) => {
@@ -250,7 +250,7 @@ describe("a round trip", () => {
     assert.match(error.message, /top: sort: expected one of total/);
   });
 
-  test("what is asked during the boot is answered after it", async () => {
+  test("a request made during boot is answered after boot", async () => {
     let ready = (_: FakeMesh["mesh"]): void => {};
     await open(new Promise((resolve) => (ready = resolve)));
     const asked = (await client()).call("status", {});
@@ -258,7 +258,7 @@ describe("a round trip", () => {
     assert.equal(((await asked) as StatusDocument).agents.total, 24);
   });
 
-  test("a boot that fails is told to those who waited", async () => {
+  test("a boot failure is reported to waiting clients", async () => {
     let fail = (_: Error): void => {};
     const mesh = new Promise<FakeMesh["mesh"]>((_, reject) => (fail = reject));
     mesh.catch(() => {});
@@ -269,7 +269,7 @@ describe("a round trip", () => {
   });
 });
 
-describe("what is not a request", () => {
+describe("invalid requests", () => {
   const cases: [string, string][] = [
     ["text", "hello"],
     ["half a document", '{"id":1,'],
@@ -287,7 +287,7 @@ describe("what is not a request", () => {
     ["bytes", "\u0000\ufffd\u0001"],
   ];
   for (const [name, line] of cases) {
-    test(`${name} is answered with an error, and the connection lives on`, async () => {
+    test(`${name} is answered with an error, and the connection stays open`, async () => {
       const { path } = await open();
       const { socket, next } = await raw(path);
       assert.isDefined((await next()).hello);
@@ -299,7 +299,7 @@ describe("what is not a request", () => {
     });
   }
 
-  test("a cancellation of nothing is no error", async () => {
+  test("cancelling an unknown request is not an error", async () => {
     const { path } = await open();
     const { socket, next } = await raw(path);
     await next();
@@ -307,7 +307,7 @@ describe("what is not a request", () => {
     assert.equal((await next()).id, 1);
   });
 
-  test("an id that is under way is refused", async () => {
+  test("an id that is already in flight is refused", async () => {
     fake.answer = () => new Promise(() => {});
     const { path } = await open();
     const { socket, next } = await raw(path);
@@ -317,7 +317,7 @@ describe("what is not a request", () => {
     assert.match((await next()).error?.message ?? "", /id 1 is already in progress/);
   });
 
-  test("more requests at once than are taken are refused, not queued", async () => {
+  test("requests over the concurrency limit are refused, not queued", async () => {
     fake.answer = () => new Promise(() => {});
     const { path } = await open();
     const { socket, next } = await raw(path);
@@ -328,7 +328,7 @@ describe("what is not a request", () => {
     assert.deepInclude(await next(), { id: 64 });
   });
 
-  test("a line without an end is cut off, and others are served", async () => {
+  test("an unterminated line is cut off, and other clients are served", async () => {
     const { path } = await open();
     const { socket, next } = await raw(path);
     socket.on("error", () => {});
@@ -341,7 +341,7 @@ describe("what is not a request", () => {
     await (await client()).call("status", {});
   });
 
-  test("a letter cut in two by the socket arrives whole", () => {
+  test("a character split across two chunks arrives whole", () => {
     const lines: string[] = [];
     const reader = new LineReader(
       100,
@@ -353,8 +353,8 @@ describe("what is not a request", () => {
   });
 });
 
-describe("the socket's file", () => {
-  test("is the owner's alone, in a folder of the owner's", async () => {
+describe("the socket file", () => {
+  test("is accessible only to its owner, as is its directory", async () => {
     const { path } = await open();
     assert.equal(path, join(data, "mesh.sock"));
     assert.equal(statSync(path).mode & 0o777, 0o600);
@@ -362,7 +362,7 @@ describe("the socket's file", () => {
     assert.equal(readFileSync(join(data, "mesh.pid"), "utf8"), `${process.pid}\n`);
   });
 
-  test("a folder with other things in it keeps its mode", async () => {
+  test("a directory that holds other files keeps its mode", async () => {
     mkdirSync(data, { recursive: true });
     chmodSync(data, 0o755);
     writeFileSync(join(data, "notes"), "");
@@ -371,7 +371,7 @@ describe("the socket's file", () => {
     assert.equal(statSync(path).mode & 0o777, 0o600);
   });
 
-  test("is gone after the end, and so is the lock", async () => {
+  test("is removed on shutdown, and so is the lock", async () => {
     const control = await open();
     await control.close();
     assert.isFalse(existsSync(control.path));
@@ -385,7 +385,7 @@ describe("the socket's file", () => {
     await (await client()).call("status", {});
   });
 
-  test("of a living mesh is refused with its process", async () => {
+  test("of a running mesh is refused with its process id", async () => {
     await open();
     const error = await failure(open());
     assert.instanceOf(error, ConsoleError);
@@ -393,20 +393,20 @@ describe("the socket's file", () => {
     await (await client()).call("status", {});
   });
 
-  test("two that start at once do not both get it", async () => {
+  test("goes to only one of two meshes that start at once", async () => {
     await leaveStaleSocket();
     const outcomes = await Promise.allSettled([open(), open(), open()]);
     assert.equal(outcomes.filter(({ status }) => status === "fulfilled").length, 1);
   });
 
-  test("a lock whose holder has died is no obstacle", async () => {
+  test("a lock whose holder has died is ignored", async () => {
     mkdirSync(data, { recursive: true });
-    // No process has this id: it is above the largest that Linux gives.
+    // No process has this id: it is above the Linux maximum.
     writeFileSync(join(data, "mesh.sock.lock"), "4194305\n");
     await open();
   });
 
-  test("of a folder with a long path is short, and found without asking", async () => {
+  test("of a directory with a long path gets a short path that clients can derive", async () => {
     data = join(data, "a-folder-with-a-long-name".repeat(5));
     const { path } = await open();
     assert.isBelow(Buffer.byteLength(path), 104);
@@ -414,7 +414,7 @@ describe("the socket's file", () => {
     await (await client()).call("status", {});
   });
 
-  test("that could not be short anywhere is refused with both paths", () => {
+  test("is refused, naming both paths, when neither is short enough", () => {
     const long = "x".repeat(120);
     assert.throws(
       () => socketPath(`/${long}`, { XDG_RUNTIME_DIR: `/${long}` }),
@@ -422,7 +422,7 @@ describe("the socket's file", () => {
     );
   });
 
-  test("in a folder that cannot be made is a configuration error", async () => {
+  test("in a directory that cannot be created is a configuration error", async () => {
     const file = join(data, "..", "file");
     writeFileSync(file, "");
     data = join(file, "data");
@@ -432,22 +432,22 @@ describe("the socket's file", () => {
   });
 });
 
-describe("where no mesh is", () => {
-  test("no folder: the sentence says how to start one", async () => {
+describe("without a running mesh", () => {
+  test("no directory: the error says how to start a mesh", async () => {
     const error = await failure(ControlClient.connect(data, env));
     assert.instanceOf(error, NoMeshError);
     assert.equal(error.exitCode, 69);
     assert.match(error.message, /no mesh is running in .*mesh-30k start.*--data/);
   });
 
-  test("a dead mesh: the sentence says that it has died", async () => {
+  test("a dead mesh: the error says that it has died", async () => {
     await leaveStaleSocket();
     const error = await failure(ControlClient.connect(data, env));
     assert.equal(error.exitCode, 69);
     assert.match(error.message, /has died/);
   });
 
-  test("the mesh ends while it is asked: the call fails, the line knows", async () => {
+  test("the mesh stops during a call: the call fails and the connection reports it", async () => {
     fake.answer = () => new Promise(() => {});
     const control = await open();
     const line = await client();
@@ -461,7 +461,7 @@ describe("where no mesh is", () => {
   });
 });
 
-/** A socket file that nobody listens to: bound, and its name kept while the listener goes. */
+/** Creates a socket file with no listener, by keeping a name for it while the listener closes. */
 async function leaveStaleSocket(): Promise<void> {
   mkdirSync(data, { recursive: true });
   const path = join(data, "mesh.sock");

@@ -1,4 +1,4 @@
-// A language model that answers on a local port: what it is told, what becomes of what it proposes, how it fails.
+// Tests with a mock language model on a local port: its requests, its proposals and its failures.
 import { mkdtempSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -13,7 +13,7 @@ import { Repl } from "../repl.ts";
 import { languageModel, proposedBy } from "./language-model.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
-/** The grammar knows no German. */
+/** The grammar does not understand German. */
 const FOREIGN = "bitte Agent eins im ersten Cluster von Sektor eins neu starten";
 
 interface Request {
@@ -29,7 +29,7 @@ interface Request {
 let server: Server;
 let url: string;
 let requests: Request[];
-/** What the model answers: a status and a body, or nothing at all. */
+/** The model's response: a status and a body, or none. */
 let answer: { readonly status: number; readonly body: string } | undefined;
 
 beforeEach(async () => {
@@ -77,7 +77,7 @@ async function say(
   return { code, out: person.out, talk: person.talk };
 }
 
-/** A session with the model in which all this is said. */
+/** Runs a session with these lines, using the model. */
 async function session(
   ...lines: string[]
 ): Promise<{ out: string; calls: readonly string[]; failed: number }> {
@@ -91,15 +91,15 @@ async function session(
   return { out: person.out, calls: fake.calls, failed };
 }
 
-describe("what the grammar does not understand", () => {
-  test("is asked of nobody without an address", async () => {
+describe("input that the grammar does not understand", () => {
+  test("is sent nowhere when no model address is set", async () => {
     const { code, out } = await say(FOREIGN);
     assert.equal(code, 1);
     assert.isFalse(JSON.parse(out).understood);
     assert.isEmpty(requests);
   });
 
-  test("is asked with the commands as tools, and the key in its header", async () => {
+  test("is sent with the commands as tools, and the key in a header", async () => {
     calls(["restart", { address: AGENT }]);
     const env = { MESH_LLM_URL: `${url}/`, MESH_LLM_MODEL: "small", MESH_LLM_KEY: "sesame" };
     const { code, out, talk } = await say(FOREIGN, env);
@@ -121,15 +121,15 @@ describe("what the grammar does not understand", () => {
     assert.notInclude(tools, "start");
   });
 
-  test("is not asked when the grammar understands it", async () => {
+  test("input that the grammar understands is not sent", async () => {
     const { out } = await say("how is sector 7?", { MESH_LLM_URL: url });
     assert.equal(JSON.parse(out).command, "status");
     assert.isEmpty(requests);
   });
 });
 
-describe("what the model proposes", () => {
-  test("is shown with all it touches, and done only after a yes", async () => {
+describe("a command that the model proposes", () => {
+  test("is shown with the affected agents, and runs only after a yes", async () => {
     calls(["restart", { address: AGENT }]);
     for (const [answered, done] of [
       ["no", []],
@@ -142,7 +142,7 @@ describe("what the model proposes", () => {
     }
   });
 
-  test("is said as one would type it, and done at once when it is read-only", async () => {
+  test("is echoed as a typed command, and runs at once when it is read-only", async () => {
     calls(["status", {}]);
     const { out, failed } = await session("wie geht es euch allen");
     assert.equal(failed, 0);
@@ -171,7 +171,7 @@ describe("what the model proposes", () => {
   }
 });
 
-describe("a model that fails is named with the reason, and nothing is understood", () => {
+describe("a model failure is reported with its reason, and the input is not understood", () => {
   for (const [name, status, body, why] of [
     [
       "error",
@@ -198,7 +198,7 @@ describe("a model that fails is named with the reason, and nothing is understood
     });
   }
 
-  test("nobody there", async () => {
+  test("no server is listening", async () => {
     await new Promise((closed) => server.close(closed));
     const { code, talk } = await say(FOREIGN, { MESH_LLM_URL: url });
     assert.equal(code, 1);
@@ -206,7 +206,7 @@ describe("a model that fails is named with the reason, and nothing is understood
     server.listen(0);
   });
 
-  test("no answer in time", async () => {
+  test("the request times out", async () => {
     answer = undefined;
     const model = languageModel({ MESH_LLM_URL: url }, {});
     assert.isDefined(model);
@@ -218,7 +218,7 @@ describe("a model that fails is named with the reason, and nothing is understood
     assert.match(error.message, /did not answer within 0\.1s/);
   });
 
-  test("in a session the session goes on", async () => {
+  test("the session continues", async () => {
     answer = { status: 503, body: "" };
     const { out, failed } = await session(FOREIGN, "status");
     assert.equal(failed, 1);

@@ -1,4 +1,5 @@
-// What has to be understood whatever else is learned. Sentences that nothing was learned from: test/quick/phrasings.test.ts.
+// Sentences that must be understood whatever the training data. Held-out sentences are in
+// test/quick/phrasings.test.ts.
 import { assert, describe, test } from "vitest";
 import { COMMANDS } from "../commands.ts";
 import { understand } from "./understand.ts";
@@ -114,7 +115,7 @@ const PHRASES: readonly (readonly [sentence: string, ...Meaning])[] = [
   ['tell sector-1/cluster-1/agent-1 {"a":1}', "tell"],
 ];
 
-/** What must not be done: questions about it, negations, doubts, and nonsense. */
+/** Input that must run nothing: questions about a command, negations, doubts, and nonsense. */
 const NOT_UNDERSTOOD = [
   "should I restart sector 7?",
   "was sector 7 restarted?",
@@ -148,7 +149,7 @@ describe("is understood", () => {
   }
 });
 
-describe("is not understood, and so not done", () => {
+describe("is not understood, so nothing runs", () => {
   for (const sentence of NOT_UNDERSTOOD) {
     test(JSON.stringify(sentence.slice(0, 60)), () => {
       const meaning = understand(sentence, COMMANDS);
@@ -173,7 +174,7 @@ describe("says whether it would change the mesh", () => {
   }
 });
 
-describe("a slip of the keyboard is put right", () => {
+describe("a typo is corrected", () => {
   for (const [sentence, command] of [
     ["show me the staus of sectr 7", "status"],
     ["which breakres are open", "circuits"],
@@ -185,12 +186,12 @@ describe("a slip of the keyboard is put right", () => {
   }
 
   for (const sentence of ["breeze sector 7", "smart sector 7", "rest sector 7", "fill worker 1"]) {
-    test(`"${sentence}" is another word, and no order`, () =>
+    test(`"${sentence}" is a different word, not a command`, () =>
       assert.isFalse(understand(sentence, COMMANDS).changes));
   }
 });
 
-describe("of an order that is only asked about, the blast radius is shown", () => {
+describe("a question about a command shows its blast radius", () => {
   for (const [sentence, command] of [
     ["what would happen if I restarted sector 7?", "restart"],
     ["how many agents would freezing sector 7 affect?", "freeze"],
@@ -205,7 +206,7 @@ describe("of an order that is only asked about, the blast radius is shown", () =
   }
 });
 
-describe("an order with a word more than it needs", () => {
+describe("a command with an extra word", () => {
   for (const more of [
     "unless it is well",
     "tomorrow",
@@ -214,11 +215,11 @@ describe("an order with a word more than it needs", () => {
     "twice",
     "banana",
   ]) {
-    test(`is none: ${more}`, () =>
+    test(`is not a command: ${more}`, () =>
       assert.isFalse(understand(`restart sector 7 ${more}`, COMMANDS).changes));
   }
 
-  test("is one when the word is a courtesy, or a reason", () => {
+  test("is accepted when the extra word is a courtesy or a reason", () => {
     for (const sentence of [
       "hey mesh, would you be so kind as to restart sector 7 right away please",
       "restart sector 7 because it hangs",
@@ -236,7 +237,7 @@ describe("an order with a word more than it needs", () => {
   });
 });
 
-/** By what a command could not be told: done without it, another thing would be done. */
+/** Grouped by the qualifier that no command can express. Dropping it would do something other than what was asked. */
 const MORE_THAN_A_COMMAND: Readonly<Record<string, readonly string[]>> = {
   "what is left out": [
     "freeze everything other than sector 9",
@@ -279,7 +280,7 @@ const MORE_THAN_A_COMMAND: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-describe("nothing that was said is dropped where something would be changed", () => {
+describe("no part of a sentence is dropped when it would change the mesh", () => {
   for (const [more, sentences] of Object.entries(MORE_THAN_A_COMMAND))
     for (const sentence of sentences)
       test(`${more}: ${sentence}`, () => {
@@ -302,14 +303,14 @@ describe("nothing that was said is dropped where something would be changed", ()
     ["leave emergency mode", "mode auto"],
     ["why is sector 7 slow", "status sector-7"],
   ])
-    test(`what a command can be told is: ${sentence}`, () => {
+    test(`a qualifier that the command supports is passed on: ${sentence}`, () => {
       const { command, arguments: args } = understand(sentence, COMMANDS);
       const typed = understand(line, COMMANDS);
       assert.deepEqual([command, args], [typed.command, typed.arguments]);
     });
 });
 
-describe("what is said beside an order is set aside", () => {
+describe("remarks around a command are ignored", () => {
   for (const [sentence, line] of [
     ["take a backup before we touch anything", "backup"],
     ["the network guys are done, close the breaker of sector 45", "circuits reset sector-45"],
@@ -326,7 +327,7 @@ describe("what is said beside an order is set aside", () => {
     });
   }
 
-  test("its reason is noted where there is a place for it", () => {
+  test("the reason is recorded if the command accepts one", () => {
     const { arguments: args } = understand(
       "trip the breaker of sector 45, reason: cooling failed",
       COMMANDS,
@@ -343,35 +344,35 @@ describe("what is said beside an order is set aside", () => {
     "the vendor is here, should we freeze sector 7?",
     "I restarted sector 12, it was hanging",
   ]) {
-    test(`a condition, another time, hearsay and what says more are not: ${sentence}`, () =>
+    test(`conditions, other times, hearsay and further qualifiers are not ignored: ${sentence}`, () =>
       assert.isFalse(understand(sentence, COMMANDS).changes));
   }
 });
 
-test("a call as the mesh proposes it is that command, for that place", () => {
+test("a method call that the mesh suggests maps to the same command and scope", () => {
   const { command, arguments: args } = understand('mesh.thaw("sector-7")', COMMANDS);
   assert.deepEqual([command, args], ["thaw", { scope: "sector-7" }]);
   assert.deepEqual(understand("mesh.thaw()", COMMANDS).arguments, {});
 });
 
-test("an order that is given as a question is none, a request is one", () => {
+test("a question is not a command, but a request is", () => {
   assert.isFalse(understand("restart sector 7?", COMMANDS).changes);
   assert.isTrue(understand("could you restart sector 7?", COMMANDS).changes);
 });
 
-test("what is said again and again is watched", () => {
+test("a request for repeated output becomes a watch", () => {
   const { command, arguments: args } = understand("show me the kpis every 10 seconds", COMMANDS);
   assert.equal(command, "watch");
   assert.deepEqual(args, { line: "kpis", every: 10_000 });
 });
 
-test("offers the nearest commands, with the place that was named", () => {
+test("offers the nearest commands, with the scope that was named", () => {
   const { nearest } = understand("sector 7 ought to be restarted when you find the time", COMMANDS);
   assert.include(nearest, "restart sector-7 --keep-state");
 });
 
-test("every sentence is read within a bound, whatever it is made of", () => {
-  // Patterns with optional parts are where a reader would get lost.
+test("every sentence is parsed in bounded time, whatever it contains", () => {
+  // Patterns with optional parts are the worst case for the parser.
   for (const word of [
     "all ",
     "how is ",

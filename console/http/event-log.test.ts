@@ -40,7 +40,7 @@ test("many different failures do not push out a breaker's events, which stay in 
   expect(events.at(-1).detail).toMatch(/^499 x{296}…$/);
 });
 
-test("a kill by an operator is no failure, and a closed log hears nothing", () => {
+test("a kill by an operator is not a failure, and a closed log records nothing", () => {
   const { log, fail } = open();
   fail("spawned-1", BY_OPERATOR);
   log.close();

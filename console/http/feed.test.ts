@@ -5,7 +5,7 @@ import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { type FeedSocket, Viewer } from "./feed.ts";
 import { FeedSource } from "./feed-source.ts";
 
-/** A WebSocket whose other end reads only when it is told to. */
+/** A WebSocket whose peer reads only on demand. */
 class SlowSocket extends EventEmitter {
   readonly sent: (string | Uint8Array)[] = [];
   bufferedAmount = 0;
@@ -46,12 +46,12 @@ function frames(): number[] {
 }
 
 describe("a viewer", () => {
-  test("gets a whole frame first, and then what differs", () => {
+  test("gets a full frame first, and then deltas", () => {
     for (let i = 0; i < 3; i++) viewer.frame("impedance", delta, whole);
     assert.deepEqual(frames(), [FRAME_FULL, FRAME_DELTA, FRAME_DELTA]);
   });
 
-  test("who reads too slowly misses frames, and gets a whole one when it has caught up", () => {
+  test("that reads too slowly misses frames, and gets a full frame once it has caught up", () => {
     viewer.frame("impedance", delta, whole);
     socket.bufferedAmount = 2 * 1_048_576;
     viewer.frame("impedance", delta, whole);
@@ -62,13 +62,13 @@ describe("a viewer", () => {
     assert.deepEqual(frames(), [FRAME_FULL, FRAME_FULL, FRAME_DELTA]);
   });
 
-  test("who cannot keep up even with words is let go", () => {
+  test("that cannot keep up even with text messages is disconnected", () => {
     socket.bufferedAmount = 2 * 1_048_576;
     viewer.message({ nowMs: 1 });
     assert.equal(socket.ended, "terminated");
   });
 
-  test("is not shown a column that it has just left", () => {
+  test("gets no frames for a column that it has just switched away from", () => {
     socket.emit("message", '{"column":"class"}', false);
     viewer.frame("impedance", delta, whole);
     assert.deepEqual(frames(), []);
@@ -76,7 +76,7 @@ describe("a viewer", () => {
     assert.deepEqual(frames(), [FRAME_FULL]);
   });
 
-  test("ends the reading of the mesh with its socket", () => {
+  test("stops data collection when its socket closes", () => {
     assert.isTrue(source.isLive);
     socket.emit("close");
     assert.isFalse(source.isLive);

@@ -64,7 +64,7 @@ describe("an error", () => {
     });
   }
 
-  test("keeps its stack to itself", () => {
+  test("does not expose its stack", () => {
     assert.notInclude(JSON.stringify(errorDocument(new Error("boom"))), "http-answer.test");
   });
 });

@@ -12,7 +12,7 @@ test("random tokens have 256 bits, and no two are alike", () => {
   for (const token of tokens) assert.equal(Buffer.from(token, "base64url").length, 32);
 });
 
-test("a file that is not there is made, for its owner only, and read again", () => {
+test("a missing file is created with owner-only access, and read back", () => {
   const path = join(folder, "made");
   const token = tokenFromFile(path);
   assert.equal(statSync(path).mode & 0o777, 0o600);
@@ -20,7 +20,7 @@ test("a file that is not there is made, for its owner only, and read again", () 
   assert.equal(tokenFromFile(path), token);
 });
 
-test("a file that others may read is refused, with the cure", () => {
+test("a file that others can read is refused, with the fix", () => {
   const path = join(folder, "open");
   writeFileSync(path, randomToken());
   chmodSync(path, 0o644);

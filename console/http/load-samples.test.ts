@@ -4,7 +4,7 @@ import { LoadSamples } from "./load-samples.ts";
 
 const ZERO = { atMs: 0, turns: new Map(), failures: 0, deadLetters: 0, cpuMs: 0, rssBytes: 7 };
 
-test("rates cover the time since the last reading, never a pause, a wrap or a new worker's past", () => {
+test("rates cover the time since the last reading, never a pause, a counter wrap or a new worker's history", () => {
   const load = new LoadSamples();
   load.begin(ZERO);
   load.begin({ ...ZERO, atMs: 60_000, turns: new Map([["one", 2 ** 32 - 100]]), deadLetters: 9 });

@@ -27,7 +27,7 @@ interface Operation {
 const METHODS = ["get", "put", "post", "delete", "options", "head", "patch", "trace"];
 const TYPES = ["string", "number", "integer", "boolean", "array", "object", "null"];
 
-/** What JSON Schema 2020-12 says of the keywords that are used here. */
+/** The JSON Schema 2020-12 rules for the keywords used here. */
 function checkSchema(schema: unknown, at: string): void {
   assert.isObject(schema, at);
   for (const [key, value] of Object.entries(schema as Json)) {
@@ -71,13 +71,13 @@ function checkSchema(schema: unknown, at: string): void {
 }
 
 describe("the OpenAPI document", () => {
-  test("is one of version 3.1, and JSON", () => {
+  test("is valid JSON in OpenAPI version 3.1", () => {
     assert.equal(document.openapi, "3.1.0");
     assert.containsAllKeys(document.info, ["title", "version"]);
     assert.deepEqual(JSON.parse(JSON.stringify(document)), document);
   });
 
-  test("has paths and operations as the specification has them, each with its own id", () => {
+  test("has paths and operations that follow the OpenAPI standard, each with a unique id", () => {
     const ids = new Set<string>();
     for (const [path, item] of Object.entries(paths)) {
       assert.match(path, /^\//);
@@ -96,7 +96,7 @@ describe("the OpenAPI document", () => {
     }
   });
 
-  test("all references lead somewhere", () => {
+  test("all references resolve", () => {
     const references = [...JSON.stringify(document).matchAll(/"\$ref":"#\/([^"]+)"/g)];
     assert.isNotEmpty(references);
     for (const [, place] of references) {
@@ -127,7 +127,7 @@ describe("the OpenAPI document", () => {
       for (const parameter of item.get.parameters ?? []) {
         const { name, required, explode, schema: one, in: place } = parameter;
         assert.equal(place, "query");
-        // `?agents=A,B`: a name may stand there only once.
+        // `?agents=A,B`: a name may appear only once in the query.
         assert.equal(explode, one.type === "array" ? false : undefined, name);
         assert.equal(required, needed.includes(name));
         checkSchema(one, name);

@@ -12,13 +12,13 @@ beforeEach(() => {
 });
 
 describe("a token", () => {
-  test("is good once", () => {
+  test("is valid once", () => {
     const token = confirmations.issue(STEP);
     confirmations.redeem(token, STEP);
     assert.throws(() => confirmations.redeem(token, STEP), /an unused token/);
   });
 
-  test("stands for the same step, in whatever order its members are written", () => {
+  test("matches the same step, whatever the order of its keys", () => {
     const args = { message: { 1: ["a"], 2: "b" }, target: "worker-1" };
     confirmations.redeem(confirmations.issue(STEP), { args, command: "kill" });
   });
@@ -32,14 +32,14 @@ describe("a token", () => {
     { ...STEP, args: { ...STEP.args, more: true } },
     { ...STEP, args: { ...STEP.args, ...JSON.parse('{"__proto__":1}') } },
   ]) {
-    test(`stands for nothing else, and is used up by the try: ${JSON.stringify(other)}`, () => {
+    test(`matches no other step, and is consumed by the attempt: ${JSON.stringify(other)}`, () => {
       const token = confirmations.issue(STEP);
       assert.throws(() => confirmations.redeem(token, other), /a different command, arguments/);
       assert.throws(() => confirmations.redeem(token, STEP), /an unused token/);
     });
   }
 
-  test("is good for two minutes and no longer", () => {
+  test("expires after two minutes", () => {
     const [first, second] = [confirmations.issue(STEP), confirmations.issue(STEP)];
     nowMs += CONFIRM_WITHIN_MS - 1;
     confirmations.redeem(first, STEP);
@@ -47,13 +47,13 @@ describe("a token", () => {
     assert.throws(() => confirmations.redeem(second, STEP), /older than 120 s/);
   });
 
-  test("of another client is none", () => {
+  test("from another client is invalid", () => {
     const token = new Confirmations(() => nowMs).issue(STEP);
     assert.throws(() => confirmations.redeem(token, STEP), /from this session/);
   });
 });
 
-test("the oldest token is forgotten when too many are open", () => {
+test("the oldest token is evicted when too many are outstanding", () => {
   const tokens = Array.from({ length: MAX_OPEN_CONFIRMATIONS + 1 }, () =>
     confirmations.issue(STEP),
   );

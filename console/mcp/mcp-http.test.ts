@@ -1,4 +1,4 @@
-// MCP over HTTP as the library's own client sees it, at the HTTP face of a fake mesh.
+// MCP over HTTP, tested with the SDK's client against the HTTP front end of a fake mesh.
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
@@ -49,7 +49,7 @@ function transportTo(headers: Record<string, string> = {}): StreamableHTTPClient
   });
 }
 
-/** A client; with `answer` one that can ask its person. */
+/** A client. With `answer`, it can prompt its user. */
 async function connect(
   transport = transportTo(),
   answer?: (question: string) => ElicitResult,
@@ -63,7 +63,7 @@ async function connect(
   return client;
 }
 
-/** The status with which a client is not let in. */
+/** The HTTP status with which a client is rejected. */
 function refusalOf(transport: StreamableHTTPClientTransport): Promise<number | undefined> {
   return connect(transport).then(
     () => assert.fail("let in"),
@@ -89,7 +89,7 @@ function post(message: unknown, headers: Record<string, string> = {}): Promise<R
   });
 }
 
-/** Begins a session and gives its id. */
+/** Starts a session and returns its id. */
 async function begin(): Promise<string> {
   const response = await post(INITIALIZE);
   assert.equal(response.status, 200);
@@ -124,7 +124,7 @@ describe("a client over HTTP", () => {
     assert.lengthOf(completion.values, 2);
   });
 
-  test("that cannot ask changes nothing without the token of a first call, its own one", async () => {
+  test("that cannot prompt changes nothing without the token from its own first call", async () => {
     const [client, stranger] = [await connect(), await connect()];
     const offered = await call(client, "kill", { target: AGENT });
     assert.deepInclude(offered.structuredContent, { done: false });
@@ -135,7 +135,7 @@ describe("a client over HTTP", () => {
     assert.deepEqual(fake.calls, [`kill ${AGENT}`]);
   });
 
-  test("that can ask has its person asked", async () => {
+  test("that can prompt asks its user to confirm", async () => {
     const asked: string[] = [];
     const answers: ElicitResult[] = [
       { action: "decline" },
@@ -152,7 +152,7 @@ describe("a client over HTTP", () => {
     assert.match(asked[0], /touches 1 of 24 agents/);
   });
 
-  test("hears of progress, and calls off what it cancels", async () => {
+  test("receives progress, and can cancel a call", async () => {
     const client = await connect();
     const heard: string[] = [];
     const { structuredContent } = await call(client, "cascade");
@@ -176,14 +176,14 @@ describe("a client over HTTP", () => {
   });
 });
 
-describe("who may not", () => {
-  test("a wrong token is answered with 401, none too", async () => {
+describe("access control", () => {
+  test("a wrong or missing token gets 401", async () => {
     for (const authorization of [`Bearer ${"x".repeat(43)}`, ""]) {
       assert.equal(await refusalOf(transportTo({ authorization })), 401);
     }
   });
 
-  test("a page of another origin is answered with 403, with the right token too", async () => {
+  test("a cross-origin request gets 403, even with the right token", async () => {
     const transport = transportTo({ origin: "http://evil.example" });
     assert.equal(await refusalOf(transport), 403);
     const own = await post(INITIALIZE, { origin: server.origin });
@@ -202,7 +202,7 @@ describe("a session", () => {
     assert.equal(await statusIn("made-up"), 404);
   });
 
-  test("that is idle for half an hour ends; one that listens does not", async () => {
+  test("expires after half an hour idle, unless it has an open stream", async () => {
     const idle = await begin();
     const listening = await begin();
     const headers = {
@@ -222,14 +222,14 @@ describe("a session", () => {
     leave.abort();
   });
 
-  test("makes room for another when there are too many, if it has been idle longest", async () => {
+  test("is evicted at the session limit if it has been idle longest", async () => {
     const sessions: string[] = [];
     for (let i = 0; i < MAX_MCP_SESSIONS; i++) {
       nowMs++;
       sessions.push(await begin());
     }
     nowMs++;
-    // What is no initialize begins nothing, and puts nobody out.
+    // A request other than initialize starts no session and evicts none.
     const list = { jsonrpc: "2.0", id: 2, method: "tools/list", params: {} };
     assert.equal((await post(list)).status, 400);
     assert.equal(await statusIn(sessions[0]), 200);
@@ -239,10 +239,10 @@ describe("a session", () => {
     assert.equal(await statusIn(sessions[2]), 200);
   });
 
-  test("when all are at work the next is told to come again, and what ends makes room", async () => {
+  test("is refused with a retry hint when all are busy, until one ends", async () => {
     const leave = new AbortController();
     const { signal } = leave;
-    // A response that nobody holds is thrown away, and its stream ends.
+    // An unreferenced response is garbage-collected, which ends its stream.
     const streams: Response[] = [];
     for (let i = 0; i < MAX_MCP_SESSIONS; i++) {
       const session = await begin();
@@ -262,7 +262,7 @@ describe("a session", () => {
       await new Promise((resolve) => setTimeout(resolve, 5));
   });
 
-  test("ends with the server, with what it has under way", async () => {
+  test("ends with the server, along with its calls in flight", async () => {
     const client = await connect();
     const args = { address: AGENT, message: 1 };
     const { confirm } = (await call(client, "ask", args)).structuredContent ?? {};
@@ -284,7 +284,7 @@ describe("a session", () => {
   });
 });
 
-test("a command comes from where it was sent, no matter which client began the session", async () => {
+test("a command is attributed to its sender, whichever client started the session", async () => {
   const origins: string[] = [];
   Object.assign(fake.threats, {
     act: ({ who }: OperatorAct) => origins.push(`${who.name} ${who.origin} ${who.local}`),
@@ -310,7 +310,7 @@ test("a command comes from where it was sent, no matter which client began the s
 });
 
 describe("limits", () => {
-  test("a request that is too long, and one that is no message, are refused as such", async () => {
+  test("oversized and malformed requests are each refused with their own error", async () => {
     const long = { ...INITIALIZE, padding: "x".repeat(1_048_576) };
     assert.equal((await post(long)).status, 413);
     assert.equal((await post({ no: "message" })).status, 400);
@@ -323,7 +323,7 @@ describe("limits", () => {
     assert.equal((await fetch(new URL("/mcp", server.origin), lost)).status, 400);
   });
 
-  test("the commands of all sessions count with those of the other routes", async () => {
+  test("commands from all sessions share one limit with the other routes", async () => {
     const releases: (() => void)[] = [];
     fake.answer = () =>
       new Promise((resolve) => releases.push(() => resolve({ state: 1, value: 1 })));

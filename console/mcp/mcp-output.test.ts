@@ -2,7 +2,7 @@ import { assert, describe, test } from "vitest";
 import { boundedData, boundedText, MAX_DATA, MAX_TEXT } from "./mcp-output.ts";
 
 describe("data", () => {
-  test("with members stays as it is; a list and a word become the member data", () => {
+  test("that is an object is unchanged; a list or a string is wrapped in a data key", () => {
     for (const [data, record] of [
       [{ a: 1 }, { a: 1 }],
       [[1, 2], { data: [1, 2] }],
@@ -11,7 +11,7 @@ describe("data", () => {
       assert.deepEqual(boundedData(data), { shown: data, record, note: "" });
   });
 
-  test("that is too long loses the end of its longest list, and says how much", () => {
+  test("that is too long has its longest list truncated, and says by how much", () => {
     const rows = Array.from({ length: 5_000 }, (_, index) => ({ index, what: "x".repeat(50) }));
     const bounded = boundedData({ short: [1, 2], total: 5_000, rows });
     const { record: cut, note } = bounded;
@@ -26,14 +26,14 @@ describe("data", () => {
     assert.isAbove(length, MAX_DATA - 400, "as much is kept as fits");
   });
 
-  test("that is a list too long is cut as one", () => {
+  test("that is itself an overlong list is truncated as a list", () => {
     const rows = Array.from({ length: MAX_DATA }, () => 1);
     const { shown, record } = boundedData(rows);
     assert.isArray(shown);
     assert.equal(record.data, shown);
   });
 
-  test("that is too long beside its lists is left out, and says so", () => {
+  test("that is too long even without its lists is omitted, and says so", () => {
     for (const data of [
       { text: "x".repeat(MAX_DATA), list: [1] },
       { text: "x".repeat(MAX_DATA) },
@@ -48,12 +48,12 @@ describe("data", () => {
 });
 
 describe("text", () => {
-  test("that fits stays as it is", () => {
+  test("that fits is unchanged", () => {
     const text = "x".repeat(MAX_TEXT);
     assert.equal(boundedText(text), text);
   });
 
-  test("that is too long ends with a whole line and says how much is missing", () => {
+  test("that is too long is cut at a line end and says how much is missing", () => {
     const text = "0123456789\n".repeat(5_000);
     const cut = boundedText(text);
     assert.match(cut, /9\n… [\d,]+ more characters are left out: narrow the request/);

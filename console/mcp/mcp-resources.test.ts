@@ -28,7 +28,7 @@ describe("the list", () => {
     ]);
   });
 
-  test("names each once, page by page, and every name can be read", () => {
+  test("names each resource once across pages, and every one can be read", () => {
     const uris = allOf(FULL);
     assert.lengthOf(uris, 1_102);
     assert.equal(new Set(uris).size, 1_102);
@@ -36,7 +36,7 @@ describe("the list", () => {
     for (const uri of uris) assert.isDefined(readingOf(uri), uri);
   });
 
-  test("ends, however large the mesh is", () => {
+  test("is finite, however large the mesh is", () => {
     assert.lengthOf(allOf(HUGE), MAX_LISTED);
   });
 
@@ -70,11 +70,11 @@ describe("an address", () => {
     "http://agent/sector-1/cluster-1/agent-1",
     `mesh://sector/sector-${"1".repeat(300)}`,
   ]) {
-    test(`${uri.slice(0, 50)} is no resource`, () => assert.isUndefined(readingOf(uri)));
+    test(`${uri.slice(0, 50)} is not a resource`, () => assert.isUndefined(readingOf(uri)));
   }
 });
 
-test("addresses are completed level by level, as deep as their kind goes", () => {
+test("addresses are completed level by level, to the depth of their kind", () => {
   const of = (kind: string, fragment: string): string[] =>
     completions(`mesh://${kind}/{+address}`, fragment, SMALL);
   assert.deepEqual(of("sector", ""), ["sector-1", "sector-2", "sector-3"]);

@@ -1,4 +1,4 @@
-// The MCP server as the library's own client sees it, over a fake mesh.
+// The MCP server, tested with the SDK's client against a fake mesh.
 import { Client } from "@modelcontextprotocol/sdk/client/index.js";
 import { InMemoryTransport } from "@modelcontextprotocol/sdk/inMemory.js";
 import {
@@ -31,7 +31,7 @@ afterEach(async () => {
   for (const client of clients.splice(0)) await client.close();
 });
 
-/** A client of the mesh; with `answer` one that can ask its person. */
+/** A client of the mesh. With `answer`, it can prompt its user. */
 async function connect(answer?: (request: ElicitRequest) => ElicitResult): Promise<Client> {
   const line = localLine(fake.mesh, COMMANDS);
   const session = new McpSession({ line, commands: COMMANDS, nowMs: () => nowMs });
@@ -84,18 +84,18 @@ describe("the tools", () => {
     assert.deepEqual(inspect?.inputSchema.required, ["address"]);
   });
 
-  test("take no token where the client can ask its person", async () => {
+  test("take no token when the client can prompt its user", async () => {
     const { tools } = await (await connect(() => ({ action: "cancel" }))).listTools();
     for (const tool of tools) assert.notProperty(tool.inputSchema.properties, "confirm");
   });
 
-  test("no command has an argument called confirm, which is the server's", () => {
+  test("no command has an argument called confirm, which the server reserves", () => {
     for (const { parameters } of COMMANDS) assert.notProperty(parameters, "confirm");
   });
 });
 
-describe("a tool that looks", () => {
-  test("gives text for people, without colour, and the data of --json", async () => {
+describe("a read-only tool", () => {
+  test("returns readable text without colour, and the data of --json", async () => {
     const { text, data, isError } = await call(await connect(), "status");
     assert.match(text, /Agents: 24 \/ 24 active/);
     assert.notInclude(text, "\u001b");
@@ -103,7 +103,7 @@ describe("a tool that looks", () => {
     assert.isFalse(isError);
   });
 
-  test("whose data is a list gives it as data; a long one is cut and says so", async () => {
+  test("returns a list under data, and says when a long list is truncated", async () => {
     fake = new FakeMesh({
       agent: "",
       topology: { sectors: 20, clustersPerSector: 10, agentsPerCluster: 10 },
@@ -117,7 +117,7 @@ describe("a tool that looks", () => {
     assert.match(all.text, /\n… \d+ of 2,000 are shown: narrow the request[^\n]*$/);
   });
 
-  test("and lists what it may also change needs no confirmation for that", async () => {
+  test("needs no confirmation to list what it can also change", async () => {
     const { data } = await call(await connect(), "route");
     assert.deepEqual(data, { routes: [] });
   });
@@ -132,7 +132,7 @@ describe("a tool that looks", () => {
     assert.match(surplus.text, /^status: unknown argument "confirm"$/);
   });
 
-  test("at an address that is not there is an error with the sentence of the mesh", async () => {
+  test("with an unknown address is an error with the mesh's message", async () => {
     const { text, data, isError } = await call(await connect(), "inspect", { address: "sector-9" });
     assert.isTrue(isError);
     assert.match(text, /no actor "sector-9"/);
@@ -140,7 +140,7 @@ describe("a tool that looks", () => {
   });
 });
 
-test("an unknown tool, and a command that needs no mesh, are errors of the protocol", async () => {
+test("an unknown tool, and a command that needs no mesh, are protocol errors", async () => {
   const client = await connect();
   const cases = [
     ["launch", /-32602: unknown tool "launch"/],
@@ -150,7 +150,7 @@ test("an unknown tool, and a command that needs no mesh, are errors of the proto
     assert.match(await call(client, name).then(() => assert.fail(name), String), why);
 });
 
-describe("a tool that changes, for a client that cannot ask", () => {
+describe("a tool that changes the mesh, for a client that cannot prompt", () => {
   test("does nothing at first and shows the affected agents; with the token it acts, once", async () => {
     const client = await connect();
     const offered = await call(client, "kill", { target: AGENT });
@@ -174,7 +174,7 @@ describe("a tool that changes, for a client that cannot ask", () => {
     assert.lengthOf(fake.calls, 1);
   });
 
-  test("takes the token for no other arguments, command or client, and not after two minutes", async () => {
+  test("rejects the token for other arguments, another command or client, and after two minutes", async () => {
     const [client, stranger] = [await connect(), await connect()];
     const token = async (): Promise<unknown> =>
       (await call(client, "kill", { target: AGENT })).data.confirm;
@@ -191,7 +191,7 @@ describe("a tool that changes, for a client that cannot ask", () => {
     assert.isEmpty(fake.calls);
   });
 
-  test("of the arguments the meaning counts, not how they are written", async () => {
+  test("compares arguments by meaning, not by spelling", async () => {
     const client = await connect();
     const asked = { address: AGENT, message: { add: 1, to: 2 }, ttl: "2s" };
     const { confirm } = (await call(client, "tell", asked)).data;
@@ -200,7 +200,7 @@ describe("a tool that changes, for a client that cannot ask", () => {
     assert.lengthOf(fake.calls, 1);
   });
 
-  test("a dry run is what it is", async () => {
+  test("runs a dry run without confirmation", async () => {
     const client = await connect();
     const { data } = await call(client, "restart", { address: "sector-1", dryRun: true });
     assert.deepInclude(data, { dryRun: true, agents: { touched: 8, total: 24 } });
@@ -225,7 +225,7 @@ describe("a tool that changes, for a client that cannot ask", () => {
     );
   });
 
-  test("that runs and does not achieve what was wanted is an error, with its data", async () => {
+  test("that runs but does not succeed is an error, with its data", async () => {
     fake.outcome = () => ({ ready: 3, transit: 21 });
     const client = await connect();
     const { confirm } = (await call(client, "cascade", { verb: "sync" })).data;
@@ -235,7 +235,7 @@ describe("a tool that changes, for a client that cannot ask", () => {
   });
 });
 
-describe("a tool that changes, for a client that can ask", () => {
+describe("a tool that changes the mesh, for a client that can prompt", () => {
   const yes: ElicitResult = { action: "accept", content: { yes: true } };
 
   test("asks with the command as typed and the affected agents, and acts on a yes", async () => {
@@ -267,13 +267,13 @@ describe("a tool that changes, for a client that can ask", () => {
     });
   }
 
-  test("takes no token instead of an answer", async () => {
+  test("does not accept a token in place of an answer", async () => {
     const client = await connect(() => assert.fail("asked"));
     const { text } = await call(client, "kill", { target: AGENT, confirm: "x" });
     assert.equal(text, 'kill: unknown argument "confirm"');
   });
 
-  test("does nothing when it has become another change while the person was thinking", async () => {
+  test("does nothing if the change became a different one while the prompt was open", async () => {
     const line = localLine(fake.mesh, COMMANDS);
     await line.call("route", { action: "avoid", target: AGENT });
     const client = await connect(() => {
@@ -285,7 +285,7 @@ describe("a tool that changes, for a client that can ask", () => {
     assert.lengthOf(fake.avoided, 2);
   });
 
-  test("shows the person no control characters, and says when the command is longer than shown", async () => {
+  test("shows the user no control characters, and says when the command is truncated", async () => {
     const asked: string[] = [];
     const client = await connect(({ params }) => {
       asked.push(params.message);
@@ -297,8 +297,8 @@ describe("a tool that changes, for a client that can ask", () => {
   });
 });
 
-describe("calls under way", () => {
-  test("are told of their progress", async () => {
+describe("calls in flight", () => {
+  test("report their progress", async () => {
     const client = await connect();
     const { confirm } = (await call(client, "cascade")).data;
     const heard: string[] = [];
@@ -309,7 +309,7 @@ describe("calls under way", () => {
     assert.match(heard[0], /12/);
   });
 
-  test("are bounded; what is too many is refused, what has ended makes room", async () => {
+  test("are limited: excess calls are refused until others finish", async () => {
     const client = await connect();
     let answer = (): void => {};
     const answered = new Promise<void>((resolve) => (answer = resolve));
@@ -381,13 +381,13 @@ describe("resources", () => {
       assert.deepInclude(content, { uri, mimeType: "application/json" });
       const text = "text" in content ? content.text : assert.fail(uri);
       const [read, wanted] = [JSON.parse(text), await line.call(command, args)];
-      // The moment of the question is the only thing that may differ.
+      // Only the timestamp may differ.
       assert.deepEqual(Object.keys(read), Object.keys(wanted as object));
       if (command === "inspect") assert.deepEqual(read, wanted);
     }
   });
 
-  test("that are not there are told so by name", async () => {
+  test("that do not exist are reported by name", async () => {
     const client = await connect();
     for (const uri of ["mesh://worker/worker-1", "mesh://sector/sector-9"]) {
       const error = await client.readResource({ uri }).then(() => "", String);
@@ -406,7 +406,7 @@ describe("resources", () => {
 });
 
 describe("the library", () => {
-  test("that is not installed is asked for with the command that installs it", async () => {
+  test("reports the install command when it is missing", async () => {
     const absent = Object.assign(new Error("Cannot find package"), {
       code: "ERR_MODULE_NOT_FOUND",
     });
@@ -414,7 +414,7 @@ describe("the library", () => {
     assert.match(error, /not installed: npm install @modelcontextprotocol\/sdk@1\.32\.3$/);
   });
 
-  test("that is broken in another way says so itself", async () => {
+  test("reports its own error when it is broken in another way", async () => {
     const broken = new SyntaxError("unexpected token");
     const error = await loadMcpSdk(() => Promise.reject(broken)).then(() => "", String);
     assert.match(error, /unexpected token/);

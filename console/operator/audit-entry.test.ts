@@ -12,7 +12,7 @@ const AGENT = "sector-1/cluster-1/agent-1";
 const SECRET = "hunter2";
 const JWT = "eyJhbGciOiJFZERTQSJ9.eyJzdWIiOiJhIn0.c2ln";
 
-describe("arguments are kept without their secrets", () => {
+describe("secrets are redacted from arguments", () => {
   test.each([
     "password",
     "passwordHash",
@@ -51,21 +51,21 @@ describe("arguments are kept without their secrets", () => {
   });
 });
 
-test("only so much is searched for secrets, however much is said", () => {
+test("the search for secrets is bounded, however long the input is", () => {
   const secret = `token=${"x".repeat(1_000)}`;
   const { message } = withoutSecrets({ message: Array.from({ length: 32 }, () => [secret]) });
   const kept = message as readonly unknown[];
   assert.deepEqual([kept[0], kept.at(-1)], [["token=•••"], "…"]);
 });
 
-test("what an operator did is evidence without secrets", () => {
+test("operator actions are recorded as evidence without secrets", () => {
   const args = { address: AGENT, message: { password: SECRET, to: "all" } };
   const { mesh } = new FakeMesh();
   const { command } = actOf(mesh, meshCommandNamed(COMMANDS, "tell"), args, operatorOf());
   assert.equal(command, `tell ${AGENT} '{"password":•••,"to":"all"}'`);
 });
 
-test("changes that nodes share have no secrets, and can be taken back", async () => {
+test("changes shared between nodes contain no secrets, and can be undone", async () => {
   let changes: readonly unknown[] = [];
   const nodes = {
     get changes() {

@@ -27,7 +27,7 @@ beforeAll(async () => {
   writeFileSync(roots, maker.certificate);
 });
 
-/** What an authenticator is given when it is made. */
+/** The options for creating an authenticator. */
 async function certified(authority: KeyPair): Promise<Attestation> {
   const name = "Key 5, OU=Authenticator Attestation, O=Maker, C=SE";
   const subject = { name, uri: "urn:key", hosts: [], isServer: false, ...lifetime };
@@ -35,7 +35,7 @@ async function certified(authority: KeyPair): Promise<Attestation> {
   return { aaguid, certificate: new X509Certificate(certificate).raw, key: createPrivateKey(key) };
 }
 
-/** Makes of an enrolled authenticator; or why it was refused. */
+/** The makes of an enrolled authenticator, or the reason it was refused. */
 async function enrolled(
   attestation: Attestation | undefined,
   allowlist: ReturnType<typeof loadAllowlist>,
@@ -50,12 +50,12 @@ async function enrolled(
 }
 
 describe("an authenticator is enrolled", () => {
-  test("whatever its make, where none is asked for", async () => {
+  test("with any make when none is required", async () => {
     assert.match(await enrolled(undefined, undefined), /^0{8}-/);
     assert.equal(await enrolled({ aaguid }, undefined), AAGUID);
   });
 
-  test("of the makes that are listed only", async () => {
+  test("only if its make is listed", async () => {
     const listed = loadAllowlist([AAGUID.toUpperCase()], undefined);
     assert.equal(await enrolled({ aaguid }, listed), AAGUID);
     assert.match(
@@ -64,7 +64,7 @@ describe("an authenticator is enrolled", () => {
     );
   });
 
-  test("only when it proves its make, where certificates of makers are given", async () => {
+  test("only if it attests its make, when vendor certificates are configured", async () => {
     for (const allowlist of [loadAllowlist([AAGUID], roots), loadAllowlist(undefined, roots)]) {
       assert.equal(await enrolled(await certified(maker), allowlist), AAGUID);
       assert.match(await enrolled({ aaguid }, allowlist), /no vendor certificate/);
@@ -77,7 +77,7 @@ describe("an authenticator is enrolled", () => {
   });
 });
 
-test("what is no make, and a file without certificates, are said before anything starts", () => {
+test("an invalid make, and a file without certificates, are reported before anything starts", () => {
   assert.throws(() => loadAllowlist(["YubiKey 5"], undefined), /expected AAGUIDs such as/);
   const empty = join(folder, "empty.pem");
   writeFileSync(empty, "");

@@ -18,7 +18,7 @@ import { LoginSessions, MAX_SESSIONS } from "./login-sessions.ts";
 import { ownerOf, RefusedError, type Role } from "./role.ts";
 import { stepDigest } from "./step-digest.ts";
 
-describe("what a command needs", () => {
+describe("the permission that a command needs", () => {
   const rows: readonly (readonly [string, Record<string, unknown>, Role, boolean])[] = [
     ["status", {}, "observe", false],
     ["audit", {}, "observe", false],
@@ -53,14 +53,14 @@ describe("what a command needs", () => {
     assert.deepEqual(command?.needs === "mesh" && command.needOf(args), { role, stepUp });
   });
 
-  test("is never less than to operate for what changes the mesh with some arguments", () => {
+  test("is at least operate for any command that can change the mesh", () => {
     for (const command of COMMANDS)
       if (command.needs === "mesh" && command.name !== "logs")
         assert.equal(command.role === "observe", !command.changes, command.name);
   });
 });
 
-test("what is usual for an operator is told to those who watch, at once and by each later process", () => {
+test("an operator's baseline is sent to watchers, at once and by each later process", () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mesh-operators-"));
   const begin = (): { authorizer: Authorizer; told: unknown[] } => {
     const told: unknown[] = [];
@@ -78,7 +78,7 @@ test("what is usual for an operator is told to those who watch, at once and by e
   const usual = ["alice", { origins: ["http 10.0.0.7"], hours: [8, 18] }];
   assert.deepEqual(first.told, [usual]);
   assert.deepEqual(begin().told, [usual]);
-  // However it is written: a server of both kinds of IP sees the last as IPv6.
+  // In any notation: a dual-stack server sees the last address as IPv6.
   const from = ["2001:DB8:0::7", "::ffff:10.0.0.7"];
   assert.isTrue(first.authorizer.limit("alice", { from }));
   const places = from.map((remoteAddress) => addressOf({ socket: { remoteAddress } } as never));
@@ -88,7 +88,7 @@ test("what is usual for an operator is told to those who watch, at once and by e
   assert.isTrue(first.authorizer.limit("alice", { from: ["10.0.0.7"], hours: [8, 18] }));
   const byName = { action: "limit", name: "alice", from: "10.0.0.7,desk.example.com" };
   assert.throws(() => checkArguments(operatorsCommand, byName), /got "desk.example.com"/);
-  // Another authenticator leaves it as it is.
+  // Enrolling another authenticator leaves the baseline unchanged.
   const again = begin();
   again.authorizer.logins.operators.enrol("alice", "admin", { ...key, id: "c", enrolledMs: 0 });
   assert.deepEqual(begin().told, [usual]);
@@ -114,7 +114,7 @@ describe("the copy of an audit log in a store", () => {
   };
   const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 5));
 
-  test("has what was written before the mesh ran, and while the store was away, once and in order", async () => {
+  test("has the entries written before the mesh ran and while the store was down, once and in order", async () => {
     let nowMs = 0;
     const authorizer = new Authorizer({ nowMs: () => nowMs });
     const log = (): void => authorizer.access("login", "alice", {});
@@ -132,7 +132,7 @@ describe("the copy of an audit log in a store", () => {
     await settled();
     log();
     assert.deepEqual(shared.has, [1, 2, 3, 4, 5]);
-    // Another process goes on with the same log.
+    // Another process continues the same log.
     authorizer.shareWith(shared);
     await settled();
     log();
@@ -140,7 +140,7 @@ describe("the copy of an audit log in a store", () => {
   });
 });
 
-test("failures cost nothing at first, then twice as long each time, and what is remembered has a bound", () => {
+test("failures cause no delay at first, then a doubling one, and the failure history is bounded", () => {
   const lock = new LockOut();
   const waits = Array.from({ length: 17 }, () => lock.failed("a", 0));
   assert.deepEqual(waits.slice(0, 8), [0, 0, 0, 0, 1_000, 2_000, 4_000, 8_000]);
@@ -152,7 +152,7 @@ test("failures cost nothing at first, then twice as long each time, and what is 
   assert.equal(lock.size, MAX_LOCKED_NAMES);
 });
 
-test("sessions and challenges have bounds, and one who asks on and on takes nothing from others", () => {
+test("sessions and challenges are limited, and one client's flood does not evict those of others", () => {
   const sessions = new LoginSessions();
   const who = (i: number) =>
     ({ who: `o${i}`, role: "observe", way: "authenticator", from: "::1" }) as const;
@@ -165,7 +165,7 @@ test("sessions and challenges have bounds, and one who asks on and on takes noth
   assert.isUndefined(challenges.take(word, 999));
 });
 
-test("a clock that is set back or sleeps puts no end off", () => {
+test("a clock that is set back or suspended delays no expiry", () => {
   let [steadyMs, shownMs] = [5, 1_000];
   const clock = onwardClock({ nowMs: () => steadyMs }, { nowMs: () => shownMs });
   steadyMs += 10;
@@ -175,7 +175,7 @@ test("a clock that is set back or sleeps puts no end off", () => {
   assert.equal(clock.nowMs(), 3_601_010);
 });
 
-test("the digest of a step is of what would be done, however it is written", () => {
+test("a step's digest depends on its meaning, not on its spelling", () => {
   const one = { command: "kill", args: { target: "worker-1", more: { a: 1, b: [1, 2] } } };
   const other = { args: { more: { b: [1, 2], a: 1 }, target: "worker-1" }, command: "kill" };
   assert.equal(stepDigest(one), stepDigest(other));
@@ -184,7 +184,7 @@ test("the digest of a step is of what would be done, however it is written", () 
   assert.notEqual(stepDigest(one), stepDigest(reordered));
 });
 
-test("what is written down has no secrets, and an end", () => {
+test("audit entries contain no secrets and have a length limit", () => {
   const kept = withoutSecrets({
     message: {
       apiKey: "abc",
@@ -203,7 +203,7 @@ test("what is written down has no secrets, and an end", () => {
   assert.isBelow(JSON.stringify(huge).length, 2_200);
 });
 
-test("looks that are repeated, and refusals in ever new ways, do not write the log full", async () => {
+test("repeated reads and ever-changing refusals do not flood the log", async () => {
   let nowMs = 0;
   const authorizer = new Authorizer({ nowMs: () => nowMs, wallMs: () => nowMs });
   const look = {

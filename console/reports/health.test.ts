@@ -18,7 +18,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dataDir, { recursive: true }));
 
-/** A mesh that is well, of four sectors of ten agents, all of one class and equally fast. */
+/** A healthy mesh of four sectors of ten agents, all of one class and equally fast. */
 function wellMesh(): FakeMesh & Record<string, unknown> {
   const made = new FakeMesh({
     agent: "",
@@ -82,7 +82,7 @@ function conflictOf(priority: number): unknown {
   return { record: { conflictId: "c-1", priority, type: "HASH_MISMATCH", agent: A } };
 }
 
-test("keys that are due and cannot be renewed need somebody, and the sooner they end the more", async () => {
+test("keys that are due and cannot be renewed need attention, more urgently as they near expiry", async () => {
   const made = wellMesh();
   const DAY_MS = 24 * HOUR_MS;
   const gradeOf = async (daysLeft: number, rotationError?: string): Promise<HealthGrade> => {
@@ -99,7 +99,7 @@ test("keys that are due and cannot be renewed need somebody, and the sooner they
   assert.equal(await gradeOf(-1), "critical");
 });
 
-test("a mesh that is well is ok on every line, with nothing to do", async () => {
+test("a healthy mesh is ok on every line, with nothing to do", async () => {
   const { verdict, lines, todo } = await checkUp(wellMesh());
   assert.deepEqual(
     lines.filter(({ grade }) => grade !== "ok"),
@@ -127,7 +127,7 @@ const incident =
       incidents: () => [{ atMs: NOW_MS - hoursAgo * HOUR_MS, decision, subject, error }],
     });
 
-describe("what is not well has its grade, and the command to type", () => {
+describe("each problem has a severity and a command to run", () => {
   const cases: [string, string, HealthGrade, string, Spoil][] = [
     ["frozen", "mesh", "attention", "thaw", status({ frozen: [frozen("all")] })],
     [
@@ -224,7 +224,7 @@ describe("what is not well has its grade, and the command to type", () => {
     });
   }
 
-  test("the critical comes first in what is to do", async () => {
+  test("critical items come first in the list of actions", async () => {
     const made = wellMesh();
     slow(12, 400)(made);
     (made.open as unknown[]).push(conflictOf(4));
@@ -233,7 +233,7 @@ describe("what is not well has its grade, and the command to type", () => {
     assert.deepEqual(todo, ["conflicts show c-1", "why sector-2/cluster-1/agent-3"]);
   });
 
-  test("fewer than 95 % active is critical, with the sickest sector named", async () => {
+  test("fewer than 95 % active is critical, with the worst sector named", async () => {
     const made = wellMesh();
     agentsOf(30, 10, 0)(made);
     const sectors = (made.sectors() as object[]).map((sector, at) =>
@@ -246,7 +246,7 @@ describe("what is not well has its grade, and the command to type", () => {
   });
 });
 
-describe("what is no trouble is not said to be one", () => {
+describe("harmless conditions are not reported as problems", () => {
   const cases: [string, Spoil][] = [
     ["a threat that was lifted", threats({ id: "threat-1", state: "lifted" })],
     ["a worker lost the day before", incident("replace-worker", A, 30)],
@@ -292,7 +292,7 @@ describe("what is no trouble is not said to be one", () => {
   }
 });
 
-test("conflicts that rise above the day before are a trend below the target too", async () => {
+test("a rise in conflicts over the previous day is a trend, even below the target", async () => {
   const made = wellMesh();
   answers(made.book, 5, 10_000, 10);
   answers(made.book, 0, 1_000, 7);
@@ -302,7 +302,7 @@ test("conflicts that rise above the day before are a trend below the target too"
   assert.match(String(trend?.found), /0\.70% of 1,000 answers in the last hour, 0\.10% in the day/);
 });
 
-test("a cluster that is high as a whole is told, though none of its agents stands out", async () => {
+test("a cluster that is high overall is reported, though none of its agents stands out", async () => {
   const made = wellMesh();
   for (let agent = 0; agent < 5; agent++) slow(agent, 250)(made);
   const { lines, todo } = await checkUp(made);
@@ -314,7 +314,7 @@ test("a cluster that is high as a whole is told, though none of its agents stand
   assert.deepEqual(todo, ["status sector-1/cluster-1"]);
 });
 
-test("nodes that do not answer are critical, lost ones whose sectors others run are told", async () => {
+test("unresponsive nodes are critical, and lost nodes whose sectors have failed over are reported", async () => {
   const nodeLine = async (change: object): Promise<[string | undefined, string | undefined]> => {
     const made = wellMesh();
     const nodes = { name: "one", connected: true, unhosted: 0, held: 0, nodes: [], lost: [] };
@@ -344,9 +344,9 @@ describe("backups", () => {
     return `${grade}: ${found}`;
   }
 
-  test("none after a day is told", async () =>
+  test("a missing backup is reported after a day", async () =>
     assert.match(await line(), /^attention: newest of 0/));
-  test("one of the last day is enough", async () => {
+  test("a backup from the last day is enough", async () => {
     mkdirSync(join(dataDir, "backups", named(3)), { recursive: true });
     mkdirSync(join(dataDir, "backups", named(90)), { recursive: true });
     assert.match(
@@ -354,11 +354,11 @@ describe("backups", () => {
       /^ok: newest of 2 backups: 3h 0m old; newest of 0 frozen files: none/,
     );
   });
-  test("a frozen file is one as well", async () => {
+  test("a frozen file counts as a backup", async () => {
     mkdirSync(join(dataDir, "frozen", `${named(2)}.mesh`), { recursive: true });
     assert.match(await line(), /^ok: .* newest of 1 frozen files: 2h 0m old/);
   });
-  test("an old one is told, and half a one is none", async () => {
+  test("an old backup is reported, and a partial one does not count", async () => {
     mkdirSync(join(dataDir, "backups", named(30)), { recursive: true });
     mkdirSync(join(dataDir, "backups", `${named(1)}.77.part`), { recursive: true });
     assert.match(await line(), /^attention: newest of 1 backups: 1d 6h old/);
@@ -370,7 +370,7 @@ describe("the command", () => {
   beforeEach(() => host.open());
   afterEach(() => host.close());
 
-  test("ends with 1 and an order of things to do; with 0 when nothing is", async () => {
+  test("exits with 1 and an ordered list of actions, or with 0 when there are none", async () => {
     const made = wellMesh();
     const { conflicts, incidents, agents, sectors, open, review, threats: none } = made;
     const its = { conflicts, incidents, agents, sectors, open, review, threats: none, dataDir };
@@ -391,11 +391,11 @@ describe("the command", () => {
   });
 });
 
-/** An agent that has had this score for long. */
+/** An agent that has had this score for a long time. */
 function scored(score: number): object {
   return { impedanceScore: score, lastingScore: score };
 }
-/** Changes every row by its place. */
+/** Changes every row according to its index. */
 function each(rows: unknown, changed: (at: number) => object | false): void {
   for (const [at, row] of (rows as object[]).entries()) Object.assign(row, changed(at) || {});
 }

@@ -21,7 +21,7 @@ const probeOf = traceAgent.probe as (state: TraceState, ctx: ActorContext) => Tr
 const HEARTBEAT_MS = 5_000;
 const LOOKS_A_MINUTE = 12;
 
-/** The figures of an idle mesh of trace agents, as `start` boots one; every heartbeat is a look. */
+/** The figures of an idle mesh of trace agents, as `start` boots it. Every heartbeat is a sample. */
 async function idleMesh() {
   await configure();
   const topology = createTopology({ sectors: 10, clustersPerSector: 10, agentsPerCluster: 30 });
@@ -36,7 +36,7 @@ async function idleMesh() {
     return { ctx: ctx as ActorContext, state: traceAgent.init(ctx as ActorContext) as TraceState };
   });
   let nowMs = 0;
-  /** Heartbeats for so long, in which one agent takes so much longer than what it replays. */
+  /** Runs heartbeats for this long, with one agent slower than its trace by the given amount. */
   function run(minutes: number, late?: { readonly agent: number; readonly ms: number }): void {
     for (let beat = 0; beat < minutes * LOOKS_A_MINUTE; beat++) {
       nowMs += HEARTBEAT_MS;
@@ -61,7 +61,7 @@ async function idleMesh() {
   return { run, look: (): ImpedanceSurvey => surveyImpedance(mesh as unknown as Mesh) };
 }
 
-test("nobody is slow in an idle mesh of trace agents, whenever one looks, until one is for long", async () => {
+test("an idle mesh of trace agents never reports a slow agent until one stays slow", async () => {
   const { run, look } = await idleMesh();
   for (let minute = 1; minute <= 25; minute++) {
     run(1);

@@ -8,7 +8,7 @@ interface Family {
   readonly samples: Map<string, number>;
 }
 
-/** Reads the text format as strictly as a scraper may; throws with the line that is wrong. */
+/** Parses the text format as strictly as a scraper might. Throws with the offending line. */
 function parse(text: string): Map<string, Family> {
   assert.isTrue(text.endsWith("\n"));
   const families = new Map<string, Family>();
@@ -44,8 +44,8 @@ function parse(text: string): Map<string, Family> {
   return families;
 }
 
-describe("the metrics of a mesh", () => {
-  test("can be read, and say what the mesh says", () => {
+describe("mesh metrics", () => {
+  test("parse, and match the mesh's own figures", () => {
     const fake = new FakeMesh();
     fake.status_ = { mode: "DEGRADED_LIGHT", conflictsLastHour: 3 };
     fake.circuits.trip("sector-1/cluster-1");
@@ -90,7 +90,7 @@ describe("the metrics of a mesh", () => {
     assert.closeTo(samples.get("mesh_arrival_error_seconds_sum") ?? 0, 9.1305, 1e-9);
   });
 
-  test("their number does not grow with the agents, nor beyond a bound with the sectors", () => {
+  test("the number of series is independent of the agent count, and bounded in the sector count", () => {
     const lines = (sectors: number, agentsPerCluster: number): number =>
       metricsOf(
         new FakeMesh({ agent: "", topology: { sectors, clustersPerSector: 1, agentsPerCluster } })
@@ -102,7 +102,7 @@ describe("the metrics of a mesh", () => {
   });
 });
 
-test("labels are escaped, and what has no value is left out", () => {
+test("labels are escaped, and metrics without a value are omitted", () => {
   const text = new MetricsText();
   text.family("mesh_a", "gauge", "A.", [
     [{ what: 'a "b"\\c\nd' }, 1],

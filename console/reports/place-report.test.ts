@@ -7,7 +7,7 @@ const PLAIN = styleFor({ isTTY: false } as never, { NO_COLOR: "1" });
 
 type Row = ReturnType<FakeMesh["agents"]>[number];
 
-/** A mesh whose agents' scores are these by address, and 100 otherwise. */
+/** A mesh with these agent scores by address, and 100 for the rest. */
 function meshOf(
   scores: Readonly<Record<string, number>>,
   quarantined: readonly string[] = [],
@@ -57,8 +57,8 @@ function reportOf(fake: FakeMesh, target: string): PlaceReport {
   return placeReport(fake.mesh, target);
 }
 
-describe("the report on a place", () => {
-  test("names slow agents by cluster, most first, and recommends to look there", () => {
+describe("the report on a scope", () => {
+  test("lists slow agents by cluster, most first, and recommends inspecting it", () => {
     const fake = meshOf({
       "sector-1/cluster-2/agent-1": 847,
       "sector-1/cluster-2/agent-3": 612,
@@ -85,14 +85,14 @@ describe("the report on a place", () => {
     assert.include(page, "- Notable: Cluster 1-2 has 2 agents with impedance > 500ms");
   });
 
-  test("does not name agents that are as slow as they always are", () => {
+  test("does not list agents that are no slower than usual", () => {
     const fake = meshOf({ "sector-1/cluster-2/agent-1": 847 });
     const rows = fake.agents;
     fake.agents = (filter) => rows(filter).map((row) => ({ ...row, usualScore: 700 }));
     assert.deepInclude(reportOf(fake, "sector-1"), { slow: [], notable: [], recommendation: null });
   });
 
-  test("of a cluster is of that cluster only", () => {
+  test("covers only the cluster when the scope is a cluster", () => {
     const report = reportOf(meshOf({ "sector-1/cluster-2/agent-1": 847 }), "sector-1/cluster-1");
     assert.equal(report.agents.total, 4);
     assert.isEmpty(report.slow);
@@ -122,7 +122,7 @@ describe("the report on a place", () => {
     assert.include(page, "- Overdue: 1 agent with delegated tasks, for up to 9.0s");
   });
 
-  test("tells what keeps work from it or from a part of it, with the command that helps", async () => {
+  test("shows what blocks work in all or part of the scope, with the command that helps", async () => {
     const fake = meshOf({});
     assert.match(renderPlace(reportOf(fake, "sector-2"), PLAIN), /healthy$/i);
     const sinceMs = Date.parse("2026-11-24T12:00:00Z");
@@ -145,7 +145,7 @@ describe("the report on a place", () => {
     assert.include(told("sector-2"), "HALF_OPEN circuits show sector-2");
   });
 
-  test("says why most of those in quarantine are there", () => {
+  test("gives the most common reason for quarantine", () => {
     const fake = meshOf({}, ["sector-2/cluster-1/agent-1", "sector-2/cluster-1/agent-2"]);
     const report = reportOf(fake, "sector-2");
     assert.equal(report.quarantineReason, "context divergence");

@@ -15,7 +15,7 @@ function statusOf(change: FakeMesh["status_"]) {
 }
 
 describe("the status box", () => {
-  test("has the lines of the specification, number for number", () => {
+  test("has the standard lines, with the exact figures", () => {
     const status = statusOf({
       agents: { total: 30_000, active: 29_847, degraded: 100, offline: 50, quarantined: 3 },
       sectors: { total: 100, healthy: 100 },
@@ -56,7 +56,7 @@ describe("the status box", () => {
     assert.match(renderStatus(status, PLAIN), /Circuits not closed: 1,000 cluster, 2 sector +│/);
   });
 
-  test("names the nodes that do not answer, and those that are lost", () => {
+  test("names the unresponsive nodes and the lost nodes", () => {
     const node = { here: false, state: "alive", sectors: 1, orchestrator: false } as const;
     const box = renderStatus(
       statusOf({
@@ -76,7 +76,7 @@ describe("the status box", () => {
     assert.match(box, /Node three: lost since /);
   });
 
-  test("of a mesh in which nothing has happened yet", () => {
+  test("for a mesh with no activity yet", () => {
     const lines = renderStatus(statusOf({}), PLAIN).split("\n");
     assert.include(lines[6], "Conflicts (last hour): 0");
     assert.include(lines[7], "Mode: FULL");

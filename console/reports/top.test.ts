@@ -24,7 +24,7 @@ function line(more: Partial<MeshConnection> = {}): MeshConnection {
   return { ...localLine(fake.mesh, person.face.commands), ...more };
 }
 
-/** The terminal is as it was: cooked, its own screen, the cursor visible, nobody listening. */
+/** Checks that the terminal is restored: cooked mode, main screen, visible cursor, no listeners. */
 function assertSane(): void {
   assert.deepEqual(modes, [true, false]);
   assert.isTrue(person.out.startsWith("\x1b[?1049h\x1b[?25l"));
@@ -35,7 +35,7 @@ function assertSane(): void {
 }
 
 describe("top", () => {
-  test("every column has a key of its own, and q is not one of them", () => {
+  test("every column has its own key, and q is not one of them", () => {
     const keys = { agent: "tilpurd", cluster: "tiadbuhc", sector: "tiadbuhc" };
     for (const per of TOP_LISTS) {
       const sorts = [...keys[per]].map((key) => sortOfKey(per, key));
@@ -80,7 +80,7 @@ describe("top", () => {
     }
   });
 
-  test("of a place shows the groups in it, and the one that it is in", () => {
+  test("for a scope shows the groups in it, or the group that contains it", () => {
     const shown = (per: "cluster" | "sector", within: string): string[] =>
       topFrame(fake.mesh, { per, within }).groups.map(({ address }) => address);
     assert.deepEqual(shown("cluster", "sector-2"), ["sector-2/cluster-1", "sector-2/cluster-2"]);
@@ -103,13 +103,13 @@ describe("top", () => {
     assert.isEmpty(agents);
   });
 
-  test("a column that the list does not have is refused, with those that it has", async () => {
+  test("an unknown column is refused, listing the valid ones", async () => {
     const call = line().call("top", { per: "sector", sort: "drift" });
     const refused = await call.catch((error: Error) => error.message);
     assert.match(String(refused), /per sector, one of total, impedance, active, .*got "drift"/);
   });
 
-  test("goes on to clusters, sectors and agents again at g, and keeps the order where it can", async () => {
+  test("g cycles through clusters, sectors and agents, keeping the sort order where possible", async () => {
     const shown = showTop(person.face, line(), { sort: "queue" });
     await person.hears(/AGENT .*QUEUE▼/);
     person.stdin.write("g");
@@ -134,7 +134,7 @@ describe("top", () => {
     await shown;
   });
 
-  test("fills the screen and no more, and leaves it at q", async () => {
+  test("fills the screen exactly, and exits on q", async () => {
     const shown = showTop(person.face, line(), {});
     await person.hears(/q quit/);
     person.stdin.write("q");
@@ -152,7 +152,7 @@ describe("top", () => {
     ["Ctrl-C", () => person.stdin.write("\u0003")],
     ["SIGTERM", () => person.signals.emit("SIGTERM")],
   ] as const) {
-    test(`${name} leaves it as q does`, async () => {
+    test(`${name} exits as q does`, async () => {
       const shown = showTop(person.face, line(), {});
       await person.hears(/q quit/);
       leave();
@@ -161,7 +161,7 @@ describe("top", () => {
     });
   }
 
-  test("a mesh that goes away ends it with its reason, the terminal sane", async () => {
+  test("exits with the reason when the mesh disconnects, and restores the terminal", async () => {
     const gone = new AbortController();
     const shown = showTop(person.face, line({ gone: gone.signal }), {});
     await person.hears(/q quit/);
@@ -174,7 +174,7 @@ describe("top", () => {
     assertSane();
   });
 
-  test("holds a picture at space, and goes on at the next", async () => {
+  test("space pauses the display, and a second space resumes it", async () => {
     const shown = showTop(person.face, line(), {});
     await person.hears(/q quit/);
     person.stdin.write(" ");
@@ -184,7 +184,7 @@ describe("top", () => {
     assertSane();
   });
 
-  test("where the output is no terminal it prints one picture", async () => {
+  test("prints one frame when the output is not a terminal", async () => {
     Object.assign(person.stdout, { isTTY: false });
     assert.equal(await showTop(person.face, line(), { limit: 2 }), 0);
     assert.match(person.out, /^MESH-30K FULL/);

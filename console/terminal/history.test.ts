@@ -9,7 +9,7 @@ beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), "mesh-history-"));
 });
 
-test("lines come back newest first, each once, from a file of the owner's alone", () => {
+test("lines are returned newest first, without duplicates, from an owner-only file", () => {
   const path = join(folder, "state", "repl-history");
   const history = new History(path);
   for (const line of ["status", "tree", "status"]) history.add(line);
@@ -27,14 +27,14 @@ test("a file that has grown is cut to the newest lines", () => {
   assert.lengthOf(readFileSync(path, "utf8").trim().split("\n"), HISTORY_LINES);
 });
 
-test("a file that cannot be had is no history, and no error", () => {
+test("an inaccessible file gives an empty history and no error", () => {
   writeFileSync(join(folder, "file"), "");
   const history = new History(join(folder, "file", "repl-history"));
   history.add("status");
   assert.deepEqual(history.load(), []);
 });
 
-test("the file lies in the XDG state folder, or where that is by default", () => {
+test("the file is stored in the XDG state directory, or its default location", () => {
   const name = join("mesh-30k", "repl-history");
   assert.equal(historyPath({ XDG_STATE_HOME: "/x" }), join("/x", name));
   assert.equal(historyPath({ HOME: "/home/me" }), join("/home/me/.local/state", name));
