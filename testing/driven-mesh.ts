@@ -53,8 +53,9 @@ function memberOf(current: () => object, key: PropertyKey, ports: DrivenPorts): 
 /** Services have a `get` too, which returns data or a promise. */
 function isHandle(key: PropertyKey, result: unknown): boolean {
   if (!HANDLES.has(key) || typeof result !== "object" || result === null) return false;
-  const isData = Array.isArray(result) || Object.getPrototypeOf(result) === Object.prototype;
-  return !isData && !isThenable(result);
+  if (Array.isArray(result) || isThenable(result)) return false;
+  const isPlain = Object.getPrototypeOf(result) === Object.prototype;
+  return !isPlain || Object.values(result).some((value) => typeof value === "function");
 }
 
 function isStream(value: unknown): value is object {

@@ -1,6 +1,8 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
+import type { NamedClient } from "../named/client.ts";
+import type { GroupRequest } from "../named/group-rpc.ts";
 import { namedBehavior, sharedBytes } from "../named/named-agent.ts";
 import type { AgentStore } from "../named/store.ts";
 import { serveStore } from "../named/store-rpc.ts";
@@ -20,9 +22,12 @@ interface ModulePorts {
 export function mainModules(
   { agent, kinds }: Code,
   { settings, time: clock, log, store }: ModulePorts,
+  client: () => NamedClient,
 ): readonly MainModule[] {
   const { topology, workers, moduleOptions } = settings;
-  const modules = [agent, kinds && namedModule(kinds, store)].filter((each) => each !== undefined);
+  const modules = [agent, kinds && namedModule(kinds, store, client)].filter(
+    (each) => each !== undefined,
+  );
   const call = (): Promise<never> =>
     Promise.reject(new MeshError("MESH_NO_DESK", "the main thread runs no agents"));
   return modules.map((module, place) => {
@@ -33,10 +38,12 @@ export function mainModules(
   });
 }
 
-function namedModule(kinds: object, store: AgentStore): AgentModule {
+function namedModule(kinds: object, store: AgentStore, client: () => NamedClient): AgentModule {
+  const call = (request: unknown): Promise<unknown> =>
+    Array.isArray(request) ? serveStore(store, request) : client().serve(request as GroupRequest);
   return {
     sharedBytes,
     createAgent: (_options, host) => namedBehavior(kinds, host),
-    attend: () => ({ call: (request) => serveStore(store, request) }),
+    attend: () => ({ call }),
   };
 }

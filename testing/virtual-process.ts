@@ -92,7 +92,7 @@ export class VirtualProcess
     this.topology = settings.topology;
     this.modules = settings.modules;
     this.agentOptions = machine.options.agentOptions;
-    const modules = mainModules(code, machine);
+    const modules = mainModules(code, machine, () => this.named as NamedClient);
     this.#modules = modules;
     const behaviors = modules.map(({ behavior }) => behavior);
     const capabilities = createCapabilityTable(
@@ -150,6 +150,7 @@ export class VirtualProcess
     this.main = main;
     this.invariants = new Invariants(main.dispatcher, machine.oracle);
     this.named = code.kinds && new NamedClient({ main, table: memory[memory.length - 1], store });
+    if (code.kinds !== undefined) main.freezer.store = store;
     this.connect(main, { ...localServices(main, this.named), reloads: { reload: refuseReload } });
   }
 

@@ -38,6 +38,14 @@ const counter = defineKind({
       ctx.state.count--;
       ctx.get("counter", key, { oneWay: true }).add();
     },
+    async *ticks(ctx) {
+      for (;;) {
+        await ctx.sleep(1000);
+        yield ++ctx.state.count;
+      }
+    },
+    napAll: async (ctx) => (await ctx.all(counter).nap(2000)).ready,
+    napAny: (ctx) => ctx.delegate(counter).nap(2000),
     pingPong(ctx, key) {
       ctx.get("counter", key, { oneWay: true }).pingPong(ctx.key);
     },
@@ -158,6 +166,32 @@ describe("a handler that awaits the outside", () => {
     const late = mesh.get("counter", "a", { timeoutMs: 20 }).fetch();
     await expect(late).rejects.toMatchObject({ code: "MESH_TIMEOUT" });
     await mesh.stop();
+  });
+});
+
+describe("streams and groups", () => {
+  // With this wait, a turn that is mistaken for one that awaits the outside fails the test.
+  const options = { kinds, realWaitMs: DAY_MS };
+
+  test("a stream takes virtual time, and ends with its loop", async () => {
+    const mesh = await testMesh(options);
+    const startMs = mesh.nowMs;
+    const a = mesh.get("counter", "a");
+    for await (const count of a.ticks()) if (count === 3) break;
+    expect([await a.read(), mesh.nowMs - startMs]).toEqual([3, 3000]);
+  });
+
+  test("all acts at T, and agents use all and delegate", async () => {
+    const mesh = await testMesh(options);
+    const [a, b, c] = keys(3).map((key) => mesh.get("counter", key));
+    await Promise.all([a.add(), b.add(), c.add()]);
+    const atMs = mesh.nowMs + 5000;
+    const { values } = await mesh.all("counter", { at: atMs }).now();
+    expect(values.size).toBe(3);
+    for (const ms of values.values()) expect(Math.abs(ms - atMs)).toBeLessThan(2);
+    expect(await a.napAll()).toBe(2);
+    await a.napAny();
+    expect((await b.read()) + (await c.read())).toBe(5);
   });
 });
 
