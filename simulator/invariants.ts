@@ -10,8 +10,8 @@ import type { Oracle } from "./oracle.ts";
 
 /** An agent down for longer has been forgotten, ms. A restart waits at most 10 s, and a worker may die again. */
 const HEALING_MS = 25_000;
-/** Counts that may decrease. */
-const MAY_FALL: ReadonlySet<number> = new Set([Count.IN_FLIGHT]);
+/** Counts that may decrease. SENT includes a staged frame only while it waits, if that is no message. */
+const MAY_FALL: ReadonlySet<number> = new Set([Count.IN_FLIGHT, Count.SENT]);
 
 /** Checks the invariants against a mesh's committed shared memory, and reports violations. */
 export class Invariants {
@@ -105,7 +105,7 @@ export class Invariants {
       this.#oracle.accuse("lost", `${sent} messages were sent and ${accepted} accepted`);
   }
 
-  /** A number that grows whenever a message is sent, accepted or handled; as of the last check. */
+  /** A number that changes whenever a message is sent, accepted or handled; as of the last check. */
   get moved(): number {
     let moved = 0;
     for (const counts of this.#counts)
