@@ -13,7 +13,7 @@ export interface FaultMix {
 /** The names that the `faults` option takes. */
 export type FaultMixName = "none" | "crashes" | "storm";
 
-/** With `crashes`, a call whose answer is lost rejects with MESH_TIMEOUT. In a `storm`, also with MESH_STOPPED. */
+/** Callers notice `crashes` only as delay. In a `storm`, calls also reject with MESH_STOPPED. */
 export const FAULT_MIXES: Readonly<Record<FaultMixName, FaultMix>> = {
   none: { workerCrash: 0, stall: 0, processCrash: 0, slowDisk: false },
   crashes: { workerCrash: 0.05, stall: 0.05, processCrash: 0, slowDisk: true },

@@ -1,11 +1,9 @@
 // Run with `mesh-30k simulate --kinds kinds.js --scenario scenario.js --seeds 1..100`.
 import assert from "node:assert/strict";
 
-/** A crash can lose a call or its answer. A report is safe to repeat. */
+/** With `--faults storm` the process crashes, and open calls fail. A report is safe to repeat. */
 const retried = (call) =>
-  call().catch((error) =>
-    ["MESH_TIMEOUT", "MESH_STOPPED"].includes(error.code) ? retried(call) : Promise.reject(error),
-  );
+  call().catch((error) => (error.code === "MESH_STOPPED" ? retried(call) : Promise.reject(error)));
 
 /** Ten devices move between three rooms. Whatever crashes, the building ends up with their last readings. */
 export default async function (mesh, { random }) {

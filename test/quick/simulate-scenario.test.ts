@@ -21,7 +21,7 @@ const FILES = {
   "pay.js": `
     import assert from "node:assert/strict";
     export default async function (mesh) {
-      for (let i = 0; i < 10; i++) await mesh.get("account", "a" + i).pay("bank").catch(() => {});
+      for (let i = 0; i < 10; i++) await mesh.get("account", "a" + i).pay("bank");
       await mesh.endFaults();
       assert.ok((await mesh.get("account", "bank").add(0)) <= 10, "money was made");
     }`,

@@ -275,7 +275,7 @@ describe("random faults", () => {
     for (let seed = 3; seed < 20 && killed.kills === 0; seed++)
       killed = await transfers(seed, "crashes");
     expect(killed.kills).toBeGreaterThan(0);
-    expect(killed.counts).toEqual(run.counts);
+    expect(killed).toMatchObject({ counts: run.counts, failed: [] });
     const other = await transfers(2, "crashes");
     expect(other.draw).not.toBe(run.draw);
     expect(other.nowMs).not.toBe(run.nowMs);
@@ -288,8 +288,7 @@ describe("random faults", () => {
       expect(sum(run.counts)).toBe(0);
       failed.push(...run.failed);
     }
-    expect(failed).toContain("MESH_STOPPED");
-    expect(["MESH_STOPPED", "MESH_TIMEOUT"]).toEqual(expect.arrayContaining([...new Set(failed)]));
+    expect(new Set(failed)).toEqual(new Set(["MESH_STOPPED"]));
   });
 });
 
