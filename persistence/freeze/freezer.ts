@@ -29,7 +29,6 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
-import type { AgentStore } from "../../named/store.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 import { addressIn } from "../../thread/addresses.ts";
@@ -74,7 +73,7 @@ export class Freezer {
   readonly #ports: FreezerPorts;
   readonly parts: PausedParts;
   /** The store of named agents, whose contents are part of a cut. Unset on several nodes, which share theirs. */
-  store: Pick<AgentStore, "dump"> | undefined;
+  store: { dump(): Promise<readonly Uint8Array[]> } | undefined;
   /** Its contents, while the mesh is frozen. No write begins meanwhile. */
   #stored: Cut["stored"];
   #number = 0;
