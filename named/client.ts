@@ -39,7 +39,7 @@ export class NamedClient implements NamedAgents {
   readonly store: AgentStore;
   readonly #main: NamedMain;
   readonly #caller: Caller;
-  readonly #groups: GroupRunner;
+  readonly #groups: Pick<GroupRunner, "run">;
   readonly #server = new GroupServer((call) => this.#groups.run(call));
   #kinds: readonly KindOutline[] = [];
   #stubs: Stubs | undefined;
@@ -51,7 +51,11 @@ export class NamedClient implements NamedAgents {
     const newId = callIds(main.thread.ports);
     const selections = new KindSelections(main, this.table, () => this.kinds);
     main.selector.kinds = selections;
-    this.#groups = new GroupRunner(main, store, selections, newId);
+    const groups = new GroupRunner(main, store, selections, newId);
+    // T may be far away: a takeover counts from the start, but the time to confirm only from the result.
+    const confirmed = (result: unknown): Promise<unknown> =>
+      confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
+    this.#groups = { run: (call) => confirm(groups.run(call).then(confirmed), CALL_TIMEOUT_MS) };
     this.#caller = {
       newId,
       ask: (target, call, options) =>

@@ -16,6 +16,8 @@ import { Verb } from "./protocol.ts";
 import type { AgentStore } from "./store.ts";
 
 const QUORUM = 0.95;
+/** Longer than for other operations: an agent that has not begun by its end never runs the action. */
+const WINDOW_MS = 5000;
 /** Names in one page of the store, which are also loaded together. */
 const PAGE = 1000;
 /** How long `stored` keeps a kind loaded if its caller dies, ms. */
@@ -182,13 +184,12 @@ export class GroupRunner {
 
 /** The options of `all` as those of a scatter-gather, which still lacks its payload and selection. */
 function settingsOf(options: Omit<AllOptions, "forecast">): [Operation, GatherOptions] {
-  const { at = "now", readyBy = 0.95, priority = 1, quorum = QUORUM, windowMs, signal } = options;
-  const { timeoutMs = at === "now" ? CALL_TIMEOUT_MS : undefined } = options;
+  const { at = "now", readyBy = 0.95, priority = 1, quorum = QUORUM, signal } = options;
+  const { windowMs = WINDOW_MS, timeoutMs = at === "now" ? CALL_TIMEOUT_MS : undefined } = options;
   return [
     { payload: undefined, at, readyBy, priority },
     {
-      ...{ quorum, answers: true },
-      ...(windowMs !== undefined && { windowMs }),
+      ...{ quorum, windowMs, answers: true },
       ...(timeoutMs !== undefined && { timeoutMs }),
       ...(signal !== undefined && { signal }),
     },

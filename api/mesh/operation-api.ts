@@ -3,10 +3,14 @@
 import type { ArrivalTime } from "../../coordination/arrival-time.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 import type { QuorumDecision } from "../../coordination/quorum.ts";
-import type { AskOptions, Priority } from "../actor/context.ts";
+import type { Priority } from "../actor/context.ts";
 import type { MeshMessage, Verb } from "../actor/message.ts";
 import type { RefusalReason } from "../actor/refusal.ts";
 import type { Answer, ConflictDetail, Trinary } from "../actor/result.ts";
+import type { AgentPlan, ErrorSummary, SkipCounts, SkipReason } from "../operation/prediction.ts";
+
+export type * from "../operation/delegation.ts";
+export type * from "../operation/prediction.ts";
 
 /** One coordinated action of many agents. */
 export interface Operation<Payload = unknown> {
@@ -111,74 +115,6 @@ export interface OperationProgress {
   readonly skipped: number;
   readonly addressed: number;
 }
-
-/** Distribution of |actual − T| over agents, ms; NaN without samples. */
-export interface ErrorSummary {
-  readonly count: number;
-  readonly p50: number;
-  readonly p90: number;
-  readonly p99: number;
-  /** Share within ± 50 ms, and within the window. */
-  readonly within50: number;
-  readonly withinWindow: number;
-}
-
-/**
- * Why an operation was not sent to an agent of its selection.
- *
- * - `insufficient_lead_time`: it could not be READY by T.
- * - `circuit_open`: the breaker of its cluster, its sector or the mesh is open.
- * - `avoided`: traffic is routed around it, by `route.avoid`, a conflict, an impedance spike or the operating mode.
- * - `isolated`: its cluster or sector is sealed off as compromised.
- * - `revoked`: its keys are revoked.
- * - `frozen`, `stopped`, `quarantined`: it is in that state.
- * - `scaling`: it is joining or leaving the mesh.
- * - `person`: priority-first has no phase for people; see `peopleTimeoutMs`.
- * - `expired`: the `ttlMs` or `timeoutMs` of the operation ended before its turn, or before T.
- * - `refused`: the operating mode did not let its phase begin.
- * - `unavailable`: its sector skipped it, and the cause was no longer known when the operation ended.
- */
-export type SkipReason =
-  | "insufficient_lead_time"
-  | "circuit_open"
-  | "avoided"
-  | "isolated"
-  | "revoked"
-  | "frozen"
-  | "stopped"
-  | "quarantined"
-  | "scaling"
-  | "person"
-  | "expired"
-  | "refused"
-  | "unavailable";
-
-/** Skipped agents by reason. A reason that did not occur is absent. */
-export type SkipCounts = Readonly<Partial<Record<SkipReason, number>>>;
-
-/** The plan for one agent. */
-export type AgentPlan =
-  | {
-      readonly status: "SCHEDULED";
-      readonly address: string;
-      readonly sendAtMs: number;
-      readonly leadTimeMs: number;
-      readonly expectedProcessingMs: number;
-      readonly confidence: number;
-    }
-  | {
-      readonly status: "SKIP";
-      readonly address: string;
-      readonly reason: "insufficient_lead_time";
-      /** NaN when its sector did not report in time. */
-      readonly wouldNeedMs: number;
-      readonly availableMs: number;
-    }
-  | {
-      readonly status: "SKIP";
-      readonly address: string;
-      readonly reason: Exclude<SkipReason, "insufficient_lead_time">;
-    };
 
 /** The outcome of an operation at one agent. Times are relative to T, ms; negative is early. */
 export interface AgentOutcome {
@@ -333,31 +269,6 @@ export interface ForecastOptions {
   readonly limit?: number;
 }
 
-/** The predicted outcome of an operation, computed without sending anything. */
-export interface Forecast {
-  readonly arrivalMs: number;
-  /** T − now. */
-  readonly availableMs: number;
-  readonly selected: number;
-  /** `scheduled + skipped = selected`. */
-  readonly scheduled: number;
-  readonly skipped: number;
-  readonly skippedBy: SkipCounts;
-  /** Expected number READY by T, of those scheduled. */
-  readonly expectedReady: number;
-  /** Expected number READY within the window after T, of those scheduled. */
-  readonly expectedInWindow: number;
-  /** Probability that the quorum of those scheduled is READY within the window. */
-  readonly quorumProbability: number;
-  /**
-   * The earliest T at which a quorum of the selected agents can be scheduled, ms of the mesh clock. People have their
-   * own deadlines, so they count only if no other agents are selected.
-   */
-  readonly earliestQuorumMs: number;
-  /** Up to `limit` skipped agents with their reasons: unreachable ones first, then those that need longest. */
-  readonly skips: readonly Extract<AgentPlan, { readonly status: "SKIP" }>[];
-}
-
 /** Selects a sample of agents to ask. */
 export interface AskSelection {
   /** As for `select`. */
@@ -383,33 +294,6 @@ export interface AskGroups<Value = unknown> {
     /** Addresses of up to ten agents of the group. */
     readonly agents: readonly string[];
   }[];
-}
-
-/**
- * Options of `mesh.delegate`.
- *
- * Up to three agents are tried: the next one when an agent cannot take the task, fails, or answers CAPABILITY_MISMATCH.
- * With `idempotent`, one of the three competes once the first is later than its predicted 95th percentile and another
- * agent has fewer tasks. The loser is not aborted.
- */
-export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {
-  /** `best_available`, an impedance class, a capability, an address. Default best_available. */
-  readonly to?: string;
-  /** Timeout, ms. Default 300,000. */
-  readonly timeoutMs?: number;
-  readonly requiresCapabilities?: readonly string[];
-  /** The task is safe to run twice: a slow attempt is hedged, and the first answer counts. Default false. */
-  readonly idempotent?: boolean;
-}
-
-export interface DelegationResult<Value = unknown> {
-  /** The agent that answered. */
-  readonly agent: string;
-  readonly answer: Answer<Value>;
-  readonly elapsedMs: number;
-  /** All agents that were tried, in order. */
-  readonly tried: readonly string[];
-  readonly hedged: boolean;
 }
 
 export interface PipelineOptions {

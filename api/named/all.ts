@@ -2,7 +2,7 @@
 import type { ArrivalTime } from "../../coordination/arrival-time.ts";
 import type { QuorumDecision } from "../../coordination/quorum.ts";
 import type { Priority } from "../actor/context.ts";
-import type { ErrorSummary, SkipReason } from "../mesh/operation-api.ts";
+import type { ErrorSummary, SkipReason } from "../operation/prediction.ts";
 
 /** Options of `all`. */
 export interface AllOptions {
@@ -15,7 +15,7 @@ export interface AllOptions {
   readonly stored?: boolean;
   /** Share of the agents that were not skipped that must finish the action, 0 to 1. Default 0.95. */
   readonly quorum?: number;
-  /** With a T: how long after it results are awaited, ms. Default 500. */
+  /** With a T: how long after it agents may begin and results are awaited, ms. Default 5,000. */
   readonly windowMs?: number;
   /** Time for the whole operation, ms. Default: until T plus the window, or 30,000 without a T. */
   readonly timeoutMs?: number;

@@ -1,5 +1,5 @@
 import type { Priority } from "../actor/context.ts";
-import type { Forecast } from "../mesh/operation-api.ts";
+import type { Forecast } from "../operation/prediction.ts";
 import type { AllForecastOptions, AllOptions, AllResult } from "./all.ts";
 import type { Kind } from "./kind.ts";
 import type { SchemaInput } from "./standard-schema.ts";

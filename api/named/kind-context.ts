@@ -1,6 +1,6 @@
 import type { ActorContext, TellOptions } from "../actor/context.ts";
 import type { Target } from "../actor/ref.ts";
-import type { DelegateOptions, DelegationResult } from "../mesh/operation-api.ts";
+import type { DelegateOptions, DelegationResult } from "../operation/delegation.ts";
 import type { AllOptions, KindDelegateOptions } from "./all.ts";
 import type {
   AgentHandle,

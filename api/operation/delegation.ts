@@ -1,0 +1,30 @@
+/** Options and results of `mesh.delegate` and `ctx.delegate`. */
+import type { AskOptions } from "../actor/context.ts";
+import type { Answer } from "../actor/result.ts";
+
+/**
+ * Options of `mesh.delegate`.
+ *
+ * Up to three agents are tried: the next one when an agent cannot take the task, fails, or answers CAPABILITY_MISMATCH.
+ * With `idempotent`, one of the three competes once the first is later than its predicted 95th percentile and another
+ * agent has fewer tasks. The loser is not aborted.
+ */
+export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {
+  /** `best_available`, an impedance class, a capability, an address. Default best_available. */
+  readonly to?: string;
+  /** Timeout, ms. Default 300,000. */
+  readonly timeoutMs?: number;
+  readonly requiresCapabilities?: readonly string[];
+  /** The task is safe to run twice: a slow attempt is hedged, and the first answer counts. Default false. */
+  readonly idempotent?: boolean;
+}
+
+export interface DelegationResult<Value = unknown> {
+  /** The agent that answered. */
+  readonly agent: string;
+  readonly answer: Answer<Value>;
+  readonly elapsedMs: number;
+  /** All agents that were tried, in order. */
+  readonly tried: readonly string[];
+  readonly hedged: boolean;
+}
