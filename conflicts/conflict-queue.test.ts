@@ -10,19 +10,19 @@ function queueOf(...priorities: ConflictRecord["priority"][]): ConflictQueue {
   return queue;
 }
 
-/** Numbers of all that may begin, in their order. */
+/** The numbers of all conflicts that can start, in order. */
 function taken(queue: ConflictQueue, least = 0): number[] {
   const record = queue.shift((priority) => priority >= least);
   return record === undefined ? [] : [record.lamport, ...taken(queue, least)];
 }
 
-test("the most urgent comes first, among those the one that came first, and none that may not begin", () => {
+test("conflicts are taken by urgency, then by arrival, skipping those that cannot start", () => {
   const queue = queueOf(1, 3, 0, 4, 3, 2);
   expect(taken(queue, 2)).toEqual([3, 1, 4, 5]);
   expect(taken(queue)).toEqual([0, 2]);
 });
 
-test("a full queue lets the latest of the least urgent go for what is more urgent, and for nothing else", () => {
+test("a full queue evicts its newest least urgent entry, and only for a more urgent one", () => {
   const queue = queueOf(...Array<1>(MAX_QUEUED).fill(1));
   expect(queue.hasLeftOut).toBe(false);
   queue.push(recordOf(-1, { priority: 1 }));
@@ -32,7 +32,7 @@ test("a full queue lets the latest of the least urgent go for what is more urgen
   expect([all[0], all[1], all.at(-1)]).toEqual([-2, 0, MAX_QUEUED - 2]);
 });
 
-test("what is overdue is named once, the most urgent first", () => {
+test("overdue conflicts are reported once, most urgent first", () => {
   const queue = queueOf(1, 3, 1);
   const overdue = (nowMs: number): number[] => queue.overdue(nowMs).map(({ lamport }) => lamport);
   expect([99, 200, 200, 300].map(overdue)).toEqual([[], [1, 0], [], [2]]);

@@ -7,7 +7,7 @@ import { until } from "../test/support/mesh.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
 import { MemoryLog } from "./store/memory-log.ts";
 
-/** A log that fails while it is told to, and may have written all the same. */
+/** A log that fails on demand, and may have written the entries anyway. */
 class FailingLog {
   readonly memory = new MemoryLog();
   readonly groups: number[] = [];
@@ -40,7 +40,7 @@ function recorderOf(log: ConflictLog): { recorder: ConflictRecorder; told: strin
 }
 
 describe("a recorder", () => {
-  test("writes what comes together together, in its order, and tells each when it is written", async () => {
+  test("batches entries that arrive together, in order, and notifies each caller once written", async () => {
     const failing = new FailingLog();
     const { recorder } = recorderOf(failing.log);
     recorder.begin(0);
@@ -64,7 +64,7 @@ describe("a recorder", () => {
   });
 
   for (const failure of ["before", "after"] as const) {
-    test(`keeps what could not be written (${failure} it was) and tries again until it is, once`, async () => {
+    test(`keeps entries after a failed write (${failure}) and retries until they are written, once`, async () => {
       const failing = new FailingLog();
       const { recorder, told } = recorderOf(failing.log);
       recorder.begin(0);
@@ -83,7 +83,7 @@ describe("a recorder", () => {
     });
   }
 
-  test("counts what it cannot keep, and writes down how many those were", async () => {
+  test("counts the entries it has to drop, and records that count", async () => {
     const failing = new FailingLog();
     const { recorder, told } = recorderOf(failing.log);
     recorder.begin(0);
@@ -105,7 +105,7 @@ describe("a recorder", () => {
     assert.lengthOf(told, 2);
   });
 
-  test("lets go of data first when too much of it waits; the records stay", async () => {
+  test("drops attached data first when too much is queued, and keeps the records", async () => {
     const failing = new FailingLog();
     const { recorder } = recorderOf(failing.log);
     const data = JSON.stringify({ value: "x".repeat(20 * 1024 * 1024), isMessage: true });
@@ -118,7 +118,7 @@ describe("a recorder", () => {
     assert.match(kept[0].record.missing ?? "", /the queue was full/);
   });
 
-  test("leaves out what the log refuses for what it says, and writes all others", async () => {
+  test("omits entries whose content the log rejects, and writes all others", async () => {
     const { memory } = new FailingLog();
     const refuses = ({ entry }: Append): boolean =>
       entry.kind === "conflict" && /-(7|400)$/.test(entry.record.conflictId);
@@ -141,7 +141,7 @@ describe("a recorder", () => {
     assert.match(told[0], /left out: no such text/);
   });
 
-  test("refuses at once what cannot be written, and goes on", async () => {
+  test("rejects an unwritable entry at once, and continues", async () => {
     const { memory, log } = new FailingLog();
     const { recorder, told } = recorderOf(log);
     recorder.begin(0);
@@ -156,7 +156,7 @@ describe("a recorder", () => {
     assert.lengthOf(told, 1);
   });
 
-  test("tells those who wait when it is closed before they are written", async () => {
+  test("notifies waiting callers when it is closed before their entries are written", async () => {
     const failing = new FailingLog();
     const { recorder } = recorderOf(failing.log);
     recorder.begin(0);

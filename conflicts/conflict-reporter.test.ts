@@ -4,7 +4,7 @@ import { twoThreads } from "../test/support/two-threads.ts";
 
 const detail = { type: "DATA_CONTRADICTION", expected: 1 } as const;
 
-describe("main is told of a conflict", () => {
+describe("a conflict is reported to main", () => {
   test("together with the commit that completes its turn, not before", async () => {
     const { main, conflicts, settle } = await twoThreads({ receive: () => conflict(detail) });
     main.outbox.tell(main.view.topology.orchestrator, 3, "hello", undefined, undefined);
@@ -17,7 +17,7 @@ describe("main is told of a conflict", () => {
     assert.deepInclude(news, { detail, via: "tell", message: "hello", priority: 1 });
   });
 
-  test("with stamps that are greater than those of the messages that led to it", async () => {
+  test("with timestamps later than those of the messages that caused it", async () => {
     const { main, conflicts, settle } = await twoThreads({
       receive: (_state, hops, ctx) => {
         if (hops === 0) return conflict(detail);
@@ -44,7 +44,7 @@ describe("main is told of a conflict", () => {
     assert.match(news.causationId ?? "", /^sector-1\/cluster-2\/agent-2#/);
   });
 
-  test("without what cannot be told, and the turn is no failure for it", async () => {
+  test("without the parts that cannot be encoded, and without failing the turn", async () => {
     const odd = { ...detail, received: Symbol("none") };
     const { main, conflicts, settle } = await twoThreads({ receive: () => conflict(odd) });
     main.outbox.tell(main.view.topology.orchestrator, 3, "hello", undefined, undefined);
@@ -53,7 +53,7 @@ describe("main is told of a conflict", () => {
     assert.deepEqual(conflicts[0].news.detail, { type: "DATA_CONTRADICTION" });
   });
 
-  test("of something that is no detail at all, as far as it has a name", async () => {
+  test("even if its detail is invalid, with whatever name it has", async () => {
     const { main, conflicts, settle } = await twoThreads({
       receive: () => conflict(undefined as never),
     });
@@ -62,7 +62,7 @@ describe("main is told of a conflict", () => {
     assert.equal(String(conflicts[0].news.detail.type), "undefined");
   });
 
-  test("by number only when there is no room for more, and the next one says how many", async () => {
+  test("only as a count when the lane is full, which the next report includes", async () => {
     const { main, shard, conflicts, settle } = await twoThreads({
       receive: () => conflict(detail),
     });

@@ -19,7 +19,7 @@ import type { ConflictResolver, Finding } from "./strategies/conflict-resolver.t
 const DONE: Finding = { state: "resolved", outcome: "done by an agent", steps: [] };
 const FOR_PEOPLE: Finding = { state: "review", outcome: "a person decides", steps: [] };
 
-/** A desk over a log in memory. Strategies are a function of the test, and are begun when it says so. */
+/** A conflict service over an in-memory log. The test supplies the strategies and decides when they start. */
 async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> = async () => DONE) {
   const lines: Log = { debug() {}, info() {}, warn() {}, error() {} };
   const state = { mayBegin: false, isReadable: true, strategies: 0, held: new Set<string>() };
@@ -77,7 +77,7 @@ function logWith(...entries: Parameters<MemoryLog["append"]>[0]): MemoryLog {
 }
 
 describe("a conflict that waits for its strategy", () => {
-  test("is left alone once somebody has resolved it, here or at another node", async () => {
+  test("is left alone once it is resolved, on this node or another", async () => {
     const memory = logWith(conflict(1), conflict(2), conflict(3));
     const { service, begin, state, wordsOn } = await serviceOver(memory);
     await service.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
@@ -90,7 +90,7 @@ describe("a conflict that waits for its strategy", () => {
     assert.lengthOf(wordsOn(2), 1);
   });
 
-  test("is told of when its time is over, all of one moment in one incident", async () => {
+  test("is reported when overdue, with simultaneous ones in one incident", async () => {
     const late = [conflict(1, { dueMs: 0 }), conflict(2, { dueMs: 0, priority: 3 }), conflict(3)];
     const { service, incidents } = await serviceOver(logWith(...late));
     service.tick();
@@ -99,12 +99,12 @@ describe("a conflict that waits for its strategy", () => {
     assert.match(incidents.list()[0].error, /\(conflict-2\) is overdue, and so are 1 more/);
   });
 
-  test("and has found no room in the queue gets its turn when that is empty", async () => {
+  test("and did not fit in the queue is handled once the queue is empty", async () => {
     const memory = new MemoryLog();
     memory.append(Array.from({ length: MAX_QUEUED + 5 }, (_, n) => conflict(n)));
     const { service, begin, state } = await serviceOver(memory);
     assert.equal(service.counts().queued, MAX_QUEUED);
-    // People have been quicker with those: their strategies would take the test's time.
+    // Resolve these manually first, because their strategies would slow the test down.
     memory.append(Array.from({ length: MAX_QUEUED }, (_, n) => resolved(n + 5)));
     await until("the others are resolved, too", () => {
       begin();
@@ -113,7 +113,7 @@ describe("a conflict that waits for its strategy", () => {
     assert.equal(state.strategies, 5);
   });
 
-  test("goes on waiting while the log cannot be read", async () => {
+  test("keeps waiting while the log cannot be read", async () => {
     const { service, begin, state, wordsOn } = await serviceOver(logWith(conflict(1)));
     state.isReadable = false;
     begin();
@@ -125,7 +125,7 @@ describe("a conflict that waits for its strategy", () => {
   });
 });
 
-describe("a conflict of high priority", () => {
+describe("a high-priority conflict", () => {
   const agent = 1;
   const damaged = {
     atMs: 1,
@@ -138,7 +138,7 @@ describe("a conflict of high priority", () => {
     lamport: 1,
   } as const;
 
-  test("has its strategy run while those of others take their time", async () => {
+  test("has its strategy run while other strategies are still running", async () => {
     const others = [11, 12, 13, 14, 15].map((n) => conflict(n));
     const { service, begin, state } = await serviceOver(
       logWith(...others),
@@ -151,7 +151,7 @@ describe("a conflict of high priority", () => {
     assert.equal(service.counts().queued, 1);
   });
 
-  test("has who sent what was damaged held before any strategy may begin, and after a restart", async () => {
+  test("holds the sender of damaged data before any strategy can start, and again after a restart", async () => {
     const memory = logWith();
     const { service, state } = await serviceOver(memory);
     service.receive(agent, damaged);
@@ -161,8 +161,8 @@ describe("a conflict of high priority", () => {
   });
 });
 
-describe("words about one conflict", () => {
-  test("that are said at once each become an entry, and each is told its own", async () => {
+describe("resolutions of one conflict", () => {
+  test("submitted concurrently each become an entry, and each caller gets its own", async () => {
     const { service, wordsOn } = await serviceOver(logWith(conflict(1)));
     const said = ["anna", "bert", "carl"].map((by) =>
       service.resolve("conflict-1", { outcome: `as ${by} says`, by }),
@@ -172,7 +172,7 @@ describe("words about one conflict", () => {
     assert.deepEqual(wordsOn(1), told);
   });
 
-  test("come after the strategy that runs; said at another node they end it", async () => {
+  test("wait for a running strategy; one from another node ends it", async () => {
     const memory = logWith(conflict(1), conflict(2));
     let end = (_found: Finding): void => {};
     const found = new Promise<Finding>((resolve) => {
@@ -190,7 +190,7 @@ describe("words about one conflict", () => {
     assert.deepEqual(wordsOn(2), ["mesh: resolved"]);
   });
 
-  test("have no strategy run that somebody wanted before they were said", async () => {
+  test("prevent a strategy that was requested before they were recorded", async () => {
     const { service, state } = await serviceOver(logWith(conflict(1)));
     const word = service.resolve("conflict-1", { outcome: "done by hand", by: "anna" });
     const order = await service.resolve("conflict-1", { by: "bert" }).catch((error) => error);
@@ -206,13 +206,13 @@ describe("a review", () => {
   const source = "sector-1/cluster-1/agent-2";
   const torn = { type: "HASH_MISMATCH", expected: 1, received: 2, source } as const;
 
-  test("that was decided when the process ended is carried out by the next one, once", async () => {
+  test("that was decided as the process ended is carried out once by the next process", async () => {
     const memory = logWith(conflict(1, torn));
     const before = await serviceOver(memory, async () => FOR_PEOPLE);
     before.begin();
     await until("it is in review", () => before.wordsOn(1).length === 1);
     const [{ itemId }] = await before.inbox.list();
-    // The decision is the last that was written.
+    // The decision is the last entry written.
     const note = {
       itemId,
       atMs: performance.now(),
@@ -227,20 +227,20 @@ describe("a review", () => {
     assert.equal(wordsOn(1)[1], "anna: approved, the received value is kept: seen");
     await until("its source is released", () => state.held.size === 0);
 
-    // In review again, for what has come up since: that decision was not about it.
+    // In review again for a newer problem, which the earlier decision did not cover.
     memory.append([resolved(1, "review")]);
     const after = await serviceOver(memory);
     await new Promise((resolve) => setTimeout(resolve, 20));
     assert.lengthOf(after.wordsOn(1), 3);
   });
 
-  test("whose conflict was resolved when the process ended is closed by the next one", async () => {
+  test("whose conflict was resolved as the process ended is closed by the next process", async () => {
     const memory = logWith(conflict(1));
     const before = await serviceOver(memory, async () => FOR_PEOPLE);
     before.begin();
     await until("it is in review", () => before.wordsOn(1).length === 1);
     const [{ itemId }] = await before.inbox.list();
-    // The word about the conflict is the last that was written.
+    // The conflict's resolution is the last entry written.
     memory.append([resolved(1)]);
     const { inbox, wordsOn } = await serviceOver(memory);
     assert.equal((await inbox.show(itemId))?.state, "closed");
@@ -249,7 +249,7 @@ describe("a review", () => {
     assert.lengthOf(wordsOn(1), 2);
   });
 
-  test("is decided in the words of who decides, not in those of somebody before", async () => {
+  test("records the decider's words, not an earlier comment", async () => {
     const { inbox, begin, wordsOn } = await serviceOver(
       logWith(conflict(1)),
       async () => FOR_PEOPLE,

@@ -21,7 +21,7 @@ function inboxOf(memory = new MemoryLog()): { inbox: QuestionInbox; clock: { now
 }
 
 describe("the inbox", () => {
-  test("reminds once when three quarters of the time are over, and says once that it is over", async () => {
+  test("sends one reminder at three quarters of the time limit, and one notice when it expires", async () => {
     const { inbox, clock } = inboxOf();
     const heard: string[] = [];
     for (const event of ["opened", "reminder", "overdue", "decided"] as const)
@@ -36,7 +36,7 @@ describe("the inbox", () => {
     assert.deepEqual(heard, ["opened ask-1", "reminder ask-1", "overdue ask-1", "decided ask-1"]);
   });
 
-  test("lists the earliest deadline first; who may wait for ever comes last", async () => {
+  test("lists the earliest deadline first, and items without a deadline last", async () => {
     const { inbox } = inboxOf();
     await inbox.open({ kind: "a", text: "a" });
     await inbox.open({ kind: "b", text: "b", withinMs: 500 });
@@ -45,7 +45,7 @@ describe("the inbox", () => {
     assert.deepEqual(kinds, ["c", "b", "a"]);
   });
 
-  test("asked again under the same id gives the question that is there, decided or not", async () => {
+  test("returns the existing question for a repeated id, decided or not", async () => {
     const { inbox } = inboxOf();
     const question = { kind: "a", text: "a", itemId: "same" };
     await inbox.open(question);
@@ -55,7 +55,7 @@ describe("the inbox", () => {
     assert.lengthOf(await inbox.list({ all: true }), 1);
   });
 
-  test("wakes all who wait when it is decided; of two who decide at once one does", async () => {
+  test("wakes all waiters on a decision, and accepts only one of two concurrent decisions", async () => {
     const { inbox } = inboxOf();
     await inbox.open({ kind: "a", text: "a" });
     const waiting = [inbox.decision("ask-1"), inbox.decision("ask-1")];
@@ -68,7 +68,7 @@ describe("the inbox", () => {
     assert.equal((await inbox.decision("ask-1")).state, "approved");
   });
 
-  test("names what is wrong with a question, and what is not there", async () => {
+  test("reports invalid questions and unknown ids", async () => {
     const { inbox } = inboxOf();
     const codeOf = (promise: Promise<unknown>): Promise<unknown> =>
       promise.then(

@@ -9,7 +9,7 @@ import { ConflictRecorder } from "./conflict-recorder.ts";
 import { QuarantineStore } from "./quarantine-store.ts";
 import { MemoryLog } from "./store/memory-log.ts";
 
-test("a full quarantine lets go of what resolved conflicts left, of nothing open, and of no record", async () => {
+test("a full quarantine evicts data of resolved conflicts, but never open conflicts or records", async () => {
   const memory = new MemoryLog();
   const log = promised(memory);
   const nowMs = (): number => 1;
@@ -42,7 +42,7 @@ test("a full quarantine lets go of what resolved conflicts left, of nothing open
   assert.equal(memory.count("conflict"), 14);
 });
 
-test("what was taken and could not be recorded takes no room, and bytes are counted as they are held", async () => {
+test("data that could not be recorded uses no capacity, and bytes are counted as stored", async () => {
   const memory = new MemoryLog();
   let refuses = true;
   const log: ConflictLog = {

@@ -29,7 +29,7 @@ function headerOverOldFrames(): { words: Int32Array; doubles: Float64Array; byte
 }
 
 describe("the header of a batch", () => {
-  test("says how many frames of which thread, incarnation and number follow, and is a valid frame", () => {
+  test("is a valid frame that holds the frame count, thread, incarnation and batch number", () => {
     const { words, doubles } = headerOverOldFrames();
     expect(words[AT + BATCH_COUNT]).toBe(30);
     expect(words[AT + BATCH_SOURCE]).toBe(2);
@@ -38,7 +38,7 @@ describe("the header of a batch", () => {
     expect(frameFault(words, AT, 1)).toBeUndefined();
   });
 
-  test("has room for a root and a signature, each apart from all else, up to its last byte", () => {
+  test("has space for a root and a signature that overlap no other field, up to its last byte", () => {
     const fields = [
       [BATCH_SEQUENCE_F64 * 8, 8],
       [BATCH_ROOT * 4, BATCH_ROOT_BYTES],
@@ -51,7 +51,7 @@ describe("the header of a batch", () => {
     expect([BATCH_ROOT_BYTES, BATCH_SIGNATURE_BYTES]).toEqual([32, 64]);
   });
 
-  test("is unsigned whatever stood in its cells before, and touches nothing behind them", () => {
+  test("is unsigned whatever its cells held before, and writes nothing past them", () => {
     const { bytes } = headerOverOldFrames();
     const at = AT * 4;
     expect(bytes.slice(0, at).every((byte) => byte === JUNK)).toBe(true);

@@ -24,7 +24,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
     weight: 4,
     arbitrary: fc.record({
       kind: fc.constantFrom("accept" as const, "send" as const),
-      // Mostly small, else custody is full before anything has happened.
+      // Mostly small, or custody would fill up before anything happens.
       bytes: fc.oneof({ weight: 3, arbitrary: fc.integer({ min: 64, max: 300 }) }, frameBytes),
       urgent: fc.boolean(),
     }),
@@ -46,8 +46,8 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("commit" as const) }) },
 );
 
-describe("the successor of a thread that died anywhere", () => {
-  test("finds exactly what the contract promises, generation after generation", () => {
+describe("the successor of a thread that died at any point", () => {
+  test("recovers exactly what the contract promises, generation after generation", () => {
     const generation = fc.record({
       operations: fc.array(operation, { minLength: 1, maxLength: 40, size: "max" }),
       deaths: fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { minLength: 1, maxLength: 3 }),
@@ -68,7 +68,7 @@ describe("the successor of a thread that died anywhere", () => {
           thread.start();
           for (const operation of operations) thread.run(operation);
           for (const at of deaths) {
-            // Half of the deaths next to the end of an operation: between them most stores are clearing.
+            // Half of the deaths are near the end of an operation, because most stores in between only clear memory.
             const ends = thread.history.map(({ upTo }) => upTo);
             const stores =
               at < 0.5
@@ -83,7 +83,7 @@ describe("the successor of a thread that died anywhere", () => {
             const successor = recovered(death.memory, cycle);
             const answers = allowed(thread, stores);
             expect(answers.map(key)).toContain(key(successor.found));
-            // One that dies before its first commit leaves the same to the next.
+            // A thread that dies before its first commit leaves the same state to the next.
             expect(key(recovered(copyOf(death.memory), cycle).found)).toBe(key(successor.found));
             if (at !== deaths[deaths.length - 1]) continue;
             memory = death.memory;
@@ -95,12 +95,12 @@ describe("the successor of a thread that died anywhere", () => {
           }
         }
       }),
-      // A failure is worth a report, even of a case that could be made smaller still.
+      // Report a failure even if the case is not fully shrunk.
       { numRuns: 150, interruptAfterTimeLimit: 40_000 },
     );
   });
 
-  test("finds it behind every single store of a cycle that does everything", () => {
+  test("recovers correctly after each single store of a cycle that uses every operation", () => {
     const memory = newMemory();
     const before = copyOf(memory);
     const thread = new Thread(memory, new Custody(memory), 1, { next: 1 });
@@ -143,7 +143,7 @@ describe("the successor of a thread that died anywhere", () => {
     return slot;
   }
 
-  test("does not find a message that was sent and done in the cycle that is undone", () => {
+  test("does not recover a message that was sent and finished in the rolled-back cycle", () => {
     const memory = newMemory();
     const custody = new Custody(memory);
     const sender = put(custody, SlotState.QUEUED, 0);
@@ -155,7 +155,7 @@ describe("the successor of a thread that died anywhere", () => {
     expect(new Custody(copyOf(memory)).recover(6).messages).toEqual([]);
   });
 
-  test("finds a message again that was sent in one cycle and done in the next, which is undone", () => {
+  test("recovers a message that was sent in one cycle and finished in the next, rolled-back one", () => {
     const memory = newMemory();
     const custody = new Custody(memory);
     const sent = put(custody, SlotState.QUEUED, 5);
@@ -163,7 +163,7 @@ describe("the successor of a thread that died anywhere", () => {
     expect(new Custody(memory).recover(5).messages).toEqual([sent]);
   });
 
-  test("keeps what came back when its own cycle gets the number of the one that is undone", () => {
+  test("keeps recovered messages when it reuses the number of the rolled-back cycle", () => {
     const memory = newMemory();
     const custody = new Custody(memory);
     const slot = put(custody, SlotState.QUEUED, 0);
@@ -173,7 +173,7 @@ describe("the successor of a thread that died anywhere", () => {
     expect(new Custody(memory).recover(6).messages).toEqual([slot]);
   });
 
-  test("takes the newest checkpoint, in whatever slot it is, and gives the older one's back", () => {
+  test("takes the newest checkpoint, in any slot, and frees the older one's slot", () => {
     for (const cycles of [
       [2, 3],
       [3, 2],
@@ -193,7 +193,7 @@ describe("the successor of a thread that died anywhere", () => {
     }
   });
 
-  test("takes the later of two checkpoints of one cycle, in whatever slot it is", () => {
+  test("takes the later of two checkpoints from one cycle, in any slot", () => {
     const memory = newMemory();
     const custody = new Custody(memory);
     const low = custody.allocate(64, false);
@@ -206,7 +206,7 @@ describe("the successor of a thread that died anywhere", () => {
     expect(early).not.toBe(late);
   });
 
-  test("has the chunks again that its predecessor had taken back and not yet used", () => {
+  test("regains the chunks that its predecessor had reclaimed but not yet used", () => {
     const memory = newMemory();
     const custody = new Custody(memory);
     const small: number[] = [];
@@ -227,11 +227,11 @@ describe("the successor of a thread that died anywhere", () => {
     expect(count).toBe(CHUNKS - 1);
   });
 
-  test("sees no message in the payload of a chunk that has been taken back", () => {
+  test("does not mistake the payload in a reclaimed chunk for a message", () => {
     const memory = newMemory();
     const custody = new Custody(memory);
     const large = custody.allocate(MAX_CUSTODY_FRAME_BYTES, true);
-    // As stamps these words would be messages.
+    // Read as stamps, these words would mark messages.
     custody.doubles.fill(SlotState.QUEUED, (large + SLOT_FRAME) / 2, (large + CHUNK_WORDS) / 2);
     custody.free(large);
     const others = [1, 2, 3, 4].map(() => custody.allocate(MAX_CUSTODY_FRAME_BYTES, true));
@@ -242,7 +242,7 @@ describe("the successor of a thread that died anywhere", () => {
     expect(new Custody(memory).recover(0).messages).toEqual([fifth]);
   });
 
-  test("finds messages in the order of acceptance, not of their places in memory", () => {
+  test("recovers messages in acceptance order, not in memory order", () => {
     const memory = newMemory();
     const custody = new Custody(memory);
     const first = put(custody, SlotState.QUEUED, 0);
@@ -253,7 +253,7 @@ describe("the successor of a thread that died anywhere", () => {
     expect(new Custody(memory).recover(0).messages).toEqual([second, third]);
   });
 
-  test("ranks new messages behind all that its predecessor ranked", () => {
+  test("ranks new messages after all that its predecessor ranked", () => {
     const memory = newMemory();
     const custody = new Custody(memory);
     for (let i = 0; i < 5; i++) put(custody, SlotState.QUEUED, i < 3 ? 0 : 9);
@@ -270,7 +270,7 @@ describe("the successor of a thread that died anywhere", () => {
     expect(lone.rankOf(put(lone, SlotState.QUEUED, 0))).toBeGreaterThan(lone.rankOf(messages[2]));
   });
 
-  test("does not find payloads that nobody refers to", () => {
+  test("does not recover unreferenced payloads", () => {
     const memory = newMemory();
     const custody = new Custody(memory);
     const [wanted, unwanted, uncommitted] = [2, 2, 3].map((cycle) =>

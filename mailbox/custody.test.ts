@@ -22,8 +22,8 @@ import {
 } from "./layout.ts";
 import { FULL } from "./ring.ts";
 
-describe("slots of custody", () => {
-  test("are handed out whole, apart from each other, and refused only when there is no room", () => {
+describe("custody slots", () => {
+  test("are allocated whole, never overlap, and are refused only when custody is full", () => {
     const step = fc.oneof(
       fc.record({
         kind: fc.constant("allocate" as const),
@@ -58,7 +58,7 @@ describe("slots of custody", () => {
             expect(custody.state(slot)).toBe(SlotState.FREE);
             held.take(slot, step.bytes);
             custody.stamp(slot, SlotState.QUEUED, 0);
-            // What stands in a frame may later be where a stamp is.
+            // Bytes of a frame may later lie where a stamp is read.
             const end = slot + SLOT_FRAME + (step.bytes >>> 2);
             custody.words.fill(0x40200000 + i, slot + SLOT_FRAME, end);
           }
@@ -75,7 +75,7 @@ describe("slots of custody", () => {
     expect(full).toBeGreaterThan(0);
   });
 
-  test("of each size class fill a custody to the last chunk that is not reserved", () => {
+  test("of each size class fill custody up to the last unreserved chunk", () => {
     for (let sizeClass = 0; sizeClass < CLASSES; sizeClass++) {
       const custody = new Custody(newMemory());
       const bytes = frameBytesOf(sizeClass);
@@ -88,7 +88,7 @@ describe("slots of custody", () => {
     }
   });
 
-  test("that are kept for reuse count as free, and give way to other sizes", () => {
+  test("kept for reuse count as free, and are released for other sizes", () => {
     const custody = new Custody(newMemory());
     const fill = (bytes: number): number[] => {
       const slots: number[] = [];
@@ -106,7 +106,7 @@ describe("slots of custody", () => {
     expect(fill(MAX_CUSTODY_FRAME_BYTES)).toHaveLength(CHUNKS - RESERVE);
   });
 
-  test("of the reserve stay with the urgent while a flood takes all it can get", () => {
+  test("in the reserve stay available to urgent messages while a flood takes the rest", () => {
     const custody = new Custody(newMemory());
     let urgent = 0;
     for (;;) {
@@ -117,7 +117,7 @@ describe("slots of custody", () => {
     expect(urgent).toBe((CUSTODY_CHUNK_BYTES / 128) * RESERVE);
   });
 
-  test("of one size become slots of any other once nothing of the old is in use", () => {
+  test("of one size are reused for any other size once all are free", () => {
     const custody = new Custody(newMemory());
     for (let round = 0; round < 3; round++) {
       for (let sizeClass = 0; sizeClass < CLASSES; sizeClass++) {
@@ -134,7 +134,7 @@ describe("slots of custody", () => {
     }
   });
 
-  test("between those of a chunk that is taken back stay in their list", () => {
+  test("stay on their free list when a neighbouring chunk is reclaimed", () => {
     const custody = new Custody(newMemory());
     const bytes = CUSTODY_CHUNK_BYTES / 8 - SLOT_HEADER_BYTES;
     const slots = Array.from({ length: 8 * (CHUNKS - RESERVE) }, () =>
@@ -147,7 +147,7 @@ describe("slots of custody", () => {
     expect(again).toEqual([slots[0], slots[1], FULL]);
   });
 
-  test("that are asked for together lie one behind the other, however those before them have ended", () => {
+  test("allocated together are contiguous, however earlier ones were freed", () => {
     const order = fc.shuffledSubarray([...Array(1_500).keys()], { minLength: 1 });
     fc.assert(
       fc.property(order, (ended) => {
@@ -161,7 +161,7 @@ describe("slots of custody", () => {
     );
   });
 
-  test("are found in any size of memory, also when the table takes more than it should", () => {
+  test("are available at any memory size, even when the table exceeds its share", () => {
     for (const chunks of [1, 4, 5, 64, 300]) {
       const custody = new Custody(newMemory(chunks));
       let count = 0;
@@ -170,7 +170,7 @@ describe("slots of custody", () => {
     }
   });
 
-  test("longer than a chunk do not exist, and asking for one says so", () => {
+  test("cannot be longer than a chunk, and requesting one is an error", () => {
     const custody = new Custody(newMemory());
     expect(() => custody.allocate(MAX_CUSTODY_FRAME_BYTES + 1, true)).toThrow(
       `frameBytes=${MAX_CUSTODY_FRAME_BYTES + 1}`,

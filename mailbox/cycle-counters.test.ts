@@ -13,7 +13,7 @@ function newControl(): Float64Array {
   return new Float64Array(CONTROL_WORDS / 2);
 }
 
-test("the successor of a thread that died anywhere counts on from the last commit", () => {
+test("the successor of a thread that died at any point resumes counting from the last commit", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(20), { maxLength: 12 }), fc.nat(COUNT_COUNT), (cycles, partly) => {
       const control = newControl();
@@ -22,7 +22,7 @@ test("the successor of a thread that died anywhere counts on from the last commi
       let total = 0;
       for (const [i, count] of cycles.entries()) {
         for (let place = 0; place < COUNT_COUNT; place++) ledger.counts[place] += count;
-        // Every third cycle dies, in the middle of what it prepares.
+        // Every third cycle dies partway through its prepare step.
         if (i % 3 === 2) {
           const at = CONTROL_COUNTS_F64 + (ledger.cycle % 2) * COUNTS_STRIDE;
           for (let place = 0; place < partly; place++) control[at + place] = ledger.counts[place];
@@ -39,7 +39,7 @@ test("the successor of a thread that died anywhere counts on from the last commi
   );
 });
 
-test("a reader that is overtaken by commits never holds the counts of two cycles", () => {
+test("a reader overtaken by commits never mixes the counts of two cycles", () => {
   for (let at = 0; at < 40; at++) {
     const control = newControl();
     const ledger = new CycleCounters(control);
@@ -49,7 +49,7 @@ test("a reader that is overtaken by commits never holds the counts of two cycles
       ledger.commit();
     };
     commitOne();
-    // The writer commits one cycle and prepares another while the reader is at its `at`-th look.
+    // The writer commits one cycle and prepares another during the reader's `at`-th read.
     let looks = 0;
     const racing = new Proxy(control, {
       get: (target, key) => {
@@ -67,7 +67,7 @@ test("a reader that is overtaken by commits never holds the counts of two cycles
   }
 });
 
-test("both sides of the counts lie in the thread's control block, in lines of their own", () => {
+test("both copies of the counts are in the thread's control block, on separate cache lines", () => {
   expect(COUNT_COUNT).toBeLessThanOrEqual(COUNTS_STRIDE);
   expect((CONTROL_COUNTS_F64 * 8) % 128).toBe(0);
   expect((COUNTS_STRIDE * 8) % 128).toBe(0);

@@ -6,7 +6,7 @@ function newControl(): Int32Array {
   return new Int32Array(new SharedArrayBuffer(CONTROL_WORDS * 4));
 }
 
-/** Fails instead of hanging; the bound is far beyond any wake-up. */
+/** Fails instead of hanging. The timeout is far longer than any wake-up. */
 async function rung(ring: Promise<unknown> | undefined): Promise<unknown> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise((_, reject) => {
@@ -19,7 +19,7 @@ async function rung(ring: Promise<unknown> | undefined): Promise<unknown> {
   }
 }
 
-test("a ring wakes who lies down and says that it is awake", async () => {
+test("ringing wakes a parked thread and marks it as awake", async () => {
   const control = newControl();
   lieDown(control);
   const ring = nextRing(control);
@@ -29,14 +29,14 @@ test("a ring wakes who lies down and says that it is awake", async () => {
   expect(await rung(ring)).toBe("ok");
 });
 
-test("a ring between lying down and sleeping is not slept through", () => {
+test("a ring between parking and sleeping is not missed", () => {
   const control = newControl();
   lieDown(control);
   ringDoorbell(control);
   expect(nextRing(control)).toBeUndefined();
 });
 
-test("who is awake is not woken, and who stands up again does not sleep", () => {
+test("ringing an awake thread does nothing, and an unparked thread does not sleep", () => {
   const control = newControl();
   ringDoorbell(control);
   expect(control[CONTROL_PARKED]).toBe(0);
@@ -45,7 +45,7 @@ test("who is awake is not woken, and who stands up again does not sleep", () => 
   expect(nextRing(control)).toBeUndefined();
 });
 
-test("a wait that was given up does not take the ring of the next one", async () => {
+test("an abandoned wait does not consume the ring for the next one", async () => {
   const control = newControl();
   for (let i = 0; i < 3; i++) {
     lieDown(control);
@@ -58,7 +58,7 @@ test("a wait that was given up does not take the ring of the next one", async ()
   expect(await rung(ring)).toBe("ok");
 });
 
-test("the bells of other threads are not heard", async () => {
+test("another thread's doorbell does not wake this one", async () => {
   const memory = new SharedArrayBuffer(2 * CONTROL_WORDS * 4);
   const [mine, other] = [0, 1].map(
     (i) => new Int32Array(memory, i * CONTROL_WORDS * 4, CONTROL_WORDS),

@@ -77,7 +77,7 @@ const header: fc.Arbitrary<Header> = fc
     return { ...rest, length: isBatch ? BATCH_BYTES : FRAME_BYTES + rest.payload + spare };
   });
 
-/** Every index and range that a reader of a frame uses without looking again. */
+/** Every index and range that a frame reader uses without rechecking. */
 function expectSafe(words: Int32Array): void {
   const length = words[AT + FRAME_LENGTH];
   const type = words[AT + FRAME_TYPE];
@@ -112,7 +112,7 @@ function expectSafe(words: Int32Array): void {
 }
 
 describe("the header of a frame", () => {
-  test("gives back kind, priority, trinary state and flags", () => {
+  test("returns kind, priority, trinary state and flags", () => {
     fc.assert(
       fc.property(
         fc.nat(255),
@@ -141,7 +141,7 @@ describe("the header of a frame", () => {
     );
   });
 
-  test("never leads a reader outside the frame or the registry, whatever has changed in it", () => {
+  test("never leads a reader outside the frame or the registry, however it is corrupted", () => {
     const change = fc.record({
       word: fc.nat(15),
       how: fc.constantFrom("set" as const, "flip" as const),
@@ -203,7 +203,7 @@ describe("the header of a frame", () => {
       { kind: FrameKind.HEARTBEATS, payload: 48 },
       "3 rows of heartbeats in a frame of 100",
     ],
-  ])("is refused with %s, and the sentence says so", (_name, change, sentence) => {
+  ])("is rejected with %s, and the error says so", (_name, change, sentence) => {
     expect(frameFault(write({ ...valid, ...change }), AT, ROWS)).toBe(sentence);
   });
 
@@ -221,7 +221,7 @@ describe("the header of a frame", () => {
     expect(frameFault(words, AT, ROWS)).toBe("heartbeats of -1 agents from 0 on, outside 0..999");
   });
 
-  test("does not look at the payload length of a message that has none", () => {
+  test("ignores the payload length of a message that has no payload", () => {
     for (const flags of [FrameFlag.NOTHING, FrameFlag.NUMBER, FrameFlag.REFERENCE]) {
       expect(frameFault(write({ ...valid, flags, payload: 1 << 20 }), AT, ROWS)).toBeUndefined();
     }

@@ -22,7 +22,7 @@ import {
   writeHeartbeatHeader,
 } from "./heartbeat.ts";
 
-test("depth, reliability and state come back from their word, the depth capped", () => {
+test("depth, reliability and state round-trip through their packed word, with depth capped", () => {
   fc.assert(
     fc.property(
       fc.oneof(fc.nat(0x1ffff), fc.nat()),
@@ -40,12 +40,12 @@ test("depth, reliability and state come back from their word, the depth capped",
   );
 });
 
-test("the word of health bounds is exact: nothing, everything", () => {
+test("the packed health word is all zeros at the minimum and all ones at the maximum", () => {
   expect(packHealth(0, 0, 0)).toBe(0);
   expect(packHealth(0xffff, 1, 255)).toBe(-1);
 });
 
-test("a heartbeat header is a whole frame for the agents it names, and its rows lie within it", () => {
+test("a heartbeat header is a complete frame for the agents it names, and contains all their rows", () => {
   fc.assert(
     fc.property(fc.nat(40), fc.nat(500), fc.nat(500), (rows, lead, first) => {
       const buffer = new ArrayBuffer(4096);

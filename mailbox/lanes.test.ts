@@ -97,7 +97,7 @@ function to(lanes: Lanes, thread: number, urgent = false): Out {
 }
 
 describe("the crossbar", () => {
-  test("joins each thread to each other by an urgent and a bulk lane, and keeps all of them apart", () => {
+  test("connects each pair of threads by an urgent and a bulk lane, with no overlap", () => {
     const { lanes } = crossbar();
     const all = [0, 1, 2].map((thread) => lanes(thread));
     for (const lanes of all) expect(lanes.empty).toBe(true);
@@ -109,7 +109,7 @@ describe("the crossbar", () => {
       for (let target = 0; target < THREADS; target++) {
         if (target === from) continue;
         for (const urgent of [true, false]) {
-          // Full to the brim, so that a lane that reached into its neighbour would be seen.
+          // Completely full, so that a lane that overlapped its neighbour would be detected.
           const lane = to(all[from], target, urgent);
           while (offer(lane, id));
           sent.push([from, target, urgent, id++]);
@@ -131,7 +131,7 @@ describe("the crossbar", () => {
     for (const lanes of all) expect(lanes.empty).toBe(true);
   });
 
-  test("is read urgent lanes first, each under twice its source plus one when urgent", () => {
+  test("lists urgent lanes first, with ids of twice the source, plus one when urgent", () => {
     const { lanes } = crossbar();
     const { incoming } = lanes(1);
     expect(incoming.map(({ id, urgent }) => [id, urgent])).toEqual([
@@ -142,7 +142,7 @@ describe("the crossbar", () => {
     ]);
   });
 
-  test("shows nothing before it is published, and then wakes exactly the readers of what was", () => {
+  test("shows nothing before publication, and then wakes exactly the affected readers", () => {
     const { lanes, control } = crossbar();
     const sender = lanes(0);
     offer(to(sender, 1), 7);
@@ -155,7 +155,7 @@ describe("the crossbar", () => {
     expect(controlOf(control, 2)[CONTROL_PARKED]).toBe(1);
   });
 
-  test("gives each thread a control block of its own, seen as words and as doubles", () => {
+  test("gives each thread its own control block, viewed as words and as doubles", () => {
     const { control } = crossbar();
     controlDoublesOf(control, 1)[20] = 1.5;
     expect(new Float64Array(control)[(CONTROL_WORDS + 40) / 2]).toBe(1.5);
@@ -165,7 +165,7 @@ describe("the crossbar", () => {
 });
 
 describe("a batch", () => {
-  test("holds what was claimed between two publications, in order, whatever was given back", () => {
+  test("holds the frames claimed between two publications, in order, whichever claims were aborted", () => {
     const step = fc.oneof(
       {
         weight: 5,
@@ -248,7 +248,7 @@ describe("a batch", () => {
     );
   });
 
-  test("of no frames is not published, whether its frame was given back or found no room", () => {
+  test("without frames is not published, whether its frame was aborted or did not fit", () => {
     const { lanes } = crossbar();
     const sender = lanes(0);
     const lane = to(sender, 1);
@@ -261,7 +261,7 @@ describe("a batch", () => {
     expect(sender.prepare(2)).toBe(true);
     sender.publish();
     const reader = incomingFrom(lanes(1), 0, false);
-    // Room for a header, none for the frame behind it.
+    // There is space for a header, but not for the frame after it.
     expect(lane.tryClaim(64 * 8)).toBe(FULL);
     expect(sender.prepare(3)).toBe(false);
     sender.publish();
@@ -283,7 +283,7 @@ describe("a batch", () => {
     expect(batchesOf(incomingFrom(lanes(1), 0, false))).toMatchObject([{ ids: [1] }]);
   });
 
-  test("that is missing is noticed at the next one, and a new epoch begins again at one", () => {
+  test("that is missing is detected at the next one, and a new epoch restarts at one", () => {
     const { lanes } = crossbar();
     const reader = incomingFrom(lanes(1), 0, false);
     const publish = (sender: Lanes, cycle: number): void => {
@@ -296,7 +296,7 @@ describe("a batch", () => {
     publish(first, 2);
     expect(batchesOf(reader).map(({ whole }) => whole)).toEqual([true, true]);
     publish(first, 3);
-    // The reader loses one: its ring moves on without it.
+    // The reader misses a batch: its ring advances past it.
     reader.ring.recoverConsumer(Atomics.load(reader.ring.words, RING_TAIL));
     publish(first, 4);
     publish(first, 5);
@@ -310,7 +310,7 @@ describe("a batch", () => {
     expect(batchesOf(reader).map(({ whole }) => whole)).toEqual([false]);
   });
 
-  test("is not missed by a reader that takes over in the middle", () => {
+  test("is not reported missing by a reader that takes over midway", () => {
     const { lanes } = crossbar();
     const sender = lanes(0);
     for (const cycle of [1, 2, 3]) {
@@ -325,7 +325,7 @@ describe("a batch", () => {
 });
 
 describe("the successor of a dead sender", () => {
-  test("publishes its committed batches and wakes who waits for them", () => {
+  test("publishes its committed batches and wakes their readers", () => {
     const { lanes, control } = crossbar();
     const dead = lanes(0);
     offer(to(dead, 1), 5);
@@ -338,7 +338,7 @@ describe("the successor of a dead sender", () => {
     for (const thread of [1, 2]) expect(controlOf(control, thread)[CONTROL_PARKED]).toBe(0);
   });
 
-  test("wakes also the readers of what was published before the doorbell could ring", () => {
+  test("also wakes the readers of batches published just before the doorbell would have rung", () => {
     const { lanes, control } = crossbar();
     const dead = lanes(0);
     offer(to(dead, 1), 5);
@@ -361,7 +361,7 @@ describe("lane sizes", () => {
           for (const bytes of [sizes.urgentBytes, sizes.bulkBytes]) {
             expect(bytes).toBeGreaterThanOrEqual(longest * 4);
           }
-          // Throws for sizes that are none.
+          // Throws for invalid sizes.
           expect(lanesBytes(2, sizes)).toBeGreaterThan(0);
         },
       ),

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import * as layout from "./layout.ts";
 
-/** Words of a control block by the name that claims them; a Float64 index claims two. */
+/** Control block words by the name that claims them. A Float64 index claims two. */
 function claims(): [name: string, word: number][] {
   return Object.entries(layout).flatMap(([name, at]): [string, number][] => {
     if (!name.startsWith("CONTROL_") || name === "CONTROL_WORDS" || typeof at !== "number")
@@ -12,7 +12,7 @@ function claims(): [name: string, word: number][] {
   });
 }
 
-test("no two names of the control block share a word, and all lie within it", () => {
+test("control block fields do not overlap, and all are within the block", () => {
   const owners = new Map<number, string>();
   for (const [name, word] of claims()) {
     expect(owners.get(word) ?? name, `word ${word}`).toBe(name);

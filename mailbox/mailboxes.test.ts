@@ -33,7 +33,7 @@ const command = fc.oneof(
   },
 );
 
-test("mailboxes are four queues an agent, the highest priority first, whatever comes and goes", () => {
+test("each agent has four queues, read highest priority first, for any sequence of operations", () => {
   let most = 0;
   fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
@@ -81,11 +81,11 @@ test("mailboxes are four queues an agent, the highest priority first, whatever c
     }),
     { numRuns: 200 },
   );
-  // Else the pool of nodes never had to grow.
+  // Otherwise the node pool would never have had to grow.
   expect(most).toBeGreaterThan(1024);
 });
 
-test("the same slot may wait in many mailboxes, with its own place in each", () => {
+test("one slot can be queued in many mailboxes, at a separate position in each", () => {
   const mailboxes = new Mailboxes(3, new Int32Array(3), new Int32Array(3));
   for (const agent of [0, 1, 2]) mailboxes.push(agent, agent, 77, 64);
   mailboxes.push(1, 3, 78, 64);
@@ -93,7 +93,7 @@ test("the same slot may wait in many mailboxes, with its own place in each", () 
   expect([mailboxes.pop(0), mailboxes.pop(2)]).toEqual([77, 77]);
 });
 
-test("stashed messages come back before those that came meanwhile", () => {
+test("stashed messages are delivered before those that arrived meanwhile", () => {
   const mailboxes = new Mailboxes(1, new Int32Array(1), new Int32Array(1));
   mailboxes.push(0, 1, 3, 64);
   for (const stashed of [2, 1]) mailboxes.pushFront(0, 1, stashed, 64);

@@ -8,7 +8,7 @@ function traces(): readonly [MessageTrace, MessageTrace] {
   return [new MessageTrace(memory, 0), new MessageTrace(memory, 1)];
 }
 
-test("a message is found by any thread, with its cause, until as many have followed as are kept", () => {
+test("any thread can find a message and its cause, until newer messages overwrite it", () => {
   const [main, shard] = traces();
   shard.note(BASE + 1, 5, 6, 3, 1000, BASE + 9, 2, 0);
   const expected = {
@@ -29,7 +29,7 @@ test("a message is found by any thread, with its cause, until as many have follo
   assert.isUndefined(main.find(1, BASE + 2)?.cause);
 });
 
-test("what is no message is not found", () => {
+test("an unknown message is not found", () => {
   const [main] = traces();
   for (const sequence of [0, -1, Number.NaN, 1]) assert.isUndefined(main.find(0, sequence));
   assert.isUndefined(main.find(7, 1));

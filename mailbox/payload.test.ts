@@ -5,7 +5,7 @@ import { PayloadCodec } from "./payload.ts";
 
 const WORD = 16;
 
-/** Through shared memory, as a frame goes; behind it the memory is full of rubbish. */
+/** Passes through shared memory, as a frame does, with garbage after the payload. */
 function through(sender: PayloadCodec, receiver: PayloadCodec, value: unknown): unknown {
   const length = sender.encode(value);
   const memory = new SharedArrayBuffer(WORD * 4 + ((length + 3) & ~3) + 64);
@@ -44,7 +44,7 @@ const { value } = fc.letrec((tie) => ({
   ),
 }));
 
-/** Binary comes back as a Buffer: as bytes it is the same. */
+/** Binary data decodes as a Buffer with the same bytes. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return { bytes: [...value] };
   if (Array.isArray(value)) return value.map(plain);
@@ -53,7 +53,7 @@ function plain(value: unknown): unknown {
 }
 
 describe("a payload", () => {
-  test("comes back as it was, whatever it is made of", () => {
+  test("round-trips, whatever it contains", () => {
     const sender = new PayloadCodec();
     const receiver = new PayloadCodec();
     fc.assert(
@@ -64,7 +64,7 @@ describe("a payload", () => {
     );
   });
 
-  test("is plain msgpack, which needs nothing that its sender knew", () => {
+  test("is plain msgpack, which needs no state from its sender", () => {
     const codec = new PayloadCodec();
     for (let i = 0; i < 3; i++) {
       const length = codec.encode({ a: 1, b: [2] });
@@ -73,14 +73,14 @@ describe("a payload", () => {
     }
   });
 
-  test("is read by who has a table of shapes, whatever numbers are in it", () => {
+  test("is decoded by a reader with a shape table, whatever numbers it contains", () => {
     const sender = new PayloadCodec();
     const receiver = new PayloadCodec({ read: () => [["id"], ["a", "b"]], replace: () => false });
     for (let id = -200; id < 400; id++)
       expect(through(sender, receiver, { id, list: [id] })).toEqual({ id, list: [id] });
   });
 
-  test("comes back at every length around those where the way of copying changes", () => {
+  test("round-trips at every length around those where the copy method changes", () => {
     const sender = new PayloadCodec();
     const receiver = new PayloadCodec();
     const lengths = [
@@ -94,14 +94,14 @@ describe("a payload", () => {
     }
   });
 
-  test("has all bytes of an array of long numbers, and no others", () => {
+  test("keeps exactly the bytes of an array of wide numbers", () => {
     const codec = new PayloadCodec();
     codec.encode("what somebody else has said".repeat(10));
     for (const array of [new Float64Array([1.5, 2]), new Uint16Array([258]), new BigInt64Array(3)])
       expect(through(codec, codec, { array })).toEqual({ array: Buffer.from(array.buffer) });
   });
 
-  test("comes back although another codec of the thread packs in between", () => {
+  test("round-trips even if another codec on the thread packs in between", () => {
     const codecs = [new PayloadCodec(), new PayloadCodec()];
     const stranger = new Packr();
     const kept: [Buffer, Buffer][] = [];
@@ -116,11 +116,11 @@ describe("a payload", () => {
       }),
       { numRuns: 100 },
     );
-    // Nor do the codecs write over what the stranger packed.
+    // Nor do the codecs overwrite what the other packer wrote.
     for (const [packed, copy] of kept) expect(packed.equals(copy)).toBe(true);
   });
 
-  test("that is put back into the scratch goes out whole, and over nobody else's bytes", () => {
+  test("that is copied back into the scratch buffer is sent intact, and overwrites no other packer's bytes", () => {
     const codec = new PayloadCodec();
     const stranger = new Packr();
     for (const length of [1, 50, 2000, 30_000]) {
@@ -129,7 +129,7 @@ describe("a payload", () => {
       const kept = codec.bytes.slice(0, encoded);
       expect(codec.decodeOwn(kept.length)).toEqual(value);
       codec.encode("something else");
-      // Starts where the codec's last payload stood, and is still in its owner's hands.
+      // Starts where the codec's last payload was, and is still in use by its owner.
       const foreign = stranger.pack({ foreign: "f".repeat(100) });
       const copy = Buffer.from(foreign);
       codec.adopt(kept, kept.length);
@@ -139,7 +139,7 @@ describe("a payload", () => {
     codec.adopt(new Uint8Array(0), 0);
   });
 
-  test("of bytes is a copy: it stays when its memory and the codec's are used again", () => {
+  test("of bytes is a copy, which survives reuse of its memory and the codec's", () => {
     const sender = new PayloadCodec();
     const receiver = new PayloadCodec();
     for (const length of [3, 100, 1000, 1100, 70_000]) {
@@ -154,7 +154,7 @@ describe("a payload", () => {
     }
   });
 
-  test("may end with bytes that follow by themselves", () => {
+  test("can end with bytes that are appended separately", () => {
     const codec = new PayloadCodec();
     for (const length of [0, 1, 5, 300, 70_000, 4, 2]) {
       const bytes = new Uint8Array(length).fill(length);
@@ -169,7 +169,7 @@ describe("a payload", () => {
     }
   });
 
-  test("that cannot be encoded throws, and the next one is whole", () => {
+  test("that cannot be encoded throws, and the next one is intact", () => {
     const codec = new PayloadCodec();
     const circle: unknown[] = [];
     circle.push(circle);
@@ -191,7 +191,7 @@ describe("hostile bytes", () => {
     bin: new Uint8Array(20),
   };
 
-  test("cut short throw at every length, also when the rest of the last payload lies behind them", () => {
+  test("throw when truncated at any length, even if the rest of the previous payload follows in memory", () => {
     const codec = new PayloadCodec();
     const length = codec.encode(sample);
     const whole = codec.bytes.slice(0, length);
@@ -202,7 +202,7 @@ describe("hostile bytes", () => {
     expect(plain(decodeBytes(codec, whole))).toEqual(plain(sample));
   });
 
-  test("followed by more throw", () => {
+  test("throw when followed by extra bytes", () => {
     const codec = new PayloadCodec();
     const length = codec.encode(sample);
     const longer = new Uint8Array(length + 1);
@@ -220,7 +220,7 @@ describe("hostile bytes", () => {
     ["arrays 100,000 deep", Array(100_000).fill(0x91)],
     ["an unknown extension", [0xd4, 0x33, 0]],
     ["nothing", []],
-  ])("that announce %s throw at once and take no memory", (_name, bytes) => {
+  ])("that declare %s throw at once and allocate no memory", (_name, bytes) => {
     const codec = new PayloadCodec();
     const before = process.memoryUsage();
     expect(() => decodeBytes(codec, Uint8Array.from(bytes))).toThrow();
@@ -231,7 +231,7 @@ describe("hostile bytes", () => {
     expect(through(codec, codec, "well")).toBe("well");
   });
 
-  test("of any kind give a value or an error, and never spoil the next payload", () => {
+  test("of any kind give a value or an error, and never corrupt the next payload", () => {
     const codec = new PayloadCodec();
     const length = codec.encode(sample);
     const whole = codec.bytes.slice(0, length);
@@ -259,7 +259,7 @@ describe("hostile bytes", () => {
     expect(Object.getOwnPropertyNames(Object.prototype)).not.toContain("polluted");
   });
 
-  test("cannot reach the prototype of what they become", () => {
+  test("cannot set the prototype of the decoded value", () => {
     const codec = new PayloadCodec();
     const attack = Buffer.from("81a95f5f70726f746f5f5f81a8706f6c6c75746564c3", "hex");
     const value = decodeBytes(codec, attack) as { polluted?: boolean };
@@ -274,7 +274,7 @@ describe("hostile bytes", () => {
     try {
       decodeBytes(codec, definition);
     } catch {
-      // Refused is as good.
+      // Rejecting it is equally acceptable.
     }
     expect(decodeBytes(codec, Uint8Array.from([0x40]))).toBe(64);
   });

@@ -14,7 +14,7 @@ import { RING_CELLS, RING_HEAD, RING_NEXT_TAIL } from "./layout.ts";
 import { FULL, type Ring } from "./ring.ts";
 
 describe("a successor of a dead producer", () => {
-  test("publishes what was prepared for a committed cycle, and that only", () => {
+  test("publishes only what was prepared for a committed cycle", () => {
     for (const committed of [4, 5, 6]) {
       const memory = memoryAt(0);
       const dead = ringOf(memory);
@@ -28,7 +28,7 @@ describe("a successor of a dead producer", () => {
     }
   });
 
-  test("never publishes the cycle being prepared when death comes between any two stores", () => {
+  test("never publishes the cycle being prepared, between whichever two stores the producer died", () => {
     const memory = memoryAt(0);
     const dead = ringOf(memory);
     offer(dead, 64, 1);
@@ -45,19 +45,19 @@ describe("a successor of a dead producer", () => {
     expect(drained(ringOf(memory))).toEqual([1, 2]);
   });
 
-  test("does not take an old preparation for its own when the number of the cycle comes again", () => {
+  test("does not mistake an old preparation for its own when the cycle number is reused", () => {
     const memory = memoryAt(0);
     const dead = ringOf(memory);
     offer(dead, 64, 1);
     dead.prepare(6);
-    // Not committed. The successor commits a cycle 6 of its own in which it has nothing for this ring.
+    // Not committed. The successor commits its own cycle 6, with nothing for this ring.
     ringOf(memory).recoverProducer(5);
     const next = ringOf(memory);
     next.recoverProducer(6);
     expect(drained(ringOf(memory))).toEqual([]);
   });
 
-  test("never takes the tail back to what was prepared before it", () => {
+  test("never moves the tail back to an earlier prepared position", () => {
     const memory = memoryAt(0);
     const dead = ringOf(memory);
     offer(dead, 64, 1);
@@ -99,13 +99,13 @@ function storesOf(memory: SharedArrayBuffer, ring: Ring, act: () => void): Share
     views.words = words;
     views.doubles = doubles;
   }
-  // The last one is not a death in between.
+  // The last copy is the completed state, not a death midway.
   states.pop();
   return states;
 }
 
 describe("a successor of a dead consumer", () => {
-  test("gets the frame that was not accepted, none before it and all behind it, wherever death came", () => {
+  test("gets the unaccepted frame and all later ones, but no earlier one, wherever the consumer died", () => {
     fc.assert(
       fc.property(position, fc.integer({ min: 1, max: 12 }), fc.nat(), (start, count, pick) => {
         const memory = memoryAt(start);
@@ -134,7 +134,7 @@ describe("a successor of a dead consumer", () => {
     );
   });
 
-  test("skips the frame that custody holds although the ring had not noted it", () => {
+  test("skips a frame that custody holds even though the ring had not recorded it", () => {
     const memory = memoryAt(-2);
     const producer = ringOf(memory);
     for (let id = 0; id < 4; id++) offer(producer, 64, id);
@@ -145,7 +145,7 @@ describe("a successor of a dead consumer", () => {
     expect(Atomics.load(successor.words, RING_HEAD)).toBe(2);
   });
 
-  test("gives the room of the dead one's frames back to the producer", () => {
+  test("returns the space of the dead consumer's frames to the producer", () => {
     const memory = memoryAt(0);
     const producer = ringOf(memory);
     for (let id = 0; id < CELLS; id++) offer(producer, 64, id);

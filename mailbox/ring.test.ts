@@ -18,11 +18,11 @@ import { type FrameReader, FULL, type Ring, ringBytes } from "./ring.ts";
 interface Sent {
   readonly id: number;
   readonly bytes: number;
-  /** Position behind the frame, not reduced. */
+  /** Position after the frame, not wrapped. */
   readonly end: number;
 }
 
-/** The ring as an array queue that knows only: cells, padding at the end, capacity. */
+/** A model of the ring as an array queue, with only cells, end padding and capacity. */
 class Model {
   published: Sent[] = [];
   claimed: Sent[] = [];
@@ -96,7 +96,7 @@ const command = fc.oneof(
 );
 
 describe("a ring against an array queue", () => {
-  test("claims, aborts, publishes, drains and survives like the queue, at every place of its indices", () => {
+  test("claims, aborts, publishes, drains and recovers like the queue, at every index position", () => {
     fc.assert(
       fc.property(position, fc.array(command, { maxLength: 120 }), (start, commands) => {
         const memory = memoryAt(start);
@@ -136,7 +136,7 @@ describe("a ring against an array queue", () => {
               expect(reader.ids).toEqual(expected.map((sent) => sent.id));
               expect(reader.ends).toEqual(expected.map((sent) => sent.end | 0));
               if (expected.length > 0) model.head = expected[expected.length - 1].end;
-              // Padding before a refused frame is given back too.
+              // Padding before a refused frame is released too.
               const head = Atomics.load(consumer.words, RING_HEAD);
               const padding = (head - (model.head | 0)) | 0;
               expect(padding === 0 || ((head & (CELLS - 1)) === 0 && padding > 0)).toBe(true);
@@ -199,7 +199,7 @@ describe("a ring's edges", () => {
     expect(ring.tryClaim(64)).toBe(RING_CELLS);
   });
 
-  test("a full ring says so until its reader has given room back, then takes exactly that much", () => {
+  test("a full ring refuses claims until its reader frees space, then accepts exactly that much", () => {
     const memory = memoryAt(2 ** 31 - 10);
     const producer = ringOf(memory);
     const consumer = ringOf(memory);
@@ -212,7 +212,7 @@ describe("a ring's edges", () => {
     expect(offer(producer, 64, 99)).toBe(false);
   });
 
-  test("a long drain gives room back while it reads, and never that of a frame still to be read", () => {
+  test("a long drain frees space as it reads, but never that of an unread frame", () => {
     const memory = memoryAt(2 ** 31 - 10);
     const producer = ringOf(memory);
     const consumer = ringOf(memory);
@@ -222,7 +222,7 @@ describe("a ring's edges", () => {
     let refilled = 0;
     const reader: FrameReader = {
       onFrame(ring, word, end) {
-        // Overwrites at once whatever it is given: a frame not yet read would come out torn.
+        // Overwrites freed space at once, so an unread frame would come out torn.
         while (offer(producer, 64, CELLS + refilled)) refilled++;
         expect(refilled).toBeLessThanOrEqual(ids.ids.length);
         return ids.onFrame(ring, word, end);
@@ -234,7 +234,7 @@ describe("a ring's edges", () => {
     expect(refilled).toBeGreaterThan(CELLS / 2);
   });
 
-  test("what is claimed and not published is invisible, and publishing it is one step", () => {
+  test("claimed frames are invisible until published, and publishing is atomic", () => {
     const memory = memoryAt(0);
     const producer = ringOf(memory);
     const consumer = ringOf(memory);
@@ -245,7 +245,7 @@ describe("a ring's edges", () => {
     expect(drained(consumer)).toEqual([0, 1, 2, 3, 4]);
   });
 
-  test("an aborted claim gives its padding back", () => {
+  test("an aborted claim releases its padding", () => {
     const ring = ringOf(memoryAt(CELLS - 1));
     expect(ring.tryClaim(128)).toBe(RING_CELLS);
     ring.abort();
@@ -253,7 +253,7 @@ describe("a ring's edges", () => {
     expect(ring.tryClaim(64)).toBe(RING_CELLS + (CELLS - 1) * 16);
   });
 
-  test("a reader that throws keeps what it took and gets the frame it threw at again", () => {
+  test("a reader that throws keeps the frames it took, and gets the failing frame again", () => {
     const memory = memoryAt(0);
     const ring = ringOf(memory);
     for (let id = 0; id < 4; id++) offer(ring, 64, id);
@@ -313,7 +313,7 @@ describe("a ring whose length words are corrupt", () => {
     fc.constantFrom(0x7fffffff, 0x7fffffc1, -0x80000000, CAPACITY, CAPACITY + 1),
   );
 
-  test("its reader is never led outside what was published, hears of it, and can go on", () => {
+  test("its reader never leaves the published range, is notified, and can continue", () => {
     let heard = 0;
     fc.assert(
       fc.property(
@@ -351,7 +351,7 @@ describe("a ring whose length words are corrupt", () => {
     expect(heard).toBeGreaterThan(0);
   });
 
-  test("a tail from nowhere leads it nowhere either", () => {
+  test("a corrupt tail does not lead its reader out of range either", () => {
     fc.assert(
       fc.property(fc.integer(), fc.integer(), hostileLength, (head, tail, length) => {
         const memory = memoryAt(head);
@@ -375,7 +375,7 @@ describe("a ring whose length words are corrupt", () => {
     );
   });
 
-  test("a reader that throws at the news does not hear it again", () => {
+  test("a reader that throws on the corruption report does not get it again", () => {
     const ring = ringOf(memoryAt(0));
     offer(ring, 64, 1);
     ring.publish();

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { PayloadCodec } from "./payload.ts";
 
-/** Few keys, so that shapes come again, alone and within others. */
+/** Few keys, so that shapes repeat, both alone and nested. */
 const key = fc.constantFrom("id", "text", "parameters", "é", "1", "a b", "constructor");
 const { message } = fc.letrec((tie) => ({
   value: fc.oneof(
@@ -21,8 +21,8 @@ function written(codec: PayloadCodec, value: unknown): Uint8Array {
   return codec.bytes.slice(0, length);
 }
 
-describe("a message that brings its shapes", () => {
-  test("is read by anyone, whatever was written and read before it", () => {
+describe("a self-describing message", () => {
+  test("is readable by any codec, whatever was written and read before it", () => {
     const table = { read: () => [["id"], ["text", "id"]], replace: () => false };
     fc.assert(
       fc.property(fc.array(message, { maxLength: 60 }), (messages) => {
@@ -31,7 +31,7 @@ describe("a message that brings its shapes", () => {
         const all = messages.map((sent) => written(sender, sent));
         for (const reader of readers)
           expect(all.map((bytes) => reader.decodeBytes(bytes))).toEqual(messages);
-        // As one that sends them on reads them: the last ones first.
+        // Read as a forwarder would: in reverse order.
         expect(all.toReversed().map((bytes) => new PayloadCodec().decodeBytes(bytes))).toEqual(
           messages.toReversed(),
         );
@@ -40,7 +40,7 @@ describe("a message that brings its shapes", () => {
     );
   });
 
-  test("names each key once, however often an object of its kind is in it", () => {
+  test("stores each key once, however many objects have that shape", () => {
     const codec = new PayloadCodec();
     const steps = Array.from({ length: 40 }, (_, step) => ({ step, isFinished: false }));
     const keyed = codec.encodeKeyed({ steps });
@@ -49,7 +49,7 @@ describe("a message that brings its shapes", () => {
     expect(Buffer.from(bytes).toString("latin1").split("isFinished")).toHaveLength(2);
   });
 
-  test("is written with its keys where they are long, or of one kind too many", () => {
+  test("falls back to inline keys when they are long, or there are too many shapes", () => {
     const codec = new PayloadCodec();
     const reader = new PayloadCodec();
     for (let i = 0; i < 2_000; i++) {
@@ -62,7 +62,7 @@ describe("a message that brings its shapes", () => {
     }
   });
 
-  test("that cannot be encoded throws, and the next one is whole", () => {
+  test("that cannot be encoded throws, and the next one is intact", () => {
     const codec = new PayloadCodec();
     for (let i = 0; i < 3; i++) {
       const refused = { id: i, inner: { text: "", [`new ${i}`]: Symbol("no value") } };
@@ -72,7 +72,7 @@ describe("a message that brings its shapes", () => {
     }
   });
 
-  test("cut short, longer, or with shapes that are none throws", () => {
+  test("throws when truncated, extended, or given invalid shapes", () => {
     const sent = { id: 7, inner: { text: "some text of forty characters or so, plus" } };
     const whole = written(new PayloadCodec(), sent);
     const reader = new PayloadCodec();

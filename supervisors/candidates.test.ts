@@ -25,13 +25,13 @@ function mesh(): { registry: Registry; seats: RoleTable } {
 
 describe("the fittest lead", () => {
   // Cluster 1 is agents 3 to 5.
-  test("is the one of the lowest impedance, of equals the first", () => {
+  test("is the agent with the lowest impedance, the first on a tie", () => {
     const { registry } = mesh();
     registry.score.set([200, 100, 100], 3);
     expect(fittestLead(registry, topology, 1)).toBe(1);
   });
 
-  test("is rather one that is not slow, not the last one, and there", () => {
+  test("is preferably available, not degraded, and not the previous lead", () => {
     const { registry } = mesh();
     registry.score.set([1, 900, 950], 3);
     registry.flags[3] |= FLAG_DEGRADED;
@@ -48,14 +48,14 @@ describe("the fittest lead", () => {
 });
 
 describe("the fittest adopter", () => {
-  test("has the most active agents of the other clusters of the sector, of equals the next", () => {
+  test("is the sector's other cluster with the most active agents, the next one on a tie", () => {
     const { registry, seats } = mesh();
     expect(fittestAdopter(registry, topology, seats, 4)).toBe(5);
     registry.state[5 * 3] = STOPPED;
     expect(fittestAdopter(registry, topology, seats, 4)).toBe(3);
   });
 
-  test("is led, in nobody's care, and has somebody active", () => {
+  test("has a lead and an active agent, and is not itself adopted", () => {
     const { registry, seats } = mesh();
     seats.adopt(5, 3);
     expect(fittestAdopter(registry, topology, seats, 4)).toBe(3);

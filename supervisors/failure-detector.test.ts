@@ -13,7 +13,7 @@ test("the third consecutive missed probe escalates, once", () => {
   ]);
 });
 
-test("a message handled in between is a sign of life, and so is an answer", () => {
+test("a handled message and a probe reply both count as signs of life", () => {
   const silences = new FailureDetector();
   silences.note(7, 10);
   silences.note(7, 10);
@@ -23,12 +23,12 @@ test("a message handled in between is a sign of life, and so is an answer", () =
   expect(silences.note(7, 11)).toBe("retry");
 });
 
-test("agents are counted apart", () => {
+test("agents are counted separately", () => {
   const silences = new FailureDetector();
   for (let agent = 0; agent < 3; agent++) expect(silences.note(agent, 0)).toBe("retry");
 });
 
-test("no more than 10,000 are remembered, the latest", () => {
+test("only the latest 10,000 agents are remembered", () => {
   const silences = new FailureDetector();
   silences.note(0, 0);
   for (let agent = 1; agent <= 10_000; agent++) silences.note(agent, 0);
@@ -38,14 +38,14 @@ test("no more than 10,000 are remembered, the latest", () => {
   expect(silences.note(10_000, 0)).toBe("escalated");
 });
 
-test("waits double up to ten seconds, less up to half of it", () => {
+test("the backoff doubles up to ten seconds, minus up to half as jitter", () => {
   expect([1, 2, 3, 4, 5, 6, 7, 50].map((tried) => retryWaitMs(tried, 0))).toEqual([
     250, 500, 1_000, 2_000, 4_000, 8_000, 10_000, 10_000,
   ]);
   expect(retryWaitMs(3, 1)).toBe(500);
 });
 
-test("the classes are the specification's, each with a detector, a recovery and a threshold", () => {
+test("every failure class has a detector, a recovery and a threshold", () => {
   expect(FAILURE_CLASSES.map((entry) => entry.class)).toEqual([
     "TRANSIENT_NETWORK",
     "AGENT_CRASH",

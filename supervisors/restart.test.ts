@@ -13,7 +13,7 @@ import { RestartHistory } from "./restart-history.ts";
 const never = { next: () => 0 };
 const always = { next: () => 0.999_999 };
 
-describe("who is restarted", () => {
+describe("which children are restarted", () => {
   test.each([
     ["permanent", [true, true, true]],
     ["transient", [false, false, true]],
@@ -23,7 +23,7 @@ describe("who is restarted", () => {
     expect(reasons.map((reason) => wantsRestart(type, reason))).toEqual(expected);
   });
 
-  test("is the child, all of them, or it and those after it", () => {
+  test("the child alone, all children, or the child and those started after it", () => {
     expect(restartGroup("one-for-one", 1, 4)).toEqual([1]);
     expect(restartGroup("one-for-all", 1, 4)).toEqual([0, 1, 2, 3]);
     expect(restartGroup("rest-for-one", 1, 4)).toEqual([1, 2, 3]);
@@ -33,7 +33,7 @@ describe("who is restarted", () => {
 describe("the back-off", () => {
   const { backoff } = DEFAULT_SUPERVISION;
 
-  test("is nothing at first, then doubles up to its limit", () => {
+  test("is zero at first, then doubles up to its limit", () => {
     const waits = [0, 1, 2, 3, 4, 20, 5_000].map((earlier) => backoffMs(backoff, earlier, never));
     expect(waits).toEqual([0, 100, 200, 400, 800, 10_000, 10_000]);
   });
@@ -43,7 +43,7 @@ describe("the back-off", () => {
     expect(backoffMs({ ...backoff, jitter: 0 }, 1, always)).toBe(100);
   });
 
-  test("leaves chance alone when there is no wait", () => {
+  test("draws no random number when there is no delay", () => {
     const untouched = {
       next: () => {
         throw new Error("asked for chance");
@@ -53,8 +53,8 @@ describe("the back-off", () => {
   });
 });
 
-describe("the history of restarts", () => {
-  test("counts those within the window, up to the intensity, like a plain list", () => {
+describe("the restart history", () => {
+  test("counts restarts within the window, up to the intensity, like a plain list", () => {
     const gaps = fc.array(fc.integer({ min: 0, max: 400 }), { maxLength: 60 });
     fc.assert(
       fc.property(gaps, fc.integer({ min: 1, max: 6 }), (all, maxRestarts) => {
@@ -72,7 +72,7 @@ describe("the history of restarts", () => {
     );
   });
 
-  test("remembers only those that were restarted, until the window has passed", () => {
+  test("remembers only restarted children, until the window has passed", () => {
     const history = new RestartHistory({ maxRestarts: 3, withinMs: 1_000 });
     expect(history.recent(29_999, 0)).toBe(0);
     history.note(1, 0);
@@ -93,7 +93,7 @@ describe("the history of restarts", () => {
 });
 
 describe("supervision options", () => {
-  test("left out are the defaults", () => {
+  test("take their defaults when omitted", () => {
     expect(completeSupervision()).toEqual(DEFAULT_SUPERVISION);
     expect(completeSupervision({ intensity: { maxRestarts: 9 } }).intensity).toEqual({
       maxRestarts: 9,
@@ -111,7 +111,7 @@ describe("supervision options", () => {
     [{ backoff: { factor: 0.5 } }, "supervision.backoff.factor: .*got 0.5"],
     [{ backoff: { maxMs: 99 } }, "supervision.backoff.maxMs: expected ms from 100 .*got 99"],
     [{ backoff: { jitter: 2 } }, "supervision.backoff.jitter: .*got 2"],
-  ])("that make no sense are refused by name: %j", (options, sentence) => {
+  ])("that are invalid are rejected by name: %j", (options, sentence) => {
     expect(() => completeSupervision(options)).toThrow(RangeError);
     expect(() => completeSupervision(options)).toThrow(new RegExp(sentence));
   });

@@ -40,13 +40,13 @@ describe("a supervisor", () => {
     expect(decision.children).toEqual([0, 1, 2, 3]);
   });
 
-  test("restarts the rest for one: those started after the failed one, and it", () => {
+  test("restarts rest for one: the failed child and those started after it", () => {
     const decision = supervisorOf(four, { strategy: "rest-for-one" }).decide(1, "failed", 0);
     expect(decision.stopFirst).toEqual([3, 2]);
     expect(decision.children).toEqual([1, 2, 3]);
   });
 
-  test("brings back neither the finished nor the temporary nor the quarantined with another", () => {
+  test("does not restart finished, temporary or quarantined children along with a sibling", () => {
     const types: RestartType[] = ["permanent", "transient", "temporary", "permanent", "permanent"];
     const supervisor = supervisorOf(types, { strategy: "one-for-all" });
     supervisor.decide(1, "normal", 0);
@@ -56,7 +56,7 @@ describe("a supervisor", () => {
     expect(decision.children).toEqual([0, 3]);
   });
 
-  test("leaves a transient child that has finished, and any temporary one", () => {
+  test("does not restart a transient child that has finished, or any temporary child", () => {
     const supervisor = supervisorOf(["transient", "temporary", "permanent"]);
     expect(supervisor.decide(0, "normal", 0).action).toBe("stop");
     expect(supervisor.decide(1, "failed", 0).action).toBe("stop");
@@ -85,7 +85,7 @@ describe("a supervisor", () => {
     }
   });
 
-  test("escalates instead of quarantining where it was told to", () => {
+  test("escalates instead of quarantining when configured to", () => {
     const supervisor = supervisorOf(four, {
       whenExceeded: "escalate",
       intensity: { maxRestarts: 0 },
@@ -94,7 +94,7 @@ describe("a supervisor", () => {
     expect(supervisor.stop()).toEqual([3, 1, 0]);
   });
 
-  test("stops those who depend on a child that goes into quarantine", () => {
+  test("stops the children that depend on a quarantined child", () => {
     const supervisor = supervisorOf(four, {
       strategy: "rest-for-one",
       intensity: { maxRestarts: 0 },
@@ -105,7 +105,7 @@ describe("a supervisor", () => {
     expect(supervisor.start()).toEqual([2, 3]);
   });
 
-  test("lets a child out of quarantine with a clean record", () => {
+  test("releases a child from quarantine with an empty restart history", () => {
     const supervisor = supervisorOf(four, { intensity: { maxRestarts: 1 } });
     supervisor.decide(0, "failed", 0);
     expect(supervisor.decide(0, "failed", 0).action).toBe("quarantine");
@@ -114,7 +114,7 @@ describe("a supervisor", () => {
     expect(supervisor.decide(0, "failed", 0).action).toBe("restart");
   });
 
-  test("does nothing about the end of a child that it had stopped itself", () => {
+  test("ignores the exit of a child that it stopped itself", () => {
     const supervisor = supervisorOf(four);
     supervisor.stop();
     expect(supervisor.decide(1, "shutdown", 0).children).toEqual([]);
@@ -123,7 +123,7 @@ describe("a supervisor", () => {
     );
   });
 
-  test("keeps every decision in order and every child in one place, whatever happens", () => {
+  test("keeps decisions in order and each child in exactly one state, for any sequence of events", () => {
     const event = fc.record({
       child: fc.integer({ min: 0, max: 5 }),
       reason: fc.constantFrom<ExitReason>("normal", "shutdown", "failed"),

@@ -13,12 +13,12 @@ import { planThreads } from "../test/support/two-threads.ts";
 import { stalledMs } from "../thread/stalls.ts";
 import { type Hang, Watchdog } from "./watchdog.ts";
 
-/** Not a whole number of looks: from when it is counted then makes a look of difference. */
+/** Not a multiple of the poll interval, so the point it is counted from makes a difference of one poll. */
 const LIMIT_MS = 1_020;
 const EVERY_MS = 50;
 const options = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 4, spawnCapacity: 0 };
 
-/** A thread that runs, and a watchdog that looks when the clock is moved. */
+/** A running thread, and a watchdog that polls when the clock advances. */
 function watched(): {
   control: Int32Array;
   since: Float64Array;
@@ -42,17 +42,17 @@ function watched(): {
   return { control, since: doubles, hangs, to, suspend };
 }
 
-/** As a thread says that it begins a turn of agent 2. */
+/** Marks the start of a turn of agent 2, as a thread does. */
 function begin(control: Int32Array, since: Float64Array, atMs: number): void {
   control[CONTROL_TURNS]++;
   control[CONTROL_CURRENT] = 3;
   since[CONTROL_SINCE_F64] = atMs;
 }
 
-test("a turn that never ends is named at the first look after its limit, counted from its beginning", () => {
+test("a hung turn is reported at the first poll after its limit, counted from the turn's start", () => {
   const { control, since, hangs, to } = watched();
   to(500);
-  // A moment after a look: the next one sees it, and must not count from there.
+  // Just after a poll: the next poll sees the turn, and must not count from there.
   begin(control, since, 501);
   to(501 + LIMIT_MS - 1);
   expect(hangs).toEqual([]);
@@ -60,12 +60,12 @@ test("a turn that never ends is named at the first look after its limit, counted
   expect(hangs).toMatchObject([{ thread: 1, agent: 2, certain: true, sinceMs: 501 }]);
 });
 
-test("what stands in the word of an earlier turn says nothing of one that has none", () => {
+test("the start time left by an earlier turn is not applied to a turn that recorded none", () => {
   const { control, since, hangs, to } = watched();
   begin(control, since, 10);
   to(100);
   control[CONTROL_CURRENT] = 0;
-  // Long after it the thread moves once more, and fails an agent whose turn was suspended.
+  // Much later the thread advances once more, and fails an agent whose turn was suspended.
   to(900);
   control[CONTROL_CYCLES]++;
   control[CONTROL_CURRENT] = 2;
@@ -75,7 +75,7 @@ test("what stands in the word of an earlier turn says nothing of one that has no
   expect(hangs).toHaveLength(1);
 });
 
-test("time in which the process was suspended does not count, and the rest does", () => {
+test("only time in which the process was not suspended counts", () => {
   const { control, since, hangs, to, suspend } = watched();
   begin(control, since, 0);
   to(500);
@@ -135,7 +135,7 @@ test("in an idle mesh, a thread that hangs outside a turn is found", () => {
   expect(seen.hangAtMs - startMs).toBeLessThanOrEqual(2_580);
 });
 
-test("a thread that moves is left alone, whatever it does", () => {
+test("a thread that makes progress is left alone, whatever it does", () => {
   const { control, since, hangs, to } = watched();
   for (let atMs = 0; atMs < 3 * LIMIT_MS; atMs += EVERY_MS) {
     if (atMs % 200 === 0) begin(control, since, atMs);

@@ -10,7 +10,7 @@ import { MAX_ROW_BYTES, OperationHistory } from "./operation-history.ts";
 const topology = createTopology({ sectors: 1, clustersPerSector: 100, agentsPerCluster: 1_000 });
 const gathers = { watch: () => {}, gateOf: () => ({ openedMs: 0, confirmed: 0 }) };
 
-/** An operation of all agents, each of which has a row. */
+/** An operation over all agents, with a row for each. */
 function gatherOf(operation: number): Gather {
   const share = new SectorShare(0, topology.agentsPerSector);
   share.addAll(topology.agentsPerSector);
@@ -21,7 +21,7 @@ function gatherOf(operation: number): Gather {
   return { operation, plan, shares: new Map([[0, share]]) } as unknown as Gather;
 }
 
-test("of the oldest operations the times of agents are forgotten when they are too many bytes, not all", () => {
+test("per-agent times are dropped from only the oldest operations when they exceed the byte limit", () => {
   const view = { topology } as ThreadView;
   const clock = { nowMs: () => 3 };
   const history = new OperationHistory(view, gathers as unknown as ScatterGather, clock);
@@ -38,7 +38,7 @@ test("of the oldest operations the times of agents are forgotten when they are t
   );
   const [path] = history.trace("1-a-0", { limit: 1 }).paths;
   assert.equal(path.sector.arrivedMs, 1);
-  // The result that somebody holds keeps its own.
+  // A result that a caller holds keeps its own times.
   const [share] = operations[0].shares.values();
   assert.isDefined(share.rows);
 });

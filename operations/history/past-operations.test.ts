@@ -4,7 +4,7 @@ import type { ConflictFacade } from "../../conflicts/conflict-facade.ts";
 import type { GatherPlan } from "../orchestrator/gather.ts";
 import { PastOperations } from "./past-operations.ts";
 
-test("of nodes that share a store only the one that began an operation writes it down", () => {
+test("when nodes share a store, only the node that started an operation records it", () => {
   const written: string[] = [];
   const ended = [{ id: "op-1", agents: {} }] as unknown as EndedOperation[];
   const facets = {

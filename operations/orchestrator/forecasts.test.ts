@@ -4,7 +4,7 @@ import { planThreads } from "../../test/support/two-threads.ts";
 import { viewMemory } from "../../thread/memory.ts";
 import { Forecasts } from "./forecasts.ts";
 
-test("an agent of another node is as late as its row says, with what waits there", () => {
+test("the forecast for a remote agent follows its registry row, including its remote queue", () => {
   const topology = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 };
   const plan = planThreads(topology, 1, 1_048_576);
   const view = viewMemory(plan, 0, 1);
@@ -30,7 +30,7 @@ test("an agent of another node is as late as its row says, with what waits there
   assert.equal(forecasts.forecast(asked, 85, 0, new Int32Array()).skipped, 1, "known to be slow");
 });
 
-test("a quorum that nobody is needed for has a T at which the first agent can be READY", () => {
+test("with a quorum of zero, T is when the first agent can be READY", () => {
   const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 4 };
   const plan = planThreads(topology, 1, 1_048_576);
   const forecasts = new Forecasts(plan, viewMemory(plan, 0, 1), []);

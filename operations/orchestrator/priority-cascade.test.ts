@@ -13,7 +13,7 @@ const agents = Int32Array.of(0, 1);
 const score = (): void => {};
 const selector = { able: () => agents };
 
-test("a class that is still to come when its process ends has the time and quorum that it was given", async () => {
+test("a class that has not started when its process ends keeps its timeout and quorum", async () => {
   const attempts: Attempt[] = [];
   const run = async (attempt: Attempt): Promise<Ended> => {
     attempts.push(attempt);
@@ -32,7 +32,7 @@ test("a class that is still to come when its process ends has the time and quoru
   };
   await cascadeByClass(whole, registry, run);
   const [first, second] = attempts.splice(0);
-  // As the journal has it, read 10 ms before the first class is over.
+  // As stored in the journal, read 10 ms before the first class finishes.
   const plan = { facts: { messageId: "1" }, arrivalMs: 1_000, deadlineMs: 1_500 };
   const journaled = journaledOf(first, 7, plan as Parameters<typeof journaledOf>[2]);
   const again = attemptOf(journaled, 1_490);
@@ -62,7 +62,7 @@ describe("a class that cannot be READY in time", () => {
   };
   const outcome = { status: "PARTIAL" };
 
-  test("is degraded, and the next has its turn at the same T", async () => {
+  test("is degraded, and the next class runs with the same T", async () => {
     const times: unknown[] = [];
     const run = async ({ plan }: Attempt): Promise<Ended> => {
       times.push(plan.at);
@@ -74,11 +74,11 @@ describe("a class that cannot be READY in time", () => {
     expect(times).toEqual([whole.plan.at, whole.plan.at]);
   });
 
-  test("rejects the cascade when no other can either", async () => {
+  test("rejects the cascade when no other class can be either", async () => {
     const run = async (): Promise<Ended> => ({ outcome, nobody }) as Ended;
     const { ended } = await cascadeByClass(whole, registry, run);
     expect(() => conclude(ended)).toThrow(nobody);
-    // People, who are asked beside the classes, are to be heard.
+    // Human agents are asked alongside the classes, and their answers must still be collected.
     expect(conclude(ended, true)).toBe(ended);
   });
 });

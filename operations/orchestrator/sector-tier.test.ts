@@ -30,7 +30,7 @@ function passTo(ms: number): void {
   nowMs = ms;
 }
 
-/** The second worker gets a successor, which serves once `state` is RUNNING. */
+/** Replaces the second worker. The successor serves once `state` is RUNNING. */
 function replace(state: number): void {
   lost[CONTROL_EPOCH]++;
   lost[CONTROL_STATE] = state;
@@ -50,13 +50,13 @@ function begin(): () => void {
   });
 }
 
-test("sectors have 200 ms", () => {
+test("sectors time out after 200 ms", () => {
   begin();
   passTo(1000);
   expect(failedMs).toBe(200);
 });
 
-test("those of a worker that is lost have them once its successor serves", () => {
+test("the timeout for a lost worker's sectors starts once its successor is serving", () => {
   begin();
   passTo(50);
   replace(ThreadState.STARTING);
@@ -66,7 +66,7 @@ test("those of a worker that is lost have them once its successor serves", () =>
   expect(failedMs).toBe(600);
 });
 
-test("also when it was lost before, or is back before anybody looks", () => {
+test("the timeout also restarts if the worker was lost earlier, or is replaced between two checks", () => {
   lost[CONTROL_STATE] = ThreadState.LOST;
   begin();
   passTo(100);
@@ -77,7 +77,7 @@ test("also when it was lost before, or is back before anybody looks", () => {
   expect(failedMs).toBe(400);
 });
 
-test("nothing fails that was called off", () => {
+test("a cancelled wait never times out", () => {
   replace(ThreadState.STARTING);
   const cancel = begin();
   passTo(300);

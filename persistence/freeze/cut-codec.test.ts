@@ -133,8 +133,8 @@ function written(cut: Cut): Buffer {
   return Buffer.concat(encodeCut(cut));
 }
 
-describe("a frozen mesh as bytes", () => {
-  test("is read as it was written", () => {
+describe("the encoding of a frozen mesh", () => {
+  test("round-trips", () => {
     fc.assert(
       fc.property(cuts, (cut) => {
         expect(decodeCut(written(cut))).toEqual(cut);
@@ -142,7 +142,7 @@ describe("a frozen mesh as bytes", () => {
     );
   });
 
-  test("is refused with whatever byte of it flipped, or cut off, or grown", () => {
+  test("is rejected when any byte is flipped, or it is truncated or extended", () => {
     const cut = cutOf(
       [snapshotOf(3, { total: 5 })],
       [messageTo(4, 1, { id: 7 }), messageTo(4, 2, undefined, { payload: undefined })],
@@ -163,10 +163,10 @@ describe("a frozen mesh as bytes", () => {
     );
   });
 
-  test("names the section that is not what was written", () => {
+  test("names the corrupted section", () => {
     const whole = written(cutOf([snapshotOf(3, { total: 5 })], [messageTo(4, 1, { id: 7 })]));
     const torn = Buffer.from(whole);
-    // The state of agent 3 begins 8 bytes into its section, which the table's second entry places.
+    // The state of agent 3 starts 8 bytes into its section, which the table's second entry locates.
     const at = whole.readDoubleLE(128 + 64 + 16);
     torn[at + 8] ^= 1;
     expect(() => decodeCut(torn)).toThrow("snapshots: its SHA-256 does not match");
@@ -175,7 +175,7 @@ describe("a frozen mesh as bytes", () => {
     );
   });
 
-  test("is refused when messages are missing though every digest is right", () => {
+  test("is rejected when messages are missing, even if every digest matches", () => {
     const cut = cutOf([], [messageTo(4, 1, { id: 7 })]);
     const lossy = written({ ...cut, messages: [] });
     expect(() => decodeCut(lossy)).toThrow(/counts: accepted 1/);

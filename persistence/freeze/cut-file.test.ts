@@ -5,7 +5,7 @@ import { assert, test } from "vitest";
 import { readCut } from "./cut-file.ts";
 
 test.skipIf(process.platform === "win32")(
-  "what tells no size is not read: it may have no end",
+  "a file that reports no size is not read, because it may be endless",
   async () => {
     const folder = mkdtempSync(join(tmpdir(), "mesh-cut-"));
     const empty = join(folder, "empty.mesh");

@@ -13,7 +13,7 @@ const { rows, agentsPerSector, leadBase, coordinatorBase, sectors, spawnBase } =
 const SECOND = agentsPerSector;
 const OTHERS = Array.from({ length: sectors - 1 }, (_, i) => i + 1);
 
-/** Encodes with a table of shapes of its own, in which the keys have the order in which they first came. */
+/** Encodes with a separate shape table, in which keys are ordered by first appearance. */
 function numbered(...values: readonly object[]): { shapes: Shape[]; bytes: Uint8Array[] } {
   let shapes: Shape[] = [];
   const codec = new PayloadCodec({
@@ -31,7 +31,7 @@ function numbered(...values: readonly object[]): { shapes: Shape[]; bytes: Uint8
   return { shapes, bytes };
 }
 
-test("states and messages are readable by anybody, though each node numbers shapes in its own way", () => {
+test("states and messages are readable on any node, though each node numbers shapes differently", () => {
   const one = numbered({ total: 1 }, { add: 2 });
   const two = numbered({ add: 3 }, { total: 4 });
   const joined = joinCuts([
@@ -57,7 +57,7 @@ test("states and messages are readable by anybody, though each node numbers shap
   });
 });
 
-test("the rows of a sector are those of the node that ran it", () => {
+test("a sector's rows come from the node that ran it", () => {
   const column = (value: number): Uint8Array => new Uint8Array(rows * 2).fill(value);
   const cut = (value: number) =>
     cutOf([], [], 0, { registry: { rows, columns: { score: column(value) } } });
@@ -73,7 +73,7 @@ test("the rows of a sector are those of the node that ran it", () => {
   ]);
 });
 
-test("what belongs to spawned children, whose places each node counts for itself, stays behind", () => {
+test("data of spawned children is left out, because each node numbers their slots separately", () => {
   const child = { kind: "child", child: spawnBase, parent: 0, module: 0, name: "x" } as const;
   const timer = { agent: spawnBase, leftMs: 1, periodMs: 0, bytes: new Uint8Array() };
   const joined = joinCuts([
@@ -88,7 +88,7 @@ test("what belongs to spawned children, whose places each node counts for itself
   expect(joined.belongings).toEqual([{ kind: "watch", watcher: 0, watched: 1 }]);
 });
 
-test("what is isolated or suspended at any node is so in the whole, each threat under an id of its own", () => {
+test("isolations and suspensions from any node apply to the joined cut, each threat with a unique id", () => {
   const guards = (target: string, name: string): CutGuards => ({
     circuits: [{ target, reason: "", probeInMs: 0 }],
     threats: [

@@ -1,7 +1,7 @@
 import { assert, test } from "vitest";
 import { AcceptedMessages } from "./accepted-messages.ts";
 
-test("the last messages are known, once each, and older ones are forgotten in their order", () => {
+test("recent messages are remembered once each, and older ones are evicted in order", () => {
   const accepted = new AcceptedMessages(100);
   for (let sequence = 0; sequence < 250; sequence++) {
     accepted.add(sequence % 3, sequence, 0);
@@ -12,7 +12,7 @@ test("the last messages are known, once each, and older ones are forgotten in th
   assert.isFalse(accepted.has(1, 249));
 });
 
-test("one that has left and come again is known for as long as any other", () => {
+test("a message that was removed and added again is remembered as long as any other", () => {
   const accepted = new AcceptedMessages(3);
   accepted.add(7, 1, 0);
   accepted.delete(7, 1);
@@ -20,7 +20,7 @@ test("one that has left and come again is known for as long as any other", () =>
   assert.isTrue(accepted.has(7, 1));
 });
 
-test("a sector forgets its own, and no others", () => {
+test("forgetting a sector removes only that sector's messages", () => {
   const accepted = new AcceptedMessages();
   for (let sequence = 0; sequence < 100; sequence++) accepted.add(7, sequence, sequence % 2);
   accepted.forget(1);

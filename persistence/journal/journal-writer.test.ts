@@ -10,7 +10,7 @@ import { OrphanedJournal } from "./orphaned-journal.ts";
 
 const FIRST = segmentName(1);
 
-/** Three batches of several entries each, and what is there after each of them. */
+/** Three batches of several entries, and the recovered contents after each. */
 function threeBatches(): { files: MemoryJournal; sizes: number[]; found: Found[] } {
   const harness = new JournalHarness(undefined, 1 << 20);
   const sizes: number[] = [];
@@ -28,8 +28,8 @@ function threeBatches(): { files: MemoryJournal; sizes: number[]; found: Found[]
   return { files: harness.files, sizes, found };
 }
 
-describe("a journal that was cut off", () => {
-  test("at every byte of its last batch, has what was on disk before", () => {
+describe("a truncated journal", () => {
+  test("recovers the earlier batches, at whichever byte its last batch is cut", () => {
     const { files, sizes, found } = threeBatches();
     const whole = files.read(FIRST);
     for (let bytes = sizes[1]; bytes < sizes[2]; bytes++) {
@@ -40,7 +40,7 @@ describe("a journal that was cut off", () => {
     expect(foundIn(files)).toEqual(found[2]);
   });
 
-  test("with its last batch there in length and not in content, has what was before", () => {
+  test("recovers the earlier batches when its last batch has the right length but not its content", () => {
     const { files, sizes, found } = threeBatches();
     for (let bytes = sizes[1]; bytes < sizes[2]; bytes += 8) {
       const torn = files.read(FIRST).fill(0, bytes);
@@ -48,7 +48,7 @@ describe("a journal that was cut off", () => {
     }
   });
 
-  test("goes on in another segment, which says how far the one before counts", () => {
+  test("continues in a new segment, which records the valid length of the previous one", () => {
     const { files, sizes, found } = threeBatches();
     const cut = files.with(FIRST, files.read(FIRST).slice(0, sizes[2] - 3));
     const harness = new JournalHarness(cut);
@@ -60,7 +60,7 @@ describe("a journal that was cut off", () => {
     expect(foundIn(cut).messages).toEqual([...found[1].messages, "256:9"].sort());
   });
 
-  test("at every byte of a new segment's header, is as if the segment had not been made", () => {
+  test("ignores a new segment whose header is cut at any byte", () => {
     const { files, found } = threeBatches();
     const harness = new JournalHarness(files);
     harness.accept(0, 9);
@@ -75,7 +75,7 @@ describe("a journal that was cut off", () => {
   });
 });
 
-describe("a message among nodes", () => {
+describe("a message that moves between nodes", () => {
   const standing = (harness: JournalHarness): object => {
     harness.publish(0);
     harness.publish(1);
@@ -84,7 +84,7 @@ describe("a message among nodes", () => {
     return { isOpen: orphan.isOpen(256, 7), finished: orphan.finishedOf(0, 4) };
   };
 
-  test("that was handed over is not finished, and after it has come back it is", () => {
+  test("is not finished by a handover, but can be finished after it returns", () => {
     const harness = new JournalHarness(undefined, 1 << 20);
     harness.accept(0, 7);
     expect(standing(harness)).toEqual({ isOpen: true, finished: [] });
@@ -97,7 +97,7 @@ describe("a message among nodes", () => {
     expect(new OrphanedJournal(harness.files).finishedOf(4, 8)).toEqual([]);
   });
 
-  test("that comes back in the batch in which it was handed over is open", () => {
+  test("is open if it returns in the batch in which it was handed over", () => {
     const harness = new JournalHarness(undefined, 1 << 20);
     harness.accept(0, 7);
     harness.done(0, 256, 7, HANDED_OVER);
@@ -105,7 +105,7 @@ describe("a message among nodes", () => {
     expect(standing(harness)).toEqual({ isOpen: true, finished: [] });
   });
 
-  test("is finished by what its sector has brought, not by what was done before that came", () => {
+  test("is finished according to the list that arrives with its sector, not to earlier completions", () => {
     const harness = new JournalHarness(undefined, 1 << 20);
     harness.accept(0, 7);
     harness.done(1, 256, 7);
@@ -115,8 +115,8 @@ describe("a message among nodes", () => {
   });
 });
 
-describe("a journal that was changed", () => {
-  test("anywhere before its last batch, is refused with the file and the place", () => {
+describe("a corrupted journal", () => {
+  test("is rejected with the file and offset when changed anywhere before its last batch", () => {
     const { files, sizes } = threeBatches();
     const whole = files.read(FIRST);
     for (let byte = 0; byte < sizes[1]; byte++) {
@@ -136,7 +136,7 @@ describe("a journal that was changed", () => {
     }
   });
 
-  test("in any way, says so by its error or finds less, and never more", () => {
+  test("either reports an error or recovers less, but never more", () => {
     const { files, found } = threeBatches();
     const whole = files.read(FIRST);
     const known = new Set(found.flatMap(({ messages }) => messages));
@@ -159,7 +159,7 @@ describe("a journal that was changed", () => {
     );
   });
 
-  test("after a good stop, in its last batch too", () => {
+  test("is rejected after a clean stop even if only its last batch changed", () => {
     const harness = new JournalHarness(undefined, 1 << 20);
     harness.accept(0, 1);
     harness.publish(0);
@@ -173,7 +173,7 @@ describe("a journal that was changed", () => {
     expect(() => foundIn(harness.files.with(FIRST, changed))).toThrow(JournalCorruptError);
   });
 
-  test("by the loss of a segment, is refused", () => {
+  test("is rejected when a segment is missing", () => {
     const harness = new JournalHarness(undefined, 256);
     for (let sequence = 1; sequence < 4; sequence++) {
       harness.accept(0, sequence, 200);
@@ -186,7 +186,7 @@ describe("a journal that was changed", () => {
 });
 
 describe("the writer", () => {
-  test("gives nothing back before it is on disk, and wakes who waits for it", () => {
+  test("releases nothing before it is on disk, and then wakes the waiters", () => {
     const harness = new JournalHarness();
     let synced = 0;
     harness.files.fault = (step) => {
@@ -206,7 +206,7 @@ describe("the writer", () => {
     expect(harness.woken).toEqual([0]);
   });
 
-  test("puts what ends a message behind the message, whichever of the rings comes first", () => {
+  test("writes a message's completion after the message, whichever ring is read first", () => {
     const harness = new JournalHarness();
     harness.done(0, 257, 1);
     harness.accept(1, 1);
@@ -221,7 +221,7 @@ describe("the writer", () => {
     ["a full disk in the middle of a batch", 28, "append half"],
     ["a disk that does not sync", 5, "sync"],
   ] as const)(
-    "survives %s: nothing is forgotten, and all is written when it can be",
+    "survives %s: nothing is lost, and everything is written once possible",
     (_, errno, how) => {
       const harness = new JournalHarness(undefined, 1 << 20);
       harness.accept(0, 1);
@@ -239,7 +239,7 @@ describe("the writer", () => {
       expect(harness.control[JOURNAL_STATE]).toBe(JournalState.FAILING);
       expect(harness.control[JOURNAL_ERRNO]).toBe(errno);
       expect(harness.isOnDisk(0)).toBe(false);
-      // What a process that died now would find.
+      // What recovery would find if the process died now.
       expect(foundIn(harness.files).messages).toContain("256:1");
       harness.files.fault = () => undefined;
       harness.pump();
@@ -253,7 +253,7 @@ describe("the writer", () => {
     },
   );
 
-  test("keeps its disk use within bounds of what counts, whatever was written", () => {
+  test("keeps disk use bounded by the live data, however much was written", () => {
     const harness = new JournalHarness(undefined, 16 * 1024);
     harness.accept(0, 1);
     harness.opened(77);
@@ -270,7 +270,7 @@ describe("the writer", () => {
       for (const name of harness.files.list()) bytes += harness.files.read(name).length;
       most = Math.max(most, bytes);
     }
-    // 2,000 rounds of more than 2 KiB; what counts is 3 KiB.
+    // 2,000 rounds of more than 2 KiB; the live data is 3 KiB.
     expect(most).toBeLessThan(7 * 16 * 1024);
     expect(foundIn(harness.files)).toEqual({
       states: Object.fromEntries(
@@ -282,7 +282,7 @@ describe("the writer", () => {
   });
 });
 
-test("whatever is handed over, a reader finds what a model has, at every moment and across restarts", () => {
+test("a reader agrees with a model for any input, at every moment and across restarts", () => {
   const step = fc.oneof(
     fc.record({ do: fc.constant("accept" as const), thread: fc.nat(1), length: fc.nat(300) }),
     fc.record({ do: fc.constant("done" as const), thread: fc.nat(1), which: fc.nat(20) }),

@@ -1,4 +1,4 @@
-// What a thread promises and when, with a disk that is as slow, and as full, as the test wants.
+// A thread's durability guarantees, with a disk whose speed and free space the test controls.
 import { describe, expect, test } from "vitest";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
@@ -21,7 +21,7 @@ const ORIGIN = 256;
 interface Harness extends TwoThreads {
   readonly files: MemoryJournal;
   readonly control: Int32Array;
-  /** Has the disk do what it was asked to, and the threads hear of it. */
+  /** Completes the pending disk writes and notifies the threads. */
   write(): void;
   found(): RecoveredJournal;
 }
@@ -62,7 +62,7 @@ async function harness(behavior: Partial<Behavior>, checkpointMs = 1_000_000): P
   };
 }
 
-/** A counter that outlives the process. */
+/** A counter that survives a process restart. */
 const counter: Partial<Behavior<{ n: number }, number>> = {
   init: () => ({ n: 0 }),
   receive(state, add) {
@@ -75,7 +75,7 @@ const counter: Partial<Behavior<{ n: number }, number>> = {
 const COUNTER = counter as Partial<Behavior>;
 
 function stateOf(found: RecoveredJournal, agent: number): unknown {
-  // One number of msgpack.
+  // Decodes one msgpack number.
   const bytes = found.live.states.get(agent)?.value as Uint8Array | undefined;
   return bytes?.[0];
 }
@@ -91,12 +91,12 @@ describe("a durable tell", () => {
     write();
     expect(await receipt).toBe("accepted");
     write();
-    // Handled, and so its state is there and it is not.
+    // The message was handled, so the journal has the state but no longer the message.
     expect(found().live.messageCount).toBe(0);
     expect(stateOf(found(), 1)).toBe(5);
   });
 
-  test("that was not handled is found, whole", async () => {
+  test("that was not handled is recovered intact", async () => {
     const never = new Promise<void>(() => {});
     const { main, write, settle, found, clock } = await harness({ receive: () => never });
     const options = { durable: true, priority: 2, ttlMs: 5000 } as const;
@@ -116,7 +116,7 @@ describe("a durable tell", () => {
     expect((message.value as { leftMs: number }).leftMs).toBeGreaterThan(clock.nowMs);
   });
 
-  test("whose journal cannot be written is rejected and never applied, and the mesh goes on", async () => {
+  test("whose journal cannot be written is rejected and never applied, and the mesh keeps running", async () => {
     const { main, shard, settle, files, write, control, found } = await harness(COUNTER);
     files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
     const first = main.outbox.tell(0, 1, 5, { durable: true }, undefined);
@@ -207,7 +207,7 @@ describe("a durable tell", () => {
     expect([1, 2, 3].map((agent) => stateOf(found(), agent))).toEqual([5, 3, undefined]);
   });
 
-  test("more of them than the journal has room for wait, and all come in their order", async () => {
+  test("waits when the journal is full, and all such tells arrive in order", async () => {
     const seen: number[] = [];
     const { main, write, settle, found } = await harness({
       receive(_state, message) {
@@ -228,7 +228,7 @@ describe("a durable tell", () => {
   });
 });
 
-test("what waits for room is refused too, while the disk cannot be written", async () => {
+test("that waits for journal capacity is also rejected while the disk cannot be written", async () => {
   const { main, settle, files, write, clock } = await harness(COUNTER);
   files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
   const receipts = [...Array(2000).keys()].map(() =>
@@ -236,7 +236,7 @@ test("what waits for room is refused too, while the disk cannot be written", asy
   );
   settle();
   write();
-  // Many that wait are tried again once a millisecond.
+  // A large backlog is retried once per millisecond.
   clock.nowMs += 2;
   settle();
   const ends = await Promise.allSettled(receipts);
@@ -263,7 +263,7 @@ describe("a durable agent", () => {
     expect(stateOf(found(), 1)).toBe(5);
   });
 
-  test("whose answer cannot be encoded rejects its ask, as any other", async () => {
+  test("whose answer cannot be encoded rejects its ask, like any other agent", async () => {
     const { main, settle } = await harness({
       ...COUNTER,
       durable: true,
@@ -275,8 +275,8 @@ describe("a durable agent", () => {
   });
 });
 
-describe("states that nobody waits for", () => {
-  test("are handed over once a period, the last of each agent", async () => {
+describe("states that no caller waits for", () => {
+  test("are journaled once per period, only the latest for each agent", async () => {
     const { main, settle, write, found, clock } = await harness(COUNTER, 50);
     for (const add of [1, 2, 3]) main.outbox.tell(0, 1, add, undefined, undefined);
     settle();
@@ -288,7 +288,7 @@ describe("states that nobody waits for", () => {
     expect(stateOf(found(), 1)).toBe(6);
   });
 
-  test("are gone when the agent is restarted", async () => {
+  test("are discarded when the agent is restarted", async () => {
     const { main, shard, settle, write, found } = await harness(COUNTER);
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();
@@ -302,7 +302,7 @@ describe("states that nobody waits for", () => {
   });
 });
 
-test("a turn for whose end the journal has no room waits until it has", async () => {
+test("a turn waits until the journal has capacity for its completion", async () => {
   const { shard, settle, write } = await harness({
     ...COUNTER,
     snapshot: () => "x".repeat(20_000),
@@ -323,7 +323,7 @@ test("a turn for whose end the journal has no room waits until it has", async ()
 });
 
 describe("a commit", () => {
-  test("hands over to the journal before anybody can see what was sent", async () => {
+  test("reaches the journal before its messages become visible", async () => {
     const { main } = await harness(COUNTER);
     const ring = journalRing(main.plan.journal as JournalPlan, 0);
     const { lanes } = main.view;
@@ -339,7 +339,7 @@ describe("a commit", () => {
     expect(seen).toBeGreaterThan(0);
   });
 
-  test("that a thread did not live to hand over is handed over by its successor, before the lanes", async () => {
+  test("that a thread died before journaling is journaled by its successor, before the lanes are published", async () => {
     const { main, settle, write, found } = await harness(COUNTER);
     const journal = main.journal as ThreadJournal;
     journal.publish = () => {
@@ -366,19 +366,19 @@ describe("a commit", () => {
     expect(found().live.messageCount).toBe(1);
   });
 
-  test("that did not come about hands nothing over", async () => {
+  test("that did not complete journals nothing", async () => {
     const { main, write, found } = await harness(COUNTER);
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     const view = viewMemory(main.plan, 0, 2);
     recoverThread(new Dispatcher(main.plan, view, main.ports), { blameless: true, current: 0 });
-    // Only what the dead thread would have done itself is left out: it is not asked to.
+    // Disable only the dead thread's own cycle, so that it does no further work.
     main.cycle = () => false;
     write();
     expect(found().live.isEmpty).toBe(true);
   });
 });
 
-test("who waits when all is on disk already is told so", async () => {
+test("a waiter is notified even if everything is already on disk", async () => {
   const { main, settle, write } = await harness(COUNTER);
   main.outbox.tell(0, 1, 5, { durable: true }, undefined);
   settle();
@@ -392,7 +392,7 @@ test("who waits when all is on disk already is told so", async () => {
   expect(isTold).toBe(true);
 });
 
-test("the origin of messages is that of their thread and run", async () => {
+test("a message's origin identifies its thread and run", async () => {
   const { main, shard } = await harness(COUNTER);
   expect(main.journal?.origin).toBe(ORIGIN);
   expect(shard.journal?.origin).toBe(ORIGIN + 1);

@@ -12,7 +12,7 @@ afterAll(() => rmSync(dataDir, { recursive: true }));
 const ADA: Operator = { name: "ada", origin: "http 10.0.0.7", local: false };
 const DAY_MS = 86_400_000;
 
-/** The guard of a process that has just begun. */
+/** The guard of a newly started process. */
 function begin(at: { nowMs: number }): OperatorGuard {
   const ignore = (): void => {};
   const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
@@ -47,7 +47,7 @@ function operate(
   }
 }
 
-test("what is usual for an operator outlives the process, and a file that is broken is none", () => {
+test("an operator's baseline survives a restart, and a corrupt file counts as no baseline", () => {
   const at = { nowMs: 100 * DAY_MS };
   const first = begin(at);
   operate(first, at, 600, 4_000);

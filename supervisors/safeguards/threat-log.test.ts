@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Threat } from "../../api/mesh/threat-api.ts";
 import { ThreatLog } from "./threat-log.ts";
 
-test("what the mesh is held for stays in the book, however many rogue agents are found", () => {
+test("the threat that holds the mesh stays in the log, however many rogue agents are found", () => {
   const ignore = (): void => {};
   const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
   const threatLog = new ThreatLog({
@@ -20,10 +20,10 @@ test("what the mesh is held for stays in the book, however many rogue agents are
     threatLog.enter({ kind: "rogue_agent", subject: `agent-${agent}`, evidence: "contradicts" });
   expect(threatLog.list()).toHaveLength(256);
   expect(threatLog.open("orchestrator_compromise")?.id).toBe(held.threat.id);
-  // The oldest of them went, the newest are there.
+  // The oldest rogue agents were evicted, and the newest remain.
   expect(threatLog.open("rogue_agent", "agent-44")).toBeUndefined();
   expect(threatLog.open("rogue_agent", "agent-45")).toBeDefined();
-  // What is over goes before anything that is open.
+  // Closed threats are evicted before open ones.
   threatLog.close(threatLog.open("rogue_agent", "agent-299") as Threat, { state: "over" });
   threatLog.enter({ kind: "rogue_agent", subject: "one more", evidence: "contradicts" });
   expect(threatLog.open("rogue_agent", "agent-45")).toBeDefined();

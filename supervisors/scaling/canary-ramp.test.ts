@@ -21,7 +21,7 @@ beforeEach(() => {
   });
 });
 
-/** How many are in after each of these moments. */
+/** The number of agents admitted after each of these times. */
 function sizes(...momentsMs: number[]): number[] {
   return momentsMs.map((nowMs) => {
     entry.step(nowMs);
@@ -29,7 +29,7 @@ function sizes(...momentsMs: number[]): number[] {
   });
 }
 
-test("those who are stable come in, a few first, while others are still watched", () => {
+test("stable agents are admitted, a few at first, while others are still being watched", () => {
   entry.queue(AGENTS.slice(0, 97));
   expect(sizes(0, 4, 5, 10, 15)).toEqual([10, 10, 25, 50, 97]);
   expect(entry.isQuiet(19)).toBe(false);
@@ -39,14 +39,14 @@ test("those who are stable come in, a few first, while others are still watched"
   expect(sizes(20)).toEqual([98]);
 });
 
-test("a step is not over before it is full", () => {
+test("a step does not end until it is full", () => {
   entry.queue([3]);
   expect(sizes(0)).toEqual([1]);
   entry.queue(AGENTS.slice(50));
   expect(sizes(5, 10)).toEqual([10, 25]);
 });
 
-test("who reports a conflict is sent back, and when they are many no more come in", () => {
+test("an agent that reports a conflict is withdrawn, and many conflicts stop the ramp", () => {
   entry.queue(AGENTS);
   sizes(0, 5);
   conflicted.add(0);

@@ -24,7 +24,7 @@ function beat(score: number, flags = 0): void {
   registry.flags[0] = flags;
 }
 
-/** Heartbeats until it is steady, in order; −1 when they do not make it so. */
+/** The number of heartbeats, sent in order, until the agent is stable; −1 if it never is. */
 function steadyAfter(
   scores: readonly (readonly [score: number, flags?: number])[],
   peers: readonly number[] = [],
@@ -33,7 +33,7 @@ function steadyAfter(
   for (const [i, [score, flags]] of scores.entries()) {
     beat(score, flags);
     steadiness.look();
-    // What was seen is not seen again.
+    // A heartbeat is not counted twice.
     steadiness.look();
     if (steadiness.steady.includes(0)) return i + 1;
   }
@@ -68,14 +68,14 @@ test("an agent that never stabilizes is accepted, unless it is clearly worse tha
   expect(steadyAfter(restless)).toBe(9);
   const slow = Array.from({ length: 9 }, () => [900, FLAG_DEGRADED] as const);
   expect(steadyAfter(slow)).toBe(-1);
-  // Of its class others are as slow; and those of another class do not count.
+  // Others in its class are as slow, and agents of other classes do not count.
   registry.score[1] = 850;
   expect(steadyAfter(slow, [1])).toBe(3);
   registry.class[1] = 5;
   expect(steadyAfter(slow, [1])).toBe(-1);
 });
 
-test("who is clearly worse than its class is decided on, with the reason", () => {
+test("an agent that is clearly worse than its class is held back, with the reason", () => {
   const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0], 1);
   for (let i = 0; i < 3; i++) {
     beat(900, FLAG_DEGRADED);
@@ -84,7 +84,7 @@ test("who is clearly worse than its class is decided on, with the reason", () =>
   expect([...steadiness.over]).toEqual([[0, "is slow for its class"]]);
 });
 
-test("a heartbeat from before does not count, and who is over is not waited for", () => {
+test("an earlier heartbeat does not count, and the check does not wait for an agent that is down", () => {
   beat(10);
   const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0, 1], 1);
   registry.state[1] = QUARANTINED;

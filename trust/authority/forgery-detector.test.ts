@@ -2,7 +2,7 @@ import { assert, test } from "vitest";
 import { TrustMemory } from "../lanes/trust-plan.ts";
 import { ForgeryDetector } from "./forgery-detector.ts";
 
-test("three that do not hold within a minute accuse a thread, once a minute, and what is older does not count", () => {
+test("three invalid signatures within a minute accuse a thread, once a minute, and older ones do not count", () => {
   const memory = new TrustMemory(new SharedArrayBuffer(TrustMemory.bytes(3, 10)), 3, 10);
   const threads = new ForgeryDetector(memory, 3, 0);
   const accuse = (thread: number, times: number): void => {

@@ -20,7 +20,7 @@ function rootOf(...given: Parameters<typeof joinedRoot>): string {
   return Buffer.concat([meshId, signer.publicKey]).toString("hex");
 }
 
-test("nodes of one user make one root of the file that the first makes, and others with a copy of its words", () => {
+test("one user's nodes derive the same root from the file that the first creates, as do nodes with a copy", () => {
   const first = rootOf(NODES, {});
   assert.equal(rootOf({ ...NODES, mesh: "mesh" }, {}), first);
   const path = joinSecretFile();
@@ -33,12 +33,12 @@ test("nodes of one user make one root of the file that the first makes, and othe
     rootOf({ ...NODES, secret }, { MESH_JOIN_SECRET: "what nodes of another mesh have, or so" }),
     first,
   );
-  // Of another mesh at the same server, or of another secret, it is another.
+  // A different mesh on the same server, or a different secret, gives a different root.
   assert.notEqual(rootOf({ ...NODES, mesh: "other" }, {}), first);
   assert.notEqual(rootOf({ ...NODES, secret: `${secret}.` }, {}), first);
 });
 
-test("a secret that is short, or that others can read, is refused without being told", () => {
+test("a secret that is short or readable by others is refused without being shown", () => {
   assert.throws(
     () => joinedRoot({ ...NODES, secret: "hunter2" }, {}),
     /^nodes\.secret: expected at least 32 characters: openssl rand -hex 32, got 7$/,

@@ -12,7 +12,7 @@ import { MeshTrust } from "./mesh-trust.ts";
 const START_MS = 1_800_000_000_000;
 const HOUR_MS = 3_600_000;
 
-test("a session is found for as long as it holds, however often keys are revoked and renewed meanwhile", async () => {
+test("a session is found while it is valid, however often keys are revoked and renewed meanwhile", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mesh-sessions-"));
   try {
     const shape = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 };
@@ -34,7 +34,7 @@ test("a session is found for as long as it holds, however often keys are revoked
       trust.refresh(nowMs, hand);
     }
     expect(found(first, nowMs)).toMatchObject({ number: first.number });
-    // A conductor that ends takes its sessions with it.
+    // When a conductor certificate expires, so do its sessions.
     const lateMs = nowMs + 30 * 24 * HOUR_MS - 1_000;
     trust.open(1, 1, lateMs);
     await store.renew({ from: 0, to: 2 }, () => {}, lateMs);
@@ -45,7 +45,7 @@ test("a session is found for as long as it holds, however often keys are revoked
   }
 });
 
-test("a mesh without a key store believes its threads for as long as it runs", () => {
+test("a mesh without a key store trusts its threads for as long as it runs", () => {
   const topology = createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 });
   const plain = { topology, threads: 2, dataDir: undefined, env: {} };
   const trust = new MeshTrust({ ...plain, level: "all", nowMs: START_MS });

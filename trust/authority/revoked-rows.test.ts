@@ -15,7 +15,7 @@ const X = { from: 0, to: 1 };
 const topology = createTopology({ ...SHAPE, spawnCapacity: 0 });
 const LOG = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** The orders that nodes share, at their server. */
+/** The key orders that nodes share on their server. */
 let shared: readonly KeyOrder[];
 
 /** A node that has a copy of the keys. */
@@ -47,7 +47,7 @@ class Node {
     return KeyStore.open(this.#dataDir, {});
   }
 
-  /** Hears of its own keys, tells what the others lack, and obeys what they have told. */
+  /** Reads the node's own keys, publishes the orders that others lack, and applies theirs. */
   meet(): void {
     const { revoked } = this.#trust.nodes;
     this.#trust.tick(systemClock.nowMs(), () => {}, LOG);
@@ -82,14 +82,14 @@ describe("nodes with copies of the same keys", () => {
   });
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  test("believe an agent again that was renewed while none of them ran", async () => {
+  test("trust an agent again that was renewed while none of them was running", async () => {
     await a.store.rotate(X);
     a.restart();
     b.restart();
     assert.deepEqual(believed(), [true, true]);
   });
 
-  test("believe it when it was renewed at another node than it was revoked at", async () => {
+  test("trust an agent that was revoked on one node and renewed on another", async () => {
     await b.store.rotate(X);
     assert.deepEqual(believed(), [true, true]);
     // Its copy of the keys still has it revoked.
@@ -99,19 +99,19 @@ describe("nodes with copies of the same keys", () => {
     assert.deepEqual(believed(), [false, false]);
   });
 
-  test("leave it revoked when keys are renewed by themselves, or with others", async () => {
+  test("keep an agent revoked when keys are renewed automatically, or for a wider scope", async () => {
     await b.store.renew({ from: 0, to: 4 }, () => {}, systemClock.nowMs());
     await b.store.rotate({ from: 0, to: 4 });
     assert.deepEqual(believed(), [false, false]);
   });
 
-  test("do not believe it when only one of them is left, and nobody is there to tell it", () => {
+  test("keep an agent revoked when only one node is left, with no other to report the revocation", () => {
     shared = [];
     b.restart();
     assert.isFalse(b.believesX);
   });
 
-  test("do not start with orders that none of them has signed", () => {
+  test("refuse to start with key orders that none of them signed", () => {
     const { orders } = keyPaths(join(folder, "b"));
     const bytes = readFileSync(orders);
     bytes[bytes.length - 3] ^= 1;

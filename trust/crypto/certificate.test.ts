@@ -85,8 +85,8 @@ function withLink(place: number, changes: Partial<Body>, issuer?: Signer): Uint8
   return chain;
 }
 
-describe("a chain of certificates", () => {
-  test("holds from the root to the session, and gives the session's key", () => {
+describe("a certificate chain", () => {
+  test("verifies from the root to the session, and returns the session's key", () => {
     assert.equal(check(CHAIN), "holds");
     assert.equal(check(CHAIN.slice(0, 1)), "holds");
     assert.equal(check(CHAIN.slice(0, 3)), "holds");
@@ -103,7 +103,7 @@ describe("a chain of certificates", () => {
     assert.equal(outcome.last.thread, 3);
   });
 
-  test("every fault has its own word", () => {
+  test("reports a distinct code for each fault", () => {
     const revoked = revoke(NOTHING_REVOKED, { from: 300, to: 330, before: 10, atMs: NOW_MS });
     const conductor = issueCertificate(body("conductor", SECTOR), ROOT);
     const byConductor = issueCertificate(body("session", SESSION), SECTOR);
@@ -126,7 +126,7 @@ describe("a chain of certificates", () => {
       [check(CHAIN, { epochFloor: () => 3 }), "epoch"],
       [check(CHAIN, { epochFloor: () => 2 }), "holds"],
       [check(CHAIN, { revoked }), "revoked"],
-      // Its session has a number of another row.
+      // Its session's serial number is counted for another row.
       [check(withLink(2, { serial: 10 }), { revoked }), "holds"],
       [check(CHAIN.slice(0, 2), { revoked }), "holds"],
       [check(CHAIN, { rootKey: SECTOR.publicKey }), "root"],
@@ -140,7 +140,7 @@ describe("a chain of certificates", () => {
     assert.equal(LIFETIME_MS.agent, 30 * 24 * HOUR_MS);
   });
 
-  test("another's key under the issuer's id does not sign for the issuer", () => {
+  test("rejects a different key that uses the issuer's id", () => {
     const claimed = issueCertificate(
       body("agent", AGENT, { from: 312, to: 313 }),
       AGENT,
@@ -149,10 +149,10 @@ describe("a chain of certificates", () => {
     assert.equal(check([root, sector, claimed]), "signature");
   });
 
-  test("no bit of any certificate can be another", () => {
+  test("is rejected when any bit of any certificate is flipped", () => {
     const seed = Number(process.env.SEED ?? 1);
     for (const [place, honest] of CHAIN.entries()) {
-      // All of one of them, and every 29th of those that are written in the same way.
+      // Every bit of one certificate, and every 29th bit of the others, which use the same encoding.
       const stride = place === 2 ? 1 : 29;
       for (let bit = seed % stride; bit < CERTIFICATE_BYTES * 8; bit += stride) {
         const bent = Uint8Array.from(honest);
@@ -183,7 +183,7 @@ describe("a chain of certificates", () => {
     fc.assert(law, { seed, numRuns: 1_000 });
   });
 
-  test("what can be written can be read, and has one way to be written", () => {
+  test("certificates round-trip, and have one canonical encoding", () => {
     const seed = Number(process.env.SEED ?? 1);
     const bodies = fc.record({
       kind: fc.constantFrom<CertificateKind>("root", "sector", "conductor", "session"),
@@ -211,7 +211,7 @@ describe("a chain of certificates", () => {
     fc.assert(law, { seed, numRuns: 200 });
   });
 
-  test("a field that does not fit is named when it is to be written", () => {
+  test("a field that does not fit is named when encoding", () => {
     const bad = (changes: Partial<Body>): (() => void) => {
       return () => issueCertificate(body("agent", AGENT, changes), ROOT);
     };
@@ -222,8 +222,8 @@ describe("a chain of certificates", () => {
   });
 });
 
-describe("the list of what is revoked", () => {
-  test("is read as it was written, and no bit of it can be another", () => {
+describe("the revocation list", () => {
+  test("round-trips, and is rejected when any bit is flipped", () => {
     let list = revoke(NOTHING_REVOKED, { from: 30, to: 60, before: 4, atMs: NOW_MS });
     list = revoke(list, { from: 0, to: 1, before: 9, atMs: NOW_MS + 1 });
     const verifier = nativeSignatures.verifier(ROOT.publicKey);
@@ -239,7 +239,7 @@ describe("the list of what is revoked", () => {
       assert.isString(readRevocations(bytes.subarray(0, length), MESH, verifier));
   });
 
-  test("grows in number, has one entry for the same rows, and forgets no part of wider ones", () => {
+  test("increments its number, keeps one entry per row range, and keeps narrower entries beside wider ones", () => {
     const part = { from: 30, to: 60, before: 4, atMs: NOW_MS };
     const whole = { from: 0, to: 90, before: 5, atMs: NOW_MS + 1 };
     const again = { ...whole, before: 6, atMs: NOW_MS + 2 };

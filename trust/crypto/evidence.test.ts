@@ -45,7 +45,7 @@ function fault(evidence: unknown, root?: string): string {
 }
 
 describe("evidence", () => {
-  test("of the next message of a row proves who sent what by which thread", () => {
+  test("for a row's next message proves the sender, the content and the thread", () => {
     const found = verifyEvidence(JSON.parse(JSON.stringify(honest)), check);
     if (typeof found === "string") return assert.fail(found);
     assert.equal(Buffer.from(found.payload ?? "", "hex").toString(), "another");
@@ -54,7 +54,7 @@ describe("evidence", () => {
     assert.equal(fault(honest, "0".repeat(32)), "root");
   });
 
-  test("no bit of any of its pieces can be another", () => {
+  test("is rejected when any bit of any part is flipped", () => {
     const seed = Number(process.env.SEED ?? 1);
     const pieces = ["frame", "header", "proof", "session"] as const;
     for (const piece of pieces) {
@@ -78,7 +78,7 @@ describe("evidence", () => {
       assert.equal(fault({ ...honest, lane }), "signature");
   });
 
-  test("whatever a file may hold, it is no crash and no evidence", () => {
+  test("from a file with arbitrary content is rejected without a crash", () => {
     const seed = Number(process.env.SEED ?? 1);
     fc.assert(
       fc.property(fc.anything(), (value) => fault(value) !== "holds"),
@@ -95,7 +95,7 @@ describe("evidence", () => {
     fc.assert(law, { seed, numRuns: 500 });
   });
 
-  test("the sender's own identity vouches for it, and no other's, in time and unrevoked", () => {
+  test("is vouched for only by the sender's own identity, unexpired and unrevoked", () => {
     const root = key(1);
     const meshId = new Uint8Array(16).fill(6);
     const issue = { meshId, serial: 3, nowMs: NOW_MS - 1_000 };
@@ -138,11 +138,11 @@ describe("evidence", () => {
     const list = revoke(NOTHING_REVOKED, { from: 5, to: 6, before: 9, atMs: NOW_MS });
     const revoked = hex(writeRevocations(list, meshId, root));
     assert.equal(fault(evidence(chainOf(5), revoked)), "identity: revoked");
-    // By later keys, whatever its session is numbered; which keys they are the identity alone says.
+    // Later keys verify whatever the session's serial number. Only the identity says which keys were used.
     assert.equal(fault(evidence(chainOf(5, session.publicKey, 1, 9), revoked)), "holds");
     assert.equal(fault(evidence([], revoked)), "identity: revoked");
     assert.equal(fault(evidence([])), "holds");
-    // Of a node that has revoked others, and has counted further.
+    // From a node that has revoked other agents, so its counter is higher.
     const others = [1, 2].reduce(
       (before, from) => revoke(before, { from, to: from + 1, before: 9, atMs: NOW_MS }),
       NOTHING_REVOKED,

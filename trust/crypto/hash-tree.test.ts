@@ -18,7 +18,7 @@ function treeOf(count: number): HashTree {
   return tree;
 }
 
-/** The root, said once more without the tree. */
+/** The root, computed independently of the tree. */
 function rootOf(leaves: readonly Uint8Array[]): Uint8Array {
   const parents: Uint8Array[] = [];
   for (let at = 0; at < leaves.length; at += 16)
@@ -31,8 +31,8 @@ function rootOf(leaves: readonly Uint8Array[]): Uint8Array {
   return parents.length === 1 ? parents[0] : rootOf(parents);
 }
 
-describe("a tree of hashes", () => {
-  test("has the root of its definition at every size, and proves each of its leaves", () => {
+describe("a hash tree", () => {
+  test("has the root given by its definition at every size, and proves each leaf", () => {
     for (const count of [1, 2, 15, 16, 17, 31, 256, 257]) {
       const tree = treeOf(count);
       const root = tree.root().slice();
@@ -55,7 +55,7 @@ describe("a tree of hashes", () => {
     assert.throws(() => tree.root(), /at least 1/);
   });
 
-  test("no proof holds for another leaf, another place, another count, or with any bit changed", () => {
+  test("rejects a proof for another leaf, position or count, or with any bit flipped", () => {
     const seed = Number(process.env.SEED ?? 1);
     const count = 40;
     const tree = treeOf(count);
@@ -81,7 +81,7 @@ describe("a tree of hashes", () => {
         assert.isFalse(holds(leaf(index), index, count, proof), `seed ${seed}`);
       }
     }
-    // A node is no leaf: their first bytes differ.
+    // An inner node cannot pass as a leaf, because their first bytes differ.
     assert.isFalse(holds(root, 0, 1, [root]));
   });
 });

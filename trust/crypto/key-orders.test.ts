@@ -6,7 +6,7 @@ import { believedFromMs, hasKeyOrders, joinKeyOrders, nextOrderMs } from "./key-
 const SECTOR = 4;
 const ALL: KeyOrder = [0, 8, 0, 0];
 
-/** Rows that are revoked by these orders, given one after the other. */
+/** The rows that are revoked after applying these orders in sequence. */
 function revokedBy(...given: readonly [from: number, to: number, what: "revoke" | "renew"][]) {
   const orders = given.reduce<readonly KeyOrder[]>((before, [from, to, what]) => {
     const atMs = nextOrderMs(before, 100);
@@ -18,22 +18,22 @@ function revokedBy(...given: readonly [from: number, to: number, what: "revoke" 
   return believed.filter(([, fromMs]) => fromMs === Number.POSITIVE_INFINITY).map(([row]) => row);
 }
 
-describe("orders about keys", () => {
-  test("of revoking and renewing the later holds", () => {
+describe("key orders", () => {
+  test("the later of a revocation and a renewal wins", () => {
     assert.deepEqual(revokedBy([1, 2, "revoke"]), [1]);
     assert.deepEqual(revokedBy([1, 2, "revoke"], [1, 2, "renew"]), []);
     assert.deepEqual(revokedBy([1, 2, "renew"], [1, 2, "revoke"]), [1]);
     assert.deepEqual(revokedBy([1, 2, "revoke"], [1, 2, "renew"], [1, 2, "revoke"]), [1]);
   });
 
-  test("who was revoked alone is not let speak with others, nor without a sector that is revoked", () => {
+  test("renewing a wider scope does not restore an agent, nor does renewing it inside a revoked sector", () => {
     assert.deepEqual(revokedBy([1, 2, "revoke"], [0, 4, "renew"], [0, 8, "renew"]), [1]);
     assert.deepEqual(revokedBy([0, 2, "revoke"], [1, 2, "renew"]), [0]);
     assert.deepEqual(revokedBy([0, 4, "revoke"], [1, 2, "renew"]), [0, 1, 2, 3]);
     assert.deepEqual(revokedBy([0, 8, "revoke"], [0, 4, "renew"]), [4, 5, 6, 7]);
   });
 
-  test("come to the same in whatever order they are heard, and twice", () => {
+  test("give the same result in any order, and when applied twice", () => {
     const [one, other]: KeyOrder[][] = [
       [
         [1, 2, 5, 9],
@@ -56,7 +56,7 @@ describe("orders about keys", () => {
     assert.isFalse(hasKeyOrders(joinKeyOrders(one, []), other));
   });
 
-  test("what an agent was given before it was revoked stays void when it is renewed", () => {
+  test("grants made before an agent was revoked stay invalid after it is renewed", () => {
     const orders = joinKeyOrders([[1, 2, 50, 60]], []);
     assert.deepEqual([...believedFromMs(orders, 3, SECTOR)], [0, 51, 0]);
   });

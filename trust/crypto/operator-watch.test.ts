@@ -27,7 +27,7 @@ function act(kind: ActKind, fields: Partial<OperatorAct> = {}): OperatorAct {
   return { who: ADA, kind, command: kind, target: "sector-1", share: 0.01, ...fields };
 }
 
-/** The rules broken by so many acts, a pause between each. */
+/** The rules broken by this many actions, with a pause between each. */
 function rules(count: number, pauseMs: number, make: (nth: number) => OperatorAct): string[] {
   const broken: string[] = [];
   for (let nth = 0; nth < count; nth++) {
@@ -41,14 +41,14 @@ beforeEach(() => {
   watch = new OperatorWatch();
 });
 
-test("what one yes does is one act, however often somebody is offered something", () => {
+test("commands confirmed by one yes count as one action, however many offers are accepted", () => {
   const offers = rules(30, 100, (nth) => act("operate", { order: `yes ${Math.floor(nth / 10)}` }));
   expect(offers).toEqual([]);
-  // No order hides a storm.
+  // Grouping under one confirmation does not hide a flood.
   expect(rules(300, 100, () => act("operate", { order: "all" }))).toContain("rate");
 });
 
-test("to take one's own word back, again and again, undoes no safeguard; to take another's does", () => {
+test("repeatedly undoing one's own changes does not count as removing safeguards; undoing another's does", () => {
   const agents = Array.from({ length: 10 }, (_, nth) => `agent-${nth}`);
   const rounds = (kinds: readonly ActKind[]): string[] =>
     rules(kinds.length * 40, 100, (nth) => {
@@ -62,8 +62,8 @@ test("to take one's own word back, again and again, undoes no safeguard; to take
   expect(rounds(["unguard"])).toContain("safeguards");
 });
 
-describe("what is usual", () => {
-  /** Twenty acts a minute, for an hour a day. */
+describe("an operator's baseline", () => {
+  /** Twenty actions a minute, for an hour a day. */
   const workFor = (days: number): void => {
     for (let day = 0; day < days; day++)
       for (let nth = 0; nth < 1200; nth++)
@@ -77,11 +77,11 @@ describe("what is usual", () => {
     const kept = JSON.parse(JSON.stringify(watch.usual));
     expect(storm(new OperatorWatch(kept), 150)).not.toContain("rate");
     expect(storm(new OperatorWatch(), 150)).toContain("rate");
-    // Ten times what is usual is too much for anybody.
+    // Ten times the baseline is too much for any operator.
     expect(storm(new OperatorWatch(kept), 250)).toContain("rate");
   });
 
-  test("is nothing where what was kept is none", () => {
+  test("is empty when the saved data is invalid", () => {
     fc.assert(
       fc.property(fc.jsonValue(), (junk) => {
         const again = new OperatorWatch([["ada", junk as never]]);
@@ -91,8 +91,8 @@ describe("what is usual", () => {
   });
 });
 
-describe("what counts", () => {
-  test("work and looks break no rule, however many", () => {
+describe("which actions count", () => {
+  test("work and reads break no rule, however many there are", () => {
     for (const kind of ["look", "work"] as const)
       expect(rules(50_000, 1, () => act(kind, { share: 1 }))).toEqual([]);
   });
@@ -102,14 +102,14 @@ describe("what counts", () => {
     expect(rules(100, 1, () => act("brake", { share: 1 }))).toEqual([]);
   });
 
-  test("what is put back is not out of service", () => {
+  test("restored agents no longer count as out of service", () => {
     const broken = rules(400, 10_000, (nth) =>
       act(nth % 2 === 0 ? "remove" : "restore", { target: `sector-${nth >> 1}`, share: 0.1 }),
     );
     expect(broken).toEqual([]);
   });
 
-  test("one order on a part of the mesh, or two, are orders; a third place is too much", () => {
+  test("removing one or two parts of the mesh is allowed; a third is too much", () => {
     const out = (nth: number): OperatorAct =>
       act("remove", { target: `place-${nth}`, share: 0.12 });
     expect([0, 1, 2].map((nth) => watch.act(out(nth), nth * 1000)?.rule)).toEqual([
@@ -119,7 +119,7 @@ describe("what counts", () => {
     ]);
   });
 
-  test("one brake on a part, and what little goes with it, is an order; more besides it is too much", () => {
+  test("one large removal and a few small ones are allowed; more is too much", () => {
     const shares = [0.25, 0.08, 0.02, 0.08];
     const broken = shares.map(
       (share, nth) => watch.act(act("remove", { target: `place-${nth}`, share }), nth)?.rule,
@@ -127,7 +127,7 @@ describe("what counts", () => {
     expect(broken).toEqual([undefined, undefined, undefined, "removal"]);
   });
 
-  test("who served nobody is not taken out of service, and who was taken out is not put back by it", () => {
+  test("removing idle capacity counts for nothing, and does not cancel an earlier removal", () => {
     const out = (target: string, share: number): string | undefined =>
       watch.act(act("remove", { target, share }), 0)?.rule;
     for (const nth of [1, 2, 3, 4]) expect(out(`dead-${nth}`, 0)).toBeUndefined();
@@ -139,7 +139,7 @@ describe("what counts", () => {
     ]);
   });
 
-  test("work on all uses keys that were given before it, and neither later ones nor another's login", () => {
+  test("mesh-wide work breaks the grant rule only after a key grant, not before one or after a login grant", () => {
     const broken = (...acts: readonly OperatorAct[]): (string | undefined)[] => {
       watch = new OperatorWatch();
       return acts.map((each, nth) => watch.act(each, nth)?.rule);
@@ -153,7 +153,7 @@ describe("what counts", () => {
     expect(broken(login, act("operate", { share: 1 }))).toEqual([undefined, "grant"]);
   });
 
-  test("the first closing of each breaker is cheap, the same ones again and again are not", () => {
+  test("closing each breaker once is cheap, but closing the same ones repeatedly is not", () => {
     expect(rules(48, 5000, (nth) => act("unguard", { target: `cluster-${nth}` }))).toEqual([]);
     watch.forgive("ada");
     expect(rules(18, 5000, (nth) => act("unguard", { target: `cluster-${nth % 3}` }))).toContain(
@@ -161,7 +161,7 @@ describe("what counts", () => {
     );
   });
 
-  test("the rate is held against thirty days: who does much every day may do much", () => {
+  test("the rate is compared with the last thirty days, so a habitually busy operator may do more", () => {
     const tenAMinute = (day: number): void => {
       for (let nth = 0; nth < 100; nth++) watch.act(act("operate"), day * DAY_MS + nth * 6000);
     };
@@ -169,18 +169,18 @@ describe("what counts", () => {
     const busy = (atMs: number): (string | undefined)[] =>
       Array.from({ length: 90 }, (_, nth) => watch.act(act("operate"), atMs + nth * 600)?.rule);
     expect(busy(31 * DAY_MS).filter(Boolean)).toEqual([]);
-    // Two months later nothing is left of that.
+    // Two months later that baseline has decayed.
     expect(busy(95 * DAY_MS)).toContain("rate");
   });
 });
 
-describe("signs of a login", () => {
-  test("failed logins are none: who has no credential cannot freeze a mesh", () => {
-    // There is no sign for them; what is left of a stranger is nothing.
+describe("login signals", () => {
+  test("failed logins do not count, so an unauthenticated client cannot freeze a mesh", () => {
+    // No signal exists for them: an unauthenticated client leaves no record.
     expect(watch.sign({ who: ADA, sign: "logout" }, 0)).toBeUndefined();
   });
 
-  test("a session that says nothing for long is over, and one place is one session", () => {
+  test("a long-idle session has ended, and logins from one origin are one session", () => {
     expect(watch.sign({ who: ADA, sign: "login" }, 0)).toBeUndefined();
     expect(watch.sign({ who: ADA, sign: "login" }, 1000)).toBeUndefined();
     const elsewhere = { ...ADA, origin: "http 10.0.0.8" };
@@ -189,7 +189,7 @@ describe("signs of a login", () => {
     expect(watch.sign({ who: ADA, sign: "login" }, laterMs + 1)?.rule).toBe("sessions");
   });
 
-  test("a session that a login from elsewhere ended was alive, however long it had only looked", () => {
+  test("a session replaced by a login from elsewhere counts as active, even if it had long been read-only", () => {
     const again = (who: Operator, atMs: number): string | undefined => {
       watch.sign({ who: ADA, sign: "replaced" }, atMs);
       return watch.sign({ who, sign: "login" }, atMs)?.rule;
@@ -200,7 +200,7 @@ describe("signs of a login", () => {
     expect(again({ ...ADA, origin: "http 10.0.0.8" }, 2 * laterMs)).toBe("sessions");
   });
 
-  test("three bad signatures within a quarter of an hour, and not over a day", () => {
+  test("three bad signatures count within 15 minutes, but not over a day", () => {
     const bad = (atMs: number): string | undefined =>
       watch.sign({ who: ADA, sign: "bad-signature" }, atMs)?.rule;
     expect([0, 8, 16, 24].map((minutes) => bad(minutes * MINUTE_MS))).toEqual(
@@ -210,7 +210,7 @@ describe("signs of a login", () => {
   });
 });
 
-test("hours may go over midnight; none are refused that are none", () => {
+test("working hours can span midnight, and invalid hours are rejected", () => {
   watch.enrol("ada", { hours: [22, 6] });
   const kill = (hour: number): string | undefined =>
     watch.act(act("kill"), hour * 60 * MINUTE_MS)?.rule;
@@ -218,7 +218,7 @@ test("hours may go over midnight; none are refused that are none", () => {
   expect(() => watch.enrol("ada", { hours: [6, 25] })).toThrow("hours: expected two hours");
 });
 
-test("many acts of the owner at the console are reported and freeze nothing, but for revocations", () => {
+test("many actions by the owner at the console are reported but freeze nothing, except for revocations", () => {
   const alarmOf = (kind: ActKind): boolean | undefined => {
     for (let nth = 0; nth < 400; nth++) {
       const alarm = watch.act(act(kind, { who: OWNER, target: `agent-${nth}` }), 1000 + nth);
@@ -254,7 +254,7 @@ test("after a review an operator's counts reset, and other operators are unaffec
         if (name === "ada") expect(alone.act(one, atMs)).toEqual(alarm);
       }
       both.forgive("ada");
-      // A first act, small and harmless, breaks nothing.
+      // A small, harmless first action breaks no rule.
       expect(both.act(act("operate"), atMs + 1)).toBeUndefined();
     }),
     { numRuns: 200 },

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { assert, test } from "vitest";
 import { ReplayWindow } from "./replay-window.ts";
 
-test("each number comes once, however they overtake each other, and none comes that is 1,024 behind", () => {
+test("each number is accepted once, in any order, and none that is 1,024 behind", () => {
   fc.assert(
     fc.property(
       fc.array(fc.oneof(fc.integer({ min: 1, max: 5_000 }), fc.integer({ min: 1, max: 40 })), {

@@ -9,7 +9,7 @@ const both: readonly Signatures[] = [nativeSignatures, portable];
 const bytes = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
 const hex = (data: Uint8Array): string => Buffer.from(data).toString("hex");
 
-/** Bytes that follow from a seed and a number. */
+/** Deterministic bytes from a seed and a number. */
 function drawn(seed: number, number: number, length: number): Uint8Array {
   const out = new Uint8Array(length);
   for (let at = 0, block = 0; at < length; at += 32, block++) {
@@ -89,14 +89,14 @@ describe("Ed25519", () => {
     }
   });
 
-  test("whatever is no signature is false, and never throws", () => {
+  test("an invalid signature gives false, and never throws", () => {
     const seed = Number(process.env.SEED ?? 1);
     const { publicKey } = nativeSignatures.signer(drawn(seed, 0, 32));
     for (const { verifier } of both) {
       for (const length of [0, 1, 63, 64, 65, 128]) {
         assert.isFalse(verifier(publicKey)?.verify(new Uint8Array(3), drawn(seed, 1, length)));
       }
-      // S of the order of the group and more: a second form of the same signature.
+      // S at or above the group order: a second encoding of the same signature.
       const high = new Uint8Array(64).fill(0xff);
       assert.isFalse(verifier(publicKey)?.verify(new Uint8Array(3), high));
       // No point of the curve has this y.
@@ -108,7 +108,7 @@ describe("Ed25519", () => {
     }
   });
 
-  test("the second form of a signature (S plus the order of the group) is refused", () => {
+  test("the non-canonical form of a signature (S plus the group order) is refused", () => {
     const order = bytes("edd3f55c1a631258d69cf7a2def9de1400000000000000000000000000000010");
     const signer = nativeSignatures.signer(drawn(7, 0, 32));
     const message = drawn(7, 1, 40);
@@ -123,7 +123,7 @@ describe("Ed25519", () => {
   });
 
   test("keys under which signatures prove nothing are refused", () => {
-    // The point of order 1 and the signature R = 1, S = 0 hold for every message where nobody looks.
+    // Without a check, the point of order 1 and the signature R = 1, S = 0 verify for every message.
     const one = bytes("0100000000000000000000000000000000000000000000000000000000000000");
     const order8 = bytes("c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac03fa");
     const twice = bytes("eeffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff7f");
@@ -136,7 +136,7 @@ describe("Ed25519", () => {
     assert.isFalse(isWeakKey(bytes(VECTORS[0].key)));
   });
 
-  test("a seed of another length is refused without being shown", () => {
+  test("a seed of the wrong length is refused without being shown", () => {
     for (const { signer } of both)
       assert.throws(() => signer(new Uint8Array(31)), "seed: expected 32 bytes, got 31");
   });

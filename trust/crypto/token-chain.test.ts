@@ -79,7 +79,7 @@ function faultOf(token: Uint8Array, changes: Partial<TokenPolicy> = {}): TokenFa
 }
 
 describe("a capability token", () => {
-  test("granted by the root or by a sector holds, with names in one order, by both implementations", () => {
+  test("granted by the root or a sector verifies in both implementations, with names in canonical order", () => {
     for (const token of [issueToken(grant(0), ROOT), bySector()]) {
       for (const signatures of [nativeSignatures, portable]) {
         const trusted = checkToken(token, policy({ signatures })) as TrustedToken;
@@ -89,7 +89,7 @@ describe("a capability token", () => {
     }
   });
 
-  test("passed on three times holds for the last holder; a fifth link is not made", () => {
+  test("delegated three times is valid for the last holder; a fifth link cannot be created", () => {
     let token = bySector();
     for (let place = 1; place < MAX_TOKEN_LINKS; place++) token = passed(token, place);
     const trusted = checkToken(token, policy()) as TrustedToken;
@@ -134,7 +134,7 @@ describe("a capability token", () => {
     assert.equal(faultOf(token()), fault);
   });
 
-  test("with anything behind its last link, or its names in another way than the one, is refused", () => {
+  test("with trailing bytes, or with non-canonical names, is refused", () => {
     const token = issueToken(grant(0), ROOT);
     assert.equal(faultOf(Buffer.concat([token, Buffer.alloc(1)])), "length");
     const written = (names: string): Uint8Array => {
@@ -147,7 +147,7 @@ describe("a capability token", () => {
     assert.equal(faultOf(written("\x03pay\x04read\x06r\xfffund")), "form");
   });
 
-  test("of a parent that was swapped for another one of the same holder is refused", () => {
+  test("whose parent was swapped for another token of the same holder is refused", () => {
     const [one, other] = [bySector(), bySector({ serial: 99 })];
     const child = passed(one, 1);
     assert.equal(faultOf(child), "holds");
@@ -156,7 +156,7 @@ describe("a capability token", () => {
     assert.equal(faultOf(spliced), "issuer");
   });
 
-  test("ends with the revocation of any who held it, and with its issuer's", () => {
+  test("becomes invalid when any holder or its issuer is revoked", () => {
     const token = passed(bySector(), 1);
     for (const row of [310, 311])
       assert.equal(faultOf(token, { isVoid: (given) => given === row }), "revoked");
@@ -191,7 +191,7 @@ describe("a capability token", () => {
         let bound = grants[0];
         let isPart = true;
         for (const [place, wish] of grants.entries()) {
-          // Half of the steps take what they like, the others only what they were given.
+          // Half of the steps request arbitrary rights, the others only those they were given.
           const wanted =
             place === 0 || !wish.honest
               ? wish

@@ -4,7 +4,7 @@ import { type PeerState, VerificationBudget } from "./verification-budget.ts";
 
 const NOW_MS = 1_800_000_000_000;
 
-/** A peer that sends nothing but what fails, every `everyMs`: how often each state was found, and verifications. */
+/** A peer that sends only invalid data, every `everyMs`. Returns the count of each state, and of verifications. */
 function attack(
   count: number,
   everyMs: number,
@@ -21,7 +21,7 @@ function attack(
   return { ...found, nowMs, budget };
 }
 
-describe("a budget of verifications", () => {
+describe("a verification budget", () => {
   test("lets an honest peer verify as often as it likes", () => {
     const budget = new VerificationBudget();
     for (let i = 0; i < 10_000; i++) {
@@ -30,7 +30,7 @@ describe("a budget of verifications", () => {
     }
   });
 
-  test("forgives a few failures, slows who goes on to a hundred a second, and then refuses", () => {
+  test("tolerates a few failures, then throttles the peer to a hundred a second, and then refuses", () => {
     const { open, slowed, refused, nowMs, budget } = attack(200_000, 0.1);
     // 32 at once, then a hundred a second until a thousand have failed: about ten seconds of the twenty.
     assert.equal(open, 1_000);
@@ -41,7 +41,7 @@ describe("a budget of verifications", () => {
     assert.equal(budget.state(nowMs + 60_001), "refused", "one try, and it is refused again");
   });
 
-  test("one success ends a row of failures, and time gives back what they cost", () => {
+  test("one success ends a run of failures, and the budget refills over time", () => {
     const { budget, nowMs } = attack(999, 100);
     budget.succeeded();
     budget.failed(nowMs);
@@ -52,7 +52,7 @@ describe("a budget of verifications", () => {
     assert.equal(budget.state(nowMs + 10), "open");
   });
 
-  test("whatever a peer does, failures are bounded by time", () => {
+  test("limits failures per unit of time, whatever a peer does", () => {
     const step = fc.record({ passedMs: fc.nat(50), fails: fc.boolean() });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 400 }), (steps) => {

@@ -15,9 +15,9 @@ beforeEach(async () => {
 });
 afterEach(() => rmSync(dataDir, { recursive: true }));
 
-test("a passphrase that is set later opens keys and logs, and their key files do no more", () => {
+test("a passphrase set later opens keys and logs, and their key files no longer do", () => {
   const { publicKey } = logSigner(dataDir, {});
-  // As a command finds them before any mesh has started with it.
+  // The state that a command finds before any mesh has started with the passphrase.
   const store = KeyStore.open(dataDir, LATER);
   assert.deepEqual(logSigner(dataDir, LATER).publicKey, publicKey);
   assert.isFalse(existsSync(keyFileOf(keyPaths(dataDir).folder, {})));
@@ -29,7 +29,7 @@ test("a passphrase that is set later opens keys and logs, and their key files do
   );
 });
 
-test("while part of it cannot be opened all stays as it was sealed", () => {
+test("nothing is resealed while any part cannot be opened", () => {
   logSigner(dataDir, {});
   const { folder } = keyPaths(dataDir);
   const keyFile = keyFileOf(folder, {});
@@ -40,7 +40,7 @@ test("while part of it cannot be opened all stays as it was sealed", () => {
   assert.equal(KeyStore.open(dataDir, {}).conductor().chain.length, 2);
 });
 
-test("the key file of a root that is kept elsewhere stays, for it opens that", () => {
+test("the key file is kept when the root is stored elsewhere, because it still opens that root", () => {
   const { root, folder } = keyPaths(dataDir);
   renameSync(root, join(dataDir, "root"));
   logSigner(dataDir, LATER);

@@ -7,7 +7,7 @@ import { renewEndedKeys } from "./expired-keys.ts";
 import { keyPaths } from "./key-files.ts";
 import { KeyStore } from "./key-store.ts";
 
-test("keys that have ended are renewed before a mesh begins; without the root it does not begin", async () => {
+test("expired keys are renewed before a mesh starts; without the root it does not start", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mesh-ended-"));
   try {
     const made = await KeyStore.init(
@@ -27,7 +27,7 @@ test("keys that have ended are renewed before a mesh begins; without the root it
     const store = KeyStore.open(dataDir, {});
     assert.isAbove(store.endMs, nowMs);
     assert.isTrue(store.holds(3, nowMs));
-    // What holds is left alone.
+    // Valid keys are left alone.
     await renewEndedKeys(dataDir, {}, nowMs);
     assert.equal(KeyStore.open(dataDir, {}).identities.nextSerial, store.identities.nextSerial);
   } finally {

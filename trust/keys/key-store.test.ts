@@ -38,7 +38,7 @@ const keyOf = (store: KeyStore, row: number): string =>
   Buffer.from(store.stateOf(row, now()).certificate.publicKey).toString("hex");
 
 describe("a sealed file", () => {
-  test("opens with its secret and for its purpose only, and no bit of it can be another", () => {
+  test("opens only with its secret and for its purpose, and never with a flipped bit", () => {
     const plain = new Uint8Array(64).fill(5);
     const key = new Uint8Array(32).fill(9);
     const sealed = seal(plain, { key }, "root");
@@ -69,7 +69,7 @@ describe("a sealed file", () => {
 });
 
 describe("a key store", () => {
-  test("is made with a chain for every agent, no two keys alike, and files that are their owner's", async () => {
+  test("is created with a chain for every agent, unique keys, and owner-only files", async () => {
     const data = folder();
     const made: number[] = [];
     const store = await KeyStore.init(data, SHAPE, {}, (count, total) => made.push(count, total));
@@ -90,7 +90,7 @@ describe("a key store", () => {
     assert.equal(KeyStore.open(data, {}).conductor().chain.length, 2);
   });
 
-  test("keeps no seed in the open: sealed files hold neither root nor sector", async () => {
+  test("stores no seed in plain text, neither the root's nor a sector's", async () => {
     const data = folder();
     await KeyStore.init(data, SHAPE, { MESH_KEYS_PASSPHRASE: "correct horse" });
     const names = readdirSync(keyPaths(data).folder).sort();
@@ -112,7 +112,7 @@ describe("a key store", () => {
     assert.throws(() => KeyStore.open(data, {}), /expected mode 0600 or less, got 0640/);
   });
 
-  test("a second init is refused, and a store that is not whole is named", async () => {
+  test("a second init is refused, and an incomplete store is reported", async () => {
     const data = folder();
     await KeyStore.init(data, SHAPE, {});
     const again = await KeyStore.init(data, SHAPE, {}).then(String, String);
@@ -131,7 +131,7 @@ describe("a key store", () => {
     assert.throws(() => store.revoke({ from: 0, to: 1 }), /root.sealed: no such file/);
   });
 
-  test("a rotation gives new keys to its scope alone, and what was issued before still holds", async () => {
+  test("a rotation gives new keys to its scope only, and earlier certificates stay valid", async () => {
     const data = folder();
     const store = await KeyStore.init(data, SHAPE, {});
     const before = [...Array(24).keys()].map((row) => keyOf(store, row));
@@ -184,7 +184,7 @@ describe("a key store", () => {
     assert.equal(made, 2);
   });
 
-  test("what is revoked stays so until it is renewed, and no other is touched", async () => {
+  test("revoked keys stay revoked until renewed, and no others are affected", async () => {
     const data = folder();
     const store = await KeyStore.init(data, SHAPE, {});
     store.revoke({ from: 4, to: 8 });
@@ -197,12 +197,12 @@ describe("a key store", () => {
     again.revoke({ from: 8, to: 16 });
     assert.isFalse(again.holds(9, now()));
     assert.equal(KeyStore.open(data, {}).revoked.number, 2);
-    // With the whole sector, its own certificate: none of its old agents comes back under it.
+    // Revoking a whole sector revokes its certificate too, so none of its old agents can return under it.
     await again.rotate({ from: 8, to: 16 });
     for (let row = 8; row < 24; row++) assert.isTrue(again.holds(row, now()));
   });
 
-  test("new keys for more than was revoked leave it revoked, and say by what", async () => {
+  test("new keys for a wider scope leave a revocation in force, and report which one", async () => {
     const store = await KeyStore.init(folder(), SHAPE, {});
     const [agent, sector, all] = [
       { from: 3, to: 4 },
@@ -233,7 +233,7 @@ describe("a key store", () => {
     assert.isTrue(store.holds(3, now()));
   });
 
-  test("who is revoked while identities are renewed stays so, and no other", async () => {
+  test("an agent revoked during a renewal stays revoked, and no other is affected", async () => {
     const data = folder();
     const store = await KeyStore.init(data, SHAPE, {});
     let revoked = 0;
@@ -253,7 +253,7 @@ describe("a key store", () => {
     assert.isTrue(again.holds(3, now()));
   });
 
-  test("a list of what is revoked that the root did not sign stops the store", async () => {
+  test("a revocation list that the root did not sign stops the store", async () => {
     const data = folder();
     const store = await KeyStore.init(data, SHAPE, {});
     store.revoke({ from: 4, to: 8 });
@@ -265,7 +265,7 @@ describe("a key store", () => {
     assert.equal(CERTIFICATE_BYTES, 168);
   });
 
-  test("identities end thirty days after they were made, and are due for ten days before", async () => {
+  test("identities expire after thirty days, and are due for renewal in the last ten", async () => {
     const store = await KeyStore.init(folder(), SHAPE, {});
     const day = 86_400_000;
     const stateIn = (days: number): string => store.stateOf(3, now() + days * day).state;
@@ -292,7 +292,7 @@ describe("a key store", () => {
       );
   });
 
-  test("are renewed by themselves from the twentieth day: all that is due, but who is revoked", async () => {
+  test("are renewed automatically from the twentieth day: all that are due, except revoked ones", async () => {
     const dataDir = folder();
     const store = await KeyStore.init(dataDir, SHAPE, {});
     const topology = createTopology({ ...SHAPE, spawnCapacity: 0 });
@@ -331,7 +331,7 @@ describe("a key store", () => {
     const { nextRotationMs: again = 0, rotation } = trust.status();
     assert.equal(again, Math.floor(dueMs) + 20 * DAY_MS);
     assert.isUndefined(rotation);
-    // What was issued before holds beside it, for the ten days that it has left.
+    // Earlier certificates stay valid alongside, for their remaining ten days.
     const policy = {
       meshId: after.identities.meshId,
       rootKey: after.rootKey,

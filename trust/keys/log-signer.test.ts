@@ -11,7 +11,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(dataDir, { recursive: true }));
 
-test("who sets a passphrase later keeps the signer, and no file opens it any more", () => {
+test("setting a passphrase later keeps the signer, and no key file opens it any more", () => {
   const { publicKey } = logSigner(dataDir, {});
   const keyFile = join(dataDir, "audit", "seal.key");
   assert.isTrue(existsSync(keyFile));
@@ -22,7 +22,7 @@ test("who sets a passphrase later keeps the signer, and no file opens it any mor
   assert.deepEqual(logSigner(dataDir, LATER).publicKey, publicKey);
 });
 
-test("that the conflict log is signed is remembered under the seal, whatever opens it", () => {
+test("the seal records that the conflict log is signed, whichever secret opens it", () => {
   assert.isFalse(openLogSigner(dataDir, {}).hasConflicts);
   sealForConflicts(dataDir, {});
   assert.isTrue(openLogSigner(dataDir, {}).hasConflicts);

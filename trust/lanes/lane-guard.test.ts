@@ -24,7 +24,7 @@ import {
 const HOUR_MS = 3_600_000;
 const words = (count: number, seed: number): string[] =>
   Array.from({ length: count }, (_, i) => createHash("sha1").update(`${seed}/${i}`).digest("hex"));
-/** The word of the header of the batch that was published last. */
+/** The word index of the last published batch's header. */
 const headerOf = (lanes: TrustLanes, cellsOfBatch: number): number => {
   const { ring } = lanes.out();
   const cells = ring.capacityBytes / 64;
@@ -32,7 +32,7 @@ const headerOf = (lanes: TrustLanes, cellsOfBatch: number): number => {
 };
 
 describe("a guarded lane", () => {
-  test("delivers what was signed, in order, over the end of the ring, and counts it", () => {
+  test("delivers signed frames in order, across the ring's wrap-around, and counts them", () => {
     const lanes = new TrustLanes();
     for (let round = 0; round < 200; round++) {
       const sent = words(1 + (round % 23), round).map((text) => text.repeat(1 + (round % 5)));
@@ -56,7 +56,7 @@ describe("a guarded lane", () => {
     }
   });
 
-  test("takes a batch in parts, and keeps it in the ring until the last of it is taken", () => {
+  test("reads a batch in parts, and keeps it in the ring until the last part is read", () => {
     const lanes = new TrustLanes();
     lanes.send(words(9, 1));
     const { ring } = lanes.in();
@@ -85,7 +85,7 @@ describe("a guarded lane", () => {
     assert.equal(lane.ring.head, lane.ring.tail);
   });
 
-  test("a thread that dies at any frame of a batch leaves its successor all that it had not taken", () => {
+  test("a thread that dies at any frame of a batch leaves all untaken frames to its successor", () => {
     for (let death = 0; death <= 9; death++) {
       const lanes = new TrustLanes();
       lanes.send(words(5, 0));
@@ -97,7 +97,8 @@ describe("a guarded lane", () => {
       let frames = 0;
       const dies = (word: number, end: number): boolean => {
         lanes.guardOf(lanes.in()).onFrame(word, end, NOW_MS, readerInto(dead));
-        // What it had handed on is in custody; what it was at when it died is not, for the ring was not told.
+        // Frames already passed on are in custody. The frame in progress at the death is not, because the ring was not
+        // updated.
         if (frames++ === death) throw new Error("dead");
         return true;
       };
@@ -115,7 +116,7 @@ describe("a guarded lane", () => {
     }
   });
 
-  test("what was changed in the rest of a batch before its successor came is not delivered", () => {
+  test("the rest of a batch is not delivered if it was modified before the successor started", () => {
     const lanes = new TrustLanes();
     lanes.send(["first first", "second one"]);
     lanes.drain(false, 2);
@@ -130,7 +131,7 @@ describe("a guarded lane", () => {
     assert.deepEqual(delivered.refused, ["signature"]);
   });
 
-  test("a peer that only fails is slowed, then refused unverified, and heard again after a minute", () => {
+  test("a peer that only fails is throttled, then refused unverified, and accepted again after a minute", () => {
     const lanes = new TrustLanes();
     const { ring } = lanes.out();
     lanes.send(["an honest one"]);
@@ -140,7 +141,7 @@ describe("a guarded lane", () => {
     const reasons: string[] = [];
     for (let round = 0; round < 1_100; round++) {
       replay(ring, honest);
-      // Left on the lane until its time: the peer's ring is what fills up, and nobody's memory.
+      // Frames stay on the lane until due, so the peer's ring fills up rather than the heap.
       for (let tries = 0; !lanes.in().ring.empty; tries++) {
         const { frames, refused } = lanes.drain();
         assert.deepEqual(frames, []);
@@ -159,7 +160,7 @@ describe("a guarded lane", () => {
     assert.deepEqual(lanes.drain().frames, ["and an honest one again"]);
   });
 
-  test("a session ends with its hour, and its successor's batches are taken", () => {
+  test("a session expires after an hour, and the next session's batches are accepted", () => {
     const lanes = new TrustLanes();
     lanes.send(["within"]);
     lanes.nowMs = NOW_MS + HOUR_MS - 1;
@@ -172,7 +173,7 @@ describe("a guarded lane", () => {
     assert.deepEqual(lanes.drain(), { frames: ["renewed"], refused: [], gaps: 1 });
   });
 
-  test("a key is good for its own thread and incarnation, and from the mesh's own root", () => {
+  test("a key is valid only for its own thread and incarnation, and from the mesh's own root", () => {
     const lanes = new TrustLanes();
     const foreign = new SessionIssuer(lanes.memory, passingConductor(NOW_MS));
     const tries: readonly (readonly [string, () => Session])[] = [
@@ -202,7 +203,7 @@ describe("a guarded lane", () => {
     );
   });
 
-  test("a sender before an incarnation that was seen is refused; the one after it is not", () => {
+  test("an incarnation older than one already seen is refused; a newer one is accepted", () => {
     const lanes = new TrustLanes();
     lanes.send(["of the first"]);
     const { ring } = lanes.out();
@@ -221,7 +222,8 @@ describe("a guarded lane", () => {
     assert.deepEqual(lanes.drain().refused, ["epoch"]);
   });
 
-  // Thread 1 has the rows from 1 to 9, and signs with its own key what main or another thread's agent would say.
+  // Thread 1 owns rows 1 to 9, and signs with its own key a frame that claims to be from main or another thread's
+  // agent.
   const SPOKEN = ["CONTROL", "SIGNAL", "RESPONSE", "CONFLICT", "ANSWER", "HEARTBEATS"] as const;
   const asKind = (lanes: TrustLanes, kind: keyof typeof FrameKind) => (): void => {
     const { words } = lanes.out().draft;
@@ -246,13 +248,13 @@ describe("a guarded lane", () => {
     });
   }
 
-  test("refuses every operation of a worker: main alone begins them", () => {
+  test("refuses every operation from a worker, because only main starts them", () => {
     const lanes = new TrustLanes();
     lanes.send(["x"], 3, false, lanes.sender, asKind(lanes, "OPERATION"));
     assert.deepEqual(lanes.drain().refused, ["not-delegated"]);
   });
 
-  test("a frame speaks for an agent of its own thread that is not revoked", () => {
+  test("a frame's sender must be an unrevoked agent of the sending thread", () => {
     const lanes = new TrustLanes();
     lanes.send(["of another thread"], 12);
     lanes.send(["of nobody"], -1);
@@ -266,7 +268,7 @@ describe("a guarded lane", () => {
     assert.deepEqual(lanes.drain().frames, ["again"]);
   });
 
-  test("shows a message as evidence without its neighbours, from the next batch that is signed", () => {
+  test("exports a message as evidence without its neighbours, from the next signed batch", () => {
     const lanes = new TrustLanes();
     const tap = new EvidenceTap(lanes.tap);
     lanes.send(["signed before"], 4);
@@ -281,7 +283,7 @@ describe("a guarded lane", () => {
     assert.notInclude(shown, "behind it");
   });
 
-  test("takes no frame for padding but where the ring ends", () => {
+  test("accepts padding only at the end of the ring", () => {
     const lanes = new TrustLanes();
     lanes.send(["one", "two", "three"]);
     const { ring } = lanes.in();
@@ -303,7 +305,7 @@ describe("a guarded lane", () => {
       const { ring } = lanes.in();
       let looks = 0;
       const delivered = lanes.drain(false, 1_000, () => {
-        // The header is being read for the first time; from then on the ring belongs to the enemy.
+        // The header is being read for the first time. From then on an attacker controls the ring.
         if (looks++ === 0) return;
         const from = 96 * 4 + (Math.floor(random.next() * (ring.capacityBytes / 64)) * 64 + 16);
         for (let i = 0; i < 40; i++) ring.bytes[from + i] ^= 0x5a;

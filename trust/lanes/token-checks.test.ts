@@ -30,7 +30,7 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(dataDir, { recursive: true, force: true }));
 
-test("who brings forged tokens has no more verified, and others have", () => {
+test("a sender of forged tokens gets no more verifications, and other senders are unaffected", () => {
   const atMs = nowMs + 10;
   for (let i = 0; i < 32; i++) {
     const forged = trust.grant(TOKEN_REQUEST, nowMs);
@@ -41,7 +41,7 @@ test("who brings forged tokens has no more verified, and others have", () => {
   expect(checks.check(trust.grant(TOKEN_REQUEST, nowMs), 0, atMs)).toMatchObject({ holderRow: 0 });
 });
 
-test("who goes on with tokens that have ended, or that are none, is no forger", () => {
+test("repeatedly presenting expired or malformed tokens does not count as forgery", () => {
   const ended = trust.grant({ ...TOKEN_REQUEST, ttlMs: 1 }, nowMs);
   const atMs = nowMs + 10;
   for (let i = 0; i < 200; i++) {
@@ -51,7 +51,7 @@ test("who goes on with tokens that have ended, or that are none, is no forger", 
   expect(checks.check(trust.grant(TOKEN_REQUEST, nowMs), 0, atMs)).toMatchObject({ holderRow: 0 });
 });
 
-test("a token is passed on for an agent of the thread that asks only", () => {
+test("a token is delegated only for an agent of the requesting thread", () => {
   const wish = { to: "sector-2/cluster-1/agent-1", capabilities: ["pay"] };
   const request = {
     kind: "pass-on",
@@ -63,7 +63,7 @@ test("a token is passed on for an agent of the thread that asks only", () => {
   expect(trust.passOn(request, (row) => row === 0, nowMs)).toBeInstanceOf(Uint8Array);
 });
 
-test("a token is passed on at a node that has renewed its own copy of the keys, and no forged one", async () => {
+test("a node that has renewed its own copy of the keys delegates valid tokens, but no forged ones", async () => {
   const copy = mkdtempSync(join(tmpdir(), "mesh-tokens-copy-"));
   try {
     cpSync(dataDir, copy, { recursive: true });
@@ -104,7 +104,7 @@ test("a token is passed on at a node that has renewed its own copy of the keys, 
   }
 });
 
-test("what a revoked agent held, and what a revoked sector granted, is void with their next keys, too", async () => {
+test("tokens held by a revoked agent or granted by a revoked sector stay invalid after they get new keys", async () => {
   const token = trust.grant(TOKEN_REQUEST, nowMs);
   expect(checks.check(token, 0, nowMs)).toMatchObject({ issuer: { kind: "sector" } });
   for (const [rows, fault] of [
@@ -123,13 +123,13 @@ test("what a revoked agent held, and what a revoked sector granted, is void with
     expect(checks.check(trust.grant(TOKEN_REQUEST, laterMs), 0, laterMs)).toMatchObject({
       holderRow: 0,
     });
-    // Nor does the next rotation take away what was given since.
+    // Nor does the next rotation invalidate tokens granted since.
     const later = trust.grant(TOKEN_REQUEST, laterMs);
     await store.rotate({ from: 0, to: 4 });
     trust.refresh(Math.ceil(systemClock.nowMs()), () => {});
     expect(checks.check(later, 0, laterMs)).toMatchObject({ holderRow: 0 });
     expect(checks.check(token, 0, laterMs)).toBe(fault);
-    // As another start finds it.
+    // The state as seen after a restart.
     const options = { level: "all", topology, threads: 2, dataDir, env: {} } as const;
     expect(new MeshTrust({ ...options, nowMs: laterMs }).read(token, laterMs)).toMatchObject({
       fault,
