@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { Verb } from "../../named/protocol.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 
@@ -82,6 +83,17 @@ describe("all", () => {
     await mesh.kill("worker-1");
     expect(await result).toMatchObject({ selected: 5, ready: 5 });
     expect(await flashes(mesh)).toEqual([1, 1, 1, 1, 1]);
+  });
+
+  test("lists long keys in pages, and an agent that got its row later takes no part", async () => {
+    const keys = Array.from({ length: 8 }, (_, i) => `${i}`.repeat(512));
+    const mesh = await start("lamp", keys, { maxActive: 8, workers: 1, maxPayloadBytes: 2048 });
+    expect([...(await mesh.all("lamp", { stored: true }).read()).values.keys()].sort()).toEqual(
+      keys,
+    );
+    const payload = ["lamp", Verb.LISTED, [1], "flash", "red"];
+    const { refusals } = await mesh.broadcast(payload, { select: "lamp:*" });
+    expect(refusals.map(({ code }) => code)).toEqual(keys.map(() => "MESH_UNLOADED"));
   });
 
   test("kind:* and kind:key are selections", async () => {
