@@ -27,7 +27,7 @@ test("a figure holds the median, the extremes and the medians of the peers that 
   ]);
 });
 
-test("contestants take turns, and each run begins with another one", async () => {
+test("contestants take turns, and each run starts with a different one", async () => {
   const turns: string[] = [];
   await runBench(bench(constant(1), { other: constant(2) }), 2, (name, run) => {
     turns.push(`${run} ${name}`);

@@ -35,7 +35,7 @@ describe("address", () => {
     "sector-1/",
     "Sector-1",
     "",
-  ])("there is nobody at %j", (address) => {
+  ])("%j resolves to no agent", (address) => {
     expect(indexOfAddress(topology, address)).toBe(-1);
   });
 });

@@ -9,8 +9,8 @@ const topology = createTopology({ sectors: 2, clustersPerSector: 2, agentsPerClu
 const registry = createRegistry(new ArrayBuffer(registryBytes(topology.rows)), topology.rows);
 const capabilities = createCapabilityTable(["summarise", "vision"]);
 
-describe("an agent's impedance for people", () => {
-  test("has the fields of the specification, by name", () => {
+describe("an agent's impedance report", () => {
+  test("has the expected field names", () => {
     const index = agentIndex(topology, 1, 0, 2);
     registry.class[index] = 3;
     registry.state[index] = ACTIVE;
@@ -44,7 +44,7 @@ describe("an agent's impedance for people", () => {
     });
   });
 
-  test("an agent never heard of is offline, without heartbeat and without context", () => {
+  test("an agent that never reported is offline, without heartbeat or context", () => {
     const row = readRow(registry, topology, capabilities, 0);
     expect(row.operationalState).toBe("offline");
     expect(row.lastHeartbeat).toBeNull();
@@ -56,7 +56,7 @@ describe("an agent's impedance for people", () => {
     expect([row.agentId, row.sectorId, row.clusterId]).toEqual(["orchestrator", "", ""]);
   });
 
-  test("only four of the eight states are words of the specification", () => {
+  test("the eight agent states map to four operational states", () => {
     expect(AGENT_STATES.map((_, code) => operationalState(code))).toEqual([
       "offline",
       "offline",

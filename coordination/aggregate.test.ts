@@ -43,8 +43,8 @@ function foldAll(nowMs: number): void {
   }
 }
 
-describe("the fold of a cluster", () => {
-  test("is the heartbeat of its agents, and of nobody else", () => {
+describe("a cluster's aggregate", () => {
+  test("covers the heartbeats of its own agents only", () => {
     foldCluster(registry, topology, clusters, 1, 77);
     expect(registry.lastHeartbeatMs[29]).toBe(0);
     expect(registry.lastHeartbeatMs[30]).toBe(77);
@@ -116,7 +116,7 @@ describe("the fold of a cluster", () => {
     expect(clusters.scoredCount[0]).toBe(30);
   });
 
-  test("of a cluster where nobody has started names nobody", () => {
+  test("names no agent when none has started", () => {
     registry.state.fill(NOT_STARTED);
     foldCluster(registry, topology, clusters, 0, 3);
     const summary = readClusterSummary(clusters, topology, 0);
@@ -126,7 +126,7 @@ describe("the fold of a cluster", () => {
     expect(summary.agentCount).toBe(30);
   });
 
-  test("forgets the largest scores of the cluster before", () => {
+  test("does not carry over the largest scores of the previous cluster", () => {
     registry.latencyMs.fill(900, 0, 30);
     foldAll(1);
     const scores = registry.score.slice(30, 60);
@@ -134,8 +134,8 @@ describe("the fold of a cluster", () => {
   });
 });
 
-describe("the fold of a sector", () => {
-  test("averages its clusters and names the healthiest and the sickest", () => {
+describe("a sector's aggregate", () => {
+  test("averages its clusters and names the healthiest and the least healthy", () => {
     foldAll(9);
     const mean =
       (clusters.meanImpedance[3] + clusters.meanImpedance[4] + clusters.meanImpedance[5]) / 3;
@@ -168,7 +168,7 @@ describe("the fold of a sector", () => {
   });
 });
 
-describe("the statistics of the mesh", () => {
+describe("mesh statistics", () => {
   test("count agents, sectors and the percentile of percentiles", () => {
     registry.state.fill(OFFLINE, 0, 5);
     foldAll(1_000);

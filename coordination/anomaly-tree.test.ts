@@ -22,7 +22,7 @@ test("three rogue agents compromise their cluster, three such clusters their sec
   expect(found.filter((each) => each.startsWith("agent"))).toHaveLength(9);
 });
 
-test("what is spread over clusters, or over time, compromises none", () => {
+test("anomalies spread over clusters or over time compromise nothing", () => {
   const tree = new AnomalyTree(topology);
   const found: string[] = [];
   for (let i = 0; i < 40; i++)
@@ -31,7 +31,7 @@ test("what is spread over clusters, or over time, compromises none", () => {
   expect(found.every((each) => each.startsWith("agent"))).toBe(true);
 });
 
-test("three of one cluster compromise it within a minute, and not over a longer time", () => {
+test("three agents compromise their cluster within a minute, but not over a longer time", () => {
   const over = (pauseMs: number): string[] => {
     const tree = new AnomalyTree(topology);
     return [0, 1, 2].flatMap((agent) => said(tree.note(agent, true, agent * pauseMs)));
@@ -46,13 +46,13 @@ test("a cluster of two is compromised when both are rogue", () => {
   expect([0, 1].flatMap((agent) => said(tree.note(agent, true, 0))).at(-1)).toBe("cluster 0");
 });
 
-test("a weak anomaly is a mistake, the third within a minute is not", () => {
+test("one weak anomaly counts as a mistake, but the third within a minute does not", () => {
   const tree = new AnomalyTree(topology);
   const times = [0, 30_000, 70_000, 80_000];
   expect(times.map((atMs) => said(tree.note(7, false, atMs)))).toEqual([[], [], [], ["agent 7"]]);
 });
 
-test("each is said once, and again when a person has lifted it", () => {
+test("each finding is reported once, and again after an operator has lifted it", () => {
   const tree = new AnomalyTree(topology);
   const cluster = (): string[] => [0, 1, 2].flatMap((agent) => said(tree.note(agent, true, 5)));
   expect(cluster()).toEqual(["agent 0", "agent 1", "agent 2", "cluster 0"]);
@@ -61,7 +61,7 @@ test("each is said once, and again when a person has lifted it", () => {
   expect(cluster()).toEqual(["agent 0", "agent 1", "agent 2", "cluster 0"]);
 });
 
-test("no cluster or sector is named that fewer agents of it than the figures say were anomalous", () => {
+test("no cluster or sector is reported with fewer anomalous agents than its threshold", () => {
   const anomaly = fc.record({
     agent: fc.integer({ min: -5, max: topology.agents + 5 }),
     strong: fc.boolean(),

@@ -18,7 +18,7 @@ function predictorOver(buffer: SharedArrayBuffer, agents: number): Predictor {
   });
 }
 
-test("what is known of each agent moves with it, however the agents are shared out", () => {
+test("each agent's learned data moves with it, however the agents are partitioned", () => {
   const [first, second, whole] = [memory(30), memory(30), memory(AGENTS)];
   const before = [predictorOver(first, 30), predictorOver(second, 30)];
   for (let agent = 0; agent < AGENTS; agent++) {
@@ -48,7 +48,7 @@ test("what is known of each agent moves with it, however the agents are shared o
   );
 });
 
-test("the same share comes over as it is", () => {
+test("an unchanged partition is copied as it is", () => {
   const first = memory(30);
   predictorOver(first, 30).observe(3, { ...LOAD, delayMs: 17 });
   const copy = memory(30);
@@ -56,7 +56,7 @@ test("the same share comes over as it is", () => {
   expect(new Uint8Array(copy)).toEqual(new Uint8Array(first));
 });
 
-test("what another version has learned, whose columns lie elsewhere, is learned again", () => {
+test("data from a version with a different column layout is relearned", () => {
   const older = { from: 0, to: 30, bytes: new Uint8Array(memory(30).byteLength - 1548).fill(7) };
   const target = memory(60);
   moveArrivals([older, { from: 30, to: 60, bytes: known(30) }], target, 0, 60);

@@ -9,11 +9,11 @@ test.each([
   ["in 2s", 3000],
   ["in 1m30s", 91_000],
   ["in 0.5 s", 1500],
-])("%s is a time", (at, atMs) => {
+])("%s is a valid time", (at, atMs) => {
   expect(readArrivalTime(at, 1000)).toEqual({ kind: "time", atMs });
 });
 
-test("the words", () => {
+test("the keywords now and earliest-quorum are accepted", () => {
   expect(readArrivalTime("now", 0)).toEqual({ kind: "now" });
   expect(readArrivalTime("earliest-quorum", 0)).toEqual({ kind: "earliest-quorum" });
 });

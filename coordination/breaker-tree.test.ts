@@ -17,7 +17,7 @@ let tree: BreakerTree;
 
 const said = (): string[] => changes.map(({ level, index, to }) => `${level} ${index} ${to}`);
 
-/** So many different agents of a sector fail, so many in each of its clusters, in their order. */
+/** Fails this many distinct agents of a sector, with the given number per cluster, in order. */
 function failures(sector: number, count: number, perCluster: number, nowMs: number): void {
   for (let i = 0; i < count; i++) {
     const cluster = Math.floor(i / perCluster);
@@ -35,7 +35,7 @@ beforeEach(() => {
 });
 
 describe("breaker tree", () => {
-  test("the thresholds are the specification's", () => {
+  test("the thresholds have their standard values", () => {
     expect(BREAKER_SETTINGS).toMatchObject({
       clusterFailures: 5,
       sectorFailures: 50,
@@ -51,23 +51,23 @@ describe("breaker tree", () => {
     expect(tree.reason({ level: "cluster", index: 0 })).toBe("crash");
   });
 
-  test("failures that are few in each cluster open the sector at the fifty-first", () => {
+  test("a few failures in each cluster open the sector at the fifty-first", () => {
     failures(2, 50, 5, 0);
     expect(said()).toEqual([]);
     tree.fail(2 * PER_SECTOR + 29, 1, "crash");
     expect(said()).toEqual(["cluster 20 OPEN", "sector 2 OPEN"]);
   });
 
-  test("one agent that fails on and on opens nothing", () => {
+  test("one agent that keeps failing opens nothing", () => {
     for (let i = 0; i < 100; i++) tree.fail(7, i * 100, "crash");
     expect(said()).toEqual([]);
     expect(tree.circuit({ level: "cluster", index: 0 }).failures(10_000)).toBe(2);
-    // Its failures of the next window count again.
+    // Its failures in the next window count again.
     tree.fail(7, 70_000, "crash");
     expect(tree.circuit({ level: "cluster", index: 0 }).failures(70_000)).toBe(1);
   });
 
-  test("on trial the failure of one who failed before counts too", () => {
+  test("while half-open, a failure of an agent that failed before counts too", () => {
     for (let i = 0; i < 5; i++) tree.fail(7, i, "crash");
     tree.trip({ level: "cluster", index: 0 }, 5, "test");
     tree.tick(30_005);
@@ -76,7 +76,7 @@ describe("breaker tree", () => {
     expect(tree.circuit({ level: "cluster", index: 0 }).state).toBe("OPEN");
   });
 
-  test("ten sectors open are borne, the eleventh opens the mesh", () => {
+  test("ten open sectors are tolerated, and the eleventh opens the mesh", () => {
     for (let sector = 0; sector < 10; sector++)
       tree.trip({ level: "sector", index: sector }, sector, "test");
     expect(said()).not.toContain("global 0 OPEN");
@@ -96,7 +96,7 @@ describe("breaker tree", () => {
     expect(tree.list()).toEqual([]);
   });
 
-  test("the mesh on trial bears one sector, and opens at the second", () => {
+  test("a half-open mesh tolerates one open sector, and opens at the second", () => {
     tree.trip({ level: "global", index: 0 }, 0, "test");
     tree.tick(30_000);
     tree.probed(...probes[0], true, 30_000);
@@ -106,7 +106,7 @@ describe("breaker tree", () => {
     expect(said().at(-1)).toBe("global 0 OPEN");
   });
 
-  test("a circuit recovers by probe and trial, and says so", () => {
+  test("a circuit recovers by probe and trial, and reports it", () => {
     tree.trip({ level: "cluster", index: 3 }, 0, "test");
     tree.tick(29_999);
     expect(probes).toEqual([]);
@@ -124,7 +124,7 @@ describe("breaker tree", () => {
     ]);
   });
 
-  test("a storm is answered by a bounded number of probes at once, and by all in the end", () => {
+  test("a failure storm triggers a bounded number of concurrent probes, and eventually all of them", () => {
     for (let cluster = 0; cluster < topology.clusters; cluster++)
       tree.trip({ level: "cluster", index: cluster }, 0, "storm");
     let answered = 0;
@@ -137,7 +137,7 @@ describe("breaker tree", () => {
     expect(tree.list().every((place) => tree.circuit(place).state === "HALF_OPEN")).toBe(true);
   });
 
-  test("any story leaves whole books: what is listed is what is not closed, and the mesh follows its sectors", () => {
+  test("after any sequence, exactly the circuits that are not closed are listed, and the mesh follows its sectors", () => {
     const step = fc.record({
       act: fc.constantFrom("fail", "trip", "reset", "tick", "answer"),
       sector: fc.nat(11),

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { BREAKER_TIMES, Circuit, type CircuitState } from "./breaker.ts";
 
-/** The same in the plainest words: all failures are kept, and the specification is read off line by line. */
+/** A simple reference model that keeps all failures and applies each rule literally. */
 class Reference {
   state: CircuitState = "CLOSED";
   failures: number[] = [];
@@ -33,7 +33,7 @@ class Reference {
     this.dueMs = nowMs + afterMs;
   }
 
-  /** Time passes: a trial that is over ends well; a probe is sent where one is due. */
+  /** Advances time: a finished trial succeeds, and a probe is sent when due. */
   look(nowMs: number): void {
     if (nowMs < this.dueMs) return;
     if (this.state === "HALF_OPEN") this.reset();
@@ -60,7 +60,7 @@ class Reference {
 const COMMANDS = ["fail", "look", "well", "badly", "trip", "reset"] as const;
 type Command = (typeof COMMANDS)[number];
 
-/** Plays a command on both; returns the transitions that the circuit made. */
+/** Applies a command to both, and returns the circuit's transitions. */
 class Play {
   readonly circuit: Circuit;
   readonly reference: Reference;
@@ -100,7 +100,7 @@ class Play {
   }
 }
 
-/** What may follow what, by which command. */
+/** The legal transitions, by command. */
 const LEGAL: Readonly<Record<CircuitState, Partial<Record<Command, CircuitState>>>> = {
   CLOSED: { fail: "OPEN", trip: "OPEN" },
   OPEN: { well: "HALF_OPEN", reset: "CLOSED" },
@@ -108,7 +108,7 @@ const LEGAL: Readonly<Record<CircuitState, Partial<Record<Command, CircuitState>
 };
 
 describe("circuit", () => {
-  test("the numbers are the specification's", () => {
+  test("the thresholds and times have their standard values", () => {
     expect(BREAKER_TIMES).toMatchObject({
       probeAfterMs: 30_000,
       halfOpenMs: 60_000,
@@ -155,7 +155,7 @@ describe("circuit", () => {
     expect(circuit.dueMs).toBe(150_001);
   });
 
-  test("a trial bears the share of the failures that its share of the traffic would bring", () => {
+  test("a trial tolerates failures in proportion to its share of the traffic", () => {
     const circuit = new Circuit(50);
     circuit.trip(0);
     circuit.probed(circuit.beginProbe(30_000), true, 30_000);
@@ -163,7 +163,7 @@ describe("circuit", () => {
     expect(circuit.fail(30_002)).toBe(true);
   });
 
-  test("the outcome of a probe that was overtaken changes nothing", () => {
+  test("the outcome of a superseded probe changes nothing", () => {
     const circuit = new Circuit(5);
     circuit.trip(0);
     const probe = circuit.beginProbe(30_000);
@@ -173,7 +173,7 @@ describe("circuit", () => {
     expect(circuit.state).toBe("OPEN");
   });
 
-  test("only legal transitions, whatever happens: all sequences of six commands", () => {
+  test("makes only legal transitions in all sequences of six commands", () => {
     let sequences = 0;
     const seen = new Set<string>();
     const explore = (commands: readonly Command[]): void => {
@@ -198,13 +198,13 @@ describe("circuit", () => {
     };
     explore([]);
     expect(sequences).toBe(6 ** 6);
-    // Every legal transition was taken, so none of them was only allowed.
+    // Every legal transition was exercised, not merely allowed.
     expect(seen.size).toBe(Object.values(LEGAL).flatMap(Object.keys).length);
   });
 
-  test("it does what the reference does, at any times", () => {
+  test("matches the reference model for any timing", () => {
     const step = fc.tuple(fc.constantFrom(...COMMANDS), fc.integer({ min: 0, max: 40_000 }));
-    // Failures in quick succession, without which a limit of five is hardly ever passed.
+    // Failures in quick succession. Without them a limit of five is rarely exceeded.
     const burst = fc.tuple(fc.constant<Command>("fail"), fc.integer({ min: 0, max: 9_000 }));
     fc.assert(
       fc.property(

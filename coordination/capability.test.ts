@@ -36,7 +36,7 @@ describe("capability table", () => {
     expect(() => createCapabilityTable([""])).toThrow("got an empty string");
   });
 
-  test("a name that the mesh does not know is nobody's, and cannot be given to a row", () => {
+  test("no agent has an unknown capability, and it cannot be assigned to a row", () => {
     const table = createCapabilityTable(["a"]);
     const registry = createRegistry(new ArrayBuffer(registryBytes(1)), 1);
     expect(table.bitOf("b")).toBe(-1);

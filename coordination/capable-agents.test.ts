@@ -13,7 +13,7 @@ const topology = createTopology({
 });
 const empty = () => createRegistry(new ArrayBuffer(registryBytes(topology.rows)), topology.rows);
 
-test("finds agents and spawned children, not those who lead", () => {
+test("finds agents and spawned children, but not supervisors", () => {
   const registry = empty();
   registry.capabilitiesHigh.fill(1);
   const { spawnBase } = topology;
@@ -29,7 +29,7 @@ test("finds agents and spawned children, not those who lead", () => {
   ]);
 });
 
-test("agrees with looking at everybody, after every change", () => {
+test("agrees with a full scan after every change", () => {
   const registry = empty();
   const index = new CapableAgents(registry, topology);
   const change = fc.record({ row: fc.nat(5), low: fc.nat(), high: fc.nat() });
@@ -45,7 +45,7 @@ test("agrees with looking at everybody, after every change", () => {
   );
 });
 
-test("keeps what it has found while nothing changes", () => {
+test("caches its result while nothing changes", () => {
   const registry = empty();
   const index = new CapableAgents(registry, topology);
   index.refresh();
@@ -57,6 +57,6 @@ test("keeps what it has found while nothing changes", () => {
   expect([...index.having(3)]).toEqual([1]);
 });
 
-test("a capability that nobody has is had by none", () => {
+test("a capability that no agent has gives an empty result", () => {
   expect([...new CapableAgents(empty(), topology).having(-1)]).toEqual([]);
 });

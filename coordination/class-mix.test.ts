@@ -13,11 +13,11 @@ const sixShares = fc.tuple(share, share, share, share, share, share).map((values
 }));
 
 describe("class mix", () => {
-  test("a mesh of 30,000 gets the specification's counts exactly", () => {
+  test("a mesh of 30,000 gets exactly the standard counts", () => {
     expect(classCounts(30_000)).toEqual([10_000, 8_000, 5_000, 2_000, 3_000, 2_000]);
   });
 
-  test("what rounding leaves over goes to the largest remainders", () => {
+  test("the rounding remainder goes to the classes with the largest fractions", () => {
     expect(classCounts(10)).toEqual([3, 3, 2, 1, 1, 0]);
   });
 
@@ -35,7 +35,7 @@ describe("class mix", () => {
     );
   });
 
-  test("every agent is dealt one class, and each class its count", () => {
+  test("every agent is assigned one class, and each class gets its count", () => {
     const size = fc.integer({ min: 1, max: 20 });
     fc.assert(
       fc.property(size, size, size, sixShares, (sectors, clusters, agents, shares) => {
@@ -68,7 +68,7 @@ describe("class mix", () => {
     }
   });
 
-  test("shares that make no sense are refused by name", () => {
+  test("invalid shares are rejected by name", () => {
     expect(() => classCounts(10, { CLASS_D_GPU: -1 })).toThrow("classes.CLASS_D_GPU: expected");
     expect(() => classCounts(10, { CLASS_D_GPU: Number.NaN })).toThrow("got NaN");
     expect(() => classCounts(10, { CLASS_X: 1 } as object)).toThrow('"CLASS_X"');

@@ -4,7 +4,7 @@ import { ClockOffset } from "./clock-offset.ts";
 
 const ms = (max: number): fc.Arbitrary<number> => fc.double({ min: 0, max, noNaN: true });
 
-test("the true offset is within the bound, however the ways there and back differ", () => {
+test("the true offset is within the bound, however asymmetric the latency", () => {
   const exchange = fc.record({ there: ms(500), work: ms(100), back: ms(500) });
   fc.assert(
     fc.property(
@@ -36,7 +36,7 @@ test("an exchange outside the window is forgotten, and with it a clock step", ()
   expect(clock.reading).toEqual({ offsetMs: 40, boundMs: 10 });
 });
 
-test("times that cannot be are passed over", () => {
+test("impossible timestamps are ignored", () => {
   const clock = new ClockOffset();
   expect(clock.reading).toBeUndefined();
   expect(clock.observe(10, 5, 5, 0)).toBe(false);

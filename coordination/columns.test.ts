@@ -8,7 +8,7 @@ const LAYOUT: readonly Column<"at" | "level" | "mark">[] = [
 ];
 
 describe("columns", () => {
-  test("every column begins on a cache line, whatever stands before it", () => {
+  test("every column starts on a cache line, whatever precedes it", () => {
     const views = columnViews(LAYOUT, new ArrayBuffer(tableBytes(LAYOUT, 3)), 3);
     expect(views.u8("mark").byteOffset).toBe(0);
     expect(views.f64("at").byteOffset).toBe(64);
@@ -29,7 +29,7 @@ describe("columns", () => {
     );
   });
 
-  test("a column is only had by its own name and type", () => {
+  test("a column is accessible only by its own name and type", () => {
     const views = columnViews(LAYOUT, new ArrayBuffer(192), 3);
     expect(() => views.f32("at")).toThrow("got at as f32");
   });

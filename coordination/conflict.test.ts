@@ -25,7 +25,7 @@ describe("the priority of a conflict", () => {
       assert.equal(conflictPriority(detail), priority);
     });
 
-  test("says by when: whenever, within an hour, ten minutes, a minute, at once", () => {
+  test("sets the deadline: none, an hour, ten minutes, a minute, or immediately", () => {
     const due = ([0, 1, 2, 3, 4] as const).map((priority) => dueMs(priority, 1000));
     assert.deepEqual(due, [Number.POSITIVE_INFINITY, 3_601_000, 601_000, 61_000, 1000]);
   });
@@ -44,7 +44,7 @@ describe("the strategy for a conflict", () => {
     for (const type of CONFLICT_TYPES) assert.isNotEmpty(suggestStrategy({ type }).steps);
   });
 
-  test("for a type that nobody knows is a person's look, which does not run by itself", () => {
+  test("for an unknown type is human review, which does not run automatically", () => {
     const strategy = suggestStrategy({ type: "NEW" as ConflictDetail["type"] });
     assert.equal(strategy.method, "HUMAN_REVIEW");
   });

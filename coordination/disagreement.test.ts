@@ -20,7 +20,7 @@ test.each([
   expect(said(...answers)).toEqual(blamed);
 });
 
-test("the honest are never blamed while two thirds are, however the others lie", () => {
+test("honest agents are never blamed while two thirds are honest, however the others lie", () => {
   fc.assert(
     fc.property(
       fc.array(fc.constantFrom("x", "y", "z"), { maxLength: 10 }),

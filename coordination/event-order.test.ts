@@ -3,8 +3,8 @@ import { orderEvents } from "./event-order.ts";
 
 const NONE: ReadonlyMap<string, { offsetMs: number; boundMs: number }> = new Map();
 
-describe("events in the order of their stamps", () => {
-  test("whose clocks agree are what they seem to be", () => {
+describe("events ordered by their timestamps", () => {
+  test("keep their apparent order when the clocks agree", () => {
     const events = [
       { agent: "b", atMs: 20, lamport: 2 },
       { agent: "a", atMs: 10, lamport: 1 },
@@ -18,7 +18,7 @@ describe("events in the order of their stamps", () => {
     assert.isUndefined(drift);
   });
 
-  test("blame the clock that is known to be off, and come right when it is set right", () => {
+  test("blame the clock with a known offset, and are consistent once it is corrected", () => {
     const events = [
       { agent: "a", atMs: 1000, lamport: 1 },
       { agent: "b", atMs: 900, lamport: 2 },
@@ -31,7 +31,7 @@ describe("events in the order of their stamps", () => {
     assert.equal(ordered[1].correctedMs, 1050);
   });
 
-  test("do not blame a clock whose offset is smaller than what is uncertain of it", () => {
+  test("do not blame a clock whose offset is smaller than its uncertainty", () => {
     const events = [
       { agent: "a", atMs: 1000, lamport: 1 },
       { agent: "b", atMs: 900, lamport: 2 },
@@ -52,7 +52,7 @@ describe("events in the order of their stamps", () => {
     assert.isEmpty(remaining);
   });
 
-  test("blame nobody of two when it could be either", () => {
+  test("blame neither of two clocks when it could be either", () => {
     const events = [
       { agent: "a", atMs: 100, lamport: 1 },
       { agent: "b", atMs: 50, lamport: 2 },

@@ -14,7 +14,7 @@ function sampleOf(values: readonly number[], size = SIZE): { codes: Int16Array; 
   return { codes, held: Math.min(values.length, size) };
 }
 
-test("codes order as their values do, and lose less than a thousandth", () => {
+test("codes sort like their values, and lose less than a thousandth", () => {
   const time = fc.double({ min: -1e7, max: 1e7, noNaN: true });
   fc.assert(
     fc.property(time, time, (a, b) => {
@@ -42,17 +42,17 @@ test("a sample stays sorted, holds only what was put in, and touches no neighbou
   );
 });
 
-test("what was once everywhere fades as a moving average does", () => {
+test("old values fade as in a moving average", () => {
   const { codes, held } = sampleOf([...Array(200).fill(100), ...Array(SIZE).fill(300)]);
   const old = [...codes.subarray(1, 1 + held)].filter((code) => decodeShort(code) === 100);
-  // After as many messages as it has members 1/e are left; about a third, not all and not none.
+  // After as many messages as the sample has members, 1/e remain: about a third, not all or none.
   expect(old.length).toBeGreaterThan(2);
   expect(old.length).toBeLessThan(10);
   const later = sampleOf([...Array(200).fill(100), ...Array(8 * SIZE).fill(300)]);
   expect(decodeShort(later.codes[1])).toBe(300);
 });
 
-test("quantiles of a steady sequence are those of what it draws from", () => {
+test("quantiles of a stationary sequence match its distribution", () => {
   const values = Array.from({ length: 2000 }, (_, i) => ((i * 7919) % 1000) + 1);
   const { codes, held } = sampleOf(values, 62);
   for (const q of [0.1, 0.5, 0.9])
@@ -73,7 +73,7 @@ test("no interval of the same width holds more values than the densest one", () 
   );
 });
 
-test("the curve of margins runs through them, and back", () => {
+test("the margin curve passes through its knots, and can be inverted", () => {
   const knots = { 0.5: 0, 0.9: 10, 0.95: 20, 0.99: 50 };
   for (const [q, margin] of Object.entries(knots))
     expect(marginAt(Number(q), 10, 20, 50)).toBeCloseTo(margin, 9);

@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { FailureGrowth, GROWTH_WINDOW_MS } from "./failure-growth.ts";
 
-/** The number of the window in which failures were first said to spread; −1 if never. */
+/** The index of the window in which spreading failures were first reported; −1 if never. */
 function spreadsIn(counts: readonly number[], growth = new FailureGrowth()): number {
   for (const [window, count] of counts.entries()) {
     for (let i = 0; i < count; i++) {
@@ -26,7 +26,7 @@ describe("failure growth", () => {
     expect(spreadsIn(counts)).toBe(window);
   });
 
-  test("it is told once, and again when it was over in between", () => {
+  test("is reported once, and again if it stopped in between", () => {
     const growth = new FailureGrowth();
     let told = 0;
     const rise = [3, 6, 12, 24, 48, 96, 0, 0, 3, 6, 12, 24];
@@ -36,7 +36,7 @@ describe("failure growth", () => {
     expect(told).toBe(2);
   });
 
-  test("whatever doubles from window to window is found, whatever never does is not", () => {
+  test("is always detected when failures double each window, and never when they do not", () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 3, max: 40 }),

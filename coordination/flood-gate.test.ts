@@ -9,7 +9,7 @@ beforeEach(() => {
   gate = new FloodGate(100, 10, 10, SETTINGS);
 });
 
-/** How many of so many are taken, from different senders for different clusters. */
+/** How many of these messages are admitted, from different senders to different clusters. */
 function taken(count: number, priority: number, nowMs: number, fill: number): number {
   let admitted = 0;
   for (let i = 0; i < count; i++)
@@ -18,7 +18,7 @@ function taken(count: number, priority: number, nowMs: number, fill: number): nu
 }
 
 describe("flood gate", () => {
-  test("without pressure everything is taken, at any rate", () => {
+  test("without pressure everything is admitted, at any rate", () => {
     for (const priority of [0, 1, 2]) expect(taken(100_000, priority, 0, 0.24)).toBe(100_000);
     expect(gate.isPressed).toBe(false);
   });
@@ -32,13 +32,13 @@ describe("flood gate", () => {
     expect([0, 1, 2].map((priority) => gate.admits(1, 1, priority, 0, fill))).toEqual(admitted);
   });
 
-  test("under pressure ten times the usual rate is taken a slice, of the background half", () => {
+  test("under pressure each time slice admits ten times the usual rate, or half that for background messages", () => {
     expect(taken(1_000, 1, 0, 0.3)).toBe(100);
     expect(taken(1_000, 0, 100, 0.3)).toBe(50);
     expect(taken(1_000, 1, 200, 0.3)).toBe(100);
   });
 
-  test("one sender among many gets a quarter of it, and so does one cluster", () => {
+  test("one sender among many is limited to a quarter of the budget, and so is one cluster", () => {
     let flooder = 0;
     const told: number[] = [];
     gate.onCutOff = (sender) => told.push(sender);
@@ -51,7 +51,7 @@ describe("flood gate", () => {
     expect(victim).toBe(25);
   });
 
-  test("pressure ends at half of where it began", () => {
+  test("pressure ends at half the level at which it began", () => {
     taken(1_000, 1, 0, 0.3);
     expect(taken(10, 1, 0, 0.2)).toBe(0);
     expect(taken(10, 1, 0, 0.12)).toBe(10);
@@ -66,7 +66,7 @@ describe("flood gate", () => {
     expect(Math.abs(gate.usual - before)).toBeLessThan(0.01);
   });
 
-  test("a thread that slept long takes the usual rate for low, but never for none", () => {
+  test("after a long sleep the usual rate is low, but never zero", () => {
     for (let slice = 0; slice < 600; slice++) taken(500, 1, slice * 100, 0);
     taken(1, 1, 86_400_000, 0);
     taken(1, 1, 86_500_000, 0);
@@ -74,7 +74,7 @@ describe("flood gate", () => {
     expect(gate.usual).toBeGreaterThanOrEqual(10);
   });
 
-  test("whatever comes, a higher priority is taken wherever a lower one is", () => {
+  test("a higher priority is always admitted when a lower one is", () => {
     const message = fc.tuple(
       fc.nat(99),
       fc.nat(99),

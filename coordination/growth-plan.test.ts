@@ -43,7 +43,8 @@ describe("growth", () => {
       growth: 9,
     });
     const vacant = reserveOf(topology);
-    // One place each in sectors 1 and 2, of which sector 2 has less to do; sector 3 has a cluster less than others.
+    // Sectors 1 and 2 have one free slot each, and sector 2 has less load. Sector 3 has one cluster fewer than the
+    // others.
     vacant.add(1).add(9 + 2);
     for (const agent of [18, 19, 20]) vacant.add(agent);
     const plan = planGrowth(placesOf(topology, vacant, [50, 10, 90]), 7, everywhere(topology));
@@ -53,7 +54,7 @@ describe("growth", () => {
       ["sector-2/cluster-1", [11], false],
       ["sector-1/cluster-1", [1], false],
       ["sector-3/cluster-1", [18, 19, 20], true],
-      // All sectors have as many now: the one with the lowest load.
+      // All sectors are now the same size, so the one with the lowest load is chosen.
       ["sector-2/cluster-3", [15, 16], true],
     ]);
   });
@@ -116,7 +117,7 @@ test("original agents are removed by whole clusters, the last of each sector fir
   ]);
 });
 
-test("runs are what follows each other", () => {
+test("consecutive indices are grouped into runs", () => {
   expect(runsOf([])).toEqual([]);
   expect(runsOf([3, 4, 5, 7, 9, 10])).toEqual([
     { from: 3, to: 6 },

@@ -28,7 +28,7 @@ beforeEach(() => {
 });
 
 describe("the impedance score", () => {
-  test("is latency, waiting and processing of a reliable machine in ms", () => {
+  test("is the sum of latency, waiting and processing in ms for a reliable machine", () => {
     expect(computeScore(registry, 0)).toBe(150);
     registry.queueDepth[0] = 4;
     expect(computeScore(registry, 0)).toBe(350);
@@ -36,7 +36,7 @@ describe("the impedance score", () => {
     expect(computeScore(registry, 0)).toBe(175);
   });
 
-  test("counts a human's hours where it counts a machine's milliseconds", () => {
+  test("scales a human's hours to a machine's milliseconds", () => {
     registry.class[0] = 5;
     registry.latencyMs[0] = 1_800_000;
     registry.processingMs[0] = 1_800_000;
@@ -72,7 +72,7 @@ describe("the impedance score", () => {
     expect(computeScore(registry, 0)).toBeGreaterThan(computeScore(registry, 1));
   });
 
-  test("of a row that nobody has seeded is the worst", () => {
+  test("of an unseeded row is the worst", () => {
     const empty = createRegistry(new ArrayBuffer(registryBytes(1)), 1);
     expect(computeScore(empty, 0)).toBe(1_000);
   });
@@ -87,7 +87,7 @@ describe("a heartbeat", () => {
     expect(registry.flags[0]).toBe(0);
   });
 
-  test("flags a score above 800 and a drift above 0.5, and takes the flags back", () => {
+  test("flags a score above 800 and a drift above 0.5, and clears the flags again", () => {
     registry.flags[0] = FLAG_LATENCY_MEASURED;
     registry.latencyMs[0] = 760;
     registry.latencySpreadMs[0] = 400;
@@ -99,7 +99,7 @@ describe("a heartbeat", () => {
     expect(registry.flags[0]).toBe(FLAG_LATENCY_MEASURED);
   });
 
-  test("finds nothing unstable in jitter below a millisecond", () => {
+  test("does not flag jitter below a millisecond as unstable", () => {
     registry.latencyMs[0] = 0.01;
     registry.latencySpreadMs[0] = 0.1;
     heartbeat(registry, 0, 1);
@@ -107,7 +107,7 @@ describe("a heartbeat", () => {
     expect(registry.flags[0]).toBe(0);
   });
 
-  test("calls nothing a spike of who has not handled enough to have a normal", () => {
+  test("reports no spike for an agent with too few messages to have a baseline", () => {
     registry.handled[0] = 31;
     for (let beat = 1; beat <= 10; beat++) heartbeat(registry, 0, beat);
     registry.processingMs[0] *= 6;
@@ -115,7 +115,7 @@ describe("a heartbeat", () => {
     expect(registry.flags[0]).toBe(0);
   });
 
-  test("flags a score above twice what is normal for the agent", () => {
+  test("flags a score above twice the agent's baseline", () => {
     registry.handled[0] = 32;
     for (let beat = 1; beat <= 10; beat++) heartbeat(registry, 0, beat);
     registry.processingMs[0] *= 6;
@@ -156,7 +156,7 @@ describe("a heartbeat", () => {
     expect(registry.flags[0]).toBe(0);
   });
 
-  test("of a range is only that of agents that are up", () => {
+  test("of a range covers only agents that are up", () => {
     registry.state.set([0, 1, STARTING, ACTIVE, DEGRADED, OFFLINE, QUARANTINED, ACTIVE]);
     heartbeatRange(registry, 0, 7, 9);
     expect([...registry.lastHeartbeatMs]).toEqual([0, 0, 0, 9, 9, 0, 0, 0]);

@@ -16,8 +16,8 @@ const duration = fc.oneof(
 );
 const durations = fc.array(duration, { minLength: 1, maxLength: 60 });
 
-describe("a histogram of nothing", () => {
-  test("knows nothing", () => {
+describe("an empty histogram", () => {
+  test("has no statistics", () => {
     const histogram = new Histogram();
     expect(histogram.count).toBe(0);
     for (const unknown of [histogram.mean, histogram.min, histogram.max]) expect(unknown).toBeNaN();
@@ -55,13 +55,13 @@ describe("quantiles", () => {
     );
   });
 
-  test.each([-0.1, 1.1, Number.NaN])("%s is no share", (q) => {
+  test.each([-0.1, 1.1, Number.NaN])("%s is not a valid share", (q) => {
     expect(() => of(1).quantile(q)).toThrow(`q: expected a share from 0 to 1, got ${q}`);
   });
 });
 
 describe("the share within a time", () => {
-  test("counts what lies below, and the own bucket in part", () => {
+  test("counts the values below, and part of the containing bucket", () => {
     const histogram = of(...Array.from({ length: 1000 }, (_, i) => i / 10));
     expect(histogram.shareWithin(-1)).toBe(0);
     expect(histogram.shareWithin(50)).toBeCloseTo(0.5, 2);
@@ -85,13 +85,13 @@ describe("the share within a time", () => {
   });
 });
 
-describe("what is exact", () => {
+describe("exact statistics", () => {
   test("count, mean and extremes", () => {
     const histogram = of(3, 1, 8);
     expect([histogram.count, histogram.mean, histogram.min, histogram.max]).toEqual([3, 4, 1, 8]);
   });
 
-  test("a value added many times is as many values", () => {
+  test("adding a value with a count equals adding it that many times", () => {
     const histogram = of(10);
     histogram.add(30, 3);
     expect(histogram.count).toBe(4);
@@ -132,7 +132,7 @@ describe("merging", () => {
 });
 
 describe("as JSON", () => {
-  test("comes back as it was", () => {
+  test("round-trips", () => {
     fc.assert(
       fc.property(fc.array(duration), (values) => {
         const json = JSON.stringify(of(...values));
@@ -141,7 +141,7 @@ describe("as JSON", () => {
     );
   });
 
-  test("is short where there is little", () => {
+  test("is short when there is little data", () => {
     expect(JSON.stringify(of(1, 1, 1000)).length).toBeLessThan(100);
   });
 
@@ -163,11 +163,11 @@ describe("as JSON", () => {
   });
 });
 
-test.each([-1, Number.NaN, Number.POSITIVE_INFINITY])("%s ms is no duration", (ms) => {
+test.each([-1, Number.NaN, Number.POSITIVE_INFINITY])("%s ms is not a valid duration", (ms) => {
   expect(() => new Histogram().add(ms)).toThrow(`ms: expected a duration from 0 ms, got ${ms}`);
 });
 
-test.each([0, -1, Number.NaN])("a count of %s is none", (count) => {
+test.each([0, -1, Number.NaN])("a count of %s is invalid", (count) => {
   expect(() => new Histogram().add(1, count)).toThrow(`count: expected a count above 0`);
 });
 
@@ -193,7 +193,7 @@ describe("counts below bounds", () => {
     );
   });
 
-  test("of nothing are 0, and the sum is exact", () => {
+  test("of an empty histogram are 0, and the sum is exact", () => {
     expect(new Histogram().countsBelow([1, 2])).toEqual([0, 0]);
     expect(of(1, 2.25, 4).sum).toBe(7.25);
   });

@@ -19,12 +19,12 @@ describe("impedance classes", () => {
     }
   });
 
-  test("an hour of a human scores as 800 ms of a machine", () => {
+  test("a human's hour scores the same as a machine's 800 ms", () => {
     expect(3_600_000 / IMPEDANCE_CLASSES[5].msPerPoint).toBe(800);
     expect(800 / IMPEDANCE_CLASSES[0].msPerPoint).toBe(800);
   });
 
-  test("an unknown class is refused with the names there are", () => {
+  test("an unknown class is rejected with the list of valid names", () => {
     expect(() => impedanceClassIndex("CLASS_G" as ImpedanceClass)).toThrow(
       /expected one of CLASS_A_EDGE.*"CLASS_G"/,
     );

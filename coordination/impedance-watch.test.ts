@@ -11,8 +11,8 @@ function countsOf(): ReportCounts {
   return createReportCounts(new ArrayBuffer(reportCountsBytes(topology)), topology);
 }
 
-describe("an agent's own word", () => {
-  /** Usual for the first ten reports, and then that. */
+describe("an agent's self-reported timing", () => {
+  /** Reports the usual time ten times, and then this one. */
   function afterUsual(ms: number, seenMs?: number): number {
     const reports = new SelfReports(1);
     for (let i = 0; i < 10; i++) {
@@ -23,17 +23,17 @@ describe("an agent's own word", () => {
     return reports.take(0, ms, 9500) ?? Number.NaN;
   }
 
-  test("moves when it is far from what it was, either way", () => {
+  test("counts as a shift when it is far from its baseline, in either direction", () => {
     expect([10, 60, 100, 150, 1000].map((ms) => afterUsual(ms))).toEqual([-1, 0, 0, 0, 1]);
   });
 
-  test("does not move where the mesh has seen the same, and does where it has seen the opposite", () => {
+  test("is not a shift if the mesh measured the same, but is if it measured the opposite", () => {
     expect([afterUsual(1000, 1100), afterUsual(1000, 120), afterUsual(1000, 12)]).toEqual([
       0, 1, 1,
     ]);
   });
 
-  test("does not move as long as nothing is usual, nor by times that are none", () => {
+  test("is not a shift before there is a baseline, or when the times are invalid", () => {
     const reports = new SelfReports(2);
     expect([1, 1000, 1, 1000].map((ms) => reports.take(0, ms, 0))).toEqual(
       Array(4).fill(undefined),
@@ -42,15 +42,15 @@ describe("an agent's own word", () => {
       expect(reports.take(1, ms, 0)).toBeUndefined();
   });
 
-  test("is not needed once the mesh has measured the agent often enough, and lately", () => {
+  test("is not needed once the mesh has measured the agent often and recently enough", () => {
     const reports = new SelfReports(1);
     for (let i = 0; i < 8; i++) reports.see(0, i % 2 === 0 ? "operation" : "ask", 50, i);
     expect([reports.isMeasured(0, 100), reports.isMeasured(0, 200_000)]).toEqual([true, false]);
   });
 });
 
-describe("agents that change their word together", () => {
-  test("are found within the window of ten seconds, and where they are", () => {
+describe("agents that shift their self-reports together", () => {
+  test("are detected and located within the ten-second window", () => {
     const watch = new ImpedanceWatch(topology.clusters);
     const counts = countsOf();
     watch.look(counts, 0);
@@ -71,7 +71,7 @@ describe("agents that change their word together", () => {
     expect(foundMs).toBeLessThanOrEqual(10_000);
   });
 
-  /** Looks of ten minutes at which these clusters are found to move, after one in which nobody did. */
+  /** The number of polls in ten minutes that detect these clusters shifting, after one quiet period. */
   function foundOf(moving: number): number {
     const watch = new ImpedanceWatch(topology.clusters);
     const counts = countsOf();
@@ -85,12 +85,12 @@ describe("agents that change their word together", () => {
     return found;
   }
 
-  test("are found as long as they do it, and in two clusters never", () => {
+  test("are detected for as long as they continue, but never in only two clusters", () => {
     expect(foundOf(3)).toBeGreaterThan(590);
     expect(foundOf(2)).toBe(0);
   });
 
-  test("are not those of one cluster, nor as many as always, nor many over a long time", () => {
+  test("are not reported for one cluster, the usual background rate, or many shifts spread over time", () => {
     const watch = new ImpedanceWatch(topology.clusters);
     const counts = countsOf();
     for (let second = 0; second < 7200; second++) {
@@ -101,7 +101,7 @@ describe("agents that change their word together", () => {
     }
   });
 
-  test("whatever the counts are, no more is found than there was in the window", () => {
+  test("are never reported in greater numbers than the window contained, for any counts", () => {
     const step = fc.record({
       afterMs: fc.integer({ min: 0, max: 30_000 }),
       cluster: fc.nat(19),
@@ -112,7 +112,7 @@ describe("agents that change their word together", () => {
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const watch = new ImpedanceWatch(topology.clusters);
         const counts = countsOf();
-        // They wrap.
+        // The counters wrap.
         counts.reports.fill(0xffff_fff0);
         counts.faster.fill(0xffff_fff0);
         let nowMs = 0;

@@ -6,14 +6,14 @@ import type { OperationRecord } from "./operation-record.ts";
 const HOUR_MS = 3_600_000;
 const NOON = 20_000 * 24 * HOUR_MS + 12 * HOUR_MS;
 
-/** A cascade over ten agents of which so many were READY at T. */
+/** A cascade over ten agents, of which this many were READY at T. */
 function cascade(endedMs: number, hits: number, quorumMs: number): OperationRecord {
   const answers = { addressed: 10, ready: 9, conflict: 1, transit: 0, timed: 10 };
   const times = { elapsedMs: quorumMs, quorumMs, endedMs };
   return { kind: "cascade", achieved: true, ...answers, hits, within50: hits, ...times };
 }
 
-/** Two nodes' books, and the one that would have been told all of it. */
+/** The statistics of two nodes, and a reference that receives all the data. */
 function books(): { own: KpiStats; other: KpiStats; whole: KpiStats } {
   const [own, other, whole] = [new KpiStats(), new KpiStats(), new KpiStats()];
   for (const [stats, hour, hits, quorumMs] of [
@@ -30,7 +30,7 @@ function books(): { own: KpiStats; other: KpiStats; whole: KpiStats } {
   return { own, other, whole };
 }
 
-test("the books of several nodes add up to the one that had been told all", () => {
+test("the statistics of several nodes add up to those of one that received everything", () => {
   const { own, other, whole } = books();
   const nowMs = NOON + 3 * HOUR_MS;
   const shares = new KpiShares();
@@ -38,7 +38,7 @@ test("the books of several nodes add up to the one that had been told all", () =
   expect(shares.sum(own.changes(0, nowMs))).toEqual(whole.kpis(nowMs));
 });
 
-test("what is told in small parts, as it changes, comes to the same", () => {
+test("changes sent in small increments give the same result", () => {
   const { own, other, whole } = books();
   const nowMs = NOON + 3 * HOUR_MS;
   const shares = new KpiShares();
@@ -58,7 +58,7 @@ test("what is told in small parts, as it changes, comes to the same", () => {
   expect(other.changes(version, nowMs).spans).toEqual([]);
 });
 
-test("the availability is that of the one that has measured longest, for all measure one mesh", () => {
+test("availability comes from the node that has measured longest, because all nodes measure one mesh", () => {
   const [own, other] = [new KpiStats(), new KpiStats()];
   for (let minute = 0; minute <= 10; minute++)
     other.sampleAvailability(NOON + minute * 60_000, minute < 5 ? 1 : 0);

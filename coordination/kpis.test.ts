@@ -46,7 +46,7 @@ test("where nothing was measured there is no value, and no target is met or miss
   expect(kpis.arrivalErrorMs.p50).toBeUndefined();
 });
 
-test("the targets are the specification's", () => {
+test("the targets have their standard values", () => {
   const kpis = stats.kpis(NOON);
   const targets = INDICATORS.map((key) => {
     const { name, sense, target, unit } = kpis[key];
@@ -64,7 +64,7 @@ test("the targets are the specification's", () => {
 });
 
 describe("operations", () => {
-  test("succeed when their quorum is achieved; those without a quorum are not asked", () => {
+  test("succeed when their quorum is achieved; those without a quorum are not counted", () => {
     for (let i = 0; i < 98; i++) stats.addOperation(operation());
     stats.addOperation(operation({ kind: "cascade" }));
     stats.addOperation(operation({ achieved: false }));
@@ -79,7 +79,7 @@ describe("operations", () => {
     expect(stats.kpis(NOON).coordinationSuccessRate.met).toBe(false);
   });
 
-  test("hit the window and the prediction by agents, not by operations", () => {
+  test("count window and prediction hits per agent, not per operation", () => {
     stats.addOperation(operation({ hits: 90, within50: 100 }));
     const large = { addressed: 900, ready: 900, conflict: 0, timed: 900 };
     stats.addOperation(operation({ ...large, hits: 870, within50: 800 }));
@@ -89,14 +89,14 @@ describe("operations", () => {
     expect(kpis.impedancePredictionAccuracy).toMatchObject({ value: 0.9, count: 1000, met: true });
   });
 
-  test("conflict by the answers given: who is silent has not answered", () => {
+  test("count conflicts over the answers given, excluding silent agents", () => {
     stats.addOperation(operation({ ready: 49, conflict: 1, transit: 50 }));
     expect(stats.kpis(NOON).conflictRate).toMatchObject({ value: 0.02, count: 50, met: false });
     stats.addOperation(operation({ kind: "ask", ready: 50, conflict: 0, transit: 50 }));
     expect(stats.kpis(NOON).conflictRate).toMatchObject({ value: 0.01, count: 100, met: true });
   });
 
-  test("that are cascades have their time until the quorum, else until the end", () => {
+  test("that are cascades are timed until the quorum, or else until the end", () => {
     for (let i = 0; i < 19; i++)
       stats.addOperation(operation({ kind: "cascade", elapsedMs: 9000, quorumMs: 100 }));
     stats.addOperation(operation({ kind: "cascade", achieved: false, elapsedMs: 5000 }));
@@ -110,7 +110,7 @@ describe("operations", () => {
     expect(after.value).toBeGreaterThan(4900);
   });
 
-  test("leave the distribution of their arrival errors, early and late alike", () => {
+  test("record the distribution of their arrival errors, early and late alike", () => {
     stats.addOperation(operation(), [-10, 10, Number.NaN, 10]);
     stats.addOperation(operation(), new Float64Array([1000]));
     const { count, mean, p50, p99 } = stats.kpis(NOON).arrivalErrorMs;
@@ -120,7 +120,7 @@ describe("operations", () => {
     expect(p99).toBe(1000);
   });
 
-  test("are listed one by one, newest first, the last so many", () => {
+  test("are listed individually, newest first, up to a limit", () => {
     stats = new KpiStats({ operations: 2 });
     for (const elapsedMs of [1, 2, 3]) stats.addOperation(operation({ elapsedMs }), [elapsedMs]);
     const { operations, coordinationSuccessRate } = stats.kpis(NOON);
@@ -148,7 +148,7 @@ describe("operations", () => {
     expect(stats.kpis(NOON).operations).toEqual([]);
   });
 
-  test("with an error that is no time are not counted in part", () => {
+  test("with an invalid arrival error are not partially counted", () => {
     const errors = [1, Number.POSITIVE_INFINITY];
     expect(() => stats.addOperation(operation(), errors)).toThrow("ms: expected a duration");
     const kpis = stats.kpis(NOON);
@@ -177,26 +177,26 @@ describe("availability", () => {
     });
   });
 
-  test("one sample speaks for no time yet", () => {
+  test("a single sample covers no time yet", () => {
     stats.sampleAvailability(NOON, 1);
     expect(stats.kpis(NOON).meshAvailability.value).toBeUndefined();
   });
 
-  test("time in which nobody looked has not been measured", () => {
+  test("time without samples counts as unmeasured", () => {
     stats = new KpiStats({ sampleHoldsMs: 5000 });
     stats.sampleAvailability(NOON, 1);
     stats.sampleAvailability(NOON + 10 * HOUR_MS, 0);
     expect(stats.kpis(NOON).meshAvailability).toMatchObject({ value: 1, count: 5000 });
   });
 
-  test("a sample that comes late is passed over", () => {
+  test("a late sample is ignored", () => {
     stats.sampleAvailability(NOON, 1);
     stats.sampleAvailability(NOON - 1000, 0);
     stats.sampleAvailability(NOON + 1000, 1);
     expect(stats.kpis(NOON).meshAvailability).toMatchObject({ value: 1, count: 1000 });
   });
 
-  test("is told by hour and by day", () => {
+  test("is reported by hour and by day", () => {
     const midnight = NOON + 12 * HOUR_MS;
     stats.sampleAvailability(midnight - 10_000, 0);
     stats.sampleAvailability(midnight + 30_000, 1);
@@ -209,7 +209,7 @@ describe("availability", () => {
     }
   });
 
-  test.each([-0.1, 1.1, Number.NaN])("%s is no share", (activeShare) => {
+  test.each([-0.1, 1.1, Number.NaN])("%s is not a valid share", (activeShare) => {
     expect(() => stats.sampleAvailability(NOON, activeShare)).toThrow(
       `activeShare: expected a share from 0 to 1, got ${activeShare}`,
     );
@@ -217,7 +217,7 @@ describe("availability", () => {
 });
 
 describe("recoveries", () => {
-  test("are measured against the limit of their scope, and the nearest to it is told", () => {
+  test("are measured against their scope's limit, and the one closest to its limit is reported", () => {
     stats.addRecovery(NOON, { scope: "sector", ms: 600_000 });
     stats.addRecovery(NOON, { scope: "cluster", ms: 100_000 });
     expect(stats.kpis(NOON).recoveryTime).toMatchObject({
@@ -235,7 +235,7 @@ describe("recoveries", () => {
     });
   });
 
-  test("are told by scope", () => {
+  test("are reported by scope", () => {
     stats.addRecovery(NOON, { scope: "worker", ms: 100 });
     stats.addRecovery(NOON, { scope: "worker", ms: 300 });
     const { worker, agent } = stats.kpis(NOON).recoveries;
@@ -243,12 +243,12 @@ describe("recoveries", () => {
     expect(agent).toMatchObject({ count: 0, mean: undefined, met: undefined, target: 300_000 });
   });
 
-  test("that took no time are recoveries", () => {
+  test("that took no time still count", () => {
     stats.addRecovery(NOON, { scope: "agent", ms: 0 });
     expect(stats.kpis(NOON).recoveryTime).toMatchObject({ value: 0, count: 1, met: true });
   });
 
-  test("of nothing known, or of no time, are refused", () => {
+  test("with an unknown scope or an invalid duration are refused", () => {
     expect(() => stats.addRecovery(NOON, { scope: "planet" as never, ms: 1 })).toThrow(
       "scope: expected one of agent, cluster, sector, worker, got planet",
     );
@@ -257,7 +257,7 @@ describe("recoveries", () => {
 });
 
 describe("history", () => {
-  test("keeps 48 hours and 90 days, and all of it overall", () => {
+  test("keeps 48 hours, 90 days, and an overall total", () => {
     for (let hour = 0; hour < 100 * 24; hour++)
       stats.addOperation(operation({ endedMs: NOON + hour * HOUR_MS }));
     const nowMs = NOON + (100 * 24 - 1) * HOUR_MS;
@@ -287,14 +287,14 @@ describe("history", () => {
   });
 });
 
-test("what happened at no time is refused", () => {
+test("an event with an invalid time is refused", () => {
   const recovery = { scope: "agent", ms: 1 } as const;
   expect(() => stats.addRecovery(Number.NaN, recovery)).toThrow("expected a time from 0 ms");
   expect(() => stats.sampleAvailability(Number.NaN, 1)).toThrow("nowMs: expected a time");
   expect(stats.kpis(NOON).recoveryTime.count).toBe(0);
 });
 
-test("everything told is plain data", () => {
+test("everything reported is plain data", () => {
   stats.addOperation(operation({ kind: "cascade" }), [1]);
   const kpis = stats.kpis(NOON);
   expect(JSON.parse(JSON.stringify(kpis)).cascadeLatencyP95).toEqual(kpis.cascadeLatencyP95);
@@ -340,7 +340,7 @@ describe("the last hour", () => {
   });
 });
 
-test("each rate has the skipped share of the operations that it is over", () => {
+test("each rate includes the skipped share of the operations that it covers", () => {
   stats.addOperation(operation({ skipped: 25 }));
   stats.addOperation(operation({ skipped: 100, timed: 0, hits: 0, within50: 0 }));
   stats.addOperation(operation({ kind: "broadcast", timed: 0, hits: 0, within50: 0 }));

@@ -34,7 +34,7 @@ const texts = fc.array(fc.string({ minLength: 1 }), { minLength: 2, maxLength: 3
 const place = fc.nat({ max: 1000 });
 
 describe("a chain", () => {
-  test("that nobody touched is found right, and so is one that has grown since its anchor", () => {
+  test("verifies when untouched, and when it has grown since its anchor", () => {
     fc.assert(
       fc.property(texts, place, (all, at) => {
         const { rows, head } = chainOf(all);

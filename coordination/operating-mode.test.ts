@@ -12,14 +12,14 @@ function specified(active: number): OperatingMode {
   return active >= 9_000 ? "DEGRADED_SEVERE" : "EMERGENCY";
 }
 
-/** The mode after the count has stood for ten seconds. */
+/** The mode after the count has been steady for ten seconds. */
 function settled(watch: ModeWatch, active: number, fromMs: number): OperatingMode {
   for (let ms = 0; ms <= 10_000; ms += 1_000) watch.look(active, TOTAL, fromMs + ms);
   return watch.mode;
 }
 
 describe("operating mode", () => {
-  test("every one of the 30,001 counts means what the specification says", () => {
+  test("each of the 30,001 counts maps to the mode that the thresholds give", () => {
     const wrong: number[] = [];
     for (let active = 0; active <= TOTAL; active++) {
       if (modeOf(active, TOTAL) !== specified(active)) wrong.push(active);
@@ -27,7 +27,7 @@ describe("operating mode", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("a mesh that gets worse is in the specified mode at each of the 30,001 counts", () => {
+  test("a degrading mesh is in the expected mode at each of the 30,001 counts", () => {
     const wrong: number[] = [];
     for (let active = 0; active <= TOTAL; active++) {
       if (settled(new ModeWatch(), active, 0) !== specified(active)) wrong.push(active);
@@ -35,7 +35,7 @@ describe("operating mode", () => {
     expect(wrong).toEqual([]);
   });
 
-  test("a mesh that gets better is in it once it is two points above the bound, at each of the 30,001 counts", () => {
+  test("a recovering mesh enters a mode two points above its threshold, at each of the 30,001 counts", () => {
     const wrong: number[] = [];
     for (let active = 0; active <= TOTAL; active++) {
       const watch = new ModeWatch();
@@ -56,7 +56,7 @@ describe("operating mode", () => {
     expect(watch.mode).toBe("EMERGENCY");
   });
 
-  test("a count that swings about a bound changes the mode once", () => {
+  test("a count that oscillates around a threshold changes the mode once", () => {
     fc.assert(
       fc.property(
         fc.constantFrom(28_500, 24_000, 18_000, 9_000),

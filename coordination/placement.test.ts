@@ -30,7 +30,7 @@ describe("placement", () => {
     );
   });
 
-  test("the ranges for spawned children share out the whole spawn range", () => {
+  test("the ranges for spawned children partition the whole spawn range", () => {
     const topology = createTopology({ sectors: 3, spawnCapacity: 10 });
     const ranges = [1, 2, 3].map((shard) => spawnRangeOfShard(topology, 3, shard));
     expect(ranges[0].from).toBe(topology.spawnBase);
@@ -51,7 +51,7 @@ describe("placement", () => {
     },
   );
 
-  test("everyone below the orchestrator is on the thread of its parent", () => {
+  test("every actor below the orchestrator is on its parent's thread", () => {
     const topology = createTopology({ sectors: 7, clustersPerSector: 2, agentsPerCluster: 3 });
     const threadOf = placeIndices(topology, 3);
     expect(threadOf[topology.orchestrator]).toBe(0);
@@ -64,7 +64,7 @@ describe("placement", () => {
     }
   });
 
-  test("a count of shards that a byte cannot name is refused", () => {
+  test("a shard count that does not fit in a byte is refused", () => {
     expect(() => placeSectors(100, 256)).toThrow("shards: expected a whole number from 1 to 255");
     expect(() => placeSectors(100, 0)).toThrow("got 0");
     expect(() => sectorsOfShard(100, 4, 5)).toThrow("shard: expected");

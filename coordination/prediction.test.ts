@@ -11,7 +11,7 @@ import {
 const IDLE = { tMs: 0, weight: 1, queuedWork: 0 };
 const QS = [0.5, 0.6, 0.75, 0.9, 0.92, 0.95, 0.97, 0.99, 0.999];
 
-/** A generator of numbers from 0 to below 1, the same for the same seed. */
+/** A seeded generator of numbers in [0, 1). */
 function random(seed: number): () => number {
   let state = seed >>> 0;
   return () => {
@@ -42,7 +42,7 @@ describe.each(PREDICTOR_KINDS)("any predictor (%s)", (kind) => {
   const create = (buffer?: ArrayBufferLike): Predictor =>
     createPredictor({ agents: 3, classes: "B", kind, ...(buffer && { buffer }) });
 
-  test("a surer lead is never the shorter one, and all are finite and at least 0", () => {
+  test("a higher confidence never gives a shorter lead time, and all are finite and at least 0", () => {
     fc.assert(
       fc.property(fc.array(delay, { maxLength: 120 }), (delays) => {
         const found = leads(fed(create(), 0, delays));
@@ -54,7 +54,7 @@ describe.each(PREDICTOR_KINDS)("any predictor (%s)", (kind) => {
     );
   });
 
-  test("the chance to be READY rises with the time there is, from 0 to nearly 1", () => {
+  test("the probability of being READY rises with the available time, from 0 to nearly 1", () => {
     fc.assert(
       fc.property(fc.array(delay, { minLength: 1, maxLength: 60 }), (delays) => {
         const predictor = fed(create(), 0, delays);
@@ -70,7 +70,7 @@ describe.each(PREDICTOR_KINDS)("any predictor (%s)", (kind) => {
     );
   });
 
-  test("what is no time, no weight and no work is passed over", () => {
+  test("invalid times, weights and queued work are ignored", () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(anyNumber, anyNumber, anyNumber), { maxLength: 40 }),
@@ -91,7 +91,7 @@ describe.each(PREDICTOR_KINDS)("any predictor (%s)", (kind) => {
     expect(same.samples(0)).toBe(3);
   });
 
-  test("a load that is left out is a message of usual weight and nothing before it", () => {
+  test("an omitted load means a message of usual weight and an empty queue", () => {
     const predictor = fed(create(), 0, [100, 140, 90, 100]);
     const bare = { tMs: 0 } as typeof IDLE;
     expect(predictor.predict(0, 0.95, bare)).toBe(predictor.predict(0, 0.95, IDLE));
@@ -100,7 +100,7 @@ describe.each(PREDICTOR_KINDS)("any predictor (%s)", (kind) => {
     expect(predictor.predict(0, 0.95, bare)).toBeGreaterThan(0);
   });
 
-  test("a view of the same memory predicts the same, and a successor goes on", () => {
+  test("a view of the same memory predicts the same, and a successor continues from it", () => {
     const memory = new SharedArrayBuffer(predictorBytes({ agents: 3, kind }));
     const owner = create(memory);
     const view = create(memory);
@@ -119,12 +119,12 @@ describe.each(PREDICTOR_KINDS)("any predictor (%s)", (kind) => {
     expect(leads(owner, 1)).toEqual(leads(alone, 1));
   });
 
-  test("memory is what it says", () => {
+  test("uses the memory that it reports", () => {
     const one = predictorBytes({ agents: 1, kind });
     const many = predictorBytes({ agents: 30_001, kind });
     const { bytesPerAgent } = create();
     expect(bytesPerAgent).toBeLessThanOrEqual(200);
-    // Classes and clusters share what they have: a few bytes an agent.
+    // Class and cluster data is shared, which costs a few bytes per agent.
     expect((many - one) / 30_000).toBeGreaterThanOrEqual(bytesPerAgent);
     expect((many - one) / 30_000).toBeLessThan(bytesPerAgent + 4);
     expect(() => create(new ArrayBuffer(one - 1))).toThrow("buffer: expected at least");
@@ -132,13 +132,13 @@ describe.each(PREDICTOR_KINDS)("any predictor (%s)", (kind) => {
 });
 
 describe("the arrival predictor", () => {
-  test("keeps the share it promises, whatever the delays do", () => {
+  test("achieves the promised share, whatever the delays do", () => {
     const next = random(11);
     const normal = (): number => next() + next() + next() - 1.5;
     const sequences: Record<string, (i: number) => number> = {
       steady: () => 100 + 20 * normal(),
       "two modes": () => (next() < 0.3 ? 400 : 60) + 5 * normal(),
-      // A pause is 200 times as long as the rest spreads.
+      // A pause is 200 times the spread of the other delays.
       pausing: () => (next() < 0.1 ? 400 : 8) + 2 * normal(),
       "pausing seldom": () => (next() < 0.06 ? 400 : 8) + 2 * normal(),
       "heavy tail": () => 20 / (1 - next()) ** 0.6,
@@ -160,7 +160,7 @@ describe("the arrival predictor", () => {
       for (const [at, q] of [0.9, 0.95, 0.99].entries()) {
         const kept = hits[at] / messages - q;
         expect(kept, `${name}, q = ${q}`).toBeGreaterThan(-0.02);
-        // A centre that follows a fall lies above it, and no lead is less than the centre.
+        // The centre lags above falling delays, and no lead time is less than the centre.
         if (name !== "falling") expect(kept, `${name}, q = ${q}`).toBeLessThan(0.02);
       }
     }
@@ -172,7 +172,7 @@ describe("the arrival predictor", () => {
     for (let i = 0; i < 80; i++) {
       for (const q of QS) {
         const lead = predictor.predict(0, q, IDLE);
-        // Where margins are equal one lead has several q; it answers with the surest that was steered.
+        // With equal margins one lead time matches several q. The result is the highest q that was calibrated.
         const q2 = predictor.probabilityReady(0, lead, IDLE);
         expect(predictor.predict(0, q2, IDLE)).toBeCloseTo(lead, 3);
         expect(q2).toBeGreaterThanOrEqual(Math.min(q, 0.99) - 1e-6);
@@ -181,7 +181,7 @@ describe("the arrival predictor", () => {
     }
   });
 
-  test("one value, however great, moves an agent by no more than a few of its scales", () => {
+  test("one value, however large, moves an agent's estimate by no more than a few of its scale units", () => {
     const next = random(9);
     const usual = Array.from({ length: 300 }, () => 100 + 20 * next());
     const clean = fed(createPredictor({ agents: 1, classes: "B" }), 0, usual);
@@ -190,7 +190,7 @@ describe("the arrival predictor", () => {
     expect(hit.predict(0, 0.99, IDLE)).toBeLessThan(clean.predict(0, 0.99, IDLE) + 150);
   });
 
-  test("one liar does not move the others of its class", () => {
+  test("one agent's false reports do not move the others in its class", () => {
     const honest = (lie: boolean): number => {
       const predictor = createPredictor({ agents: 50, classes: "B" });
       const next = random(2);
@@ -205,20 +205,20 @@ describe("the arrival predictor", () => {
     expect(Math.abs(honest(true) - honest(false))).toBeLessThan(5);
   });
 
-  test("a lasting shift is believed within a few messages", () => {
+  test("a lasting shift is adopted within a few messages", () => {
     const predictor = fed(createPredictor({ agents: 1, classes: "C" }), 0, Array(200).fill(100));
     fed(predictor, 0, Array(60).fill(300));
     expect(Math.abs(predictor.predict(0, 0.5, IDLE) - 300)).toBeLessThan(5);
   });
 
-  test("aims where most values are, not between two kinds of them", () => {
+  test("aims at the main mode of the values, not between two modes", () => {
     const next = random(4);
     const delays = Array.from({ length: 400 }, () => (next() < 0.7 ? 100 : 500) + 10 * next());
     const aim = fed(createPredictor({ agents: 1, classes: "E" }), 0, delays).predict(0, 0.5, IDLE);
     expect(Math.abs(aim - 105)).toBeLessThan(50);
   });
 
-  test("an agent that was never measured is believed to be like its cluster, else its class", () => {
+  test("an unmeasured agent is assumed to be like its cluster, or else its class", () => {
     const classes = ["A", "A", "A", "B"];
     const clusterOf = [0, 0, 1, 1];
     const predictor = createPredictor({ agents: 4, classes, clusterOf });
@@ -230,7 +230,7 @@ describe("the arrival predictor", () => {
     expect(predictor.samples(1)).toBe(0);
   });
 
-  test("learns what a queue costs, be it counted or weighed", () => {
+  test("learns the cost of a queue, whether counted or weighted", () => {
     for (const unit of [1, 2.5]) {
       const next = random(6);
       const predictor = createPredictor({ agents: 1, classes: "D" });
@@ -246,7 +246,7 @@ describe("the arrival predictor", () => {
     }
   });
 
-  test("learns what weight costs where it costs, and where it does not that it does not", () => {
+  test("learns the cost of weight, including when it has none", () => {
     const next = random(8);
     const predictor = createPredictor({ agents: 2, classes: "D" });
     for (let i = 0; i < 2000; i++) {
@@ -261,7 +261,7 @@ describe("the arrival predictor", () => {
     expect(Math.abs(aim(1, 2) - aim(1, 0.5))).toBeLessThan(15);
   });
 
-  test("a first message that took far too long does not keep away the ones after it", () => {
+  test("a very slow first message does not distort the predictions after it", () => {
     const predictor = createPredictor({ agents: 40, classes: "A" });
     for (let round = 0; round < 6; round++) {
       for (let agent = 0; agent < 40; agent++) {
@@ -272,7 +272,7 @@ describe("the arrival predictor", () => {
     expect(Math.abs(predictor.predict(3, 0.5, IDLE) - 9)).toBeLessThan(10);
   });
 
-  test("an agent that was measured once is believed to be like those of its class that are close to it", () => {
+  test("an agent measured once is assumed to be like the similar agents in its class", () => {
     const next = random(14);
     const predictor = createPredictor({ agents: 102, classes: "B" });
     for (let round = 0; round < 5; round++) {
@@ -288,7 +288,7 @@ describe("the arrival predictor", () => {
     expect(Math.abs(predictor.predict(101, 0.5, IDLE) - 3000)).toBeLessThan(300);
   });
 
-  test("what many of a class claim at once is allowed for, and followed only when it lasts", () => {
+  test("a shift that many agents of a class report at once is allowed for, and adopted only if it lasts", () => {
     const next = random(13);
     const predictor = createPredictor({ agents: 100, classes: "C" });
     const round = (claim: (agent: number) => number): void => {
@@ -312,7 +312,7 @@ describe("the arrival predictor", () => {
     expect(Math.abs(predictor.predict(7, 0.5, IDLE) - 170)).toBeLessThan(15);
   });
 
-  test("learns apart what weights cost that are close to each other, and stays on course behind a queue", () => {
+  test("learns separate costs for similar weights, and stays accurate behind a queue", () => {
     const kinds = [
       { weight: 0.4, serviceMs: 75 },
       { weight: 0.9, serviceMs: 130 },
@@ -334,7 +334,7 @@ describe("the arrival predictor", () => {
   });
 });
 
-test("options that are wrong are named", () => {
+test("invalid options are named", () => {
   const make = (options: object): (() => Predictor) => {
     return () => createPredictor({ agents: 2, classes: "A", ...options } as never);
   };

@@ -18,14 +18,14 @@ beforeEach(() => {
 });
 
 describe("the profile of an agent", () => {
-  test("begins with what its class is believed to be", () => {
+  test("starts from its class's prior", () => {
     expect(registry.latencyMs[0]).toBe(200);
     expect(registry.processingMs[0]).toBe(200);
     expect(registry.reliability[0]).toBe(1);
     expect(() => seedProfile(registry, 0, 6)).toThrow("classIndex: expected 0 to 5, got 6");
   });
 
-  test("takes the first sample in place of the belief", () => {
+  test("replaces the prior with the first sample", () => {
     observeLatency(registry, 0, 7);
     expect(registry.latencyMs[0]).toBe(7);
     expect(registry.processingMs[0]).toBe(200);
@@ -33,7 +33,7 @@ describe("the profile of an agent", () => {
     expect(registry.processingMs[0]).toBe(0);
   });
 
-  test("of an agent elsewhere only what it reports counts, from the first report on", () => {
+  test("uses only a remote agent's own reports, from the first report on", () => {
     observeLatency(registry, 0, 0.2);
     reportLatency(registry, 0, 60);
     expect(registry.latencyMs[0]).toBe(60);
@@ -84,7 +84,7 @@ describe("the profile of an agent", () => {
     );
   });
 
-  test("passes over times that cannot be, and bounds those without end", () => {
+  test("ignores impossible times, and caps infinite ones", () => {
     observeLatency(registry, 0, Number.NaN);
     observeLatency(registry, 0, -1);
     expect(registry.latencyMs[0]).toBe(200);
@@ -92,7 +92,7 @@ describe("the profile of an agent", () => {
     expect(registry.latencyMs[0]).toBe(1e9);
   });
 
-  test("loses reliability with each failure and wins it back with successes", () => {
+  test("loses reliability with each failure and regains it with successes", () => {
     observeOutcome(registry, 0, false);
     expect(registry.reliability[0]).toBeCloseTo(8 / 9, 6);
     for (let turn = 0; turn < 1_000; turn++) observeOutcome(registry, 0, true);
@@ -101,7 +101,7 @@ describe("the profile of an agent", () => {
     expect(registry.failed[0]).toBe(1);
   });
 
-  test("is unreliable to the share of messages that fail", () => {
+  test("is unreliable in proportion to the share of messages that fail", () => {
     for (let turn = 0; turn < 5_000; turn++) observeOutcome(registry, 0, turn % 4 !== 0);
     expect(registry.reliability[0]).toBeCloseTo(0.75, 1);
   });

@@ -9,14 +9,14 @@ const usual: Provenance = {
   originMs: 1000,
 };
 
-test("more independent sources win, whatever else is said", () => {
+test("more independent sources win, whatever the other criteria say", () => {
   const many = { ...usual, sources: ["a", "b"], reliability: 0.1, hops: 9 };
   assert.match(preferStronger(many, usual)?.because ?? "", /sources: 2 against 1/);
   assert.equal(preferStronger(many, usual)?.preferred, "expected");
   assert.equal(preferStronger(usual, many)?.preferred, "received");
 });
 
-test("of as many, the more reliable ones win, if by more than 0.05", () => {
+test("with equal counts, the more reliable sources win if they lead by more than 0.05", () => {
   assert.equal(preferStronger({ ...usual, reliability: 0.99 }, usual)?.preferred, "expected");
   const close = preferStronger({ ...usual, reliability: 0.94 }, { ...usual, hops: 1 });
   assert.match(close?.because ?? "", /nearer/);
@@ -27,7 +27,7 @@ test("then the nearer origin, then the fresher one", () => {
   assert.equal(preferStronger({ ...usual, originMs: 2000 }, usual)?.preferred, "expected");
 });
 
-test("nothing is preferred when all is the same, nor for want of knowledge", () => {
+test("neither is preferred when all criteria are equal or unknown", () => {
   assert.isUndefined(preferStronger(usual, usual));
   assert.isUndefined(preferStronger({ ...usual, traced: false }, { ...usual, hops: 1 }));
 });

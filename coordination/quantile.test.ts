@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { p95InPlace, p95Needs, p95OfTop } from "./quantile.ts";
 
-/** Values and what `statistics.quantiles(values, n=20)[18]` of Python 3.11 says of them. */
+/** Values, with the result of Python 3.11's `statistics.quantiles(values, n=20)[18]`. */
 const PYTHON: readonly (readonly [number, readonly number[]])[] = [
   [1245.55, [463, 886]],
   [1001.2, [573, 877, 946]],
@@ -50,7 +50,7 @@ describe("95th percentile", () => {
     expect(p95InPlace(Float64Array.from(values))).toBeCloseTo(expected, 9);
   });
 
-  test("of the few largest values is that of all of them", () => {
+  test("computed from the few largest values equals that of all values", () => {
     const values = fc.array(fc.integer({ min: 0, max: 1_000 }), { maxLength: 300 });
     fc.assert(
       fc.property(values, (some) => {
@@ -62,7 +62,7 @@ describe("95th percentile", () => {
     );
   });
 
-  test("of fewer values never needs more of them, and 64 places do for a cluster of 1,000", () => {
+  test("never needs more of the largest values for a smaller input, and 64 suffice for a cluster of 1,000", () => {
     for (let count = 1; count <= 1_000; count++) {
       expect(p95Needs(count)).toBeGreaterThanOrEqual(p95Needs(count - 1));
     }

@@ -17,7 +17,7 @@ describe("the four quorum decisions", () => {
     { ready: 94, conflict: 6, decision: "RESOLVE_CONFLICTS" },
     { ready: 84, conflict: 6, decision: "RESOLVE_CONFLICTS" },
     { ready: 0, conflict: 100, decision: "RESOLVE_CONFLICTS" },
-    // Too many are in transit and too many in conflict: more of them may still come.
+    // Too many are in transit and too many in conflict: more answers may still arrive.
     { ready: 80, conflict: 9, decision: "WAIT" },
   ])(
     "$ready ready and $conflict in conflict of 100: $decision",
@@ -29,7 +29,7 @@ describe("the four quorum decisions", () => {
   test("enough are ready, but too many in conflict", () => {
     const counts = { addressed: 100, ready: 60, conflict: 10 };
     const thresholds = { requiredReadyRate: 0.6 };
-    // Transit is above its limit, yet the ready suffice: waiting would change nothing.
+    // Transit is above its limit, but enough are ready, so waiting would change nothing.
     expect(decideQuorum(counts, thresholds)).toMatchObject({
       achieved: false,
       decision: "RESOLVE_CONFLICTS",
@@ -51,7 +51,7 @@ describe("the four quorum decisions", () => {
   });
 });
 
-test("the silent count as in transit, not as absent", () => {
+test("silent agents count as in transit, not as absent", () => {
   expect(decide(100, 50, 0)).toEqual({
     achieved: false,
     decision: "WAIT",
@@ -69,7 +69,7 @@ test("confidence is the ready share less half of the conflict share, and never b
   expect(decide(10, 1, 9).confidence).toBe(0);
 });
 
-test("thresholds of 0 and 1 are thresholds", () => {
+test("0 and 1 are valid thresholds", () => {
   const none = { requiredReadyRate: 0, maxConflictRate: 1, maxTransitRate: 1 };
   expect(decideQuorum({ addressed: 3, ready: 0, conflict: 3 }, none).decision).toBe("PROCEED");
   const all = { requiredReadyRate: 1, maxConflictRate: 0, maxTransitRate: 0 };
@@ -131,7 +131,7 @@ describe("for any counts and thresholds", () => {
     );
   });
 
-  test("everybody is counted once, and confidence is a share", () => {
+  test("every agent is counted once, and confidence is between 0 and 1", () => {
     fc.assert(
       fc.property(counts, thresholds, (counted, limits) => {
         const result = decideQuorum(counted, limits);
@@ -155,7 +155,7 @@ describe("for any counts and thresholds", () => {
     );
   });
 
-  test("it waits only while somebody is in transit", () => {
+  test("it waits only while an agent is in transit", () => {
     fc.assert(
       fc.property(counts, thresholds, (counted, limits) => {
         fc.pre(counted.ready + counted.conflict === counted.addressed);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { RateWatch } from "./rate-watch.ts";
 
-/** So many seconds at a rate, a share of which finds no room; the states that were told. */
+/** Runs this many seconds at a rate, with a share of messages finding no capacity. Returns the reported states. */
 function pass(
   watch: RateWatch,
   from: Counts,
@@ -29,7 +29,7 @@ interface Counts {
 const zero = (): Counts => ({ nowMs: 0, sent: 0, refused: 0 });
 
 describe("a flood", () => {
-  test("is more than ten times what is usual, for which there is no room; it ends when it is over", () => {
+  test("is more than ten times the usual rate with no capacity for it, and clears when traffic returns to normal", () => {
     const watch = new RateWatch();
     const counts = zero();
     expect(pass(watch, counts, 600, 1000)).toEqual([]);
@@ -37,11 +37,11 @@ describe("a flood", () => {
     expect(pass(watch, counts, 3, 50_000, 0.2)).toEqual(["begins", "goes-on", "goes-on"]);
     expect(pass(watch, counts, 9, 1000)).toEqual(Array(9).fill("goes-on"));
     expect(pass(watch, counts, 2, 1000)).toEqual(["ends"]);
-    // Nothing of it was learned.
+    // The flood did not change the baseline.
     expect(watch.usual).toBeLessThan(1100);
   });
 
-  test("is not a mesh that wakes up and finds room for all, nor one that is full as usual", () => {
+  test("is not reported for a burst that fits, or for a mesh that is full as usual", () => {
     const counts = zero();
     expect(pass(new RateWatch(), counts, 600, 1_000_000)).toEqual([]);
     expect(pass(new RateWatch(), zero(), 600, 1500, 0.1)).toEqual([]);

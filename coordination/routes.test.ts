@@ -43,7 +43,7 @@ test.each([
   expect(table.allow(target)).toBe(false);
 });
 
-test("what is allowed again stays avoided for other reasons", () => {
+test("a target that is allowed again stays avoided if another rule covers it", () => {
   for (const target of ["sector-1", "sector-1/cluster-1", "sector-1/cluster-1/agent-1"])
     table.avoid(target, 1);
   table.allow("sector-1");
@@ -72,7 +72,7 @@ test("lists what is avoided, why and since when", () => {
   ]);
 });
 
-test("what a conflict holds is let go by that conflict alone, and by no other way", () => {
+test("a target held by a conflict is released only by that conflict", () => {
   const agent = "sector-1/cluster-1/agent-1";
   table.hold(agent, "one", 1, "torn");
   table.hold(agent, "two", 2, "torn again");
@@ -87,7 +87,7 @@ test("what a conflict holds is let go by that conflict alone, and by no other wa
   expect(avoided()).toEqual([]);
 });
 
-test("an open circuit is respected, and outlives what people avoid", () => {
+test("an open circuit is respected, and outlasts manual avoidance", () => {
   marks.marks[4] |= RouteMark.CLUSTER_CIRCUIT;
   table.avoid("sector-1", 1);
   table.allow("sector-1");
@@ -99,7 +99,7 @@ test.each(["orchestrator", "sector-9", "nobody", ""])("%o cannot be avoided", (t
   expect(table.list()).toEqual([]);
 });
 
-test("a capability is avoided of a class only, and has a bit", () => {
+test("a capability can be avoided only for a class, and needs a valid bit", () => {
   expect(() => table.avoid("sector-1", 1, { capabilityBit: 1 })).toThrow("an impedance class");
   for (const capabilityBit of [-1, 64, 0.5])
     expect(() => table.avoid("CLASS_D_GPU", 1, { capabilityBit })).toThrow("expected 0 to 63");
@@ -126,7 +126,7 @@ test.each([
   },
 );
 
-test("a half-open circuit lets in one agent in so many of each cluster, at each attempt the next", () => {
+test("a half-open circuit admits one in every N agents of each cluster, rotating at each attempt", () => {
   table.setCircuit({ level: "global", index: 0 }, "HALF_OPEN", 0, 3);
   expect(avoided()).toEqual([1, 2, 4, 5, 7, 8, 10, 11]);
   table.setCircuit({ level: "global", index: 0 }, "HALF_OPEN", 1, 3);
@@ -140,7 +140,7 @@ test("a cluster with fewer agents than the stride lets one in", () => {
   }
 });
 
-test("circuits of several levels are apart, and from what the operator avoids", () => {
+test("circuits at different levels are independent of each other and of manual avoidance", () => {
   table.avoid("sector-1/cluster-1", 1);
   table.setCircuit({ level: "cluster", index: 0 }, "OPEN", 0, 10);
   table.setCircuit({ level: "sector", index: 0 }, "OPEN", 0, 10);
@@ -159,7 +159,7 @@ test("every thread reads the mode", () => {
   expect(elsewhere.mode).toBe(3);
 });
 
-test("a circuit isolates: those inside of it go on among themselves", () => {
+test("a circuit isolates its agents, which can still reach each other", () => {
   const outside = topology.orchestrator;
   const shut = (target: number): boolean[] =>
     [outside, 0, 3, 6].map((source) => isShut(elsewhere, topology, source, target));
@@ -174,7 +174,7 @@ test("a circuit isolates: those inside of it go on among themselves", () => {
   expect(shut(1)).toEqual([true, false, false, false]);
 });
 
-test("children are behind the circuits of the agent they descend from, and inside of them with it", () => {
+test("children share the circuits of the agent they descend from, and count as inside them", () => {
   const [child, grandchild, stranger] = [0, 1, 2].map((place) => topology.spawnBase + place);
   marks.setParent(child, 4);
   marks.setParent(grandchild, child);
@@ -198,7 +198,7 @@ test("children are behind the circuits of the agent they descend from, and insid
   expect(routable()).toEqual([true, true, true]);
 });
 
-test("what is sealed reaches no agent outside, and none reaches it; main does, as far as circuits let it", () => {
+test("a sealed scope exchanges nothing with outside agents; main can reach it, as far as circuits allow", () => {
   const child = topology.spawnBase;
   marks.setParent(child, 0);
   const { orchestrator } = topology;
@@ -219,7 +219,7 @@ test("what is sealed reaches no agent outside, and none reaches it; main does, a
   expect(between(child)).not.toContain(true);
 });
 
-test("every mark has a bit of its own", () => {
+test("every mark has its own bit", () => {
   const marks = Object.values(RouteMark);
   expect(new Set(marks).size).toBe(marks.length);
   for (const mark of marks) expect(mark & (mark - 1)).toBe(0);

@@ -35,14 +35,14 @@ beforeEach(() => {
 });
 
 describe("routing over the mesh", () => {
-  test("finds the best agents, best first, and nobody above the limit", () => {
+  test("finds the best agents, best first, and none above the limit", () => {
     registry.latencyMs[33] = 1;
     expect(findBestAgents(registry, topology, 0, 3)).toEqual([33, 0, 1]);
     expect(findBestAgents(registry, topology, 0, 3, 100)).toEqual([33, 0]);
     expect(findBestAgents(registry, topology, 0, 0)).toEqual([]);
   });
 
-  test("agrees with sorting everybody, for any scores", () => {
+  test("agrees with a full sort, for any scores", () => {
     const scores = fc.array(fc.integer({ min: 0, max: 30 }), { minLength: 40, maxLength: 40 });
     fc.assert(
       fc.property(scores, fc.integer({ min: 0, max: 45 }), (all, count) => {
@@ -56,14 +56,14 @@ describe("routing over the mesh", () => {
     );
   });
 
-  test("takes spawned children, but not those who lead", () => {
+  test("includes spawned children, but not supervisors", () => {
     registry.latencyMs.fill(1, topology.agents);
     const found = findBestAgents(registry, topology, 0, 5);
     expect(found.slice(0, 4)).toEqual([0, 1, 2, 3].map((child) => topology.spawnBase + child));
     expect(found[4]).toBe(0);
   });
 
-  test("passes over those that are not active and those that cannot", () => {
+  test("skips inactive agents and those without the capability", () => {
     registry.state[0] = OFFLINE;
     registry.state[1] = DEGRADED;
     setCapabilities(registry, 2, capabilities, ["summarise"]);
@@ -77,7 +77,7 @@ describe("routing over the mesh", () => {
     expect(findBestAgents(registry, topology, 0, 2)).toEqual([1, 2]);
   });
 
-  test("refuses a count that makes no sense", () => {
+  test("refuses an invalid count", () => {
     expect(() => findBestAgents(registry, topology, 0, -1)).toThrow("count: expected");
   });
 });
@@ -91,7 +91,7 @@ describe("routing within a cluster", () => {
     expect(routeWithinCluster(registry, topology, capabilities, 1, "vision")).toBe(10);
   });
 
-  test("says which capability and which cluster when nobody can", () => {
+  test("names the capability and the cluster when no agent has it", () => {
     expect(bestInCluster(registry, topology, 3, 1)).toBe(-1);
     const route = () => routeWithinCluster(registry, topology, capabilities, 3, "summarise");
     expect(route).toThrow(NoCapableAgentError);
@@ -104,7 +104,7 @@ describe("the earliest to finish", () => {
   const predictMs = (row: number) => finishMs[row];
   const isRoutable = (row: number) => row !== 1;
 
-  test("is active, can be routed to, and is the first of equals", () => {
+  test("is active, routable, and the first on a tie", () => {
     const anybody = { predictMs, isRoutable: () => true };
     expect(earliestToFinish(registry, [4, 0, 1, 2, 3], anybody)).toBe(1);
     expect(earliestToFinish(registry, [4, 0, 1, 2, 3], { predictMs, isRoutable })).toBe(3);
@@ -112,7 +112,7 @@ describe("the earliest to finish", () => {
     expect(earliestToFinish(registry, [4, 0, 1, 2, 3], { predictMs, isRoutable })).toBe(2);
   });
 
-  test("is somebody who may never finish rather than nobody", () => {
+  test("is an agent that may never finish, rather than none", () => {
     expect(earliestToFinish(registry, [4, 5], { predictMs, isRoutable })).toBe(4);
     expect(earliestToFinish(registry, [1], { predictMs, isRoutable })).toBe(-1);
   });

@@ -10,7 +10,7 @@ import {
 
 const probability = fc.double({ min: 0, max: 1, noNaN: true });
 
-/** By definition, from every number READY, one agent after the other: probability of at least 0, 1, … READY. */
+/** Computed by definition, one agent at a time over every READY count: the probability of at least 0, 1, … READY. */
 function exactly(probabilities: readonly number[]): Float64Array {
   const chances = new Float64Array(probabilities.length + 2);
   chances[0] = 1;
@@ -26,15 +26,15 @@ function exactly(probabilities: readonly number[]): Float64Array {
 const spread = (count: number, from: number, to: number): number[] =>
   Array.from({ length: count }, (_, i) => from + ((to - from) * i) / (count - 1));
 
-describe("the lead for a share of the agents", () => {
-  test("is the least that so many do not exceed", () => {
+describe("the lead time for a share of the agents", () => {
+  test("is the smallest that covers that share", () => {
     const leads = () => Float64Array.of(50, 10, 40, 20, 30);
     expect([0, 0.2, 0.21, 0.6, 0.95, 1].map((part) => leadForShareMs(leads(), part))).toEqual([
       0, 10, 20, 30, 50, 50,
     ]);
   });
 
-  test("agrees with sorting, whatever the leads and however long", () => {
+  test("agrees with sorting, for any lead times and any number of them", () => {
     const lead = fc.oneof(fc.nat(20), fc.double({ min: 0, max: 1e6, noNaN: true }));
     const leads = fc.array(lead, { minLength: 1, maxLength: 300, size: "max" });
     fc.assert(
@@ -59,22 +59,22 @@ describe("the lead for a share of the agents", () => {
       expect(leadForShareMs(leads, needed / 3000)).toBe(sorted[needed - 1]);
   });
 
-  test("counts who cannot be predicted as never READY", () => {
+  test("counts unpredictable agents as never READY", () => {
     const leads = () => Float64Array.of(Number.NaN, 5, Number.POSITIVE_INFINITY, 3);
     expect(leadForShareMs(leads(), 0.5)).toBe(5);
     expect(leadForShareMs(leads(), 0.75)).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test("of nobody is nothing", () => {
+  test("is 0 for no agents", () => {
     expect(leadForShareMs(new Float64Array(0), 0.95)).toBe(0);
   });
 
-  test("makes the earliest arrival, which is never before now", () => {
+  test("gives the earliest arrival, which is never before now", () => {
     expect(earliestArrivalMs(1000, Float64Array.of(20, 30), 0.5)).toBe(1020);
     expect(earliestArrivalMs(1000, Float64Array.of(-20), 1)).toBe(1000);
   });
 
-  test.each([-0.1, 1.1, Number.NaN])("%s is no share", (part) => {
+  test.each([-0.1, 1.1, Number.NaN])("%s is not a valid share", (part) => {
     const message = `readyShare: expected a share from 0 to 1, got ${part}`;
     expect(() => leadForShareMs(Float64Array.of(1), part)).toThrow(message);
   });
@@ -116,7 +116,7 @@ describe("the probability of a quorum", () => {
     ]);
   });
 
-  test("is sure where all is certain", () => {
+  test("is exact when every agent's outcome is certain", () => {
     expect(quorumProbability([1, 1, 0], 2)).toBe(1);
     expect(quorumProbability([1, 1, 0], 3)).toBe(0);
     expect(quorumProbability([], 0)).toBe(1);
@@ -160,7 +160,7 @@ describe("the probability of a quorum", () => {
     expect(worst).toBeLessThan(0.002);
   });
 
-  test("is never more or less than a probability, nor above that of a smaller quorum", () => {
+  test("stays between 0 and 1, and never exceeds that of a smaller quorum", () => {
     const probabilities = spread(400, 0.05, 0.95);
     const found = probabilities.map((_, needed) => quorumProbability(probabilities, needed));
     for (const [needed, here] of found.entries()) {
@@ -169,12 +169,12 @@ describe("the probability of a quorum", () => {
     }
   });
 
-  test.each([-0.1, 1.1, Number.NaN])("%s is no probability", (p) => {
+  test.each([-0.1, 1.1, Number.NaN])("%s is not a valid probability", (p) => {
     const message = `probability: expected a share from 0 to 1, got ${p}`;
     expect(() => quorumProbability([0.5, p], 1)).toThrow(message);
   });
 
-  test.each([-1, 0.5, Number.NaN])("%s agents cannot be needed", (needed) => {
+  test.each([-1, 0.5, Number.NaN])("%s is not a valid number of required agents", (needed) => {
     expect(() => quorumProbability([0.5], needed)).toThrow("needed: expected a whole number");
   });
 });

@@ -7,13 +7,13 @@ beforeEach(() => {
   watch = new SpikeWatch(100, 10, 3);
 });
 
-test("who spikes is routed around once, and let in when it has recovered", () => {
+test("an agent that spikes is routed around once, and readmitted when it has recovered", () => {
   expect(watch.look([7], 0)).toEqual({ around: [7], back: [], clusters: [] });
   expect(watch.look([7], 1_000)).toEqual({ around: [], back: [], clusters: [] });
   expect(watch.look([], 2_000)).toEqual({ around: [], back: [7], clusters: [] });
 });
 
-test("who gets no work cannot recover, and so is tried; who spikes on is routed around again", () => {
+test("an avoided agent gets a trial, because it cannot recover without work, and is avoided again if it still spikes", () => {
   watch.look([7], 0);
   expect(watch.look([7], SPIKE_TIMES.aroundMs - 1).back).toEqual([]);
   expect(watch.look([7], SPIKE_TIMES.aroundMs).back).toEqual([7]);
@@ -21,14 +21,14 @@ test("who gets no work cannot recover, and so is tried; who spikes on is routed 
   expect(watch.look([7], SPIKE_TIMES.aroundMs + SPIKE_TIMES.trialMs).around).toEqual([7]);
 });
 
-test("a trial that finds no spike ends it: the next spike is a new one", () => {
+test("a trial without a spike ends the episode, and the next spike starts a new one", () => {
   watch.look([7], 0);
   watch.look([7], SPIKE_TIMES.aroundMs);
   watch.look([], SPIKE_TIMES.aroundMs + 1_000);
   expect(watch.look([7], SPIKE_TIMES.aroundMs + 2_000).around).toEqual([7]);
 });
 
-test("a cluster is told of when several of its agents spike, once", () => {
+test("a cluster is reported once when several of its agents spike", () => {
   expect(watch.look([10, 11], 0).clusters).toEqual([]);
   expect(watch.look([10, 11, 12], 1_000).clusters).toEqual([1]);
   expect(watch.look([10, 11, 12, 13], 2_000).clusters).toEqual([]);
@@ -36,7 +36,7 @@ test("a cluster is told of when several of its agents spike, once", () => {
   expect(watch.look([10, 11, 12], 4_000).clusters).toEqual([1]);
 });
 
-test("when more than a fifth of all spike, nobody is routed around", () => {
+test("when more than a fifth of all agents spike, none is routed around", () => {
   watch.look([7], 0);
   const many = Array.from({ length: 21 }, (_, i) => i * 4);
   expect(watch.look([...many, 7], 1_000)).toMatchObject({ around: [], back: [7] });

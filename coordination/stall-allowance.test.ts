@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { StallAllowance } from "./stall-allowance.ts";
 
-test("it grows while more are late than may be, shrinks while fewer are, and stays within bounds", () => {
+test("the allowance grows while too many are late, shrinks while fewer are, and stays within bounds", () => {
   const allowance = new StallAllowance();
   allowance.observe(0, 100, 0.05, 1);
   expect(allowance.ms).toBe(0);
@@ -16,7 +16,7 @@ test("it grows while more are late than may be, shrinks while fewer are, and sta
   expect(allowance.ms).toBe(50);
 });
 
-test("with stalls of any kind the share that is late comes to what was asked for", () => {
+test("the late share converges to the target under any kind of stall", () => {
   const stalls = fc.array(fc.double({ min: 0, max: 30, noNaN: true }), {
     minLength: 20,
     maxLength: 20,
@@ -27,7 +27,7 @@ test("with stalls of any kind the share that is late comes to what was asked for
       let late = 0;
       const rounds = 4000;
       for (let round = 0; round < rounds; round++) {
-        // All agents of the thread are late, or none: the stall is theirs together.
+        // A stall affects the whole thread, so either all its agents are late or none is.
         const isLate = kinds[(round * 7) % kinds.length] > allowance.ms;
         if (isLate) late++;
         allowance.observe(isLate ? 1 : 0, 1, 0.05, 1);

@@ -4,21 +4,21 @@ import { TimeSlots } from "./time-slots.ts";
 
 const counting = () => new TimeSlots(10, 3, () => ({ count: 0 }));
 
-test("times of one span share what belongs to it", () => {
+test("times in one span share a slot", () => {
   const slots = counting();
   const first = slots.at(10);
   expect(slots.at(19.9)).toBe(first);
   expect(slots.at(20)).not.toBe(first);
 });
 
-test("a new span takes the place of the oldest, which does not come back", () => {
+test("a new span replaces the oldest, which does not come back", () => {
   const slots = counting();
   for (const time of [0, 10, 20, 30]) slots.at(time);
   expect(slots.at(5)).toBeUndefined();
   expect(slots.until(35).map(({ fromMs }) => fromMs)).toEqual([10, 20, 30]);
 });
 
-test("what is too old, or to come, is not listed, though nothing has taken its place", () => {
+test("spans that are too old or in the future are not listed, even if not yet replaced", () => {
   const slots = counting();
   slots.at(0);
   slots.at(10);
@@ -27,7 +27,7 @@ test("what is too old, or to come, is not listed, though nothing has taken its p
   expect(slots.until(1000)).toEqual([]);
 });
 
-test("every event of the last spans is counted once, in whatever order they come", () => {
+test("every event in the recent spans is counted once, in any arrival order", () => {
   fc.assert(
     fc.property(fc.array(fc.nat(100)), (times) => {
       const slots = counting();
@@ -44,11 +44,11 @@ test("every event of the last spans is counted once, in whatever order they come
   );
 });
 
-test("refuses sizes that make no sense", () => {
+test("refuses invalid sizes", () => {
   expect(() => new TimeSlots(0, 3, () => 0)).toThrow("spanMs: expected");
   expect(() => new TimeSlots(10, 0, () => 0)).toThrow("capacity: expected");
 });
 
-test.each([-1, Number.NaN, Number.POSITIVE_INFINITY])("%s is no time", (timeMs) => {
+test.each([-1, Number.NaN, Number.POSITIVE_INFINITY])("%s is not a valid time", (timeMs) => {
   expect(() => counting().at(timeMs)).toThrow(`timeMs: expected a time from 0 ms, got ${timeMs}`);
 });

@@ -19,7 +19,7 @@ const topologies = fc
   );
 
 describe("topology", () => {
-  test("the default mesh is the specification's: 1, 100, 1,000, 30,000", () => {
+  test("the default mesh has levels of 1, 100, 1,000 and 30,000", () => {
     const topology = createTopology();
     expect(topology.agents).toBe(30_000);
     expect(topology.clusters).toBe(1_000);
@@ -29,7 +29,7 @@ describe("topology", () => {
     expect(Object.isFrozen(topology)).toBe(true);
   });
 
-  test("the ranges of kinds follow each other without gap", () => {
+  test("the index ranges of the actor kinds are contiguous", () => {
     fc.assert(
       fc.property(topologies, (topology) => {
         const counts = { agent: 0, lead: 0, coordinator: 0, orchestrator: 0, spawned: 0 };
@@ -45,7 +45,7 @@ describe("topology", () => {
     );
   });
 
-  test("an agent's place can be read back from its index", () => {
+  test("an agent's position can be derived from its index", () => {
     fc.assert(
       fc.property(topologies, (topology) => {
         let expected = 0;
@@ -82,7 +82,7 @@ describe("topology", () => {
     );
   });
 
-  test("those above the clusters are in no cluster, and the orchestrator in no sector", () => {
+  test("actors above the clusters are in no cluster, and the orchestrator is in no sector", () => {
     const topology = createTopology({ sectors: 2, clustersPerSector: 2, agentsPerCluster: 2 });
     expect(clusterOf(topology, coordinatorOf(topology, 1))).toBe(-1);
     expect(sectorOf(topology, topology.orchestrator)).toBe(-1);
@@ -90,7 +90,7 @@ describe("topology", () => {
     expect(parentOf(topology, topology.spawnBase)).toBe(-1);
   });
 
-  test("a size that makes no sense is refused with field, value and expectation", () => {
+  test("an invalid size is refused with field, value and expectation", () => {
     expect(() => createTopology({ sectors: 0 })).toThrow(
       new RangeError("sectors: expected a whole number from 1 to 65536, got 0"),
     );

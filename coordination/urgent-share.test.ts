@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { URGENT_PER_SECOND, UrgentShare } from "./urgent-share.ts";
 
-test("each sender has its own share, and a new one a second later", () => {
+test("each sender has its own quota, which resets after a second", () => {
   const share = new UrgentShare(3);
   const taken = (sender: number, nowMs: number): number =>
     Array.from({ length: 1000 }, () => share.takes(sender, nowMs)).filter(Boolean).length;

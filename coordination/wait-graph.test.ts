@@ -13,7 +13,7 @@ function threeThreads(size: WaitGraphSize = SIZE): { buffer: ArrayBuffer; graphs
 }
 
 describe("the wait graph", () => {
-  test("names the circle that an ask across threads would close, in order", () => {
+  test("names, in order, the cycle that an ask across threads would close", () => {
     const { graphs } = threeThreads();
     graphs[1].add(1, 2);
     graphs[2].add(2, 3);
@@ -22,7 +22,7 @@ describe("the wait graph", () => {
     expect(graphs[1].findCycle(1, 2)).toEqual([1, 2, 3]);
   });
 
-  test("sees no circle in a chain, nor in another's circle", () => {
+  test("finds no cycle in a chain, or in a cycle that the asker is not part of", () => {
     const { graphs } = threeThreads();
     graphs[1].add(1, 2);
     graphs[2].add(2, 1);
@@ -30,11 +30,11 @@ describe("the wait graph", () => {
     expect(graphs[0].findCycle(0, 1)).toBeUndefined();
   });
 
-  test("knows an actor that asks itself", () => {
+  test("detects an actor that asks itself", () => {
     expect(threeThreads().graphs[0].findCycle(3, 3)).toEqual([3]);
   });
 
-  test("forgets a wait that is over, and keeps the others of the same asker", () => {
+  test("removes a finished wait, and keeps the asker's other waits", () => {
     const { graphs } = threeThreads();
     const edges = [1, 2, 5].map((target) => graphs[0].add(0, target));
     graphs[0].remove(0, edges[1]);
@@ -46,7 +46,7 @@ describe("the wait graph", () => {
     expect(graphs[2].findCycle(5, 0)).toEqual([5, 0]);
   });
 
-  test("sees no circle once the answer is on its way, before the asker has it", () => {
+  test("finds no cycle once the answer is sent, even before the asker receives it", () => {
     const { graphs } = threeThreads();
     const edge = graphs[0].add(0, 1);
     expect(graphs[1].settle(0, 1, edge)).toBe(true);
@@ -67,7 +67,7 @@ describe("the wait graph", () => {
     expect(graphs[1].findCycle(1, 0)).toBeUndefined();
   });
 
-  test("lets an ask go unwatched when the thread's region is full, and has room again after", () => {
+  test("leaves an ask untracked when the thread's region is full, and has capacity again afterwards", () => {
     const { graphs } = threeThreads();
     const edges = Array.from({ length: 8 }, () => graphs[0].add(0, 1));
     expect(graphs[0].add(0, 1)).toBe(NO_EDGE);
@@ -102,7 +102,7 @@ describe("the wait graph", () => {
     expect(graph.findCycle(0, 1)).toBeUndefined();
   });
 
-  test("ends on a buffer of nonsense, as a reader might meet it in a race", () => {
+  test("terminates on a garbage buffer, as a reader might see in a race", () => {
     fc.assert(
       fc.property(fc.infiniteStream(fc.integer()), fc.boolean(), (words, isSmall) => {
         const { buffer, graphs } = threeThreads();
@@ -118,7 +118,7 @@ describe("the wait graph", () => {
     );
   });
 
-  test("agrees with a plain graph over any course of events", () => {
+  test("agrees with a plain graph over any sequence of events", () => {
     const actor = fc.integer({ min: 0, max: ROWS - 1 });
     const event = fc.record({
       kind: fc.constantFrom("ask", "ask", "over", "settle"),
@@ -155,7 +155,7 @@ describe("the wait graph", () => {
   });
 });
 
-/** Number of actors on the shortest way asker → target → … → asker along standing waits. */
+/** Number of actors on the shortest path asker → target → … → asker along active waits. */
 function shortestCircle(
   waits: readonly { asker: number; target: number; stands: boolean }[],
   asker: number,

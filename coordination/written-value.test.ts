@@ -22,7 +22,7 @@ const value = fc.letrec((tie) => ({
   ),
 })).value;
 
-test("what is written is read as it was", () => {
+test("values round-trip", () => {
   fc.assert(
     fc.property(value, (written) => {
       assert.deepEqual(readValue(writeValue(written)), written);
@@ -31,20 +31,20 @@ test("what is written is read as it was", () => {
   );
 });
 
-test("equal values are written alike, in whatever order their members came", () => {
+test("equal values are written identically, whatever their key order", () => {
   assert.equal(writeValue({ b: 1, a: { d: 2, c: 3 } }), writeValue({ a: { c: 3, d: 2 }, b: 1 }));
   assert.notEqual(writeValue({ a: 1 }), writeValue({ a: "1" }));
   assert.notEqual(writeValue(undefined), writeValue({ $undefined: true }));
 });
 
-test("what is no data, and what has no end, is refused", () => {
+test("non-data values and endless structures are refused", () => {
   assert.throws(() => writeValue(() => 1), TypeError);
   const circle: { self?: unknown } = {};
   circle.self = circle;
   assert.throws(() => writeValue(circle), TypeError);
 });
 
-test("sets, maps, typed arrays and patterns are read as such", () => {
+test("sets, maps, typed arrays and regular expressions keep their types", () => {
   const all = [
     new Set([1n]),
     new Map([[{ a: 1 }, new Map([[1, 2]])]]),
@@ -55,7 +55,7 @@ test("sets, maps, typed arrays and patterns are read as such", () => {
   assert.deepEqual(readValue(writeValue({ $object: ["Set", 1] })), { $object: ["Set", 1] });
 });
 
-test("sets mean the same in any order, and errors by name, message and fields", () => {
+test("sets compare equal in any order, and errors compare by name, message and fields", () => {
   assert.equal(writeMeaning(new Set([1, 2])), writeMeaning(new Set([2, 1])));
   assert.notEqual(writeMeaning(new Set([1])), writeMeaning([1]));
   assert.notEqual(writeMeaning(new Error("a")), writeMeaning(new Error("b")));
@@ -63,13 +63,13 @@ test("sets mean the same in any order, and errors by name, message and fields", 
   assert.equal(writeValue(readValue(written)), written);
 });
 
-test("what means the same is the same to compare, and what cannot be written is not compared", () => {
+test("equivalent values compare equal, and unwritable values are not compared", () => {
   assert.equal(writeMeaning({ b: undefined, a: [1n] }), writeMeaning({ a: [1n] }));
   assert.notEqual(writeMeaning({ a: 1n }), writeMeaning({ a: 1 }));
   assert.isUndefined(writeMeaning(nested(201)));
 });
 
-test("says beforehand what cannot be written, and how much may be put around a value", () => {
+test("reports in advance what cannot be written, allowing for extra nesting around a value", () => {
   assert.isUndefined(whyUnwritable(nested(200)));
   assert.deepEqual(readValue(writeValue(nested(200))), nested(200));
   assert.match(whyUnwritable(nested(200), 1) ?? "", /200 levels/);

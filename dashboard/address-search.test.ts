@@ -35,7 +35,7 @@ test("suggestions continue the address", () => {
   ]);
 });
 
-test("every agent is found at its own place on the map", () => {
+test("every agent is found at its own position on the map", () => {
   for (let agent = 0; agent < 72; agent++) {
     expect(firstAgentOf(addressOfAgent(SIZE, agent), SIZE)).toBe(agent);
   }

@@ -25,7 +25,7 @@ describe("the layout", () => {
   ]) {
     for (const area of [DESK, PHONE]) {
       const name = `${Object.values(size).join(" × ")} in ${area.width} × ${area.height}`;
-      test(`of ${name} gives each agent a place of its own`, () => {
+      test(`of ${name} gives each agent its own cell`, () => {
         const { places, agents, width, height } = layOut(size, area);
         assert.equal(new Set(places).size, places.length);
         for (const [agent, place] of places.entries()) {
@@ -50,7 +50,7 @@ describe("the layout", () => {
     }
   });
 
-  test("puts those in reserve beside the others, whose places they do not change", () => {
+  test("puts reserve agents next to the others, without moving them", () => {
     const [grown, fixed] = [layOut(GROWING, DESK), layOut(MESH, DESK)];
     const placeIn = (layout: typeof grown, agent: number): string =>
       `${layout.places[agent] % layout.width} ${Math.floor(layout.places[agent] / layout.width)}`;
@@ -60,7 +60,7 @@ describe("the layout", () => {
       assert.isAtLeast(grown.places[agent] % grown.width, fixed.sectorWidth);
   });
 
-  test("is wide in a wide room and high in a high one, with cells as large as fit", () => {
+  test("is wide in a wide area and tall in a tall one, with the largest cells that fit", () => {
     const desk = layOut(MESH, DESK);
     assert.isAbove(desk.width, desk.height);
     assert.equal(Math.floor(Math.min(DESK.width / desk.width, DESK.height / desk.height)), 3);
@@ -74,7 +74,7 @@ describe("the layout", () => {
       assert.equal(addressOfAgent(ODD, agent), addressOf(topology, agent));
   });
 
-  test("arrows pass over gaps and stop at the edge", () => {
+  test("arrow keys skip gaps and stop at the edge", () => {
     const layout = layOut(MESH, DESK);
     assert.equal(neighbourOf(layout, 0, 1, 0), 1);
     // From the last agent of a row to the next cluster.

@@ -10,7 +10,7 @@ import {
   sequenceOf,
 } from "./wire.ts";
 
-/** Cells and what became of some of them; long runs between changes are likely. */
+/** Cells, and changes to some of them. Long unchanged runs are likely. */
 const pair = fc
   .tuple(
     fc.integer({ min: 1, max: 200_000 }),
@@ -24,7 +24,7 @@ const pair = fc
   });
 
 describe("frames of cells", () => {
-  test("bring a page from what it had to what there is", () => {
+  test("update a page from its previous state to the current one", () => {
     fc.assert(
       fc.property(pair, fc.nat(0xffff_fffe), ({ before, after }, sequence) => {
         const frame = encodeFrame(2, sequence + 1, after, before);
@@ -39,7 +39,7 @@ describe("frames of cells", () => {
     );
   });
 
-  test("without anything before them are whole, and need nothing before them", () => {
+  test("without a predecessor are full frames, and need no earlier state", () => {
     const cells = Uint8Array.of(1, 2, 3, 4, 5, 6);
     const frame = encodeFrame(0, 9, cells, undefined);
     assert.equal(frame[0], FRAME_FULL);
@@ -48,19 +48,19 @@ describe("frames of cells", () => {
     assert.deepEqual(page, cells);
   });
 
-  test("in which little changes are short, also across long passes", () => {
+  test("with few changes are short, even across long skips", () => {
     const before = new Uint8Array(150_000);
     const after = before.slice();
     after[0] = 1;
     after[149_999] = 2;
     const frame = encodeFrame(0, 2, after, before);
     assert.equal(frame[0], FRAME_DELTA);
-    // Two changes, and two passes of 65,535.
+    // Two changes, and two skips of 65,535.
     assert.equal(frame.length, FRAME_HEAD + 4 * CHANGE_BYTES);
     assert.equal(encodeFrame(0, 3, after, after).length, FRAME_HEAD);
   });
 
-  test("that do not follow, or make no sense, are refused", () => {
+  test("that are out of sequence or invalid are refused", () => {
     const before = new Uint8Array(10);
     const after = before.slice();
     after[9] = 1;
@@ -72,7 +72,7 @@ describe("frames of cells", () => {
     assert.isTrue(applyFrame(delta, before.slice(), 4));
   });
 
-  test("count on from the largest number to 0", () => {
+  test("wrap from the largest sequence number to 0", () => {
     const cells = new Uint8Array(4);
     assert.isTrue(applyFrame(encodeFrame(0, 0, cells, cells), cells, 0xffff_ffff));
   });

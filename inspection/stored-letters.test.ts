@@ -12,7 +12,7 @@ function filled(maxLetters, maxBytes, lengths) {
   return { evicted, kept: letters.all().map(({ letter }) => letter.id) };
 }
 
-test("the oldest letters make room at the limit of letters, and at that of bytes", () => {
+test("the oldest letters are evicted at the count limit and at the byte limit", () => {
   expect(filled(2, 100, [1, 1, 1])).toEqual({ evicted: [0], kept: [1, 2] });
   expect(filled(9, 100, [30, 30, 30, 70])).toEqual({ evicted: [0, 1], kept: [2, 3] });
 });

@@ -3,7 +3,7 @@ import { backOffMs, retryAfterMs } from "./back-off.ts";
 
 const BOUNDS = { firstMs: 100, mostMs: 5_000 };
 
-test("waits double up to the bound, and chance takes up to half off", () => {
+test("delays double up to the limit, and jitter removes up to half", () => {
   const waits = [1, 2, 3, 7, 1_000].map((attempt) => backOffMs(BOUNDS, attempt, 0));
   assert.deepEqual(waits, [100, 200, 400, 5_000, 5_000]);
   assert.equal(backOffMs(BOUNDS, 2, 0.5), 150);
@@ -11,7 +11,7 @@ test("waits double up to the bound, and chance takes up to half off", () => {
   assert.equal(backOffMs({ ...BOUNDS, firstMs: 0 }, 5_000), 0);
 });
 
-test("Retry-After is seconds or a date, an hour at most; no time at all says nothing, as anything else", () => {
+test("Retry-After is seconds or a date, capped at an hour; a zero or invalid value is ignored", () => {
   const nowMs = Date.parse("2026-01-31T12:00:00Z");
   assert.equal(retryAfterMs("2", nowMs), 2_000);
   assert.equal(retryAfterMs("Sat, 31 Jan 2026 12:00:30 GMT", nowMs), 30_000);

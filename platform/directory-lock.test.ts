@@ -10,7 +10,7 @@ import { ownLockText } from "./lock-holder.ts";
 const folder = mkdtempSync(join(tmpdir(), "mesh-lock-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-test("a lock that another process has made, and not written its name into yet, is that one's", async () => {
+test("a lock that another process has created but not yet written its name to is respected", async () => {
   const path = join(folder, "young");
   const program = `const file = fs.openSync(process.argv[1], "wx");
     console.log("made");
@@ -25,7 +25,7 @@ test("a lock that another process has made, and not written its name into yet, i
   }
 });
 
-test("one that stays without a name, as after a power cut, is taken over", () => {
+test("a lock that stays empty, as after a power cut, is taken over", () => {
   const path = join(folder, "empty");
   writeFileSync(path, "");
   const lock = lockFolder(path);

@@ -9,7 +9,7 @@ const line = (fields: object): string =>
     JSON.stringify({ level: 40, time: 1_700_000_000_123, thread: "worker-1", ...fields }),
   );
 
-test("people read when, how bad, where, what and the facts", () => {
+test("a text line shows the time, level, source, message and fields", () => {
   assert.equal(
     line({ delayMs: 100, error: "no route", msg: "sector-2: restarted" }),
     '22:13:20.123Z WARN worker-1: sector-2: restarted (delayMs: 100, error: "no route")\n',

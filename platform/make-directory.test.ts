@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { makeFolder } from "./make-directory.ts";
 
-test("a folder is made with those above it, and is there already the next time", async () => {
+test("a directory is created with its parents, and creating it again succeeds", async () => {
   const folder = await mkdtemp(join(tmpdir(), "made-folder-"));
   const deep = join(folder, "a", "b", "c");
   await makeFolder(deep, 0o700);
@@ -13,6 +13,6 @@ test("a folder is made with those above it, and is there already the next time",
   await rm(folder, { recursive: true });
 });
 
-test("where the system makes none, that is said", async () => {
+test("a directory that the system cannot create is an error", async () => {
   await expect(makeFolder("/proc/nope/frozen")).rejects.toThrow("ENOENT");
 });

@@ -2,7 +2,7 @@ import { GCProfiler } from "node:v8";
 import { expect, test } from "vitest";
 import { MinorGcTrigger } from "./minor-gc-trigger.ts";
 
-test("litter is collected while it is young, every few megabytes and not for each piece", () => {
+test("garbage is collected while it is young, every few megabytes rather than per allocation", () => {
   const trigger = new MinorGcTrigger();
   const profiler = new GCProfiler();
   profiler.start();

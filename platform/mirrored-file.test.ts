@@ -10,7 +10,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 const run = (file: string): string => execFileSync(process.execPath, [file], { encoding: "utf8" });
 
-test("a mirrored module is of the package that its original is of, and of no other", async () => {
+test("a mirrored module belongs to the same package as its original, and to no other", async () => {
   const [alone, project] = ["alone", "project"].map((name) => join(folder, name));
   for (const made of [alone, project]) mkdirSync(made);
   writeFileSync(join(project, "package.json"), '{ "type": "module" }');

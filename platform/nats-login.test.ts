@@ -14,7 +14,7 @@ describe("a login in the URL of a NATS server", () => {
     expect(withoutLogin(url)).toMatch(/^(\w+:\/\/)?host:4222$/);
   });
 
-  test("gives way to one of the options, and takes a password from there", () => {
+  test("is overridden by a login in the options, and can take its password from them", () => {
     const servers = ["nats://ann@host"];
     expect(loginOf(servers, { user: "ben", password: "b" })).toEqual({
       user: "ben",

@@ -15,7 +15,7 @@ const SEEDS = Number(process.env.MESH_SIMULATED_SEEDS ?? 100);
 
 async function command(...words: string[]): Promise<Record<string, unknown>> {
   const argv = [SCRIPT, "simulate", ...words, "--json"];
-  // Exit code 3, of a target that was missed, is none of these tests' business.
+  // Exit code 3, for a missed target, does not matter to these tests.
   const { stdout } = await promisify(execFile)(process.execPath, argv).catch(
     (error: { code: number; stdout: string }) => {
       if (error.code === 3) return error;
@@ -50,7 +50,7 @@ describe("the same seed", () => {
     assert.equal(digest, one.digest);
   });
 
-  test("and no other gives another trace", async () => {
+  test("and a different seed gives a different trace", async () => {
     const digests = new Set<string>();
     for (let seed = 1; seed <= 8; seed++) {
       digests.add((await simulateSmall(seed, { forMs: 2000 })).digest);
@@ -68,7 +68,7 @@ describe("invariants", () => {
     // Every kind of fault occurs, or the sweep would prove less than it says.
     const happened = sweep.happened as Record<string, number>;
     for (const name of FAULT_NAMES) {
-      // Attacks are not of a storm: they come by a script, which is how the tests of threats try them.
+      // A storm includes no attacks. They are scripted, which is how the threat tests inject them.
       if (name !== "timing-attack" && name !== "corrupt")
         assert.isAbove(happened[name] ?? 0, 0, name);
     }
@@ -87,14 +87,14 @@ describe("invariants", () => {
     assert.isUndefined(violation);
   });
 
-  // Found by proof: bookkeepers that filled each other's mailboxes stood still until the operations' end.
+  // Found by a proof run: bookkeepers that filled each other's mailboxes stalled until the operations ended.
   test("hold where agents fill each other's mailboxes", async () => {
     const faults = { ...profile("storm"), coordinatorDeathsAnHour: 0, leadDeathsAnHour: 0 };
     const { violation } = await simulateSmall(4_084_822_453, { forMs: 20_000, faults });
     assert.isUndefined(violation, violation?.detail);
   });
 
-  test("a violation says which, where, and how to see it again", () => {
+  test("a violation says which invariant failed, where, and how to reproduce it", () => {
     const violation = {
       invariant: "order",
       sentence: "in their order",
@@ -112,7 +112,7 @@ describe("invariants", () => {
   });
 });
 
-test("breakers and modes go through all their states, in their times", async () => {
+test("breakers and modes go through all their states, at the right times", async () => {
   const away = { kind: "lose-worker", thread: 3, ms: 9000 } as const;
   const seen = new Set<string>();
   const { violation } = await simulateSmall(2, {
@@ -179,7 +179,7 @@ describe("faults", () => {
     );
   });
 
-  test("of a quiet mesh are none, and it does what it should", async () => {
+  test("do not occur in a quiet mesh, which behaves as expected", async () => {
     const { faults, violation, status } = await simulateSmall(5, { faults: profile("none") });
     assert.isUndefined(violation);
     assert.isTrue(Object.values(faults).every((count) => count === 0));
@@ -192,8 +192,8 @@ describe("faults", () => {
   });
 });
 
-// Not that of cascades: of the few in so short a time the first, of which nothing is known yet, would decide.
-test("a larger mesh with default faults meets the targets of the specification", async () => {
+// Except the cascade target: so short a run has few cascades, and the first, with nothing learned yet, would dominate.
+test("a larger mesh with default faults meets the KPI targets", async () => {
   const { kpis, violation } = await simulateSmall(1, {
     ...shapeOf(3000),
     forMs: 4 * 60_000,

@@ -12,10 +12,10 @@ function allOf(name: ImpedanceClass): number[] {
   return Array(AGENTS).fill(IMPEDANCE_CLASSES.findIndex((known) => known.name === name));
 }
 
-/** Forty agents, all as far away and as slow. */
+/** Forty agents with equal latency and processing time. */
 function pictureOf(rttMs: number, more: Partial<LivePicture> = {}): LivePicture {
   return {
-    // Those of one data centre: no human agents, which operations skip.
+    // The classes of one data centre: no human agents, which operations skip.
     topology: { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5, spawnCapacity: 0 },
     classOf: allOf("CLASS_C_PERSISTENT"),
     workers: 2,
@@ -54,13 +54,13 @@ async function scattered(
   return result as GatherResult;
 }
 
-describe("a rehearsal", () => {
-  test("takes as long as the agents of the picture do", async () => {
+describe("a what-if run", () => {
+  test("takes as long as the agents in the snapshot do", async () => {
     const near = await scattered(pictureOf(4));
     const far = await scattered(pictureOf(400));
     assert.equal(near.ready, AGENTS);
     assert.equal(far.ready, AGENTS);
-    // One way there is half of it; how their times vary is that of their class.
+    // The outbound latency is half of it. The variation comes from their class.
     assert.isBelow(near.latency.p50, 20);
     assert.isAbove(far.latency.p50, 100);
     assert.isBelow(far.latency.p50, 600);
@@ -76,14 +76,14 @@ describe("a rehearsal", () => {
     assert.equal((await scattered(pictureOf(4), { needs: ["paint"] })).addressed, 8);
   });
 
-  test("does what the mode allows, with the consent of people", async () => {
+  test("obeys the operating mode's restrictions", async () => {
     const picture = pictureOf(4, { mode: "EMERGENCY" });
     const refused = await scattered(picture).catch((error) => error);
     assert.deepInclude(refused, { code: "MESH_MODE" });
     assert.equal((await scattered(picture, { priority: 3 })).ready, AGENTS);
   });
 
-  test("loses a worker, after which all answer, or a sector, which does not", async () => {
+  test("gets all answers after losing a worker, but not after losing a sector", async () => {
     const slow = pictureOf(400);
     const { ready } = await scattered(slow, { loss: { kind: "worker", thread: 1 } });
     assert.equal(ready, AGENTS);
@@ -91,7 +91,7 @@ describe("a rehearsal", () => {
     assert.equal(transit, 10);
   });
 
-  test("goes on for as long as it should, at its pace, and leaves nobody out for what is learned", async () => {
+  test("runs for the requested time and interval, and skips no agent because of what it learns", async () => {
     const ready: number[] = [];
     const { uses, elapsedMs, kpis } = await simulateWhatIf({
       picture: pictureOf(4),
@@ -108,12 +108,12 @@ describe("a rehearsal", () => {
     assert.isAtLeast(elapsedMs, 110_000);
     assert.isBelow(elapsedMs, 120_000);
     assert.equal(kpis.coordinationSuccessRate.count, 12);
-    // Threads that find themselves late send earlier; they once left all their agents out instead, permanently.
+    // Threads that find themselves late send earlier. They must not permanently skip all their agents instead.
     for (const count of ready) assert.isAtLeast(count, 0.95 * AGENTS);
   });
 });
 
-test("operations that wait for people have the time they need, one after another", async () => {
+test("operations that wait for human agents get the time they need, one after another", async () => {
   const people = pictureOf(0, {
     classOf: allOf("CLASS_F_HUMAN"),
     processingMs: Array(AGENTS).fill(400_000),
@@ -136,7 +136,7 @@ test("operations that wait for people have the time they need, one after another
   assert.isAbove(elapsedMs, 600_000);
 });
 
-test("a picture is of a mesh as it is, which goes on as before", async () => {
+test("a snapshot reflects the mesh's current state, and does not disturb it", async () => {
   await using mesh = await startMesh("punctual");
   mesh.route.avoid("sector-2/cluster-1", { reason: "to be seen" });
   mesh.circuits.trip("sector-3/cluster-1");

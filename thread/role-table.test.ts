@@ -10,8 +10,8 @@ function seats(): RoleTable {
   return made;
 }
 
-describe("seats", () => {
-  test("begin with the sector's own thread and each cluster's first agent, in term 1", () => {
+describe("roles", () => {
+  test("start with the sector's own thread and each cluster's first agent, in term 1", () => {
     const made = seats();
     expect(made.coordinator(1)).toEqual({ holder: 2, term: 1 });
     expect(made.lead(3)).toEqual({ holder: 0, term: 1 });
@@ -28,7 +28,7 @@ describe("seats", () => {
     expect(made.sectorTerm(1)).toBe(1);
   });
 
-  test("can be empty, and are each their own", () => {
+  test("can be vacant, and are independent of each other", () => {
     const made = seats();
     expect(made.promoteLead(2, 1, VACANT)).toBe(2);
     expect(made.lead(2).holder).toBe(VACANT);
@@ -40,13 +40,13 @@ describe("seats", () => {
     expect(made.adopterOf(2)).toBe(-1);
   });
 
-  test("a term far on is still told from the holder", () => {
+  test("a large term is still stored separately from the holder", () => {
     const made = seats();
     for (let term = 1; term < 5000; term++) made.promoteLead(0, term, term % 3);
     expect(made.lead(0)).toEqual({ holder: 4999 % 3, term: 5000 });
   });
 
-  test("need their memory", () => {
+  test("refuse a buffer that is too small", () => {
     const short = new SharedArrayBuffer(roleTableBytes(topology) - 4);
     expect(() => new RoleTable(short, topology)).toThrow(
       "buffer: expected at least 40 bytes, got 36",

@@ -73,7 +73,7 @@ test("a timer may cancel another of its own tick, and schedule new ones while it
   expect(fired).toEqual(["first", "again"]);
 });
 
-test("a due time that is no time is refused with its value", () => {
+test("an invalid due time is refused with its value", () => {
   expect(() => new TimerWheel(0).schedule(Number.NaN, { onTimer: () => {} }, 0)).toThrow(
     "dueMs=NaN",
   );
@@ -86,7 +86,7 @@ test("fires no more than asked for, in order, and the rest at the next call", ()
     wheel.schedule(i < 7 ? 5 : 6, { onTimer: (data) => void fired.push(data) }, i);
   expect(wheel.advance(9, 4)).toBe(4);
   expect(fired).toEqual([0, 1, 2, 3]);
-  // What is scheduled now for a time that has passed fires with the rest, not a turn of the wheel later.
+  // A timer scheduled now for a past time fires with the rest, not a full rotation later.
   wheel.schedule(2, { onTimer: (data) => void fired.push(data) }, 10);
   expect(wheel.nextDueMs(9)).toBeLessThanOrEqual(0);
   expect(wheel.advance(9, 4)).toBe(4);
@@ -96,7 +96,7 @@ test("fires no more than asked for, in order, and the rest at the next call", ()
   expect(wheel.size).toBe(0);
 });
 
-test("a wheel that has stood still fires what it had as much later, and what was scheduled meanwhile in time", () => {
+test("after a pause, existing timers fire that much later, and timers scheduled meanwhile fire on time", () => {
   const steps = fc.array(fc.tuple(fc.integer({ min: 0, max: 12_000 }), fc.boolean()), {
     maxLength: 60,
   });

@@ -19,7 +19,7 @@ const HONEST: readonly unknown[] = [
   Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`key-${i}`, { i, none: undefined }])),
 ];
 
-test("whatever an honest process writes passes", () => {
+test("any value that a well-behaved process writes passes", () => {
   for (const value of HONEST) expect(() => checkValues(encoded([value, { value }]))).not.toThrow();
 });
 
@@ -35,15 +35,15 @@ test("exact values pass, unless their references expand to more values than a fr
   expect(() => checkExpansion(exact.decodeOwn(length))).toThrow(/more than 262144 values/);
 });
 
-test("more values than a frame may have are refused before they are made", () => {
+test("more values than a frame may have are refused before they are allocated", () => {
   const bloat = Buffer.alloc(300_005, 0x80);
   bloat[0] = 0xdd;
   bloat.writeUInt32BE(300_000, 1);
   expect(() => checkValues(bloat)).toThrow(/more than 262144 values/);
 });
 
-test("references, shapes and whatever else decodes more than it says are refused", () => {
-  // A list with a number, and references to it: each level of such lists is as long as all below it together.
+test("references, shapes and anything else that expands on decoding are refused", () => {
+  // A list with a number, and references to it. Each level of such lists is as long as all lower levels together.
   expect(() => checkValues(bytes("92 d6 69 00000001 91 01 d6 70 00000001"))).toThrow(
     /an extension 105/,
   );
@@ -51,7 +51,7 @@ test("references, shapes and whatever else decodes more than it says are refused
   expect(() => checkValues(bytes("c7 04 62 00000001 a1 61"))).toThrow(/an extension 98/);
 });
 
-test("a value that is not whole, or not alone, is refused", () => {
+test("a truncated value, or one with trailing data, is refused", () => {
   const whole = encoded({ list: [1, "two", new Date(3)] });
   for (let end = 0; end < whole.length; end++)
     expect(() => checkValues(whole.subarray(0, end))).toThrow(RangeError);

@@ -5,7 +5,7 @@ import { PAUSE_BYTES, SharedBackoff } from "./shared-backoff.ts";
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-test("a node that comes while the pause lasts keeps it too, and nothing is told when it is over", () => {
+test("a node that joins during a backoff observes it too, and nothing is sent once it has ended", () => {
   const clock = { nowMs: () => Date.now() };
   const heard = new Map<BackoffBroadcast, (word: unknown) => void>();
   let told = 0;

@@ -8,7 +8,7 @@ const TOPOLOGY = createTopology({ sectors: 2, clustersPerSector: 1, agentsPerClu
 const LIMITS = { mesh: { tokens: 1000 }, sector: { tokens: 700 } };
 const log = createLog({ level: "silent" } as never);
 
-/** What all nodes have written, and who lives. */
+/** The ledger that all nodes write, and the live nodes. */
 let ledger: string | undefined;
 let living: string[];
 const open: BudgetShares[] = [];
@@ -37,18 +37,18 @@ class Node {
       async rewriteBudgets(_: string, rewrite: (budgets: unknown) => unknown) {
         if (node.isApart) throw new Error("no server answers");
         const read = (): unknown => ledger && JSON.parse(ledger);
-        // Asked twice, as when another one was first.
+        // Called twice, as when another node wins the first write.
         rewrite(read());
         ledger = JSON.stringify(rewrite(read())) ?? ledger;
       },
     };
     this.shares = new BudgetShares(this.budget, nodes, "0", log);
-    // Looks when the test does.
+    // Polls only when the test does.
     this.shares.close();
     open.push(this.shares);
   }
 
-  /** One call that costs what it may, or why there was none after the others have had time to give back. */
+  /** Makes one call at its maximum cost, or returns why it was refused after the others had time to return budget. */
   async call(agent: number, tokens: number, actual = tokens): Promise<Refusal | undefined> {
     for (let look = 0; ; look++) {
       const reserved = this.budget.reserve(agent, { nanoUsd: 0, tokens });
@@ -63,7 +63,7 @@ class Node {
   }
 }
 
-describe("budgets of several nodes", () => {
+describe("budgets across nodes", () => {
   let a: Node;
   let b: Node;
   beforeEach(() => {
@@ -74,7 +74,7 @@ describe("budgets of several nodes", () => {
     assert.isAtMost(a.spent + b.spent, 1000);
   });
 
-  test("are one: what one has spent the others cannot, and all of it can be spent", async () => {
+  test("are shared: what one node has spent the others cannot, and all of it can be spent", async () => {
     for (let i = 0; i < 10; i++) {
       assert.isUndefined(await a.call(0, 50));
       assert.isUndefined(await b.call(5, 50));
@@ -83,7 +83,7 @@ describe("budgets of several nodes", () => {
       assert.deepInclude(await node.call(0, 50), { node: "mesh", final: true });
   });
 
-  test("are not kept from each other by nodes that all wait with a part of what is left", async () => {
+  test("do not deadlock when every waiting node holds part of the remainder", async () => {
     for (let i = 0; i < 20; i++)
       assert.deepEqual(await Promise.all([a.call(0, 500, 10), b.call(5, 500, 10)]), [
         undefined,
@@ -91,14 +91,14 @@ describe("budgets of several nodes", () => {
       ]);
   });
 
-  test("of a sector go with it to the node that takes it over", async () => {
+  test("of a sector move with it to the node that takes it over", async () => {
     for (let i = 0; i < 6; i++) assert.isUndefined(await a.call(0, 100));
     assert.isUndefined(await b.call(0, 100));
     assert.deepInclude(await b.call(0, 100), { node: "sector-1", final: true });
     assert.isUndefined(await b.call(5, 100));
   });
 
-  test("count as spent what a node had that is gone; it may spend that though it does not know", async () => {
+  test("count a lost node's share as spent, because that node may still spend it", async () => {
     assert.isUndefined(await a.call(0, 100));
     assert.isUndefined(await b.call(5, 400));
     const free = b.budget.freeIn(1);
@@ -107,7 +107,7 @@ describe("budgets of several nodes", () => {
     open.splice(1);
     while ((await a.call(0, 50)) === undefined);
     assert.isAtMost(a.spent, 600 - free);
-    // It comes back, as another one to the rest: what it had is its own still, and no more.
+    // It returns under a new identity, and still has its old share but no more.
     b.key = "b again";
     living.push(b.key);
     open.push(b.shares);
@@ -116,22 +116,22 @@ describe("budgets of several nodes", () => {
     assert.isAbove(a.spent + b.spent, 900);
   });
 
-  test("cannot be taken from while no server answers, and are when it does", async () => {
+  test("cannot be drawn on while no server responds, and can once one does", async () => {
     b.isApart = true;
     assert.deepInclude(await b.call(5, 100), { node: "mesh", final: false });
     b.isApart = false;
     assert.isUndefined(await b.call(5, 100));
   });
 
-  test("are used up as by one process where answers are longer than they may be", async () => {
+  test("are used up as in a single process when answers exceed their limit", async () => {
     for (let i = 0; i < 11; i++)
       assert.isUndefined(await (i % 2 ? a : b).call(i % 2 ? 0 : 5, 68, 90));
     assert.deepInclude(await a.call(0, 68), { node: "mesh", final: true });
   });
 
-  test("go on when the only node was given up meanwhile", async () => {
+  test("carry over when the only node was declared lost meanwhile", async () => {
     assert.isUndefined(await a.call(0, 600));
-    // Until there is nothing more to tell.
+    // Until there is nothing more to report.
     for (let i = 0; i < 65; i++) await a.shares.look();
     a.key = "a again";
     living = [a.key];

@@ -12,23 +12,23 @@ const DEFAULTS: ChatDefaults = {
   promptCost: 0.05,
 };
 
-test("a message weighs what its answer will be long, and a little for its prompt", () => {
+test("a message's weight is its expected answer length, plus a little for its prompt", () => {
   const weightOf = (message: unknown): number => chatRequest(message, DEFAULTS).weight;
   assert.approximately(weightOf("four"), 1.25, 0.001);
   assert.approximately(weightOf({ prompt: "four", expectedTokens: 50 }), 0.75, 0.001);
-  // 40,000 bytes are about 10,000 tokens, a twentieth each.
+  // 40,000 bytes are about 10,000 tokens, each weighted one twentieth.
   assert.approximately(weightOf({ prompt: "x".repeat(40_000), expectedTokens: 50 }), 5.75, 0.001);
   assert.approximately(weightOf({ prompt: "four", expectedTokens: 900 }), 2.25, 0.001, "at most");
 });
 
-test("the bound of a prompt counts its bytes, and that of an answer is asked for", () => {
+test("the prompt's token bound comes from its bytes, and the answer's bound is sent in the request", () => {
   const { body, mostPromptTokens, maxTokens } = chatRequest("äöü", DEFAULTS);
   assert.equal(mostPromptTokens, 6 + "user".length + 2 * 16);
   assert.equal(JSON.parse(body(true)).max_completion_tokens, maxTokens);
   assert.deepEqual(amountOf(DEFAULTS, 5, 4), { nanoUsd: 50, tokens: 9 });
 });
 
-test("what is no prompt is named", () => {
+test("an invalid prompt is reported", () => {
   assert.throws(
     () => chatRequest({ messages: [] }, DEFAULTS),
     /^messages: expected a non-empty list/,

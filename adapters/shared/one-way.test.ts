@@ -3,7 +3,7 @@ import { OneWayTimes } from "./one-way.ts";
 
 const AHEAD_MS = 1_000_000;
 
-/** An exchange of so many ms there, of work, and back, with a system whose clock is ahead. */
+/** An exchange with these outbound, work and return times in ms, with a system whose clock is ahead. */
 function exchange(
   times: OneWayTimes,
   there: number,
@@ -17,7 +17,7 @@ function exchange(
   return times.measure(system, sentMs, sentMs + there + work + back, stamps);
 }
 
-test("after a fast exchange the way there is known, however slow the way back", () => {
+test("after one fast exchange the outbound latency is known, however slow the return", () => {
   const times = new OneWayTimes();
   assert.deepEqual(exchange(times, 1, 5, 1), { rttMs: 2, processingMs: 5 });
   assert.deepEqual(exchange(times, 40, 7, 1), { rttMs: 80, processingMs: 7 });
@@ -27,11 +27,11 @@ test("after a fast exchange the way there is known, however slow the way back", 
 test("each system has its own clock", () => {
   const times = new OneWayTimes();
   exchange(times, 1, 0, 1, 1);
-  // Nothing else is known of the second one than that both ways together took 41.
+  // All that is known about the second system is that the round trip took 41.
   assert.deepEqual(exchange(times, 40, 0, 1, 2), { rttMs: 41, processingMs: 0 });
 });
 
-test("without stamps, or with impossible ones, all is work", () => {
+test("with missing or impossible timestamps, all the time counts as work", () => {
   const times = new OneWayTimes();
   assert.deepEqual(times.measure(0, 100, 130, undefined), { rttMs: 0, processingMs: 30 });
   const impossible = { receivedMs: 0, answeredMs: 31 };

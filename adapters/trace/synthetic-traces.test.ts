@@ -10,7 +10,7 @@ import {
   hash32,
 } from "./synthetic-traces.ts";
 
-/** How far a draw may be from what was measured. */
+/** How far a sample may differ from the measured value. */
 const TOLERANCE = 0.02;
 
 function sortedOf(values: Float32Array): number[] {
@@ -75,7 +75,7 @@ describe("draws", () => {
     );
   });
 
-  test("are the same again, and others for another salt", () => {
+  test("are repeatable, and differ for another salt", () => {
     const draw = (salt: number): Float32Array => drawQuantiles([0, 1], [0, 100], 64, salt);
     assert.deepEqual(draw(7), draw(7));
     assert.notDeepEqual(draw(7), draw(8));
@@ -83,7 +83,7 @@ describe("draws", () => {
     assert.deepEqual(drawPeople(), drawPeople());
   });
 
-  test("come in no order: a sample says little of the next", () => {
+  test("are uncorrelated: a sample says little about the next", () => {
     const [{ processingMs }] = drawServerless();
     const median = quantile(sortedOf(processingMs), 0.5);
     let crossings = 0;
@@ -94,10 +94,10 @@ describe("draws", () => {
   });
 });
 
-describe("people", () => {
+describe("human agents", () => {
   const all = drawPeople().map(({ processingMs }) => sortedOf(processingMs));
 
-  test("answer about the stated median, within seconds to hours", () => {
+  test("answer in about the stated median time, within seconds to hours", () => {
     const sorted = all.flat().sort((a, b) => a - b);
     const median = quantile(sorted, 0.5);
     assert.isAbove(median, HUMAN_RESPONSE.medianMs / 1.5);
@@ -120,7 +120,7 @@ describe("hash32", () => {
     for (const count of counts) assert.approximately(count, 1_000, 150);
   });
 
-  test("gives a whole number below 2^32, always the same", () => {
+  test("deterministically gives an integer below 2^32", () => {
     fc.assert(
       fc.property(fc.nat(2 ** 31), fc.nat(), (value, salt) => {
         const hash = hash32(value, salt);

@@ -18,7 +18,7 @@ const CLASSES: readonly ImpedanceClass[] = [
   "CLASS_F_HUMAN",
 ];
 
-/** As much of a context as these agents use, with a clock that only `advance` moves. */
+/** The part of a context that these agents use, with a clock that only `advance` moves. */
 class FakeContext {
   readonly self: number;
   readonly impedanceClass: ImpedanceClass;
@@ -39,7 +39,7 @@ class FakeContext {
     this.measurements.push([rttMs, processingMs]);
   }
 
-  /** Moves the clock, then lets what woke up run. */
+  /** Advances the clock, then runs whatever woke up. */
   async advance(byMs: number): Promise<void> {
     this.#nowMs += byMs;
     const due = this.#sleepers.filter(({ wakeAtMs }) => wakeAtMs <= this.#nowMs);
@@ -79,7 +79,7 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1];
 }
 
-test("an agent before its traces says what is missing", () => {
+test("an agent used before its traces are loaded says what is missing", () => {
   assert.throws(
     () => agent(1, "CLASS_A_EDGE"),
     /agent-1: the traces are not loaded yet.*configure/,
@@ -109,7 +109,7 @@ describe("on the shipped traces", () => {
     for (const value of Object.values(state)) assert.isTrue(Number.isSafeInteger(value));
   });
 
-  test("probes walk the series in order and begin again at its end", async () => {
+  test("probes follow the series in order and wrap around at its end", async () => {
     const { paths } = (await loadTraceMix()).CLASS_A_EDGE;
     const [state, fake] = agent(3, "CLASS_A_EDGE");
     const { rttMs } = paths[state.path];
@@ -122,7 +122,7 @@ describe("on the shipped traces", () => {
     assert.deepEqual(sampled.slice(rttMs.length), sampled.slice(0, 10));
   });
 
-  test("classes are as far away and as slow as the systems that stand for them", () => {
+  test("classes have the latency and processing time of the systems that represent them", () => {
     const medians = CLASSES.map((name) => {
       const samples = Array.from({ length: 300 }, (_, self) => probes(agent(self, name), 3)).flat();
       return {
@@ -139,7 +139,7 @@ describe("on the shipped traces", () => {
     assert.isTrue(f.processingMs > 240_000 && f.processingMs < 1_500_000, JSON.stringify(f));
   });
 
-  test("a person keeps a message waiting for as long as was drawn", async () => {
+  test("a human agent delays a message for the sampled time", async () => {
     const [state, fake] = agent(9, "CLASS_F_HUMAN");
     let answered = false;
     const turn = Promise.resolve(traceAgent.receive(state, "approve?", fake.context));
@@ -153,7 +153,7 @@ describe("on the shipped traces", () => {
   });
 });
 
-describe("on traces of one's own", () => {
+describe("on custom traces", () => {
   let folder: string;
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), "trace-agent-"));
@@ -164,7 +164,7 @@ describe("on traces of one's own", () => {
   beforeEach(() => configure({ traces: folder }));
   afterAll(() => rm(folder, { recursive: true }));
 
-  test("a message waits for the way there, the work and the way back", async () => {
+  test("a message waits for the outbound latency, the work and the return latency", async () => {
     const [state, fake] = agent(1, "CLASS_C_PERSISTENT");
     const rttMs = state.cursor % 2 === 0 ? 200 : 100;
     const processingMs = rttMs === 200 ? 22 : 11;
@@ -218,12 +218,12 @@ describe("on traces of one's own", () => {
     assert.deepEqual(fake.measurements, []);
   });
 
-  test("classes without a file of their own keep the shipped traces", () => {
+  test("classes without their own file keep the shipped traces", () => {
     const [{ rttMs }] = probes(agent(1, "CLASS_E_LOCAL"), 1);
     assert.isAbove(rttMs, 0);
   });
 
-  test("an option that is no path is refused", async () => {
+  test("an option that is not a path is refused", async () => {
     for (const traces of [7, "", null]) {
       const error: unknown = await configure({ traces } as never).catch((reason) => reason);
       assert.instanceOf(error, InvalidOptionError);

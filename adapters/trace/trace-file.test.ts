@@ -62,7 +62,7 @@ describe("the shipped files", () => {
     });
   }
 
-  test("take the shortcut, which reads what the CSV library reads", async () => {
+  test("take the fast path, which reads the same as the CSV library", async () => {
     for (const { file } of shipped) {
       const bytes = gunzipSync(await readFile(join(shippedDirectory(), `${file}.csv.gz`)));
       assert.isDefined(plainRows(file, bytes), file);
@@ -100,7 +100,7 @@ describe("a file in the format", () => {
     assert.equal(b.rttMs.length, 0);
   });
 
-  test("an agent whose rows begin again is a second series", () => {
+  test("an agent whose rows start over gets a second series", () => {
     const names = parse("a,A,,1,,,,", "b,A,,1,,,,", "a,A,,2,,,,").map(({ name }) => name);
     assert.deepEqual(names, ["a", "b", "a#2"]);
   });
@@ -143,7 +143,7 @@ describe("a file in the format", () => {
     );
   });
 
-  test("no text crashes the parser otherwise than with its own error", () => {
+  test("any text either parses or gives the parser's own error", () => {
     const text = fc.array(fc.constantFrom(...'aA1.,;"# \n\r-e'.split("")), { maxLength: 80 });
     fc.assert(
       fc.property(text, (characters) => {
@@ -257,7 +257,7 @@ describe("a malformed file", () => {
     assert.match(fault.message, /:18: agent: expected rows sorted by agent/);
   });
 
-  test("a long value is cut in the sentence", () => {
+  test("a long value is truncated in the error message", () => {
     const fault = faultOf(() => parse(`a,A,,${"9x".repeat(5_000)},,,,`));
     assert.isBelow(fault.message.length, 200);
   });

@@ -16,7 +16,7 @@ beforeAll(async () => {
 });
 afterAll(() => rm(root, { recursive: true }));
 
-/** A folder with these files, by name without the ending, each a list of rows. */
+/** Creates a directory with these files, keyed by name without extension, each a list of rows. */
 async function folderOf(files: Readonly<Record<string, readonly string[]>>): Promise<string> {
   const folder = join(root, `folder-${++made}`);
   await mkdir(folder);
@@ -34,7 +34,7 @@ function names(traces: ClassTraces | undefined): { paths: string[]; works: strin
 }
 
 describe("the shipped mix", () => {
-  test("gives each class the systems that stand for it", async () => {
+  test("gives each class the systems that represent it", async () => {
     const mix = await loadTraceMix();
     const counts = Object.entries(mix).map(([name, { paths, works }]) => [
       name,
@@ -51,7 +51,7 @@ describe("the shipped mix", () => {
     ]);
   });
 
-  test("takes of language models the time to first token only", async () => {
+  test("uses only the time to first token for language models", async () => {
     const { works } = (await loadTraceMix()).CLASS_D_GPU;
     for (const { name } of works) assert.match(name, /-ttft$/);
   });
@@ -67,13 +67,13 @@ describe("the shipped mix", () => {
     }
   });
 
-  test("is the same at every reading", async () => {
+  test("is the same on every load", async () => {
     assert.deepEqual(await loadTraceMix(), await loadTraceMix());
   });
 });
 
-describe("a folder of one's own", () => {
-  test("takes the part of a known file name, whatever its class field says", async () => {
+describe("a custom directory", () => {
+  test("assigns a known file name its usual role, whatever its class field says", async () => {
     const folder = await folderOf({
       cell5g: ["car,E,,20,,,,"],
       atlas: ["probe,C,,180,,,,"],
@@ -89,7 +89,7 @@ describe("a folder of one's own", () => {
     assert.isFalse(traces.has("CLASS_B_SERVERLESS"));
   });
 
-  test("replaces the drawn functions by measured ones, but for the slow", async () => {
+  test("replaces the synthetic functions with measured ones, except those that are too slow", async () => {
     const folder = await folderOf({ faas: ["fast,B,,,90,,,30", "slow,B,,,900,,,200"] });
     const mix = await loadTraceMix(folder);
     assert.deepEqual(names(mix.CLASS_B_SERVERLESS), { paths: [], works: ["fast"] });
@@ -105,13 +105,13 @@ describe("a folder of one's own", () => {
     assert.deepEqual(mix.CLASS_B_SERVERLESS, shipped.CLASS_B_SERVERLESS);
   });
 
-  test("reads neither the files that are in no class nor those that are no traces", async () => {
+  test("ignores files that belong to no class and files that are not traces", async () => {
     const folder = await folderOf({ seattle: ["phone,E,,220,,,,"], queue: ["bad row"] });
     await writeFile(join(folder, "README.md"), "about these traces");
     assert.deepEqual([...(await loadTraces(folder)).keys()], ["CLASS_E_LOCAL"]);
   });
 
-  test("may hold plain CSV files, and a trace that is there twice counts once", async () => {
+  test("may hold plain CSV files, and a duplicate trace counts once", async () => {
     const folder = await folderOf({ both: ["packed,A,,1,,,,"] });
     await writeFile(join(folder, "both.csv"), `${HEADER}\nunpacked,A,,1,,,,\n`);
     await writeFile(join(folder, "Export.CSV"), `${HEADER}\nplain,A,,1,,,,\n`);

@@ -12,7 +12,7 @@ test("a release is not kept waiting by thousands of timers that are due at the s
   clock.nowMs = dueMs + 1;
   let cycles = 0;
   for (; order.length < 1003; cycles++) shard.cycle();
-  // The clock goes on by a tenth of a millisecond with each look at it, so the last release is due after some cycles.
+  // The clock advances 0.1 ms with each reading, so the last release is due after a few cycles.
   expect(order.lastIndexOf("release")).toBeLessThan(1000 - 32);
   expect(cycles).toBeGreaterThanOrEqual(Math.floor(1000 / 32));
 });

@@ -5,7 +5,7 @@ import { runDuty } from "./duty.ts";
 
 const NEVER = { nextDueMs: () => Number.POSITIVE_INFINITY, size: 0 };
 
-/** A thread in which nothing happens, but for what is said otherwise. */
+/** An idle thread, apart from the given overrides. */
 function dispatcherWith(more: object, releases: object = NEVER): Parameters<typeof runDuty>[0] {
   return {
     thread: { nowMs: systemClock.nowMs(), wheel: NEVER, releases },
@@ -17,12 +17,12 @@ function dispatcherWith(more: object, releases: object = NEVER): Parameters<type
   } as unknown as Parameters<typeof runDuty>[0];
 }
 
-test("the event loop has its turns while a lane has something for which there is no room", async () => {
+test("the event loop keeps running while a lane has a frame that there is no capacity for", async () => {
   const lanes = { empty: false };
   const control = new Int32Array(new SharedArrayBuffer(1024));
   const crowded = dispatcherWith({ busy: true, view: { control, lanes } });
   let cameIn = false;
-  // Such as the word of another node that what it was sent is finished.
+  // For example, another node's acknowledgement that a message is finished.
   setTimeout(() => {
     cameIn = true;
   }, 5);
@@ -31,7 +31,7 @@ test("the event loop has its turns while a lane has something for which there is
   assert.isTrue(cameIn);
 });
 
-test("what is young is collected once before many releases, and before a few it is not", async () => {
+test("a minor GC runs once before many releases, but not before a few", async () => {
   let forced = 0;
   const observer = new PerformanceObserver((list) => {
     for (const { detail } of list.getEntries() as unknown as { detail: { flags: number } }[])
@@ -41,7 +41,7 @@ test("what is young is collected once before many releases, and before a few it 
   const collected = async (size: number): Promise<number> => {
     forced = 0;
     let turns = 0;
-    // Due after the next wake-up, again and again: each time the thread has nothing else to do.
+    // Repeatedly due after the next wake-up, so that the thread is idle each time.
     const releases = { nextDueMs: () => 20, size };
     await runDuty(dispatcherWith({}, releases), () => ++turns > 8);
     await new Promise((resolve) => setTimeout(resolve, 50));

@@ -6,7 +6,7 @@ import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
 
 const plan = barePlan({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }, 1, 65_536);
 
-test("all agents of a rehearsal are READY each time, and it lets others have the thread", async () => {
+test("all warm-up agents are READY each time, and the warm-up yields the thread", async () => {
   let turns = 0;
   const ready = await warmUp(plan, () => {
     turns++;
@@ -16,11 +16,11 @@ test("all agents of a rehearsal are READY each time, and it lets others have the
   expect(turns).toBeGreaterThan(20);
 });
 
-test("agents that come back again and again are READY as often", async () => {
+test("agents that are reused repeatedly are READY each time", async () => {
   expect(await warmUp(plan, () => false, true)).toBe((12 + 40 + 8) * 300);
 });
 
-test("a rehearsal is over as soon as there is real work", async () => {
+test("the warm-up ends as soon as there is real work", async () => {
   let turns = 0;
   const ready = await warmUp(plan, () => ++turns === 2);
   expect(turns).toBe(2);
