@@ -258,7 +258,7 @@ async function writeAll(): Promise<void> {
       if (name?.endsWith(".ts")) sources.push(join(placeOf(page), name));
       if (name !== undefined || !isCode(block)) continue;
       const part = join(placeOf(page), `line-${block.line}.ts`);
-      writeFileSync(part, FRAME + block.text);
+      writeFileSync(part, /^const mesh\b/m.test(block.text) ? block.text : FRAME + block.text);
       sources.push(part);
     }
   }
