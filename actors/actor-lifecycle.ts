@@ -8,7 +8,7 @@ import {
   STARTING,
   STOPPED,
   staysDown,
-  VACANT_SEAT,
+  VACANT_SLOT,
 } from "../coordination/agent-state.ts";
 import { type CapabilityTable, setCapabilities } from "../coordination/capability.ts";
 import { refOf, rowOfRef } from "../coordination/child-ref.ts";
@@ -178,10 +178,10 @@ export class ActorLifecycle implements LifecycleHooks {
     const { ports } = this.#thread;
     const bereft = new Map<number, boolean>();
     const pending: (Promise<void> | undefined)[] = [];
-    for (const belonging of this.#resourceSnapshots.children) {
-      const { child, parent } = belonging;
+    for (const resource of this.#resourceSnapshots.children) {
+      const { child, parent } = resource;
       if (!bereft.has(parent)) bereft.set(parent, this.#cells.childrenOf(parent).length === 0);
-      const behavior = this.#resourceSnapshots.behaviorOf(belonging);
+      const behavior = this.#resourceSnapshots.behaviorOf(resource);
       if (
         behavior !== undefined &&
         bereft.get(parent) &&
@@ -192,10 +192,10 @@ export class ActorLifecycle implements LifecycleHooks {
         continue;
       }
       ports.log.debug(
-        { actor: child, parent, name: belonging.name },
+        { actor: child, parent, name: resource.name },
         "a child could not be restored",
       );
-      this.#giveUpChild(belonging);
+      this.#giveUpChild(resource);
     }
     this.#resourceSnapshots.settle();
     await Promise.all(pending);
@@ -232,9 +232,9 @@ export class ActorLifecycle implements LifecycleHooks {
    * Stops a topology agent and leaves its place vacant, or offline if it moves to another node. Only {@link join}
    * starts it here again.
    */
-  leave(agent: number, state: number = VACANT_SEAT): void {
+  leave(agent: number, state: number = VACANT_SLOT): void {
     const { registry } = this.#thread.view;
-    if (registry.state[agent] === VACANT_SEAT) return;
+    if (registry.state[agent] === VACANT_SLOT) return;
     if (state === OFFLINE) this.halt(agent);
     this.stopIndex(agent, "stopped");
     this.#cells.set(agent, undefined);
@@ -495,7 +495,7 @@ export class ActorLifecycle implements LifecycleHooks {
     const isOfTopology = agent >= this.#cells.range.from && agent < this.#cells.range.to;
     if (cell === undefined && !isOfTopology) return undefined;
     const { counters, view } = this.#thread;
-    if (view.registry.state[agent] === VACANT_SEAT) return undefined;
+    if (view.registry.state[agent] === VACANT_SLOT) return undefined;
     if (cell !== undefined) this.end(cell, "restarted");
     const behavior = isOfTopology ? this.#behaviorOf(agent) : (cell as AgentCell).origin;
     const keeps = state === undefined ? this.#keepsSnapshot(agent, behavior) : state === "keep";

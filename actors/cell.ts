@@ -88,7 +88,11 @@ export interface CellHost {
   unwatch(cell: AgentCell, actor: number): void;
   stash(cell: AgentCell): void;
   unstashAll(cell: AgentCell): void;
-  passOn(cell: AgentCell, token: Uint8Array | string, wish: TokenRequest): Promise<Uint8Array>;
+  passOn(
+    cell: AgentCell,
+    token: Uint8Array | string,
+    tokenRequest: TokenRequest,
+  ): Promise<Uint8Array>;
 }
 
 /**
@@ -290,9 +294,9 @@ export class AgentCell implements ActorContext {
     if (this.slot !== 0) this.more.waitsFor = String(what).slice(0, MAX_WAITS_FOR);
   }
 
-  async passOn(given: Uint8Array | string, wish: TokenRequest): Promise<Uint8Array> {
+  async passOn(given: Uint8Array | string, tokenRequest: TokenRequest): Promise<Uint8Array> {
     this.#mustLive();
-    return await this.host.passOn(this, given, wish);
+    return await this.host.passOn(this, given, tokenRequest);
   }
 
   measured(rttMs: number, processingMs: number): void {
@@ -318,10 +322,10 @@ function endedError(cell: AgentCell): MeshError {
 
 function namedLog(log: Log, actor: string): Log {
   return {
-    debug: (fields, sentence) => log.debug({ actor, ...fields }, sentence),
-    info: (fields, sentence) => log.info({ actor, ...fields }, sentence),
-    warn: (fields, sentence) => log.warn({ actor, ...fields }, sentence),
-    error: (fields, sentence) => log.error({ actor, ...fields }, sentence),
+    debug: (fields, text) => log.debug({ actor, ...fields }, text),
+    info: (fields, text) => log.info({ actor, ...fields }, text),
+    warn: (fields, text) => log.warn({ actor, ...fields }, text),
+    error: (fields, text) => log.error({ actor, ...fields }, text),
   };
 }
 

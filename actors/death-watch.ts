@@ -1,4 +1,4 @@
-import { NOT_STARTED, QUARANTINED, STOPPED, VACANT_SEAT } from "../coordination/agent-state.ts";
+import { NOT_STARTED, QUARANTINED, STOPPED, VACANT_SLOT } from "../coordination/agent-state.ts";
 import { refOf, rowOfRef, tagOf } from "../coordination/child-ref.ts";
 import { FLAG_LOST } from "../coordination/registry.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -88,7 +88,7 @@ export class DeathWatch {
     const watched = this.#rowOf(ref);
     const { registry, topology } = this.#thread.view;
     switch (registry.state[watched]) {
-      case VACANT_SEAT:
+      case VACANT_SLOT:
         return "stopped";
       case STOPPED:
         if ((registry.flags[watched] & FLAG_LOST) === 0) return "stopped";

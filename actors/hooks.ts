@@ -141,7 +141,7 @@ export interface OperationTurns {
   /** Whether the operation's outcomes are journaled. */
   isJournaled(slot: number): boolean;
   /** Whether the agent's turn is a hedged attempt on behalf of another agent. */
-  isStandIn(slot: number, agent: number): boolean;
+  isHedge(slot: number, agent: number): boolean;
   /** Whether the operation is read-only, so that the agent's state need not be saved. */
   onlyLooks(slot: number): boolean;
   /** Whether the agent was READY in time and may still act, after the deadline for other turns. */

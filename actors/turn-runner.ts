@@ -672,7 +672,7 @@ export class TurnRunner implements TurnHooks {
     }
     const { registry } = view;
     observeOutcome(registry, cell.self, true);
-    if (result.state === -1 && !operations.isStandIn(slot, cell.self)) {
+    if (result.state === -1 && !operations.isHedge(slot, cell.self)) {
       counters.counts[Count.CONFLICTS]++;
       this.#hooks.conflicts.note(cell.self, slot, result.conflict);
     }
@@ -747,7 +747,7 @@ export class TurnRunner implements TurnHooks {
     const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
     if (kind === FrameKind.OPERATION) {
       const part = operations.partIn(slot);
-      if (part !== undefined && !operations.isStandIn(slot, cell.self))
+      if (part !== undefined && !operations.isHedge(slot, cell.self))
         this.#outbox.respond(cell.self, part.operation, 0, reason);
       operations.note(slot, cell.self, 0);
     } else if (kind === FrameKind.ASK) {

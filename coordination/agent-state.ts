@@ -20,7 +20,9 @@ export const OFFLINE = 5;
 /** Given no work until an operator or its supervisor releases it. Causes: poison message, crash loop, suspicion. */
 export const QUARANTINED = 6;
 /** No agent: an unfilled slot reserved for growth, or one whose agent was removed. */
-export const VACANT_SEAT = 7;
+export const VACANT_SLOT = 7;
+/** @deprecated Use {@link VACANT_SLOT}. */
+export const VACANT_SEAT: 7 = VACANT_SLOT;
 
 /** Code of an agent's state, 0–7. */
 export type AgentStateCode =
@@ -31,7 +33,7 @@ export type AgentStateCode =
   | typeof DEGRADED
   | typeof OFFLINE
   | typeof QUARANTINED
-  | typeof VACANT_SEAT;
+  | typeof VACANT_SLOT;
 
 /** Name of an agent's state. */
 export type AgentState =
@@ -58,7 +60,7 @@ export const AGENT_STATES: readonly AgentState[] = Object.freeze([
 
 /** Whether an agent in this state will not come back automatically, or the slot is vacant. */
 export function isOver(code: number): boolean {
-  return code === STOPPED || code === QUARANTINED || code === VACANT_SEAT;
+  return code === STOPPED || code === QUARANTINED || code === VACANT_SLOT;
 }
 
 /** Whether a topology agent is stopped because its snapshot could not be restored. The snapshot is kept. */

@@ -6,7 +6,7 @@
  *     registry rows ── foldCluster ──▶ cluster row ── foldSector ──▶ sector row ── readGlobalStats
  *        30 each                          10 each                        all
  */
-import { ACTIVE, OFFLINE, QUARANTINED, VACANT_SEAT } from "./agent-state.ts";
+import { ACTIVE, OFFLINE, QUARANTINED, VACANT_SLOT } from "./agent-state.ts";
 import { heartbeat, isBeating } from "./heartbeat.ts";
 import { p95Needs, p95OfTop } from "./quantile.ts";
 import { FLAG_DEGRADED, FLAG_SPIKING, FLAG_UNSTABLE, type Registry } from "./registry.ts";
@@ -20,7 +20,7 @@ const GONE = OFFLINE;
 const LOCKED_UP = QUARANTINED;
 /** Width of the range of state codes that have a score. */
 const SCORED_STATES = QUARANTINED - ACTIVE;
-const NOBODY = VACANT_SEAT;
+const NOBODY = VACANT_SLOT;
 const SLOW = FLAG_DEGRADED;
 const UNSTABLE = FLAG_UNSTABLE;
 const SPIKING = FLAG_SPIKING;

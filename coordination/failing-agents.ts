@@ -2,7 +2,7 @@
  * Which agents were used recently and which of those are failing: the evidence that a circuit breaker with default
  * thresholds needs besides its count of failures.
  */
-import { VACANT_SEAT } from "./agent-state.ts";
+import { VACANT_SLOT } from "./agent-state.ts";
 import type { Registry } from "./registry.ts";
 
 /** Share of a region's recently used agents that must be failing. */
@@ -54,7 +54,7 @@ export class FailingAgents {
     const { handled, state } = this.#registry;
     const counts = { failing: 0, used: 0, all: 0 };
     for (let agent = from; agent < to; agent++) {
-      if (state[agent] === VACANT_SEAT) continue;
+      if (state[agent] === VACANT_SLOT) continue;
       counts.all++;
       const hasFailed = this.#failedMs[agent] >= sinceMs;
       const hadTurn = this.#usedMs[agent] >= sinceMs || handled[agent] !== this.#seenHandled[agent];

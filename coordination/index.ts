@@ -19,6 +19,7 @@ export {
   STARTING,
   STOPPED,
   VACANT_SEAT,
+  VACANT_SLOT,
 } from "./agent-state.ts";
 export { foldCluster, foldSector } from "./aggregate.ts";
 export {

@@ -4,7 +4,7 @@ import {
   DEGRADED,
   QUARANTINED,
   STOPPED,
-  VACANT_SEAT,
+  VACANT_SLOT,
 } from "../coordination/agent-state.ts";
 import { FLAG_DEGRADED } from "../coordination/registry.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../coordination/routes.ts";
@@ -47,7 +47,7 @@ export function countFreeNamedRows({ registry, topology }: ThreadView): number {
   let free = 0;
   for (let sector = 0; topology.named > 0 && sector < topology.sectors; sector++) {
     const { from, to } = namedRowsOf(topology, sector);
-    for (let row = from; row < to; row++) if (registry.state[row] === VACANT_SEAT) free++;
+    for (let row = from; row < to; row++) if (registry.state[row] === VACANT_SLOT) free++;
   }
   return free;
 }
@@ -63,6 +63,6 @@ export function countFinished(view: ThreadView): number {
 
 /** Whether an inactive agent counts as a member. A joining agent that is not up yet does not count as missing. */
 export function isMember({ registry, routes }: ThreadView, row: number): boolean {
-  if (registry.state[row] === VACANT_SEAT) return false;
+  if (registry.state[row] === VACANT_SLOT) return false;
   return (routes.marks[row] & RouteMark.OUTSIDE) === 0;
 }

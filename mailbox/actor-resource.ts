@@ -148,7 +148,7 @@ export function keepResource(custody: Custody, resource: ActorResource, cycle: n
   doubles[(at >>> 1) + FRAME_DEADLINE_F64] = periodMs;
   custody.bytes.set(bytes, (at + FRAME_DATA) * 4);
   custody.describe(slot, owner, -1, 0);
-  custody.stamp(slot, SlotState.BELONGING, cycle);
+  custody.stamp(slot, SlotState.RESOURCE, cycle);
   return slot;
 }
 

@@ -188,7 +188,7 @@ export class Custody {
       const state = this.#survivesAs(slot, committedCycle);
       if (state === SlotState.QUEUED) found.messages.push(slot);
       else if (state === SlotState.PAYLOAD) found.payloads.push(slot);
-      else if (state === SlotState.BELONGING) found.belongings.push(slot);
+      else if (state === SlotState.RESOURCE) found.belongings.push(slot);
       else if (state === SlotState.OUTGOING) found.outgoing.push(slot);
       else if (state === SlotState.CHECKPOINT) this.#keepNewest(slot, found.checkpoints);
     });
@@ -212,7 +212,7 @@ export class Custody {
       case SlotState.PAYLOAD:
         found.payloads.push(slot);
         return true;
-      case SlotState.BELONGING:
+      case SlotState.RESOURCE:
         found.belongings.push(slot);
         return true;
       case SlotState.OUTGOING:

@@ -200,7 +200,7 @@ export const SlotState = {
   /** A payload for many targets. */
   PAYLOAD: 4,
   /** An agent's timer, child, watch or open send: see `actor-resource.ts`. */
-  BELONGING: 5,
+  RESOURCE: 5,
   /** A message sent by a finished turn, waiting for capacity. */
   OUTGOING: 6,
   /** An outgoing message that has left. */

@@ -2,7 +2,7 @@ import { DeadLetterCode } from "../actors/messaging/dead-letter-code.ts";
 import { AskCycleError } from "../api/actor/errors.ts";
 import { ready } from "../api/actor/result.ts";
 import { addressOf } from "../coordination/address.ts";
-import { NOT_STARTED, STOPPED, VACANT_SEAT } from "../coordination/agent-state.ts";
+import { NOT_STARTED, STOPPED, VACANT_SLOT } from "../coordination/agent-state.ts";
 import { coordinatorOf, isNamedRow, namedRowsOf, sectorOf } from "../coordination/topology.ts";
 import {
   FRAME_HASH,
@@ -123,15 +123,15 @@ export class Directory {
     for (let row = to - 1; row >= from; row--) {
       const name = names.get(row);
       if (name === undefined) {
-        if (registry.state[row] !== VACANT_SEAT || table.kindOf(row) >= 0) table.unbind(row);
+        if (registry.state[row] !== VACANT_SLOT || table.kindOf(row) >= 0) table.unbind(row);
         // Only a superseded snapshot can be left here, and the row's next agent must not find it.
         this.#thread.checkpoints.forget(row);
-        registry.state[row] = VACANT_SEAT;
+        registry.state[row] = VACANT_SLOT;
         free.push(row);
         continue;
       }
       table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
-      if (registry.state[row] === VACANT_SEAT || registry.state[row] === STOPPED)
+      if (registry.state[row] === VACANT_SLOT || registry.state[row] === STOPPED)
         registry.state[row] = NOT_STARTED;
       this.begin(row);
     }

@@ -2,7 +2,7 @@ import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import type { AgentFilter } from "../api/mesh/mesh-api.ts";
 import { addressOf, indexOfAddress } from "../coordination/address.ts";
 import type { AgentImpedance } from "../coordination/agent-impedance.ts";
-import { VACANT_SEAT } from "../coordination/agent-state.ts";
+import { VACANT_SLOT } from "../coordination/agent-state.ts";
 import type { CapabilityTable } from "../coordination/capability.ts";
 import { findBestAgents } from "../coordination/routing.ts";
 import {
@@ -55,7 +55,7 @@ export class MeshReader {
     const { topology, registry, names } = this.#view;
     if (names === undefined || selection?.includes(":")) return this.#selector.named(selection);
     const rows = [...selectAgents(topology, registry, this.#capabilities, selection)];
-    return rows.filter((row) => registry.state[row] !== VACANT_SEAT);
+    return rows.filter((row) => registry.state[row] !== VACANT_SLOT);
   }
 
   /** Summaries of a sector's non-empty clusters. Throws UnknownActorError when `sector` is not in the mesh. */

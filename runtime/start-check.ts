@@ -1,7 +1,7 @@
 import { reviveError } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
-import { ACTIVE, DEGRADED, isOver, VACANT_SEAT } from "../coordination/agent-state.ts";
+import { ACTIVE, DEGRADED, isOver, VACANT_SLOT } from "../coordination/agent-state.ts";
 import { type Pause, realPause } from "../platform/scheduler.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
 
@@ -48,7 +48,7 @@ function downAgents({ view }: Dispatcher): number[] | undefined {
   const down: number[] = [];
   for (let agent = 0; agent < topology.agents; agent++) {
     const state = registry.state[agent];
-    if (placement[agent] === 0 || state === VACANT_SEAT) continue;
+    if (placement[agent] === 0 || state === VACANT_SLOT) continue;
     if (state === ACTIVE || state === DEGRADED || registry.stoppedItself[agent] === 1)
       return undefined;
     down.push(agent);

@@ -146,7 +146,7 @@ export class SimulatedJournal implements RunningJournal {
       this.#waits = "for entries";
       return writer.release();
     }
-    if (!writer.hasNews) return false;
+    if (!writer.hasUpdates) return false;
     if (this.#options.isInstant === true) return writer.pump();
     this.#waits = "for the disk";
     const takesMs = this.#chance.happens(0.01) ? SLOW_MS : this.#chance.wait(WRITE_MS);

@@ -37,7 +37,7 @@ export class BackupCoordinator {
     const { view, plan, wheel } = this.#thread;
     const custodyReader = new CustodyReader(plan, view.topology, thread);
     for (const part of custodyReader.parts()) {
-      const { holder, term } = view.seats.coordinator(part.sector);
+      const { holder, term } = view.roleTable.coordinator(part.sector);
       const endMs = part.closeMs || part.deadlineMs;
       if (holder !== view.thread || endMs === 0) continue;
       const onTimer = (): void => this.#speak(custodyReader, part, term);
@@ -46,8 +46,8 @@ export class BackupCoordinator {
   }
 
   #speak(custodyReader: CustodyReader, seen: SectorOperation, term: number): void {
-    const { seats, thread } = this.#thread.view;
-    const role = seats.coordinator(seen.sector);
+    const { roleTable, thread } = this.#thread.view;
+    const role = roleTable.coordinator(seen.sector);
     if (role.term !== term || role.holder !== thread) return;
     const part = custodyReader.again(seen);
     if (part === undefined) return;

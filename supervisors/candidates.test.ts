@@ -12,15 +12,15 @@ import { backupThread, fittestAdopter, fittestLead } from "./candidates.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 3, agentsPerCluster: 3 });
 
-function mesh(): { registry: Registry; seats: RoleTable } {
+function mesh(): { registry: Registry; roleTable: RoleTable } {
   const registry = createRegistry(
     new SharedArrayBuffer(registryBytes(topology.rows)),
     topology.rows,
   );
   registry.state.fill(ACTIVE, 0, topology.agents);
-  const seats = new RoleTable(new SharedArrayBuffer(roleTableBytes(topology)), topology);
-  seats.begin(() => 1);
-  return { registry, seats };
+  const roleTable = new RoleTable(new SharedArrayBuffer(roleTableBytes(topology)), topology);
+  roleTable.begin(() => 1);
+  return { registry, roleTable };
 }
 
 describe("the fittest lead", () => {
@@ -49,21 +49,21 @@ describe("the fittest lead", () => {
 
 describe("the fittest adopter", () => {
   test("is the sector's other cluster with the most active agents, the next one on a tie", () => {
-    const { registry, seats } = mesh();
-    expect(fittestAdopter(registry, topology, seats, 4)).toBe(5);
+    const { registry, roleTable } = mesh();
+    expect(fittestAdopter(registry, topology, roleTable, 4)).toBe(5);
     registry.state[5 * 3] = STOPPED;
-    expect(fittestAdopter(registry, topology, seats, 4)).toBe(3);
+    expect(fittestAdopter(registry, topology, roleTable, 4)).toBe(3);
   });
 
   test("has a lead and an active agent, and is not itself adopted", () => {
-    const { registry, seats } = mesh();
-    seats.adopt(5, 3);
-    expect(fittestAdopter(registry, topology, seats, 4)).toBe(3);
-    seats.promoteLead(3, 1, VACANT);
-    expect(fittestAdopter(registry, topology, seats, 4)).toBe(-1);
-    seats.adopt(5, -1);
+    const { registry, roleTable } = mesh();
+    roleTable.adopt(5, 3);
+    expect(fittestAdopter(registry, topology, roleTable, 4)).toBe(3);
+    roleTable.promoteLead(3, 1, VACANT);
+    expect(fittestAdopter(registry, topology, roleTable, 4)).toBe(-1);
+    roleTable.adopt(5, -1);
     registry.state.fill(QUARANTINED, 15, 18);
-    expect(fittestAdopter(registry, topology, seats, 4)).toBe(-1);
+    expect(fittestAdopter(registry, topology, roleTable, 4)).toBe(-1);
   });
 });
 

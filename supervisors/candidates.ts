@@ -46,7 +46,7 @@ export function mayLead(state: number): boolean {
 export function fittestAdopter(
   registry: Registry,
   topology: Topology,
-  seats: RoleTable,
+  roleTable: RoleTable,
   cluster: number,
 ): number {
   const { clustersPerSector, agentsPerCluster } = topology;
@@ -55,7 +55,7 @@ export function fittestAdopter(
   let mostActive = 0;
   for (let i = 1; i < clustersPerSector; i++) {
     const other = first + ((cluster - first + i) % clustersPerSector);
-    if (seats.adopterOf(other) >= 0 || seats.lead(other).holder === VACANT) continue;
+    if (roleTable.adopterOf(other) >= 0 || roleTable.lead(other).holder === VACANT) continue;
     let active = 0;
     for (let agent = other * agentsPerCluster; agent < (other + 1) * agentsPerCluster; agent++)
       if (registry.state[agent] === ACTIVE) active++;

@@ -21,15 +21,16 @@ export class CoordinatorFailover {
   /** Called when the thread has ended and main has updated its rows. */
   onLost(thread: number): void {
     const { view, plan } = this.#thread;
-    const { topology, placement, seats } = view;
+    const { topology, placement, roleTable } = view;
     const backup = this.backupOf(thread);
     const homes = new Set<number>();
     for (let sector = 0; sector < topology.sectors; sector++) {
       const home = placement[topology.coordinatorBase + sector];
       if (home === thread) this.#fold(sector);
-      const { holder, term } = seats.coordinator(sector);
+      const { holder, term } = roleTable.coordinator(sector);
       // This includes sectors that the thread held as a backup for another.
-      if (holder === thread && seats.promoteCoordinator(sector, term, backup) > 0) homes.add(home);
+      if (holder === thread && roleTable.promoteCoordinator(sector, term, backup) > 0)
+        homes.add(home);
     }
     // Main needs no request: it reads custody itself when an operation times out (`scatter-gather.ts`).
     if (backup === 0) return;

@@ -26,14 +26,14 @@ export class MeshRoles implements Roles {
   }
 
   lead(address: string): LeadReport {
-    const { topology, seats } = this.#thread.view;
+    const { topology, roleTable } = this.#thread.view;
     const cluster = this.#clusterOf(address);
-    const { holder, term } = seats.lead(cluster);
-    const adopter = seats.adopterOf(cluster);
+    const { holder, term } = roleTable.lead(cluster);
+    const adopter = roleTable.adopterOf(cluster);
     const first = cluster - (cluster % topology.clustersPerSector);
     const caresFor: string[] = [];
     for (let other = first; other < first + topology.clustersPerSector; other++)
-      if (seats.adopterOf(other) === cluster) caresFor.push(clusterAddress(topology, other));
+      if (roleTable.adopterOf(other) === cluster) caresFor.push(clusterAddress(topology, other));
     return {
       cluster: clusterAddress(topology, cluster),
       heldBy:
@@ -47,12 +47,12 @@ export class MeshRoles implements Roles {
   }
 
   coordinator(address: string): CoordinatorReport {
-    const { topology, seats, placement } = this.#thread.view;
+    const { topology, roleTable, placement } = this.#thread.view;
     const index = indexOfAddress(topology, address);
     const sector = index < 0 ? -1 : sectorOf(topology, index);
     if (sector < 0)
       throw new UnknownActorError(address, "an address within a sector, such as sector-1");
-    const { holder, term } = seats.coordinator(sector);
+    const { holder, term } = roleTable.coordinator(sector);
     const home = placement[coordinatorOf(topology, sector)];
     return {
       sector: sectorAddress(sector),

@@ -2,7 +2,7 @@ import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
 import type { Checkpoints } from "../actors/checkpoints.ts";
 import type { ContextIntegrity } from "../actors/context-integrity.ts";
 import type { Hooks } from "../actors/hooks.ts";
-import { VACANT_SEAT } from "../coordination/agent-state.ts";
+import { VACANT_SLOT } from "../coordination/agent-state.ts";
 import { isNamedRow } from "../coordination/topology.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { RestartRequest } from "../thread/control-requests.ts";
@@ -75,7 +75,7 @@ export class OperatorRestarts {
     const waits: (Promise<void> | undefined)[] = [];
     let statesReset = 0;
     for (let agent = from; agent < to; agent++) {
-      if (view.registry.state[agent] === VACANT_SEAT || earlier?.has(agent) === false) continue;
+      if (view.registry.state[agent] === VACANT_SLOT || earlier?.has(agent) === false) continue;
       // A named agent is reset only by its name: which ones are active in a sector is a matter of chance.
       const isNamed = isNamedRow(view.topology, agent);
       if (copies !== undefined && !isNamed && this.#copy(agent, copies)) statesReset++;

@@ -37,7 +37,7 @@ export class Roles implements RoleHooks {
     this.#firstSector = firstSector;
     this.#terms = Array.from({ length: sectors }, () => 0);
     for (let sector = firstSector; sector < firstSector + sectors; sector++) {
-      const { holder, term } = view.seats.coordinator(sector);
+      const { holder, term } = view.roleTable.coordinator(sector);
       if (epoch === 1 && holder === view.thread) this.#terms[sector - firstSector] = term;
       else this.#take(sector);
       for (let i = 0; i < clustersPerSector; i++) {
@@ -54,16 +54,16 @@ export class Roles implements RoleHooks {
    */
   termOf(sector: number): number {
     const term = this.#terms[sector - this.#firstSector] ?? 0;
-    const role = this.#thread.view.seats.coordinator(sector);
+    const role = this.#thread.view.roleTable.coordinator(sector);
     return role.term === term && role.holder === this.#thread.view.thread
       ? term
       : this.#take(sector);
   }
 
   #take(sector: number): number {
-    const { seats, thread } = this.#thread.view;
+    const { roleTable, thread } = this.#thread.view;
     for (;;) {
-      const taken = seats.promoteCoordinator(sector, seats.sectorTerm(sector), thread);
+      const taken = roleTable.promoteCoordinator(sector, roleTable.sectorTerm(sector), thread);
       if (taken === 0) continue;
       this.#terms[sector - this.#firstSector] = taken;
       return taken;
@@ -71,52 +71,53 @@ export class Roles implements RoleHooks {
   }
 
   #isLed(cluster: number): boolean {
-    const { seats, registry, topology } = this.#thread.view;
-    const { holder } = seats.lead(cluster);
+    const { roleTable, registry, topology } = this.#thread.view;
+    const { holder } = roleTable.lead(cluster);
     if (holder === VACANT) return false;
     return mayLead(registry.state[cluster * topology.agentsPerCluster + holder]);
   }
 
   /** Elects a cluster's fittest agent as its lead, preferably not the previous one; returns its position, or VACANT. */
   elect(cluster: number): number {
-    const { seats, registry, topology } = this.#thread.view;
-    const { holder, term } = seats.lead(cluster);
+    const { roleTable, registry, topology } = this.#thread.view;
+    const { holder, term } = roleTable.lead(cluster);
     const next = fittestLead(registry, topology, cluster, holder);
     // Only this thread assigns the leads of its clusters, so the term cannot have changed.
-    seats.promoteLead(cluster, term, next);
+    roleTable.promoteLead(cluster, term, next);
     return next;
   }
 
   /** An agent has ended permanently. If it led its cluster, a new lead is elected and keeps the restart counts. */
   ended(agent: number): void {
-    const { seats, topology } = this.#thread.view;
+    const { roleTable, topology } = this.#thread.view;
     const cluster = clusterOf(topology, agent);
     if (cluster < 0 || this.#terms.length === 0) return;
-    if (seats.lead(cluster).holder !== agent - cluster * topology.agentsPerCluster) return;
+    if (roleTable.lead(cluster).holder !== agent - cluster * topology.agentsPerCluster) return;
     this.elect(cluster);
   }
 
   /** An agent has started: elects a lead if its cluster has none. */
   started(agent: number): void {
-    const { seats, topology } = this.#thread.view;
+    const { roleTable, topology } = this.#thread.view;
     const cluster = clusterOf(topology, agent);
-    if (cluster < 0 || this.#terms.length === 0 || seats.lead(cluster).holder !== VACANT) return;
+    if (cluster < 0 || this.#terms.length === 0 || roleTable.lead(cluster).holder !== VACANT)
+      return;
     this.elect(cluster);
   }
 
   /** Replaces a failed or retired lead with another agent, and resets the restart counts. */
   loseLead(cluster: number, why: string): void {
-    const { topology, seats } = this.#thread.view;
+    const { topology, roleTable } = this.#thread.view;
     const position = this.elect(cluster);
     const leads =
       position === VACANT
         ? "none of its agents can lead it"
         : `${addressOf(topology, cluster * topology.agentsPerCluster + position)} leads it`;
-    const text = `${why}; ${leads} in term ${seats.leadTerm(cluster)}`;
+    const text = `${why}; ${leads} in term ${roleTable.leadTerm(cluster)}`;
     this.#supervisionTree.note(leadOf(topology, cluster), text, "promote");
     this.#beginAgain(cluster);
     for (let guest = this.#firstCluster; guest < this.#endCluster; guest++)
-      if (seats.adopterOf(guest) === cluster) this.#beginAgain(guest);
+      if (roleTable.adopterOf(guest) === cluster) this.#beginAgain(guest);
   }
 
   /**
@@ -155,13 +156,13 @@ export class Roles implements RoleHooks {
    * fail.
    */
   adopt(cluster: number, why: string): boolean {
-    const { seats, registry, topology } = this.#thread.view;
-    const by = fittestAdopter(registry, topology, seats, cluster);
+    const { roleTable, registry, topology } = this.#thread.view;
+    const by = fittestAdopter(registry, topology, roleTable, cluster);
     if (by < 0) return false;
-    seats.adopt(cluster, by);
+    roleTable.adopt(cluster, by);
     // Clusters that this one had adopted move to the new adopter too.
     for (let other = this.#firstCluster; other < this.#endCluster; other++)
-      if (seats.adopterOf(other) === cluster) seats.adopt(other, by);
+      if (roleTable.adopterOf(other) === cluster) roleTable.adopt(other, by);
     const adopter = clusterAddress(topology, by);
     this.#supervisionTree.note(
       leadOf(topology, cluster),
@@ -174,10 +175,10 @@ export class Roles implements RoleHooks {
 
   /** Returns an adopted cluster to its own lead; false if it was not adopted, or none of its agents can lead. */
   bringHome(cluster: number): boolean {
-    const { seats } = this.#thread.view;
-    if (seats.adopterOf(cluster) < 0) return false;
-    if (seats.lead(cluster).holder === VACANT && this.elect(cluster) === VACANT) return false;
-    seats.adopt(cluster, -1);
+    const { roleTable } = this.#thread.view;
+    if (roleTable.adopterOf(cluster) < 0) return false;
+    if (roleTable.lead(cluster).holder === VACANT && this.elect(cluster) === VACANT) return false;
+    roleTable.adopt(cluster, -1);
     this.#beginAgain(cluster);
     return true;
   }

@@ -393,7 +393,7 @@ export class SupervisionTree implements SupervisorHooks {
   #lead(cluster: number): Supervisor {
     const known = this.#leads.get(cluster);
     if (known !== undefined) return known;
-    const isGuest = this.#thread.view.seats.adopterOf(cluster) >= 0;
+    const isGuest = this.#thread.view.roleTable.adopterOf(cluster) >= 0;
     const lead = this.#made(this.#leads, cluster, this.#agentSpecs, isGuest);
     // On a replacement worker: a sibling's restart must not revive agents that the previous lead had ended.
     const { registry, topology } = this.#thread.view;
@@ -453,7 +453,7 @@ export class SupervisionTree implements SupervisorHooks {
   }
 
   /** True if there are incidents that main has not been sent. */
-  get hasNews(): boolean {
+  get hasUpdates(): boolean {
     return this.#unreported.length > 0;
   }
 

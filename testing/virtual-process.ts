@@ -11,7 +11,6 @@ import { rowOfRef } from "../coordination/child-ref.ts";
 import { coordinatorOf, type Topology } from "../coordination/topology.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
 import { NamedClient } from "../named/client.ts";
-import { hashOf, sectorOfHash } from "../named/names.ts";
 import type { AgentStore } from "../named/store.ts";
 import { journalRingBytes } from "../persistence/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
@@ -35,6 +34,7 @@ import type { SeededRandom } from "../simulator/random.ts";
 import { SimulatedJournal } from "../simulator/simulated-journal.ts";
 import { type Incarnation, Threads } from "../simulator/threads.ts";
 import type { VirtualTime } from "../simulator/virtual-time.ts";
+import { hashOf, sectorOfHash } from "../thread/names.ts";
 import { mainModules } from "./modules.ts";
 import type { Code } from "./options.ts";
 

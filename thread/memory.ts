@@ -1,5 +1,5 @@
 import type { RestartType, Supervision } from "../api/mesh/supervision.ts";
-import { VACANT_SEAT } from "../coordination/agent-state.ts";
+import { VACANT_SLOT } from "../coordination/agent-state.ts";
 import { type PlacedChild, placeIndices, sectorsOfShard } from "../coordination/placement.ts";
 import { type PredictorKind, predictorBytes } from "../coordination/prediction.ts";
 import { createRegistry, type Registry, registryBytes } from "../coordination/registry.ts";
@@ -112,7 +112,7 @@ export interface MeshMemory {
   /** The gates of operations in flight: see `wave-gate.ts`. */
   readonly gates: SharedArrayBuffer;
   /** The holder of each role: see `thread/role-table.ts`. */
-  readonly seats: SharedArrayBuffer;
+  readonly roleTable: SharedArrayBuffer;
   /** The targets that traffic is routed around: see `coordination/routes.ts`. */
   readonly routes: SharedArrayBuffer;
   /** Agents' self-reported timing: see `coordination/report-counts.ts`. */
@@ -144,9 +144,9 @@ export function createMemory(
   unused[0] = topology.spawnCapacity;
   // Mark the growth reserve and the named rows as vacant before any worker starts its agents.
   for (let agent = 0; topology.growth + topology.named > 0 && agent < topology.agents; agent++)
-    if (!isOccupiedAtStart(topology, agent)) state[agent] = VACANT_SEAT;
-  const seats = new SharedArrayBuffer(roleTableBytes(topology));
-  new RoleTable(seats, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
+    if (!isOccupiedAtStart(topology, agent)) state[agent] = VACANT_SLOT;
+  const roleTable = new SharedArrayBuffer(roleTableBytes(topology));
+  new RoleTable(roleTable, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
   return {
     control: new SharedArrayBuffer(threads * CONTROL_WORDS * 4),
     lanes: new SharedArrayBuffer(lanesBytes(threads, lanes)),
@@ -161,7 +161,7 @@ export function createMemory(
     shapes: new SharedArrayBuffer(shapesBytes(threads)),
     placement,
     gates: new SharedArrayBuffer(gatesBytes(topology.sectors)),
-    seats,
+    roleTable,
     routes: new SharedArrayBuffer(routesBytes(topology)),
     reports: new SharedArrayBuffer(reportCountsBytes(topology)),
     arrivals: Array.from({ length: threads }, (_, thread) => {
@@ -207,7 +207,7 @@ export interface ThreadView {
   readonly shapes: ShapeTable;
   readonly placement: Uint8Array;
   readonly gates: WaveGates;
-  readonly seats: RoleTable;
+  readonly roleTable: RoleTable;
   readonly routes: RouteMarks;
   readonly reports: ReportCounts;
   readonly traces: MessageTrace;
@@ -239,7 +239,7 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     shapes: new ShapeTable(memory.shapes, thread),
     placement: new Uint8Array(memory.placement),
     gates: new WaveGates(memory.gates, topology.sectors),
-    seats: new RoleTable(memory.seats, topology),
+    roleTable: new RoleTable(memory.roleTable, topology),
     routes: new RouteMarks(memory.routes, topology, registry.class),
     reports: createReportCounts(memory.reports, topology),
     traces: new MessageTrace(memory.traces, thread),

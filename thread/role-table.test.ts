@@ -4,7 +4,7 @@ import { RoleTable, roleTableBytes, VACANT } from "./role-table.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 2, agentsPerCluster: 3 });
 
-function seats(): RoleTable {
+function roleTable(): RoleTable {
   const made = new RoleTable(new SharedArrayBuffer(roleTableBytes(topology)), topology);
   made.begin((sector) => sector + 1);
   return made;
@@ -12,14 +12,14 @@ function seats(): RoleTable {
 
 describe("roles", () => {
   test("start with the sector's own thread and each cluster's first agent, in term 1", () => {
-    const made = seats();
+    const made = roleTable();
     expect(made.coordinator(1)).toEqual({ holder: 2, term: 1 });
     expect(made.lead(3)).toEqual({ holder: 0, term: 1 });
     expect(made.adopterOf(3)).toBe(-1);
   });
 
   test("go to a claimant with the current term; one with an earlier term is fenced", () => {
-    const made = seats();
+    const made = roleTable();
     expect(made.promoteCoordinator(0, 1, 2)).toBe(2);
     expect(made.promoteCoordinator(0, 1, 1)).toBe(0);
     expect(made.coordinator(0)).toEqual({ holder: 2, term: 2 });
@@ -29,7 +29,7 @@ describe("roles", () => {
   });
 
   test("can be vacant, and are independent of each other", () => {
-    const made = seats();
+    const made = roleTable();
     expect(made.promoteLead(2, 1, VACANT)).toBe(2);
     expect(made.lead(2).holder).toBe(VACANT);
     expect(made.lead(1)).toEqual({ holder: 0, term: 1 });
@@ -41,7 +41,7 @@ describe("roles", () => {
   });
 
   test("a large term is still stored separately from the holder", () => {
-    const made = seats();
+    const made = roleTable();
     for (let term = 1; term < 5000; term++) made.promoteLead(0, term, term % 3);
     expect(made.lead(0)).toEqual({ holder: 4999 % 3, term: 5000 });
   });

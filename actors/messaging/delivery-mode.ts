@@ -102,7 +102,7 @@ export class DeliveryMode {
   }
 
   /** The prepared message was stored as a dead letter: a repeated turn must not store it again. */
-  buried(header: Header): void {
+  deadLettered(header: Header): void {
     if (isDurable(header) && this.#turn !== undefined)
       this.#deduplicator.note(this.#turn, this.#digest);
   }

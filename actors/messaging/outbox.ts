@@ -397,7 +397,7 @@ export class Outbox implements TimerTarget {
     if (isDurable(this.#header) && journal?.hasRoomForDead(length) === false)
       return this.#wait(length, cell, code);
     deadLetters.deadLetterUnsent(this.#header, length, code);
-    this.#marks.buried(this.#header);
+    this.#marks.deadLettered(this.#header);
     return DROPPED;
   }
 
@@ -531,7 +531,7 @@ export class Outbox implements TimerTarget {
     this.#reviewFastPath();
     const { waiting } = this;
     if (waiting === 0) return 0;
-    const isDue = this.#held || this.#writeAhead?.hasNews === true;
+    const isDue = this.#held || this.#writeAhead?.hasUpdates === true;
     if (waiting > RETRY_EACH_CYCLE && !isDue) return 0;
     this.#retry();
     return waiting - this.waiting;
@@ -554,7 +554,7 @@ export class Outbox implements TimerTarget {
     const { deadLetters } = this.#hooks;
     const writeAhead = this.#writeAhead;
     if (deadLetters.waiting > 0) deadLetters.retry();
-    if (writeAhead !== undefined) writeAhead.hasNews = false;
+    if (writeAhead !== undefined) writeAhead.hasUpdates = false;
     if (this.#held) return;
     // Targets with a message that could not be handed to the journal: later ones must not get there first.
     const stalled = new Set<number>();
@@ -732,9 +732,9 @@ export class Outbox implements TimerTarget {
   }
 
   /** Reports a CONFLICT turn to main. False if the backlog is full; throws as {@link respond} does. */
-  conflict(agent: number, news: unknown): boolean {
+  conflict(agent: number, report: unknown): boolean {
     const main = this.#thread.view.topology.orchestrator;
-    const length = this.#prepare(FrameKind.CONFLICT, agent, main, news, 1, 0, 0);
+    const length = this.#prepare(FrameKind.CONFLICT, agent, main, report, 1, 0, 0);
     if (this.#tryPost(length)) return true;
     // A flood of conflicts must leave three quarters of the backlog to answers.
     if (this.#posts.isFull(length + 0.75 * MAX_ANSWER_BYTES)) return false;

@@ -26,7 +26,7 @@ export interface Replaced extends MessageName {
  */
 export class WriteAhead {
   /** The journal has settled some of them since the backlog was last retried. */
-  hasNews = false;
+  hasUpdates = false;
   /** Set while a stored dead letter is sent again. */
   replacing: Replaced | undefined;
   readonly #thread: ThreadContext;
@@ -88,12 +88,12 @@ export class WriteAhead {
     entry.ahead = "written";
     if (entry.replaces !== undefined) entry.replaces.isGone = true;
     if (entry.isLeft === true) entry.receipt?.settle("accepted");
-    this.hasNews = true;
+    this.hasUpdates = true;
   }
 
   #rejected(entry: WaitingSend, error: Error): void {
     entry.ahead = "rejected";
     entry.receipt?.fail(error);
-    this.hasNews = true;
+    this.hasUpdates = true;
   }
 }

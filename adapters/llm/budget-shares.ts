@@ -68,7 +68,7 @@ export class BudgetShares {
       const isRest = this.#looks++ % REST_LOOKS === 0;
       if (isRest) this.#giveBack();
       const needs = this.#needs();
-      if (needs.size === 0 && !(isRest && this.#hasNews())) return;
+      if (needs.size === 0 && !(isRest && this.#hasUpdates())) return;
       await this.#write(needs);
       this.#isApart = false;
     } catch (error) {
@@ -109,7 +109,7 @@ export class BudgetShares {
     }
   }
 
-  #hasNews(): boolean {
+  #hasUpdates(): boolean {
     // Also write after rejoining under a new key: the ledger entry tells other nodes that the run continues.
     if (this.#reportedAs !== this.#nodes.keys[0]) return true;
     return this.#purses.some((purse) => {

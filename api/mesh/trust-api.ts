@@ -112,9 +112,9 @@ export interface Trust {
    * A token has at most four links, each no wider than the one before. It is valid only for its holder, and ends when
    * any holder or granter is revoked.
    */
-  grant(wish: TokenRequest): Uint8Array;
+  grant(tokenRequest: TokenRequest): Uint8Array;
   /** Delegates all or part of a token to another agent, on behalf of its holder. Throws like {@link Trust.grant}. */
-  narrow(token: Uint8Array, wish: TokenRequest): Uint8Array;
+  narrow(token: Uint8Array, tokenRequest: TokenRequest): Uint8Array;
   /** Decodes a token and checks whether it is valid now. Never throws. */
   read(token: Uint8Array): ReadToken;
   /**

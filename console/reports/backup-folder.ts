@@ -25,7 +25,7 @@ import { basename, dirname, join } from "node:path";
 import type { Cut } from "../../api/mesh/cut.ts";
 import { copyLog } from "../../conflicts/store/log-copier.ts";
 import { adoptLog } from "../../conflicts/store/sqlite-log.ts";
-import { VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { VACANT_SLOT } from "../../coordination/agent-state.ts";
 import { createTopology } from "../../coordination/topology.ts";
 import { frozenFile, readCut, writeCut } from "../../persistence/freeze/cut-file.ts";
 import { makeFolder } from "../../platform/make-directory.ts";
@@ -269,5 +269,5 @@ function broken(path: string, message: string): ConsoleError {
 function agentsIn({ topology, registry }: Cut): number {
   const states = registry.columns.state;
   const { agents } = createTopology(topology);
-  return states.subarray(0, agents).filter((state) => state !== VACANT_SEAT).length;
+  return states.subarray(0, agents).filter((state) => state !== VACANT_SLOT).length;
 }

@@ -1,4 +1,4 @@
-import { isOver, NOT_STARTED, OFFLINE, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { isOver, NOT_STARTED, OFFLINE, VACANT_SLOT } from "../../coordination/agent-state.ts";
 import { foldCluster, foldSector } from "../../coordination/aggregate.ts";
 import { RouteMark } from "../../coordination/routes.ts";
 import { decodeShort, encodeShort } from "../../coordination/short-float.ts";
@@ -202,7 +202,7 @@ export class RemoteRows {
     registry.waitsOn.fill(-1, from, from + agentsPerSector);
     for (let agent = from; agent < from + agentsPerSector; agent++) {
       const state = registry.state[agent];
-      if (state !== VACANT_SEAT && !(isOfCut && isOver(state))) registry.state[agent] = NOT_STARTED;
+      if (state !== VACANT_SLOT && !(isOfCut && isOver(state))) registry.state[agent] = NOT_STARTED;
       // Its breaker and freeze marks belonged to the previous host.
       this.#mark(agent, routes.marks[agent] & RouteMark.OUTSIDE);
     }
@@ -237,7 +237,7 @@ export class RemoteRows {
       const state = rows[at + 4] & 7;
       isAnother ||=
         !isNamedRow(topology, row) &&
-        (registry.state[row] === VACANT_SEAT) !== (state === VACANT_SEAT);
+        (registry.state[row] === VACANT_SLOT) !== (state === VACANT_SLOT);
       registry.state[row] = state;
       this.#mark(row, view.getUint16(at + 30));
       registry.flags[row] = rows[at + 5];

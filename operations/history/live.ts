@@ -10,7 +10,7 @@ import type {
   LiveOperation,
   OperationCounts,
 } from "../../api/mesh/live-api.ts";
-import { ACTIVE, DEGRADED, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { ACTIVE, DEGRADED, VACANT_SLOT } from "../../coordination/agent-state.ts";
 import type { ArrivalErrorCounts } from "../../coordination/kpis.ts";
 import {
   MARK_ACTED,
@@ -157,7 +157,7 @@ export class LiveMesh implements Live, GatherWatcher {
       const state = registry.state[row];
       const step = (registry.score[row] / POINTS_PER_STEP) | 0;
       if (state === ACTIVE || state === DEGRADED) into[row] = step < HIGHEST ? step : HIGHEST;
-      else into[row] = state === VACANT_SEAT ? NOBODY : NOT_UP;
+      else into[row] = state === VACANT_SLOT ? NOBODY : NOT_UP;
     }
   }
 

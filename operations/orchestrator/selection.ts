@@ -1,6 +1,6 @@
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import { indexOfAddress } from "../../coordination/address.ts";
-import { VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { VACANT_SLOT } from "../../coordination/agent-state.ts";
 import { bitsOf, type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
 import { CapableAgents } from "../../coordination/capable-agents.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
@@ -90,7 +90,7 @@ export class Selector {
   *#occupied(agents: Iterable<number>): Iterable<number> {
     const { state } = this.#registry;
     for (const agent of agents)
-      if (state[agent] !== VACANT_SEAT && !isNamedRow(this.#topology, agent)) yield agent;
+      if (state[agent] !== VACANT_SLOT && !isNamedRow(this.#topology, agent)) yield agent;
   }
 
   /**

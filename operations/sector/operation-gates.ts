@@ -31,7 +31,7 @@ export class OperationGates {
   }
 
   /** True if a gate has opened or failed, or an operation was aborted, since the last check. */
-  get hasNews(): boolean {
+  get hasUpdates(): boolean {
     const { gates } = this.#thread.view;
     if (gates.cancellations !== this.#cancellations) return true;
     for (const part of this.#waiting) if (gates.of(part) !== GateState.WAITING) return true;

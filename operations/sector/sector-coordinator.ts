@@ -121,7 +121,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   /** Starts parts whose gate has opened, ends those whose gate will not or that were aborted; returns how many. */
   passGates(): number {
-    if (!this.hasNewsFromGates) return 0;
+    if (!this.hasGateUpdates) return 0;
     const passed = this.#gates.passed();
     for (const part of passed) if (this.#parts.get(part.slot) === part) this.#start(part);
     const cancelled = this.#gates.cancelled(this.#parts.values());
@@ -129,8 +129,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return passed.length + cancelled.length;
   }
 
-  get hasNewsFromGates(): boolean {
-    return this.#gates.hasNews;
+  get hasGateUpdates(): boolean {
+    return this.#gates.hasUpdates;
   }
 
   /** See {@link OperationGates.isOpen}. */
@@ -351,7 +351,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }
 
   /** Whether the agent's turn is a hedged attempt on behalf of another agent. */
-  isStandIn(slot: number, agent: number): boolean {
+  isHedge(slot: number, agent: number): boolean {
     const part = this.#parts.get(slot);
     return part?.hedges.has(agent - part.firstAgent) === true;
   }

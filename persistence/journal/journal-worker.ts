@@ -86,7 +86,7 @@ function serve(task: JournalTask): void {
     if (hasWritten) continue;
     if (isOver()) break;
     lieDown(control);
-    if (isOver() || (writer.hasNews && !writer.isFailing)) {
+    if (isOver() || (writer.hasUpdates && !writer.isFailing)) {
       standUp(control);
       continue;
     }

@@ -104,7 +104,7 @@ export class JournalWriter {
   /** Number of the newest segment that has a batch. */
   #lastWritten: number;
   /** Whether the last batch had new entries, and whether it completed a compaction. */
-  #written = { hasNews: false, isCleaned: false };
+  #written = { hasUpdates: false, isCleaned: false };
 
   constructor(ports: JournalWriterPorts, start: JournalStart) {
     this.#ports = ports;
@@ -126,7 +126,7 @@ export class JournalWriter {
   }
 
   /** True when submitted or inherited entries are not yet on disk. */
-  get hasNews(): boolean {
+  get hasUpdates(): boolean {
     if (this.#inherited.length > 0) return true;
     const { rings } = this.#ports;
     for (let i = 0; i < rings.length; i++) if (rings[i].tail !== rings[i].head) return true;
@@ -153,8 +153,8 @@ export class JournalWriter {
   /** The first half of {@link pump}, for callers that cannot block in between. Nothing is acknowledged yet. */
   write(): boolean {
     this.#draft.clear();
-    const hasNews = this.hasNews;
-    if (!hasNews && this.#cleaning === undefined && !this.#isFailing) return false;
+    const hasUpdates = this.hasUpdates;
+    if (!hasUpdates && this.#cleaning === undefined && !this.#isFailing) return false;
     if (this.#isFailing && !tryRetryLock(this.#ports.control, RetryLock.WRITER)) return false;
     try {
       this.#openSegment();
@@ -169,9 +169,9 @@ export class JournalWriter {
       const isCleaned = this.#cleaning?.draft(this.#draft, this.#live) ?? false;
       // Likewise before the entries that may end them.
       for (const entry of this.#inherited) this.#draft.add(entryMemory(entry.buffer), 0);
-      if (hasNews) this.#collect();
+      if (hasUpdates) this.#collect();
       if (this.#draft.count > 0) this.#write();
-      this.#written = { hasNews, isCleaned };
+      this.#written = { hasUpdates, isCleaned };
       return true;
     } catch (error) {
       this.#fail(error);
@@ -182,7 +182,7 @@ export class JournalWriter {
   /** The second half of {@link pump}; call it after a successful {@link write}. */
   release(): boolean {
     try {
-      if (this.#written.hasNews) this.#giveBack();
+      if (this.#written.hasUpdates) this.#giveBack();
       if (this.#written.isCleaned) this.#dropCleaned();
       if (this.#bytes >= this.#ports.segmentBytes) this.#closeSegment();
       this.#beginCleaning();
@@ -200,8 +200,8 @@ export class JournalWriter {
 
   /** Writes the remaining entries, then a clean-stop entry. */
   stop(): void {
-    while (this.hasNews && this.pump());
-    if (this.hasNews) Atomics.store(this.#ports.control, JOURNAL_UNSAVED, 1);
+    while (this.hasUpdates && this.pump());
+    if (this.hasUpdates) Atomics.store(this.#ports.control, JOURNAL_UNSAVED, 1);
     if (this.#file !== undefined && !this.#isFailing) {
       this.#draft.clear();
       this.#draft.addText(EntryKind.STOPPED, "");

@@ -100,7 +100,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   /** Messages handled in the open cycle: origin, sequence, … */
   #handled: number[] = [];
   /** Messages that ended without a completed turn; these may be written a cycle later. */
-  #buried: number[] = [];
+  #deadLettered: number[] = [];
   /** Dead letters that wait for space in the ring, each with its frame if the journal does not have that yet. */
   readonly #dead: { readonly mark: DeadMark; readonly frame: Uint8Array | undefined }[] = [];
   /** See {@link deadIn}; 0 for none. */
@@ -259,7 +259,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
 
   /** Ends a journaled message or dead letter without handling it. */
   end({ origin, sequence }: MessageName): void {
-    this.#buried.push(origin, sequence);
+    this.#deadLettered.push(origin, sequence);
     this.#thread.touch();
   }
 
@@ -331,7 +331,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     if ((frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) === 0) return;
     // Main runs no turns, so a message that is handled there was handed over to another node.
     const done = this.#hooks.gateway === undefined ? this.#handled : this.#handedOver;
-    const list = handled ? done : this.#buried;
+    const list = handled ? done : this.#deadLettered;
     list.push(doubles[(at >>> 1) + FRAME_OPERATION_F64], doubles[(at >>> 1) + FRAME_SEQUENCE_F64]);
   }
 
@@ -404,7 +404,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     this.#writeItems(EntryKind.DONE, this.#handled, 2, false);
     this.#writeHandedOver();
     this.#writeItems(EntryKind.OUTCOMES, this.#outcomes, 3, false);
-    this.#writeItems(EntryKind.DONE, this.#buried, 2, true);
+    this.#writeItems(EntryKind.DONE, this.#deadLettered, 2, true);
     if (this.#dead.length > 0) this.#writeDead();
     for (const agent of this.#ended) {
       if (this.#freeCells() < this.#spareCells) break;
@@ -450,7 +450,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     const { fault } = this;
     let settled = fault === undefined ? 0 : this.#withdraw(fault);
     if (fault === undefined) this.#isLockedOut = false;
-    if (this.#dead.length + this.#buried.length > 0) this.#thread.touch();
+    if (this.#dead.length + this.#deadLettered.length > 0) this.#thread.touch();
     const kept: Waiting[] = [];
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -517,7 +517,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   }
 
   /** True when {@link poll} would find something. */
-  get hasNews(): boolean {
+  get hasUpdates(): boolean {
     return (
       this.isWaiting &&
       (this.#isFresh ||

@@ -184,7 +184,7 @@ export class ControlHandler {
   #giveUp(lead: number): boolean {
     const { roles, view } = this.#dispatcher;
     const cluster = clusterOf(view.topology, lead);
-    return view.seats.adopterOf(cluster) >= 0 || roles.adopt(cluster, "given up on request");
+    return view.roleTable.adopterOf(cluster) >= 0 || roles.adopt(cluster, "given up on request");
   }
 
   /** Only suspended turns can be open here, because requests are handled between turns. */

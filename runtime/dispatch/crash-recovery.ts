@@ -31,7 +31,7 @@ export interface Death {
 }
 
 /** The recovered messages of a dead thread, to be delivered once its agents are up again. */
-export interface Estate {
+export interface ThreadRecovery {
   /** Puts the surviving messages into the mailboxes, in their order. */
   redeliver(): void;
 }
@@ -41,7 +41,7 @@ export interface Estate {
  * publication, rebuilds custody as of its last committed cycle, and finds the messages that may have killed it. Does
  * nothing for the first incarnation.
  */
-export function recoverThread(dispatcher: Dispatcher, death: Death): Estate {
+export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecovery {
   const { view, checkpoints, journal } = dispatcher;
   const { counters } = dispatcher.thread;
   const { committed } = counters;
@@ -179,15 +179,15 @@ function redeliver(
   messages: readonly number[],
   suspects: ReadonlySet<number>,
   poison: ReadonlySet<number>,
-  culprit: number,
+  hungAgent: number,
 ): void {
   const { view, plan, inbox, deadLetterRouter, sectorCoordinator, ports } = dispatcher;
   const { counters } = dispatcher.thread;
   const { words } = view.custody;
-  const lastChance = [...suspects]
+  const isLastAttempt = [...suspects]
     .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= plan.maxDeliveries - 1)
     .map((slot) => words[slot + SLOT_FRAME + FRAME_TARGET]);
-  if (lastChance.length > 1) new SuspectReplay(dispatcher, lastChance).start();
+  if (isLastAttempt.length > 1) new SuspectReplay(dispatcher, isLastAttempt).start();
   for (const slot of messages) {
     const at = slot + SLOT_FRAME;
     words[at + FRAME_TYPE] |= FrameFlag.REDELIVERED << 16;
@@ -195,7 +195,7 @@ function redeliver(
     if (isOperation) sectorCoordinator.slots.recover(slot, counters.committed);
     if (suspects.has(slot)) {
       const deaths = words[slot + SLOT_DEATHS];
-      const agent = isOperation ? culprit : words[at + FRAME_TARGET];
+      const agent = isOperation ? hungAgent : words[at + FRAME_TARGET];
       const address = addressIn(view, agent);
       ports.log.warn({ actor: address, deaths }, "worker died while this agent had a turn");
       if (poison.has(slot)) {

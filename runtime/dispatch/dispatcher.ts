@@ -361,7 +361,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
     if (this.journal?.poll() === true) work++;
     work += this.turnRunner.run();
     const { supervisionTree } = this;
-    if (supervisionTree.hasNews && this.thread.runQueue.length === 0 && view.lanes.empty)
+    if (supervisionTree.hasUpdates && this.thread.runQueue.length === 0 && view.lanes.empty)
       supervisionTree.report();
     if (this.thread.needsCommit) {
       this.commit();
@@ -411,8 +411,8 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
       this.thread.needsCommit ||
       this.thread.runQueue.length > 0 ||
       !this.view.lanes.empty ||
-      this.sectorCoordinator.hasNewsFromGates ||
-      this.journal?.hasNews === true
+      this.sectorCoordinator.hasGateUpdates ||
+      this.journal?.hasUpdates === true
     );
   }
 

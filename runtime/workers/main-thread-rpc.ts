@@ -11,7 +11,7 @@ import { PendingRequests } from "../../platform/pending-requests.ts";
 interface Call {
   readonly kind: "call";
   readonly id: number;
-  /** The module's index, or {@link MAIN_DESK} for the mesh's own service. */
+  /** The module's index, or {@link MAIN_SERVICE} for the mesh's own service. */
   readonly module: number;
   readonly request: unknown;
 }
@@ -25,7 +25,7 @@ interface Reply {
 }
 
 /** The module index that addresses the mesh's own service. */
-export const MAIN_DESK = -1;
+export const MAIN_SERVICE = -1;
 
 /** The worker's end. Pending calls are bounded by their callers: open turns and their stashes. */
 export class MainThreadRpc {
@@ -66,7 +66,7 @@ export function serveAdapterServices(
     if (kind !== "call") return;
     let reply: Reply;
     try {
-      const service = module === MAIN_DESK ? own : (await services)[module];
+      const service = module === MAIN_SERVICE ? own : (await services)[module];
       if (service?.call === undefined)
         throw new MeshError("MESH_NO_DESK", `module ${module} has no main-thread handler`);
       reply = { kind: "reply", id, value: await service.call(request) };

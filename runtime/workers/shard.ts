@@ -31,7 +31,7 @@ import {
 import { type Changed, serveVersions, type VersionOrder } from "../modules/reload-channel.ts";
 import { runDuty } from "./duty.ts";
 import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
-import { MAIN_DESK, MainThreadRpc } from "./main-thread-rpc.ts";
+import { MAIN_SERVICE, MainThreadRpc } from "./main-thread-rpc.ts";
 import { bootShard, stopShard } from "./shard-boot.ts";
 
 /** A successor delays its warm-up this long, ms: by then it has cleared its backlog and repeated crashes are over. */
@@ -132,7 +132,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   const line = new MainThreadRpc(lifeline);
   // Listen from the start, so that commands sent while the agents start are queued, not lost.
   const changeVersions = serveVersions(lifeline);
-  const call = (request: unknown): Promise<unknown> => line.call(MAIN_DESK, request);
+  const call = (request: unknown): Promise<unknown> => line.call(MAIN_SERVICE, request);
   const overhear = (actor: string, message: unknown): void =>
     log.info({ actor, message }, "message received");
   const isLoud = task.log.bodies === true;

@@ -9,7 +9,7 @@ import type { Inspection } from "../../api/mesh/mesh-api.ts";
 import type { RestartOptions, RestartResult } from "../../api/mesh/restart-api.ts";
 import type { CoordinatorReport, LeadReport, Roles } from "../../api/mesh/roles-api.ts";
 import { addressOf, indexOfAddress } from "../../coordination/address.ts";
-import { VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { VACANT_SLOT } from "../../coordination/agent-state.ts";
 import type { CapabilityTable } from "../../coordination/capability.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology.ts";
 import type { StatusReader } from "../../inspection/status.ts";
@@ -153,7 +153,7 @@ export class AdminActions {
     }
     mustGo("kill");
     const index = this.#holderOf(target) ?? resolve(thread, target);
-    if (thread.view.registry.state[index] === VACANT_SEAT)
+    if (thread.view.registry.state[index] === VACANT_SLOT)
       throw new UnknownActorError(target, "an agent: this slot is vacant");
     const reply = await this.request(index, { verb: "kill" }, REQUEST_MS);
     if (reply === undefined)

@@ -8,7 +8,7 @@ import {
   QUARANTINED,
   STARTING,
   STOPPED,
-  VACANT_SEAT,
+  VACANT_SLOT,
 } from "../../coordination/agent-state.ts";
 import { sectorOf } from "../../coordination/topology.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
@@ -141,7 +141,7 @@ export class Diagnostics {
     away: ReadonlySet<number>,
     findings: HealFinding[],
   ): readonly SickRange[] {
-    const { topology, registry, placement, seats } = this.#ports.thread.view;
+    const { topology, registry, placement, roleTable } = this.#ports.thread.view;
     const { agentsPerCluster } = topology;
     const sick: SickRange[] = [];
     // Agents of a worker that is down come back with it.
@@ -150,14 +150,14 @@ export class Diagnostics {
       const cluster = Math.floor(from / agentsPerCluster);
       const to = Math.min(range.to, (cluster + 1) * agentsPerCluster);
       const before = findings.length;
-      if (seats.adopterOf(cluster) >= 0) {
+      if (roleTable.adopterOf(cluster) >= 0) {
         const subject = clusterAddress(topology, cluster);
         findings.push({ subject, problem: "adopted", remedy: "bring-home" });
       }
       for (let agent = from; agent < to; agent++) {
         const state = registry.state[agent];
         if (state === ACTIVE || state === DEGRADED || state === STARTING) continue;
-        if (state === VACANT_SEAT) continue;
+        if (state === VACANT_SLOT) continue;
         if (isAway && state !== QUARANTINED && state !== STOPPED) continue;
         findings.push(findingOf(addressIn(this.#ports.thread.view, agent), state));
       }

@@ -12,7 +12,7 @@ import {
   DEGRADED,
   QUARANTINED,
   STARTING,
-  VACANT_SEAT,
+  VACANT_SLOT,
 } from "../../coordination/agent-state.ts";
 import { clusterOf } from "../../coordination/topology.ts";
 import type { ThreadContext } from "../../thread/context.ts";
@@ -92,7 +92,7 @@ export class RepairHandler {
     const starting: Promise<void>[] = [];
     for (let agent = from; agent < to; agent++) {
       if ((plan.moduleOf?.[agent] ?? 0) !== module || isUp(state[agent])) continue;
-      if (state[agent] === VACANT_SEAT) continue;
+      if (state[agent] === VACANT_SLOT) continue;
       (state[agent] === QUARANTINED ? treated.replaced : treated.restarted).push(agent - from);
       this.#supervisionTree.forgive(agent);
       const expectedHash = view.registry.contextHash[agent];

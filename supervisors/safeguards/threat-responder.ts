@@ -12,7 +12,7 @@ import {
   indexOfAddress,
   sectorAddress,
 } from "../../coordination/address.ts";
-import { QUARANTINED, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { QUARANTINED, VACANT_SLOT } from "../../coordination/agent-state.ts";
 import { AnomalyTree, type Escalation } from "../../coordination/anomaly-tree.ts";
 import { ImpedanceWatch } from "../../coordination/impedance-watch.ts";
 import { RateWatch } from "../../coordination/rate-watch.ts";
@@ -152,7 +152,7 @@ export class ThreatResponder implements Threats {
       if (place === undefined) continue;
       const { threat } = this.#enter(part);
       if (place.level !== "agent") this.#isolate(threat, place);
-      else if (state[place.index] !== VACANT_SEAT) state[place.index] = QUARANTINED;
+      else if (state[place.index] !== VACANT_SLOT) state[place.index] = QUARANTINED;
       this.#places.set(threat.id, place);
       this.#threatLog.respond(
         threat.id,

@@ -1,5 +1,5 @@
 import { addressOf } from "../../coordination/address.ts";
-import { NOT_STARTED, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { NOT_STARTED, VACANT_SLOT } from "../../coordination/agent-state.ts";
 import { runsOf } from "../../coordination/growth-plan.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
 import { isNamedRow, isOccupiedAtStart, topologySize } from "../../coordination/topology.ts";
@@ -42,7 +42,7 @@ export class Population {
     const { topology, registry } = view;
     const runs = isOfCut ? undefined : file?.read(topologySize(topology));
     if (runs !== undefined) {
-      registry.state.fill(VACANT_SEAT, 0, topology.agents);
+      registry.state.fill(VACANT_SLOT, 0, topology.agents);
       for (const { from, to } of runs) registry.state.fill(NOT_STARTED, from, to);
     }
     // The next start must know that there is a reserve, or that there no longer is one.
@@ -52,7 +52,7 @@ export class Population {
   /** Whether no agent of the fixed topology is in this slot. */
   isVacant(agent: number): boolean {
     const { registry, topology } = this.#ports.view;
-    return registry.state[agent] === VACANT_SEAT || isNamedRow(topology, agent);
+    return registry.state[agent] === VACANT_SLOT || isNamedRow(topology, agent);
   }
 
   /** Whether an agent exists but gets no traffic, because it is joining or leaving. */
@@ -154,7 +154,7 @@ export class Population {
     const { state } = this.#ports.view.registry;
     const bits = Buffer.from(seats, "base64url");
     for (const [i, agent] of this.#placesOf(sector).entries())
-      state[agent] = (bits[i >>> 3] & (1 << (i & 7))) === 0 ? VACANT_SEAT : NOT_STARTED;
+      state[agent] = (bits[i >>> 3] & (1 << (i & 7))) === 0 ? VACANT_SLOT : NOT_STARTED;
     this.learned();
   }
 

@@ -11,7 +11,7 @@ import type {
   ShrinkResult,
 } from "../../api/mesh/scale-api.ts";
 import { clusterAddress } from "../../coordination/address.ts";
-import { NOT_STARTED, VACANT_SEAT } from "../../coordination/agent-state.ts";
+import { NOT_STARTED, VACANT_SLOT } from "../../coordination/agent-state.ts";
 import {
   type ClusterPlaces,
   type PlacesView,
@@ -259,7 +259,7 @@ export class Scaling implements Scale {
     tell: (progress: ScaleProgress) => void,
   ): Promise<readonly number[]> {
     const { state } = this.#ports.thread.view.registry;
-    const isDone = (agent: number): boolean => state[agent] === VACANT_SEAT;
+    const isDone = (agent: number): boolean => state[agent] === VACANT_SLOT;
     const total = agents.length;
     await this.#order("leave", agents, isDone, (done) =>
       tell({ action: "remove", phase: "stopping", done, total, conflicts: 0 }),

@@ -35,8 +35,8 @@ async function halfDone(): Promise<TwoThreads & { gather: Gather; ends: string[]
 
 /** As main does when the first shard is lost: its sector is the second one's. */
 function promote({ main, shards }: TwoThreads): void {
-  const { seats } = main.view;
-  expect(seats.promoteCoordinator(0, seats.sectorTerm(0), 2)).toBe(2);
+  const { roleTable } = main.view;
+  expect(roleTable.promoteCoordinator(0, roleTable.sectorTerm(0), 2)).toBe(2);
   shards[1].backupCoordinator.assume(1);
 }
 
@@ -58,7 +58,7 @@ describe("a sector whose thread is gone", () => {
     const { main, shards, clock, settle, gather, ends } = threads;
     promote(threads);
     // The successor is up, and has taken its seat back.
-    expect(main.view.seats.promoteCoordinator(0, 2, 1)).toBe(3);
+    expect(main.view.roleTable.promoteCoordinator(0, 2, 1)).toBe(3);
     clock.nowMs += TIMEOUT_MS;
     settle([main, shards[1]]);
     expect(ends).toEqual([]);

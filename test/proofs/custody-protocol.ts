@@ -219,7 +219,7 @@ function dispatcherOf(parts: Parts): Module {
   thread.wheel = { stop: () => {}, go: () => {} };
   thread.releases = thread.wheel;
   thread.runQueue = { length: 0 };
-  dispatcher.sectorCoordinator = { hasNewsFromGates: false };
+  dispatcher.sectorCoordinator = { hasGateUpdates: false };
   dispatcher.deadLetterRouter = {};
   thread.ports = { log: { error: () => {}, warn: () => {} } };
   thread.nowMs = 0;
@@ -300,9 +300,9 @@ function worker(parts: Parts): Role {
     const me = { dispatcher, turns: 0 };
     const { thread, view, cell, queue, suspended, checkpoints, freezeBarrier } = dispatcher;
     const succeed = (): number => {
-      const estate = code.recoverThread(dispatcher, { blameless: true, current: 0 });
+      const recovery = code.recoverThread(dispatcher, { blameless: true, current: 0 });
       if (checkpoints.has(AGENT)) cell.state = checkpoints.restore(cell);
-      estate.redeliver();
+      recovery.redeliver();
       return 4;
     };
     const drain = (): number => {

@@ -266,8 +266,8 @@ export class MeshTrust {
   }
 
   /** Issues a token to an agent; see `Trust.grant`. */
-  grant(wish: TokenRequest, nowMs: number): Uint8Array {
-    return this.#tokens.grant(wish, nowMs);
+  grant(tokenRequest: TokenRequest, nowMs: number): Uint8Array {
+    return this.#tokens.grant(tokenRequest, nowMs);
   }
 
   /** Delegates a token at the request of an agent on some thread. */
@@ -276,9 +276,9 @@ export class MeshTrust {
   }
 
   /** Delegates part of a token on behalf of its holder. Main has the keys of all agents. */
-  narrow(token: Uint8Array, wish: TokenRequest, nowMs: number): Uint8Array {
+  narrow(token: Uint8Array, tokenRequest: TokenRequest, nowMs: number): Uint8Array {
     const holder = lastLinkOf(token)?.holderRow ?? -1;
-    return this.#tokens.passOn({ kind: "pass-on", holder, token, wish }, () => true, nowMs);
+    return this.#tokens.passOn({ kind: "pass-on", holder, token, tokenRequest }, () => true, nowMs);
   }
 
   /** See `Trust.read`. */

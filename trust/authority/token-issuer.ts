@@ -25,7 +25,7 @@ export interface PassOnRequest {
   /** The holder's row, as claimed by its thread. */
   readonly holder: number;
   readonly token: Uint8Array;
-  readonly wish: TokenRequest;
+  readonly tokenRequest: TokenRequest;
 }
 
 /** Returns what a token grants at a given time, or why it is invalid. */
@@ -45,15 +45,15 @@ export class TokenIssuer {
   }
 
   /** Issues a token, signed by the audience's sector, or by the root if the audience spans several sectors. */
-  grant(wish: TokenRequest, nowMs: number): Uint8Array {
-    const rows = this.#audienceOf(wish.audience ?? "all");
+  grant(tokenRequest: TokenRequest, nowMs: number): Uint8Array {
+    const rows = this.#audienceOf(tokenRequest.audience ?? "all");
     const store = this.#store();
     const { signer, certificates } = store.granter(rows);
-    const ttlMs = ttlOf(wish) ?? DEFAULT_TTL_MS;
+    const ttlMs = ttlOf(tokenRequest) ?? DEFAULT_TTL_MS;
     const notBeforeMs = Math.floor(nowMs);
     const times = { notBeforeMs, notAfterMs: notBeforeMs + ttlMs };
     return issueToken(
-      { ...this.#grantOf(store, wish, nowMs), ...rows, ...times },
+      { ...this.#grantOf(store, tokenRequest, nowMs), ...rows, ...times },
       signer,
       certificates,
     );
@@ -61,7 +61,7 @@ export class TokenIssuer {
 
   /** Delegates with the holder's stored key. `livesThere` tells whether a row is on the requesting thread. */
   passOn(request: PassOnRequest, livesThere: (row: number) => boolean, nowMs: number): Uint8Array {
-    const { holder, token, wish } = request;
+    const { holder, token, tokenRequest } = request;
     const held = lastLinkOf(token);
     if (held === undefined)
       throw new MeshError("MESH_TOKEN", "token: expected a token, got other bytes");
@@ -75,14 +75,21 @@ export class TokenIssuer {
     const isOurs = Buffer.compare(publicKey, held.holderKey) === 0;
     const signerOf = store.agentSigners();
     const signable = isOurs ? token : this.#renewed(token, store, signerOf, nowMs);
-    const rows = wish.audience === undefined ? held : this.#audienceOf(wish.audience);
+    const rows =
+      tokenRequest.audience === undefined ? held : this.#audienceOf(tokenRequest.audience);
     const notBeforeMs = Math.max(Math.floor(nowMs), held.notBeforeMs);
-    const ttlMs = ttlOf(wish);
+    const ttlMs = ttlOf(tokenRequest);
     const notAfterMs =
       ttlMs === undefined ? held.notAfterMs : Math.min(held.notAfterMs, notBeforeMs + ttlMs);
     if (notAfterMs <= notBeforeMs) throw new MeshError("MESH_TOKEN", "token: expired");
     const { from, to } = rows;
-    const grant = { ...this.#grantOf(store, wish, nowMs), from, to, notBeforeMs, notAfterMs };
+    const grant = {
+      ...this.#grantOf(store, tokenRequest, nowMs),
+      from,
+      to,
+      notBeforeMs,
+      notAfterMs,
+    };
     const next = attenuateToken(signable, grant, signerOf(holder));
     if (typeof next !== "string") return next;
     const why =

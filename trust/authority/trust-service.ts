@@ -62,8 +62,8 @@ export class TrustService {
     this.trust = {
       status: () => trust.status(),
       refresh: () => trust.refresh(clock.nowMs(), hand),
-      grant: (wish) => trust.grant(wish, clock.nowMs()),
-      narrow: (token, wish) => trust.narrow(token, wish, clock.nowMs()),
+      grant: (tokenRequest) => trust.grant(tokenRequest, clock.nowMs()),
+      narrow: (token, tokenRequest) => trust.narrow(token, tokenRequest, clock.nowMs()),
       read: (token) => trust.read(token, clock.nowMs()),
       evidence: (address, { withinMs = 10_000 } = {}) =>
         trust.evidence(ports.ref(address), withinMs, () => clock.nowMs()),

@@ -190,19 +190,19 @@ describe("a capability token", () => {
         let token: Uint8Array | undefined;
         let bound = grants[0];
         let isPart = true;
-        for (const [place, wish] of grants.entries()) {
+        for (const [place, tokenRequest] of grants.entries()) {
           // Half of the steps request arbitrary rights, the others only those they were given.
           const wanted =
-            place === 0 || !wish.honest
-              ? wish
+            place === 0 || !tokenRequest.honest
+              ? tokenRequest
               : {
-                  ...wish,
-                  from: Math.max(wish.from, bound.from),
-                  to: Math.min(wish.to, bound.to),
-                  notBeforeMs: Math.max(wish.notBeforeMs, bound.notBeforeMs),
-                  notAfterMs: Math.min(wish.notAfterMs, bound.notAfterMs),
+                  ...tokenRequest,
+                  from: Math.max(tokenRequest.from, bound.from),
+                  to: Math.min(tokenRequest.to, bound.to),
+                  notBeforeMs: Math.max(tokenRequest.notBeforeMs, bound.notBeforeMs),
+                  notAfterMs: Math.min(tokenRequest.notAfterMs, bound.notAfterMs),
                   capabilities: bound.capabilities.filter((name) =>
-                    wish.capabilities.includes(name),
+                    tokenRequest.capabilities.includes(name),
                   ),
                 };
           if (wanted.capabilities.length === 0) return;

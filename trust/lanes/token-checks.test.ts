@@ -52,12 +52,12 @@ test("repeatedly presenting expired or malformed tokens does not count as forger
 });
 
 test("a token is delegated only for an agent of the requesting thread", () => {
-  const wish = { to: "sector-2/cluster-1/agent-1", capabilities: ["pay"] };
+  const tokenRequest = { to: "sector-2/cluster-1/agent-1", capabilities: ["pay"] };
   const request = {
     kind: "pass-on",
     holder: 0,
     token: trust.grant(TOKEN_REQUEST, nowMs),
-    wish,
+    tokenRequest,
   } as const;
   expect(() => trust.passOn(request, () => false, nowMs)).toThrow(/one that this agent holds/);
   expect(trust.passOn(request, (row) => row === 0, nowMs)).toBeInstanceOf(Uint8Array);
@@ -77,7 +77,9 @@ test("a node that has renewed its own copy of the keys delegates valid tokens, b
     });
     const first = { ...TOKEN_REQUEST, capabilities: ["pay", "look"] };
     const next = { to: "sector-2/cluster-1/agent-1", capabilities: ["pay"] };
-    const given = [first, { ...first, audience: "all" }].map((wish) => trust.grant(wish, nowMs));
+    const given = [first, { ...first, audience: "all" }].map((tokenRequest) =>
+      trust.grant(tokenRequest, nowMs),
+    );
     const before = trust.narrow(given[0], { ...next, to: HOLDER }, nowMs);
     await KeyStore.open(copy, {}).renew({ from: 0, to: 4 }, () => {}, nowMs + 1);
     const laterMs = nowMs + 2;
