@@ -10,8 +10,6 @@ import type { Oracle } from "./oracle.ts";
 
 /** An agent down for longer has been forgotten, ms. A restart waits at most 10 s, and a worker may die again. */
 const HEALING_MS = 25_000;
-/** Counts that may decrease. SENT includes a staged frame only while it waits, if that is no message. */
-const MAY_FALL: ReadonlySet<number> = new Set([Count.IN_FLIGHT, Count.SENT]);
 
 /** Checks the invariants against a mesh's committed shared memory, and reports violations. */
 export class Invariants {
@@ -38,6 +36,10 @@ export class Invariants {
 
   /** Checks that each thread accounts for every accepted message, and that no count decreases. */
   lookAtCounts(): void {
+    // With a journal, SENT includes an answer only while it waits for the disk.
+    const hasJournal = this.#main.plan.journal !== undefined;
+    const mayFall = (count: number): boolean =>
+      count === Count.IN_FLIGHT || (hasJournal && count === Count.SENT);
     for (let thread = 0; thread < this.#controls.length; thread++) {
       const now = this.#now;
       readCounts(this.#controls[thread], now);
@@ -52,7 +54,7 @@ export class Invariants {
         this.#oracle.accuse("lost", `thread ${thread} has refused ${now[Count.CORRUPT]} frames`);
       const before = this.#counts[thread];
       for (let i = 0; i < COUNT_COUNT; i++) {
-        if (now[i] < before[i] && !MAY_FALL.has(i))
+        if (now[i] < before[i] && !mayFall(i))
           this.#oracle.accuse(
             "monotone",
             `count ${i} of thread ${thread}: ${before[i]}, then ${now[i]}`,

@@ -64,7 +64,7 @@ export interface MeshStatus {
   /** Since the mesh started. */
   readonly heartbeats: number;
   readonly messages: {
-    /** Put on a lane or into custody, mesh-wide. */
+    /** Put on a lane or into custody, mesh-wide. An answer counts only while it waits for the disk or for capacity. */
     readonly sent: number;
     /** Taken into custody. */
     readonly accepted: number;
