@@ -11,7 +11,7 @@ import { Bank } from "../support/bank.ts";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
-import { PostgresServer } from "../support/postgres-server.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 import { recordsOf, storeContract, stored } from "../support/store-contract.ts";
 
@@ -47,6 +47,20 @@ describe("the PostgreSQL store", () => {
 
   test("has the tables of deploy/postgres-agents.sql (npm run tables)", () => {
     expect(deployed("postgres-agents.sql")).toBe(schemaSql(AGENTS_SCHEMA));
+  });
+
+  test("opens a database of schema 1", async () => {
+    postgres.sql("CREATE DATABASE schema_1");
+    const fixture = new URL("../fixtures/named-agents/postgres.sql", import.meta.url);
+    postgres.sql(readFileSync(fixture, "utf8"), "schema_1");
+    const plan = readStore({ url: postgres.url("schema_1"), password: OWNER_PASSWORD }, {});
+    const store = await PostgresStore.open({ plan, mesh: "fixture", sectors: 2 });
+    onTestFinished(() => store.close());
+    expect(await recordsOf(store, "lamp:porch", "room:küche")).toEqual(["on", "warm"]);
+    expect(Buffer.from(await store.loadBody("room:küche", 3)).toString()).toBe("large state");
+    expect(await store.counts()).toEqual({ lamp: 1, room: 1 });
+    const due = await store.due({ fromHash: 0, toHash: 2 ** 32, limit: 10 });
+    expect(due).toEqual([{ name: "lamp:porch", dueMs: 5000 }]);
   });
 
   test("takes writes only from a sector's latest holder, once its journal is copied", async () => {
