@@ -220,8 +220,8 @@ describe("bad input", () => {
     field: string | undefined,
   ][] = [
     ["an unknown path", "/v2", {}, 404, undefined],
-    ["a folder above", "/dashboard/../package.json", {}, 404, undefined],
-    ["a file of the dashboard that is none", "/dashboard/wire.ts", {}, 404, undefined],
+    ["a parent directory", "/dashboard/../package.json", {}, 404, undefined],
+    ["a file that is not a dashboard asset", "/dashboard/wire.ts", {}, 404, undefined],
     ["an unknown command", `${AT}/kil`, { method: "POST" }, 404, "command"],
     ["a member of every object", `${AT}/constructor`, { method: "POST" }, 404, "command"],
     ["a wrong number in a query", `${AT}/agents?limit=0`, {}, 400, "limit"],
@@ -229,10 +229,10 @@ describe("bad input", () => {
     ["an argument given twice", `${AT}/agents?limit=1&limit=2`, {}, 400, "limit"],
     ["a query beside a body", `${AT}/freeze?dryRun=true`, { method: "POST" }, 400, "dryRun"],
     ["a command that cannot be watched", `${AT}/watch?line=freeze`, {}, 400, "line"],
-    ["a place that has no status", `${AT}/status?target=foo`, {}, 400, "target"],
+    ["an invalid status target", `${AT}/status?target=foo`, {}, 400, "target"],
     ["nothing to take back", `${AT}/undo`, { method: "POST" }, 409, undefined],
     ["a missing argument", `${AT}/inspect`, {}, 400, "address"],
-    ["an address that nobody has", `${AT}/inspect?address=sector-9`, {}, 404, "address"],
+    ["an unknown address", `${AT}/inspect?address=sector-9`, {}, 404, "address"],
     ["not JSON", `${AT}/tell`, { method: "POST", headers: json, body: "{" }, 400, "body"],
     ["a list", `${AT}/tell`, { method: "POST", headers: json, body: "[]" }, 400, "body"],
     ["null", `${AT}/tell`, { method: "POST", headers: json, body: "null" }, 400, "body"],
@@ -317,7 +317,7 @@ describe("bad input", () => {
 });
 
 describe("access control", () => {
-  test("without the token, only the liveness check and the login page are served", async () => {
+  test("without the token, only health checks, the OpenAPI document and static pages are served", async () => {
     for (const path of ["/healthz", "/readyz", "/openapi.json", "/", "/dashboard/main.js"]) {
       assert.equal((await ask(path, { token: undefined })).status, 200, path);
     }

@@ -89,13 +89,13 @@ describe("values that JSON cannot represent", () => {
   const cycle: Record<string, unknown> = { name: "a" };
   cycle.self = cycle;
   const cases: [string, unknown, unknown][] = [
-    ["numbers that are none", [Number.NaN, Infinity, -0], [null, null, 0]],
+    ["NaN, Infinity and negative zero", [Number.NaN, Infinity, -0], [null, null, 0]],
     ["big integers", { n: 10n }, { n: "10n" }],
     ["bytes", new Uint8Array([1, 255]), "01ff"],
     ["maps and sets", [new Map([["a", 1]]), new Set([2])], [[["a", 1]], [2]]],
     ["errors", new TypeError("no"), "TypeError: no"],
     ["dates", [new Date(0), new Date(Number.NaN)], ["1970-01-01T00:00:00.000Z", null]],
-    ["what is absent", { a: undefined, b: [undefined], c: () => 1 }, { b: [null] }],
+    ["undefined and functions", { a: undefined, b: [undefined], c: () => 1 }, { b: [null] }],
     ["cycles", cycle, { name: "a", self: "[cycle]" }],
     ["the same thing twice", [[1], [1]], [[1], [1]]],
   ];

@@ -13,9 +13,9 @@ test.each([
   ["half against half", ["a", "a", "a", "b", "b", "b"], []],
   ["two liars who say the same against four", ["a", "b", "a", "a", "b", "a"], [1, 4]],
   ["three of five are no clear majority", ["a", "a", "a", "b", "c"], []],
-  ["who cannot be compared is not blamed", ["a", "a", "b", undefined, "a", "a"], [2]],
-  ["those who cannot be compared agree with nobody", [undefined, undefined, undefined, "a"], []],
-  ["nobody answered", [], []],
+  ["an incomparable answer is not blamed", ["a", "a", "b", undefined, "a", "a"], [2]],
+  ["incomparable answers agree with no other", [undefined, undefined, undefined, "a"], []],
+  ["no agent answered", [], []],
 ])("%s", (_name, answers, blamed) => {
   expect(said(...answers)).toEqual(blamed);
 });

@@ -16,10 +16,10 @@ describe("failure growth", () => {
   test.each([
     ["doubling thrice is exponential", [3, 6, 12, 24], 3],
     ["growing faster too, before the window is over", [1, 5, 25, 125], 3],
-    ["a steady rate is none", [40, 40, 40, 40, 40, 40], -1],
+    ["a steady rate is not growth", [40, 40, 40, 40, 40, 40], -1],
     ["nor is a linear rise", [10, 20, 30, 40, 50, 60], -1],
     ["nor one blow, however hard", [0, 0, 10_000, 0, 0], -1],
-    ["nor doubling of what chance brings", [1, 2, 4, 8], -1],
+    ["doubling at noise level is not growth", [1, 2, 4, 8], -1],
     ["nor a rise with a pause", [3, 6, 0, 24, 48], -1],
     ["nor a fall", [200, 100, 50, 25], -1],
   ])("%s", (_name, counts, window) => {

@@ -193,7 +193,7 @@ describe("the header of a frame", () => {
     ],
     ["a target before the first", { target: -1 }, "target -1 is outside 0..999"],
     ["a target after the last", { target: 1000 }, "target 1000 is outside 0..999"],
-    ["a source before nobody", { source: -2 }, "source -2 is outside -1..999"],
+    ["a source below -1", { source: -2 }, "source -2 is outside -1..999"],
     ["a source after the last", { source: 1000 }, "source 1000 is outside -1..999"],
     ["a negative payload", { payload: -1 }, "payload of -1 bytes in a frame of 100"],
     ["a payload past its end", { payload: 37 }, "payload of 37 bytes in a frame of 100"],

@@ -196,11 +196,7 @@ describe("errors name the key, the value, what was expected and the source", () 
       { yaml: "\nsectors: [1]" },
       /^sectors: .*got \[1\] \(conf\/mesh\.yaml:2\)$/,
     ],
-    [
-      "a level that is none",
-      { flags: { log: "loud" } },
-      /^log: expected one of debug, .*got "loud"/,
-    ],
+    ["an invalid level", { flags: { log: "loud" } }, /^log: expected one of debug, .*got "loud"/],
     [
       "a key that is nearly right",
       { yaml: "sector: 3" },

@@ -278,7 +278,7 @@ describe("invalid requests", () => {
     ["a list", "[]"],
     ["no id", '{"command":"status"}'],
     ["a negative id", '{"id":-1,"command":"status"}'],
-    ["a command that is no text", '{"id":1,"command":7}'],
+    ["a command that is not a string", '{"id":1,"command":7}'],
     ["arguments that are a list", '{"id":1,"command":"status","arguments":[]}'],
     ["something besides", '{"id":1,"command":"status","shell":"rm"}'],
     ["a subscription without a pause", '{"id":1,"command":"status","everyMs":0}'],
