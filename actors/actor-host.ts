@@ -147,10 +147,19 @@ export class ActorHost implements CellHost {
     this.#stashes.empty(cell);
   }
 
-  passOn(cell: AgentCell, token: Uint8Array | string, wish: TokenRequest): Promise<Uint8Array> {
+  passOn(
+    cell: AgentCell,
+    token: Uint8Array | string,
+    tokenRequest: TokenRequest,
+  ): Promise<Uint8Array> {
     const { call } = this.thread.ports;
     if (call === undefined) throw new MeshError("MESH_NO_DESK", NO_KEYS);
-    const request = { kind: "pass-on", holder: cell.self, token: bytesOfToken(token), wish };
+    const request = {
+      kind: "pass-on",
+      holder: cell.self,
+      token: bytesOfToken(token),
+      tokenRequest,
+    };
     return call(request) as Promise<Uint8Array>;
   }
 }

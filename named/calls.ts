@@ -84,7 +84,10 @@ export function resultOf(answer: Answer, [name, action]: Call): unknown {
     const reply = answer.value as { result?: unknown; error?: string } | null;
     if (typeof reply !== "object" || reply === null) return reply;
     if (reply.error === undefined) return reply.result;
-    throw reviveError(JSON.parse(reply.error));
+    const details = JSON.parse(reply.error);
+    if (details.code !== "MESH_DEADLINE") throw reviveError(details);
+    // The action saw the call's deadline before the caller's own timer did.
+    throw new MeshError("MESH_TIMEOUT", `${name} did not finish ${action} within timeoutMs`);
   }
   if (answer.state === -1) throw new UndeliverableError(name, answer.conflict.type);
   const text = `${name} did not answer ${action} within ${Math.round(answer.waitedMs)} ms (timeoutMs); it may still have run`;

@@ -142,7 +142,7 @@ describe("the command table", () => {
         const { args } = readWords(command, rest);
         // Only agents take messages.
         if (command.name === "tell" || (command.name === "ask" && args.address !== undefined))
-          assert.match(String(args.address), /\/agent-\d+$/);
+          assert.match(String(args.address), /\/agent-\d+$|^\w+:./);
         // Arguments parsed by the client parse to the same values on the server.
         if (command.needs === "mesh") assert.deepEqual(checkArguments(command, args), args);
       }

@@ -68,7 +68,7 @@ describe("an address", () => {
     "mesh://agent/%E0%A4",
     "mesh://status/",
     "http://agent/sector-1/cluster-1/agent-1",
-    `mesh://sector/sector-${"1".repeat(300)}`,
+    `mesh://sector/sector-${"1".repeat(2000)}`,
   ]) {
     test(`${uri.slice(0, 50)} is not a resource`, () => assert.isUndefined(readingOf(uri)));
   }

@@ -38,5 +38,5 @@ test.each(["break-glass", "no-break-glass"])("operators %s ends open sessions", 
   });
   assert.equal((await world.run("status", {}, { cookie })).status, 200);
   await world.say({ id: 1, command: "operators", arguments: { action } });
-  assert.match((await world.run("status", {}, { cookie })).message, /this one was killed/);
+  assert.match((await world.run("status", {}, { cookie })).message, /this session was killed/);
 });

@@ -241,15 +241,15 @@ test("states that together exceed a worker's shared memory move to the store", a
   );
 });
 
-test("a restart, a kill and a freeze keep an agent's state and schedule", async () => {
+test("a sector's restart, a kill and a freeze keep an agent's state and schedule", async () => {
   await using mesh = await startNamed();
   const agent = mesh.get("counter", "a");
   await agent.add(1);
   await agent.addIn(1500, 10);
   await mesh.named.flush();
   const address = mesh.address(mesh.named.rowOf("counter:a"));
-  await mesh.restart(address);
   await mesh.kill(address);
+  await mesh.restart(address.split("/")[0]);
   const slow = mesh.get("counter", "b").slowAdd(20);
   await mesh.freeze();
   await pause(50);
