@@ -1,9 +1,11 @@
 // biome-ignore-all lint/suspicious/noAssignInExpressions: one-line actions
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
+import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import { pause, settled, until } from "../support/mesh.ts";
 import {
   KINDS,
@@ -247,9 +249,8 @@ test("a sector's restart, a kill and a freeze keep an agent's state and schedule
   await agent.add(1);
   await agent.addIn(1500, 10);
   await mesh.named.flush();
-  const address = mesh.address(mesh.named.rowOf("counter:a"));
-  await mesh.kill(address);
-  await mesh.restart(address.split("/")[0]);
+  await mesh.kill("counter:a");
+  await mesh.restart(`sector-${sectorOfHash(hashOf("counter:a"), mesh.topology.sectors) + 1}`);
   const slow = mesh.get("counter", "b").slowAdd(20);
   await mesh.freeze();
   await pause(50);
