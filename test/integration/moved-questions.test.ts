@@ -2,7 +2,7 @@
 
 import { assert, beforeEach, describe, test } from "vitest";
 import { attend } from "../../adapters/human/human-agent.ts";
-import { MeshError } from "../../api/actor/errors.ts";
+import type { MeshError } from "../../api/actor/errors.ts";
 import type { AdapterService } from "../../api/mesh/agent-api.ts";
 import type { InboxItem } from "../../api/mesh/conflict-api.ts";
 import { promised } from "../../api/mesh/conflict-log.ts";
