@@ -11,23 +11,23 @@ const INTEGRATION = [
 const EACH: TestProjectInlineConfiguration["test"] = {
   // Processes, not threads: a test that starts worker threads then owns its process.
   pool: "forks",
-  // The built package is plain JavaScript: Node loads it as it does for users, and sooner than the runner would.
+  // The built package is plain JavaScript, so let Node load it: that matches real use and is faster than the runner.
   server: { deps: { external: [/\/dist\//] } },
   setupFiles: ["test/support/property-seed.ts"],
   testTimeout: 60_000,
-  // Servers and their thousands of files go there, on a disk that others use too.
+  // Hooks remove servers and their thousands of files, on a disk that may be busy.
   hookTimeout: 60_000,
 };
 
 const config: ViteUserConfig = {
   test: {
-    // Once for all projects, which therefore extend nothing.
+    // Runs once for all projects, which is why they do not extend this configuration.
     globalSetup: [
       "test/support/own-certificates.ts",
       "test/support/build.ts",
       "test/support/temporary-files.ts",
     ],
-    // Much of a run is waiting: of three at once two cores are never without one that works.
+    // Tests spend much of their time waiting, so three workers keep two cores busy.
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
     projects: [
@@ -37,7 +37,7 @@ const config: ViteUserConfig = {
           name: "units",
           include: ["**/*.test.ts"],
           exclude: [...INTEGRATION, "test/**", "simulator/**", "**/node_modules/**", "dist/**"],
-          // They share nothing but modules, and to load those again for each file takes longer than its tests.
+          // These tests share only modules, and reloading those for each file takes longer than the tests.
           isolate: false,
         },
       },

@@ -21,7 +21,7 @@ Everything that \`import … from "mesh-30k"\` offers, from the doc comments of 
 function commentOf(node, source) {
   const leading = source.text.slice(node.pos, node.getStart(source));
   const from = leading.lastIndexOf("/**");
-  // What an empty line parts from it is said of the file.
+  // A comment followed by a blank line describes the file, not the declaration.
   if (from < 0 || /\*\/\s*\n\s*\n/.test(leading.slice(from))) return "";
   return leading
     .slice(from + 3, leading.indexOf("*/", from))
@@ -87,7 +87,7 @@ class Reference {
     this.#checker = project.checker;
   }
 
-  /** What index.ts exports, and after it what those declarations name, as far as it is ours. */
+  /** The exports of index.ts, followed by the project's own declarations that they refer to. */
   read() {
     const door = this.#project.program.getSourceFile(`${ROOT}index.ts`);
     const exported = this.#checker
@@ -129,7 +129,7 @@ function isOurs(path) {
 
 function written({ name, nodes }) {
   const comment = nodes.map((node) => commentOf(holder(node), node.getSourceFile())).find(Boolean);
-  // An overloaded function's last declaration is the one that nobody calls.
+  // The last declaration of an overloaded function is the implementation signature, which callers cannot use.
   const isOverloaded = nodes.length > 1 && nodes.at(-1).body !== undefined;
   const shown = isOverloaded ? nodes.slice(0, -1) : nodes;
   const code = shown.map((node) => signature(node, node.getSourceFile())).join("\n");
@@ -151,7 +151,7 @@ const REST = "Types that these name";
 /** What most people look for first. */
 const FIRST = ["runtime/create-mesh.ts", "api/mesh/mesh-api.ts"];
 
-/** Sections in the order of the door's exports; files of one title make one section. */
+/** Sections in the entry point's export order; files with the same title share a section. */
 function sectionsOf({ exported, named }) {
   const door = readFileSync(`${ROOT}index.ts`, "utf8");
   const order = [...door.matchAll(/from "\.\/([^"]+)"/g)].map(([, path]) => path);

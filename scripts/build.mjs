@@ -1,6 +1,6 @@
-// Builds dist/: the house by one compiler run, the page by another, for the browser has other globals; what the
-// page has beside its code is copied, and plain words are learned. All of it is incremental. Exits with the first code
-// that is not 0.
+// Builds dist/ incrementally: compiles the package and, separately because the browser has different globals, the
+// dashboard; copies the dashboard's static files; and trains the plain-language model. Exits with the first non-zero
+// exit code.
 import { spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -23,5 +23,5 @@ for (const name of existsSync(`${root}dist/dashboard`) ? readdirSync(`${root}das
     copyFileSync(`${root}dashboard/${name}`, `${root}dist/dashboard/${name}`);
   }
 }
-// With type errors there is nothing to learn with for sure.
+// After type errors, the compiled training code may be missing or wrong.
 if (!process.exitCode) await learnWords();

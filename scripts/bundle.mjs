@@ -1,6 +1,6 @@
-// Puts what each door and each thread of the package loads into few files: a thread that finds its way through two
-// hundred modules takes twice as long to start. Each module is there once for all who share a thread, so that errors of
-// an agent are those of the runtime. The compiler's own files stay for benches and tests that look into single modules.
+// Bundles each entry point and thread of the package into a few files, because a thread that resolves two hundred
+// modules takes twice as long to start. All code on a thread shares one copy of each module, so agents and the runtime
+// use the same error classes. The compiler's output is kept for benchmarks and tests that import single modules.
 import { readFileSync, rmSync } from "node:fs";
 import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,17 +8,14 @@ import { build } from "rolldown";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
-/** What the package ships as code: what people import, and what it starts or imports by URL itself. */
+/** The package's entry points: what users import, and what the package starts or imports by URL. */
 function doors() {
   const { files } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));
   const names = files.map((path) => /^dist\/(?!chunks\/)(.+)\.js$/.exec(path)?.[1]);
   return Object.fromEntries(names.filter(Boolean).map((name) => [name, `${name}.ts`]));
 }
 
-/**
- * Threads that share theirs with no agent: built apart, each has only what it needs itself, not the dispatcher's whole
- * chunk.
- */
+/** Threads that run no agents. Each is bundled separately, so it does not load the dispatcher's whole chunk. */
 const APART = new Set([
   "conflicts/store/log-copy-thread",
   "conflicts/store/log-thread",
@@ -26,7 +23,7 @@ const APART = new Set([
   "persistence/journal/journal-worker",
 ]);
 
-/** A module's address stays that of the compiler's file: what it looks for beside itself lies there. */
+/** Keeps each module's URL pointing at the compiled file, so that paths relative to it still resolve. */
 const ownAddress = {
   name: "own-address",
   transform(code, path) {
@@ -52,7 +49,7 @@ const REAL_TIMERS = Object.fromEntries(
   ].map((name) => [name, [`${root}platform/real-timers.ts`, name]]),
 );
 
-/** Each with all that it needs itself: what is in no group goes into the chunk that imports it. */
+/** Each group includes its dependencies; a module in no group goes into the chunk that imports it. */
 const GROUPS = [
   // Loaded by the import of the package, so the clock and the timers are taken before a test can fake them.
   {
@@ -81,7 +78,7 @@ async function bundleDoors(entries, groups) {
     cwd: root,
     input: Object.fromEntries(entries),
     platform: "node",
-    // What the target asks of the compiler comes along; packages do not.
+    // Bundle the compiler's runtime helpers, but no other packages.
     external: /^(?!@oxc-project)[@\w]/,
     transform: { target: "node20", inject: REAL_TIMERS },
     plugins: [ownAddress],
@@ -89,7 +86,7 @@ async function bundleDoors(entries, groups) {
     output: {
       dir: "dist",
       format: "esm",
-      // They would be a tenth of what each thread reads when it starts; declarations have their own.
+      // Comments would be a tenth of what each thread reads at startup; the declaration files keep theirs.
       comments: false,
       entryFileNames: "[name].js",
       chunkFileNames: "chunks/[name]-[hash].js",

@@ -1,5 +1,5 @@
-// Draws docs/cascade.svg from one real cascade: a mesh of 30,000 trace agents, learned in by some cascades before it.
-// Needs the build, and a machine that does nothing else, or the figures in the picture are not fair.
+// Draws docs/cascade.svg from one real cascade on 30,000 trace agents, after a few warm-up cascades. Needs the build
+// and an idle machine, or the figures in the picture are skewed.
 //   node scripts/cascade-picture.mjs [FILE] [SECTORS]
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

@@ -1,5 +1,5 @@
-// Draws plain charts as SVG, readable on light and on dark paper. Everything is in pixels of the viewBox; colours are
-// the classes of STYLE. Numbers are rounded to a tenth, so the same figures make the same file.
+// Draws simple SVG charts that are readable on light and dark backgrounds. Coordinates are viewBox pixels; colours are
+// the classes in STYLE. Numbers are rounded to a tenth, so the same data gives the same file.
 
 const STYLE = `text { font: 13px system-ui, sans-serif; fill: #24292f }
 .small { font-size: 11.5px; fill: #57606a }
@@ -19,7 +19,7 @@ const STYLE = `text { font: 13px system-ui, sans-serif; fill: #24292f }
 const rounded = (value) => String(Math.round(value * 10) / 10);
 const escaped = (value) => String(value).replaceAll("&", "&amp;").replaceAll("<", "&lt;");
 
-/** A whole file: what `parts` draw on a sheet of that size, with a title for those who do not see it. */
+/** A complete SVG document of the given size containing `parts`, with a title for screen readers. */
 export function sheet({ width, height, title, parts }) {
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" role="img">
 <title>${escaped(title)}</title>
@@ -55,7 +55,7 @@ export class Panel {
     this.#y = y;
   }
 
-  /** Where a value lies; what is beyond the scale lies at its end. */
+  /** The position of a value, clamped to the axis range. */
   atX(value) {
     const [from, to] = this.#x;
     const share = Math.min(1, Math.max(0, (value - from) / (to - from)));
@@ -94,7 +94,7 @@ export class Panel {
     return `<polyline class="line ${colour}" points="${places.join(" ")}"/>`;
   }
 
-  /** Stairs through points: a value holds until the next one. */
+  /** A step line: each value applies until the next point. */
   stairs(points, colour) {
     return this.line(
       points.flatMap(([x, y], at) =>

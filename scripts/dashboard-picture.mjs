@@ -23,7 +23,7 @@ const mesh = await createMesh({
 const server = await serveMesh(mesh);
 const browser = await openBrowser();
 
-/** Opens the page, does something there, and keeps what is seen then. */
+/** Opens the dashboard, runs `act`, and saves a screenshot. */
 async function take(name, options, act = async () => {}) {
   const context = await browser.newContext(options);
   const page = await context.newPage();

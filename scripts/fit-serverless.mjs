@@ -18,7 +18,7 @@ if (directory === undefined) {
 }
 writeFileSync(OUTPUT, moduleText(readStreams(join(directory, "faas.csv.gz"))));
 
-/** Stream name → what a caller waits besides the way there and back: execution, gateway, scheduling. */
+/** Stream name → latency excluding the network round trip: execution, gateway and scheduling. */
 function readStreams(file) {
   const [header, ...lines] = gunzipSync(readFileSync(file)).toString("utf8").trimEnd().split("\n");
   const columns = header.split(",");

@@ -1,6 +1,6 @@
-// Learns plain words from the phrasebook (console/grammar/phrasebook.txt) and writes what was learned beside the build,
-// for `say` and the REPL to read. It takes twenty seconds, so only when the phrasebook or a learner has changed; what
-// was learned is kept beside the packages, where a clean build finds it again.
+// Trains the plain-language model on console/grammar/phrasebook.txt and writes it into the build, for `say` and the
+// REPL. Training takes twenty seconds, so it runs only when the phrasebook or the training code has changed. The result
+// is cached with the installed packages, so a clean build reuses it.
 import { createHash } from "node:crypto";
 import {
   copyFileSync,

@@ -1,5 +1,5 @@
-// Draws docs/prediction-*.svg: the predictor of the mesh over the measured delays in examples/traces. Needs
-// the build. No clock and no chance in it: the same traces and the same predictor make the same files.
+// Draws docs/prediction-*.svg by running the mesh's predictor over the measured delays in examples/traces. Needs the
+// build. It is deterministic: the same traces and predictor give the same files.
 //   node scripts/prediction-plots.mjs [FOLDER]
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ const TRACE_FOLDER = join(ROOT, "examples/traces");
 const AGENTS = 280;
 const ROUNDS = 120;
 const SEED = 1;
-/** Rounds that the agents are learned in before the spread is counted. */
+/** Warm-up rounds before the spread is measured. */
 const WARM = 40;
 
 /** Streams by trace; those that no file here has are drawn from quantiles that were measured. */
@@ -121,7 +121,7 @@ const BIN_MS = 10;
 const FROM_MS = -600;
 const TO_MS = 200;
 
-/** Shares of `errors` in bins of BIN_MS, per cent; what lies beyond is in the outermost. */
+/** Histogram of `errors` in bins of BIN_MS, in percent. Outliers go into the outermost bins. */
 function bins(errors) {
   const counts = new Array((TO_MS - FROM_MS) / BIN_MS).fill(0);
   for (const error of errors) {
@@ -134,7 +134,7 @@ function bins(errors) {
   });
 }
 
-/** When agents are READY, less T, sent to in three ways. */
+/** READY times relative to T, for three sending strategies. */
 function arrivals(streams) {
   const byRound = Array.from({ length: ROUNDS }, () => []);
   const aimed = [];
@@ -192,7 +192,7 @@ function arrivalsPlot(streams) {
 }
 
 const QUANTILES = [0.6, 0.7, 0.8, 0.85, 0.9, 0.93, 0.95, 0.97, 0.98, 0.99, 0.995];
-/** What is dearer is off the paper. */
+/** Longer idle times are off the chart. */
 const MOST_IDLE_MS = 300;
 const CONTESTANTS = [
   ["arrival", "a", "arrival (default)"],

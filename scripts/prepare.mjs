@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 const root = fileURLToPath(new URL("../", import.meta.url));
 const compiler = `${root}node_modules/typescript/bin/tsc`;
 
-// Without the public door there is no package to build yet, only parts of one.
+// Without the public entry point there is no package to build.
 if (existsSync(compiler) && existsSync(`${root}index.ts`)) {
   const build = spawnSync(process.execPath, [`${root}scripts/build.mjs`], {
     stdio: "inherit",

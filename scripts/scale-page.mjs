@@ -14,17 +14,17 @@ const MARKS = /(<!-- figures: begin -->\n).*(\n<!-- figures: end -->)/s;
 
 const SIZES = [3_000, 10_000, 30_000, 100_000, 300_000, 1_000_000];
 const ONE_MESH = { idleMs: 60_000, messages: 200_000, turns: 300_000 };
-/** The formula is made of the first three, and held against the last. */
+/** The formula is fitted to the first three and checked against the last. */
 const NODES = [1, 2, 5, 10];
 const MOST_NODES = 33;
 const AGENTS_EACH = 30_000;
 const SOME_NODES = { agentsEach: AGENTS_EACH, idleMs: 60_000, workMs: 10_000, told: 1_000 };
-/** As many agents and messages as those that are on paper have, on few nodes. */
+/** A few nodes, each with as many agents and messages as in the extrapolated meshes. */
 const LARGE_NODES = { ...SOME_NODES, nodes: 4, agentsEach: 250_000, told: 8_250 };
 
 const MIB = 1024 * 1024;
 const whole = (value) => Math.round(value).toLocaleString("en-US");
-/** Two significant digits: what is behind them changes from run to run. */
+/** Two significant digits, because further digits vary between runs. */
 const about = (value) => Number(value.toPrecision(2)).toLocaleString("en-US");
 
 async function each(name, questions) {
@@ -66,7 +66,7 @@ function meshTable(meshes) {
 const percent = (value) => `${about(value)} %`;
 const aSecond = (value) => `${about(value)}/s`;
 const kilobytes = (value) => `${about(value)} kB/s`;
-/** Of one node; the server passes on what all of them hear. */
+/** Figures per node; the server forwards what all nodes receive. */
 const FIGURES = {
   idleMain: { of: ({ idle }) => idle.mainMs / 10, write: percent },
   idleMessages: { of: ({ idle }) => idle.heard.messages, write: aSecond },
@@ -80,7 +80,7 @@ const FIGURES = {
   },
 };
 
-/** A figure by the number of nodes, on paper. */
+/** Extrapolates a figure from the number of nodes. */
 function onPaper(fleets, { of }) {
   return nodesFormula(...fleets.slice(0, 3).map((fleet) => [fleet.nodes, of(fleet)]));
 }

@@ -1,4 +1,4 @@
-// Bakes what is ordered, and says no to what is no bread.
+// Bakes the ordered bread and rejects any other order.
 import { conflict, defineAgent, ready } from "mesh-30k";
 
 export default defineAgent({

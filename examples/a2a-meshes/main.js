@@ -1,5 +1,6 @@
-// A mesh of bakers is published over A2A. Any A2A client gives it work: here a plain request, and another
-// mesh, whose agents it is. Run it from a clone after `npm ci`: node examples/a2a-meshes/main.js
+// Publishes a mesh of bakers over A2A. Any A2A client can send it tasks: here a plain HTTP request, and a second mesh
+// that uses it as a remote agent.
+// Run it from a clone after `npm ci`: node examples/a2a-meshes/main.js
 import { createMesh, serveMesh } from "mesh-30k";
 
 const failures = [];
@@ -21,7 +22,7 @@ const headers = {
   "content-type": "application/json",
 };
 
-// The card tells what the bakers can and how soon they would be done.
+// The agent card lists the bakers' skills and their predicted completion time.
 const card = await (
   await fetch(`${server.origin}/.well-known/agent-card.json`, { headers })
 ).json();
@@ -42,7 +43,7 @@ const { task } = (await sent.json()).result;
 console.log(task.status.state, task.artifacts[0].parts[0].data);
 expect("loaves", task.artifacts[0].parts[0].data.loaves, 12);
 
-// Another mesh has the bakery as an agent, for which it takes its time from the card.
+// A second mesh uses the bakery as a remote agent and reads its expected latency from the card.
 const { authorization } = headers;
 const town = await createMesh({
   agent: { a2a: { url: server.origin, skill: "bake", headers: { authorization } } },

@@ -19,7 +19,7 @@ function expect(what, actual, expected) {
   if (actual !== expected) failures.push(`${what}: expected ${expected}, got ${actual}`);
 }
 
-/** Says what supervisors and watchdog did, as it happens. */
+/** Prints supervisor and watchdog events as they happen. */
 function tellTheStory(mesh) {
   mesh.on("incident", ({ subject, error, decision, delayMs }) => {
     if (decision === "restart") {

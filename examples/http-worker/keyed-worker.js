@@ -1,5 +1,5 @@
-// The same agent where nobody but the mesh may keep a secret: this one knows its public key, PUBLIC_KEY, in hexadecimal
-// digits. The library needs nothing of its host but WebCrypto's SHA-512, and so runs where that has no Ed25519.
+// The same agent without a shared secret: it only needs the mesh's public key, PUBLIC_KEY, in hex. The library needs
+// only WebCrypto's SHA-512, so it also runs on hosts without Ed25519.
 import { verifyAsync } from "@noble/ed25519";
 
 export default {

@@ -5,7 +5,8 @@ export default {
   async fetch(request, env) {
     const receivedMs = Date.now();
     const body = await request.text();
-    // SECRET is the text that `mesh.yaml` names. Cloudflare hands it over, the others have it as Node does.
+    // SECRET is the shared secret that `mesh.yaml` refers to. Cloudflare passes it in `env`; the others use
+    // `process.env`.
     const secret = env?.SECRET ?? globalThis.process?.env.SECRET;
     if (request.method === "POST" && !(await isSigned(request.headers, body, secret)))
       return new Response("not signed by the mesh", { status: 401 });
@@ -14,7 +15,7 @@ export default {
     if (message?.celsius > 60)
       return Response.json({ state: -1, conflict: { ...tooHot, received: message.celsius } });
     const value = message && { agent, fahrenheit: message.celsius * 1.8 + 32 };
-    // With both stamps the mesh learns how long its messages travel, and what time it is here.
+    // The two timestamps let the mesh estimate the network delay and this host's clock offset.
     return Response.json({ state: 1, value, receivedMs, answeredMs: Date.now() });
   },
 };

@@ -1,4 +1,4 @@
-// The least of an OpenAI-compatible endpoint: one sentence, streamed word by word, and what it used.
+// A minimal OpenAI-compatible endpoint: it streams one sentence word by word and reports token usage.
 import { createServer } from "node:http";
 
 const WORDS = "Air scatters the blue of sunlight more than the red of it .".split(" ");

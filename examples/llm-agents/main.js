@@ -1,5 +1,5 @@
-// Forty agents that are a language model, and may use so many tokens together and no more. With OPENAI_BASE_URL (and
-// OPENAI_API_KEY, MODEL) they call that endpoint; without it a small one on this machine.
+// Forty LLM agents that share one token budget. With OPENAI_BASE_URL (and OPENAI_API_KEY, MODEL) they call that
+// endpoint; otherwise they call a small local one.
 // Run it from a clone after `npm ci`: node examples/llm-agents/main.js
 import { createMesh } from "mesh-30k";
 import { startEndpoint } from "./endpoint.js";
