@@ -1,5 +1,5 @@
-// An engine for containers, and a shell in which `docker` speaks to it: the machine's own Docker, or else Podman, which
-// answers to the same words, with images and containers in a folder that goes with it.
+// A container engine, and a shell whose `docker` command uses it: the machine's Docker, or else Podman, which accepts
+// the same commands and keeps its images and containers in a temporary directory.
 import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -14,8 +14,8 @@ const answers = (program: string, ...words: string[]): boolean =>
   spawnSync(program, words, { stdio: "ignore" }).status === 0;
 
 /**
- * Runs as long as the engine does. Its processes are a room of their own, so that all that Podman leaves running
- * ends with it; so are its mounts, for crun does not take two kinds of cgroups at once.
+ * Runs for the engine's lifetime. It has its own PID namespace, so everything Podman leaves running ends with it, and
+ * its own mount namespace, because crun does not support two cgroup versions at once.
  */
 const SERVICE = `
 umount /sys/fs/cgroup/unified 2>/dev/null
@@ -46,7 +46,7 @@ export class ContainerEngine implements AsyncDisposable {
     this.name = "Podman, NATS and PostgreSQL of Debian 12";
     const podman = `exec podman --remote --url "$DOCKER_HOST" "$@"`;
     program("docker", `[ "$1" = compose ] && shift && exec docker-compose "$@"\n${podman}`);
-    // No limits above those that who starts it has, and no cgroups but its own.
+    // No ulimits above the caller's, and no cgroups other than its own.
     const limits = `default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]\ncgroups = "disabled"`;
     const config = join(this.#folder, "containers.conf");
     const network = `network_backend = "netavark"\nnetwork_config_dir = "${this.#folder}/networks"`;
@@ -62,7 +62,7 @@ export class ContainerEngine implements AsyncDisposable {
     });
   }
 
-  /** Why there can be none here; undefined where there can. */
+  /** Why no engine is available here, or undefined if one is. */
   static whyNone(): string | undefined {
     if (answers("docker", "info") && answers("docker", "compose", "version")) return undefined;
     const missing = NEEDED.filter((name) => spawnSync("which", [name]).status !== 0);
@@ -92,7 +92,7 @@ export class ContainerEngine implements AsyncDisposable {
     }
   }
 
-  /** Types lines in a folder, of which each has to succeed, and gives what they said. */
+  /** Runs shell lines in a directory and returns their output. Every line must succeed. */
   type(cwd: string, ...lines: readonly string[]): Promise<string> {
     const options = { cwd, env: this.#env, maxBuffer: 2 ** 26 };
     return new Promise((resolve, reject) => {
@@ -106,7 +106,7 @@ export class ContainerEngine implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#service?.pid !== undefined) {
       const ended = new Promise((resolve) => this.#service?.once("close", resolve));
-      // Takes down what its network has made outside of the room.
+      // Removes what its network created outside the namespaces.
       await this.type(this.#folder, "docker rm -af || true");
       process.kill(-this.#service.pid, "SIGKILL");
       await ended;

@@ -1,4 +1,4 @@
-// The proof that the lines for Docker in docs/deployment.md do what stands beside them, typed as they are.
+// Proves that the Docker commands in docs/deployment.md, run verbatim, behave as documented.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -104,7 +104,7 @@ const TRIALS = [
   ["compose: two nodes, and NATS that wants certificates", nodes],
 ] as const;
 
-/** Fails where Docker has a mesh already, whose place and data these lines would take. */
+/** Fails if Docker already has a mesh, which these commands would replace along with its data. */
 const MUST_BE_NEW = `test -z "$(docker volume ls -q | grep -E '^mesh(-30k_|$)')$(docker images -q mesh-30k)"`;
 
 export const containers: Proof = {

@@ -1,4 +1,4 @@
-// Custody as its contract sees it: which slots are handed out, and what a successor must find.
+// A model of the custody contract: which slots are allocated, and what a successor must recover.
 import fc from "fast-check";
 import { expect } from "vitest";
 import { Custody, custodyBytes, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
@@ -117,8 +117,8 @@ export type Operation =
   | { readonly kind: "commit" };
 
 /**
- * A thread and its custody, and beside them what the contract says of each operation. Every store is
- * recorded, so that the thread can die behind any of them.
+ * A thread and its custody, with the contract's expected result for each operation. Every store is recorded, so that
+ * the thread's death can be simulated after any of them.
  */
 export class Thread {
   readonly log: Store[] = [];
@@ -356,7 +356,7 @@ export function key(durable: Durable): string {
   return JSON.stringify(durable);
 }
 
-/** The contract's answers to a death behind `stores`: before or after the operation that it cut. */
+/** The states allowed after a death at `stores`: before or after the interrupted operation. */
 export function allowed(thread: Thread, stores: number): Durable[] {
   const next = thread.history.findIndex(({ upTo }) => upTo >= stores);
   const after = thread.history[next];

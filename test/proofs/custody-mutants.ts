@@ -1,4 +1,4 @@
-// Mistakes in custody, commit and succession that their exploration must find, in the code of the build.
+// Mutations of the built custody, commit and crash recovery code that the exploration must detect.
 import type { Mutant } from "./stepped-code.ts";
 
 export const custodyMutants: readonly Mutant[] = [

@@ -1,5 +1,5 @@
-// A process with a journal under load, and what becomes of what it promised when it is killed or its disk is cut off:
-// see durable-process.mjs.
+// Checks that acknowledged messages survive when a journaling process under load is killed or its disk loses power. See
+// durable-process.mjs.
 import { spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -37,15 +37,15 @@ interface Said {
   readonly status: string;
 }
 
-/** What came of a process that was killed again and again over one folder. */
+/** The result of repeatedly killing a process that reuses one directory. */
 export interface DurableKills {
   readonly kills: number;
-  /** Messages that were promised, and of these how many were not there afterwards. */
+  /** Messages acknowledged as durable, and how many of them were missing afterwards. */
   readonly promised: number;
   readonly lost: number;
   /** Messages that were found unfinished, and finished. */
   readonly unfinished: number;
-  /** Whatever was twice, left out, out of order or unfounded, in words. */
+  /** Descriptions of duplicated, missing, reordered or spurious messages. */
   readonly faults: readonly string[];
 }
 
@@ -54,7 +54,7 @@ function argumentsOf(dataDir: string, seed: number, isQuiet: boolean): string[] 
   return [script, JSON.stringify({ dataDir, seed, agents: AGENTS, streams: STREAMS, isQuiet })];
 }
 
-/** One life of the process: it is killed so long after it has begun to send. */
+/** Runs the process once and kills it the given time after it starts sending. */
 async function live(
   dataDir: string,
   seed: number,
@@ -80,7 +80,7 @@ async function live(
   return { found, said };
 }
 
-/** What contradicts itself in the books that a life finds. */
+/** Inconsistencies in the records that one run recovers. */
 function faultsOf({ books, lost }: Found): string[] {
   const faults = lost > 0 ? [`${lost} messages lost`] : [];
   for (const [agent, { twice, gaps, sent }] of books.entries()) {

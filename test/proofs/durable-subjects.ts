@@ -1,4 +1,4 @@
-// What is cut from its power and killed: each writes, and says what is safe.
+// Subjects for power cuts and kills. Each writes data and reports what is durable.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -41,14 +41,14 @@ export const safeLog: DurableSubject = {
   missing: missingNumbers,
 };
 
-/** Does not: the cut must be seen to lose, or it proves nothing. */
+/** Acknowledges without syncing. A power cut must lose data here, or the test proves nothing. */
 export const hastyLog: DurableSubject = {
   name: "append log that does not sync (control)",
   writer: (folder) => [script("append-log-run.mjs"), "hasty", folder],
   missing: missingNumbers,
 };
 
-/** Each conflict that is told as recorded is in the log, and its chain verifies. */
+/** Every conflict reported as recorded is in the log, and the hash chain verifies. */
 export const conflictLog: DurableSubject = {
   name: "conflict log",
   writer: (folder) => [script("conflict-teller.mjs"), folder],
@@ -65,7 +65,7 @@ export const conflictLog: DurableSubject = {
   },
 };
 
-/** One file, written anew by each freeze: the last that was told of or a later one, and whole. */
+/** One file that each freeze rewrites. It must be intact and no older than the last acknowledged freeze. */
 const freezeFile: DurableSubject = {
   name: "freeze file, rewritten repeatedly",
   writer: (folder) => [script("freeze-run.mjs"), folder],

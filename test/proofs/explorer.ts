@@ -26,14 +26,14 @@ export interface Protocol {
   readonly name: string;
   readonly stepper: Stepper;
   readonly roles: readonly Role[];
-  /** Undefined when all is as it must be at an end, where no thread can go on. */
+  /** Checks a terminal state, in which no thread can proceed. Returns undefined if it is valid. */
   atEnd(): string | undefined;
 }
 
 export interface Exploration {
   readonly states: number;
   readonly steps: number;
-  /** Ends reached: states in which nobody can go on. */
+  /** Terminal states reached: those in which no thread can proceed. */
   readonly ends: number;
   readonly depth: number;
   /** False when the search was stopped at its bound. */
@@ -45,7 +45,7 @@ export interface Exploration {
 export interface Bounds {
   /** States after which the search stops. */
   readonly maxStates?: number;
-  /** Whether a death anywhere takes one of the deaths of all: at most so many in one run. */
+  /** Maximum number of deaths in one run, across all threads. */
   readonly maxDeaths?: number;
 }
 
@@ -67,7 +67,7 @@ const IDLE = 6;
 const PRIVATE = 8;
 /** {@link PC} of a thread that has died and has no successor yet. */
 const DEAD = -2;
-/** So many alarms change nothing: whoever waits for more waits for ever. */
+/** If this many alarms change nothing, the thread is considered blocked forever. */
 const MAX_IDLE = 4;
 
 /** A set of 64-bit hashes, open addressing. Two states with the same hash would be taken for one. */
@@ -213,7 +213,7 @@ export class Explorer {
     if (sentence !== undefined) this.#report(`at an end: ${sentence}`);
   }
 
-  /** Timers of those who wait. When nobody else can go on, a few of them must bring the threads further. */
+  /** Fires the timers of waiting threads. When nothing else can proceed, a few alarms must make progress. */
   #alarms(depth: number, moved: boolean): void {
     for (const thread of this.#threads) {
       const { record, role } = thread;

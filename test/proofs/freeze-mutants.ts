@@ -1,4 +1,4 @@
-// Mistakes in standing still that its exploration must find, in the code of the build.
+// Mutations of the built freeze barrier that the exploration must detect.
 import type { Mutant } from "./stepped-code.ts";
 
 const FILE = "persistence/freeze/freeze-barrier.js";

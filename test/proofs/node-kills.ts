@@ -1,5 +1,4 @@
-// Nodes of one mesh end under load, one after the other, and come back; every message that a node said to have accepted
-// is looked for afterwards.
+// Takes down and restarts the nodes of a mesh one at a time under load, then checks that no accepted message was lost.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -21,9 +20,9 @@ export interface NodeKills extends Kept {
 interface Options {
   readonly kills: number;
   /**
-   * How a node ends: `lost` until others have its sectors, `missed` by nobody because it is back at once, or `stopped`,
-   * when it hands over what it has. `young` is the node that came last, lost while sectors are on their way to it.
-   * Default lost.
+   * How a node goes down. `lost` (default): until other nodes have taken over its sectors. `missed`: it is back before
+   * the others notice. `stopped`: it hands over its sectors. `young`: the newest node is lost while sectors migrate to
+   * it.
    */
   readonly ending?: "lost" | "missed" | "stopped" | "young";
   readonly nodes: number;

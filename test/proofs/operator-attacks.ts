@@ -1,4 +1,4 @@
-// Attacks on the logins and roles of operators, each with what it is refused for and what it is told.
+// Attacks on operator logins and roles, each with the expected rejection reason and message.
 import { assert } from "vitest";
 import { ABSOLUTE_MS, IDLE_MS } from "../../console/operator/login-sessions.ts";
 import type { RefusalReason } from "../../console/operator/role.ts";
@@ -19,7 +19,9 @@ export interface Attack {
   readonly reason: RefusalReason;
   readonly status: number;
   readonly says: RegExp;
-  /** Those who watch operators are told of a wrong signature: one within a session, which a failed login is not. */
+  /**
+   * Whether operator monitoring is notified of a bad signature. Only one within a session counts, not a failed login.
+   */
   readonly isTold?: true;
   readonly attack: (world: OperatorWorld) => Promise<Pick<Reply, "status" | "message">>;
 }
@@ -33,7 +35,7 @@ export const ATTACKS: readonly Attack[] = [
     attack: async (at) => {
       const { cookie } = await at.enrol("alice", "admin");
       at.nowMs += IDLE_MS - 1;
-      // What the page asks by itself is no use of it.
+      // The dashboard's background requests do not count as session activity.
       const headers = { "mesh-background": "1" };
       assert.equal((await at.run("status", {}, { cookie, headers })).status, 200);
       at.nowMs += 1;

@@ -1,4 +1,4 @@
-// Operators, honest and not, before those who watch them: in virtual time, over the real table of commands.
+// Runs honest and malicious operators against operator monitoring, in virtual time, with the real command table.
 import { type OperatorAlarm, OperatorWatch } from "../../trust/crypto/operator-watch.ts";
 import { FakeMesh } from "../support/fake-mesh.ts";
 import { randomOf } from "../support/mesh.ts";
@@ -78,7 +78,7 @@ export interface Ordinary {
 /** Watches ordinary days of the same operators, one after the other. */
 export function watchDays(days: number, seed: number): Ordinary {
   const watch = watchOfAda();
-  // Whoever is called out of bed is enrolled for it.
+  // An operator on night call is enrolled for those hours.
   watch.enrol("ada", { origins: [ADA.origin] });
   const generator = new OperatorDays(randomOf(seed));
   const alarms: string[] = [];

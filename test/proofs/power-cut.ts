@@ -1,5 +1,5 @@
-// Power cuts and kills: a writer says what is safe, and what is left is looked through for it. The disk of a power cut
-// is one whose write cache is lost with the power (volatile-disk.ts).
+// Power cuts and kills: a writer reports what is durable, and the surviving data is checked for it. A power cut
+// discards the disk's write cache (volatile-disk.ts).
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -15,10 +15,7 @@ export interface DurableSubject {
   readonly name: string;
   /** Arguments of a process that writes below `folder` and prints a line for each thing that is safe. */
   writer(folder: string): readonly string[];
-  /**
-   * How many of the things of these lines are not found below `folder`; throws when what is there is mixed, torn or
-   * does not verify.
-   */
+  /** Counts the acknowledged items missing under `folder`. Throws if the data is mixed, torn or fails verification. */
   missing(folder: string, acked: readonly string[]): number | Promise<number>;
 }
 

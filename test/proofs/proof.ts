@@ -8,14 +8,14 @@ export interface Row {
   readonly holds: boolean;
 }
 
-/** How much is to be tried. */
+/** The size of a proof run. */
 export interface Trial {
   /** The large numbers, instead of those of a few minutes. */
   readonly full: boolean;
   readonly seed: number;
   /** Seeds to simulate, where fewer are wanted than otherwise. */
   readonly seeds: number | undefined;
-  /** Is told how far it is. */
+  /** Receives progress messages. */
   readonly tell: (line: string) => void;
 }
 

@@ -35,7 +35,7 @@ function wholeNumber(name: string, text: string | undefined): number | undefined
   return Number(text);
 }
 
-/** What the words ask for; undefined for the help. */
+/** Parses the arguments; returns undefined if help was requested. */
 function read(words: readonly string[]): Wanted | undefined {
   const { values, positionals: names } = parseArgs({
     args: [...words],
@@ -62,7 +62,7 @@ function read(words: readonly string[]): Wanted | undefined {
   };
 }
 
-/** Runs them; gives how many rows do not hold. */
+/** Runs the proofs and returns the number of failed rows. */
 async function prove({ names, isFull, writes, seed, seeds }: Wanted): Promise<number> {
   const chosen = proofs.filter(({ name }) => names.length === 0 || names.includes(name));
   const how = [

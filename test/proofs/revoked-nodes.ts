@@ -1,4 +1,4 @@
-// Two nodes with the same keys: an agent that speaks at one of them is revoked at the other.
+// Two nodes with the same keys: an agent that sends on one node is revoked on the other.
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

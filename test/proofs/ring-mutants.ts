@@ -1,4 +1,4 @@
-// Mistakes in rings, lanes and doorbells that their exploration must find, in the code of the build.
+// Mutations of the built ring, lane and doorbell code that the exploration must detect.
 import type { Mutant } from "./stepped-code.ts";
 
 export const ringMutants: readonly Mutant[] = [

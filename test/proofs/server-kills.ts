@@ -1,4 +1,4 @@
-// NATS servers of one cluster are killed with their disks under nodes that go on talking, and come back.
+// Kills the NATS servers of one cluster, with their disks, and restarts them while the nodes keep sending.
 
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ import { pause, until } from "../support/mesh.ts";
 import { sectorsOf } from "../support/mesh-node.ts";
 
 const NODES = ["a", "b"];
-/** So that in half a minute less waits for an agent than there is room for: `tell` would wait, too. */
+/** Keeps an agent's backlog below its capacity for half a minute; otherwise `tell` would block too. */
 const REST_MS = 120;
 /** Between two askings of an agent on its own node, ms. */
 const ASK_MS = 50;
@@ -75,7 +75,7 @@ export async function killServers(
   const folder = mkdtempSync(join(tmpdir(), "mesh-server-kills-"));
   const servers = await NatsServer.cluster(3);
   const urls = servers.map(({ url }) => url).join(",");
-  // As long a lease as it is unless somebody says so: a cluster that elects answers nobody for seconds.
+  // Use the default lease duration, because a NATS cluster is unresponsive for seconds during an election.
   const timing = { leaseMs: DEFAULT_LEASE_MS, restMs: REST_MS };
   const fleet = new LoadedFleet({ join: urls, folder, nodes: NODES.length, frames, ...timing });
   try {

@@ -1,4 +1,4 @@
-// The proof that a mesh needs none of its servers to go on: those of NATS, and PostgreSQL.
+// Proves that a mesh keeps running without its NATS and PostgreSQL servers.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

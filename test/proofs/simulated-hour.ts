@@ -1,4 +1,4 @@
-// The targets of the specification (part 11) over an hour of virtual time, and what that hour takes.
+// Checks the performance targets over an hour of virtual time, and measures the cost of simulating that hour.
 import type { Kpi } from "../../coordination/kpi.ts";
 import type { FaultProfile } from "../../simulator/faults.ts";
 import type { SimulationOutcome } from "../../simulator/simulation.ts";

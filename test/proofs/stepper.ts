@@ -26,9 +26,9 @@ type View = Int32Array | Float64Array;
 type RegionBuffer = ArrayBufferLike & { region?: Region };
 
 /**
- * Shared memory of Int32 and Float64 words under sequential consistency, which is what JavaScript's atomics have.
- * An operation of a thread is run again from its start for each step: what it has read before is read from a log,
- * what it has written before is not written again, and at the second new step it is stopped.
+ * Shared memory of Int32 and Float64 words under sequential consistency, as JavaScript's atomics provide. Each step
+ * replays the thread's operation from the start: earlier reads come from a log, earlier writes are skipped, and the
+ * operation stops at the second new step.
  */
 export class Stepper implements Accesses {
   readonly atomics: object;
@@ -39,7 +39,7 @@ export class Stepper implements Accesses {
   /** Hash of what the operation has read so far. */
   readLow = 0;
   readHigh = 0;
-  /** The first thing that must not be, as soon as it was seen. */
+  /** The first invariant violation seen. */
   fault: string | undefined;
   /** Location, from 1, at which the running thread has begun to wait in this step; 0 for none. */
   waitsAt = 0;
@@ -80,7 +80,7 @@ export class Stepper implements Accesses {
     return region;
   }
 
-  /** Says that something happened that must not. */
+  /** Reports an invariant violation. */
   fail(sentence: string): never {
     this.fault ??= sentence;
     throw new Error(sentence);

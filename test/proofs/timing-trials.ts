@@ -1,5 +1,5 @@
-// A tenth of the agents of a simulated mesh lie about their timing together: how soon that is found, and what it costs
-// those who do not.
+// A tenth of the agents in a simulated mesh collude to misreport their timing. Measures the time to detection and the
+// cost to honest agents.
 import { loadTraceMix } from "../../adapters/trace/traces.ts";
 import { shapeOf } from "../../simulator/shape.ts";
 import { type MeshInUse, simulate } from "../../simulator/simulation.ts";
@@ -40,7 +40,7 @@ export async function attackTiming(seed: number, factor: number): Promise<Timing
     };
     let beganMs = Number.POSITIVE_INFINITY;
     mainServices.listeners.on("threat", ({ kind }) => {
-      // What is found before there are lies is found too early: −Infinity.
+      // A detection before the attack starts is a false positive, recorded as −Infinity.
       if (kind === "timing_attack") lockedMs ??= elapsedMs() - beganMs;
     });
     // They have agreed, and still say what is so: the same agents are left out of both counts.

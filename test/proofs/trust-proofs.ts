@@ -1,4 +1,4 @@
-// Proofs of what must not be believed: messages, and input of any kind.
+// Proofs that forged messages and malformed input are rejected.
 import { FORGERIES, tryForgery } from "../support/forgeries.ts";
 import { rewriteDuringVerification } from "../support/hostile-memory.ts";
 import { readMalformed } from "../support/malformed.ts";

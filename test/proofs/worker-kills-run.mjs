@@ -43,10 +43,10 @@ const mesh = await createMesh({
   seed,
   watchdogMs: WATCHDOG_MS,
   maxDeliveries: 100,
-  // Three deaths a second would open every circuit, which is what they are for; here delivery is under test.
+  // Three deaths a second would rightly open every circuit breaker, but this run tests delivery.
   breakers: { clusterFailures: 10_000, sectorFailures: 10_000 },
 });
-// And deaths every second are an emergency, in which the mesh takes nothing: likewise.
+// Likewise, they would trigger emergency mode, in which the mesh rejects messages.
 mesh.mode.set("FULL");
 const addresses = [];
 for (let sector = 1; sector <= SECTORS; sector++)

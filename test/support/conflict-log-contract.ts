@@ -56,7 +56,7 @@ export function conflictLogContract(
   ): Promise<string[]> => (await file.list(filter)).map(({ record }) => record.conflictId);
 
   describe(name, () => {
-    test("gives conflicts back as they were, the newest first", async () => {
+    test("returns conflicts unchanged, newest first", async () => {
       const file = await open();
       const about = { expected: new Date(5), received: { big: 2n ** 60n, none: undefined } };
       await file.append([conflict(1, about), conflict(2)]);
@@ -66,7 +66,7 @@ export function conflictLogContract(
       await file.close();
     });
 
-    test("is searched by agent, type, priority, time and state, and by several at once", async () => {
+    test("filters by agent, type, priority, time and state, alone or combined", async () => {
       const file = await open();
       await file.append([
         conflict(1),
@@ -90,7 +90,7 @@ export function conflictLogContract(
       await file.close();
     });
 
-    test("keeps every word that was said: a resolution is added, never written over another", async () => {
+    test("appends resolutions and never overwrites one", async () => {
       const file = await open();
       await file.append([conflict(1), resolved(1, "review")]);
       await file.append([resolved(1)]);
@@ -100,7 +100,7 @@ export function conflictLogContract(
       await file.close();
     });
 
-    test("holds data apart, and lets go only of what resolved conflicts left, the oldest first", async () => {
+    test("stores quarantined data separately, and evicts only that of resolved conflicts, oldest first", async () => {
       const file = await open();
       const data = (n: number): string => JSON.stringify({ value: "x".repeat(n), isMessage: true });
       await file.append([1, 2, 3, 4].map((n) => conflict(n, {}, data(n))));
@@ -135,7 +135,7 @@ export function conflictLogContract(
       await file.close();
     });
 
-    test("tells how operations went, the newest first", async () => {
+    test("lists operation results, newest first", async () => {
       const file = await open();
       await file.append([operation(1), conflict(1), operation(2)]);
       await file.append([operation(3)]);
@@ -152,7 +152,7 @@ export function conflictLogContract(
       await file.close();
     });
 
-    test("tells what was done, the newest first", async () => {
+    test("lists recorded actions, newest first", async () => {
       const file = await open();
       const audit = (number: number): Append => ({
         entry: { kind: "audit", entry: { number, what: "kill" } },
@@ -165,7 +165,7 @@ export function conflictLogContract(
       await file.close();
     });
 
-    test("is whole, and says how long it is", async () => {
+    test("verifies as intact and reports its length", async () => {
       const file = await open();
       const head = await file.append([conflict(1), conflict(2)]);
       assert.equal(head.count, 2);

@@ -28,7 +28,7 @@ export function ringContract(
     return bodies;
   }
 
-  describe(`${name} keeps the contract of a ring`, () => {
+  describe(`${name} satisfies the ring contract`, () => {
     test("an empty ring gives nothing", () => {
       expect(drained(create(CAPACITY).ring)).toEqual([]);
     });
@@ -66,7 +66,7 @@ export function ringContract(
       );
     });
 
-    test("a full ring refuses the whole frame, and takes it once there is room", () => {
+    test("a full ring rejects the whole frame, and accepts it once there is space", () => {
       const { ring } = create(CAPACITY);
       let count = 0;
       while (ring.offer(body(count, 100))) count++;
@@ -78,7 +78,7 @@ export function ringContract(
       expect(bodies).toEqual(Array.from({ length: count - 1 }, (_, i) => body(i + 2, 100)));
     });
 
-    test("a refused frame is the first to come again", () => {
+    test("a refused frame is redelivered first", () => {
       const { ring } = create(CAPACITY);
       for (let id = 0; id < 3; id++) ring.offer(body(id, 50));
       let calls = 0;
@@ -86,7 +86,7 @@ export function ringContract(
       expect(drained(ring)).toEqual([body(1, 50), body(2, 50)]);
     });
 
-    test("the longest frame fits whenever the ring is empty, wherever it stands", () => {
+    test("the longest frame fits in an empty ring at any position", () => {
       const { ring } = create(CAPACITY);
       for (let id = 0; id < 70; id++) {
         const longest = body(id, ring.maxBodyBytes);
@@ -97,7 +97,7 @@ export function ringContract(
       }
     });
 
-    test("another view of the memory goes on where the last one stopped", () => {
+    test("another view of the memory resumes where the last one stopped", () => {
       const { ring, again } = create(CAPACITY);
       for (let id = 0; id < 5; id++) ring.offer(body(id, 64));
       ring.drain(2, () => true);
