@@ -27,7 +27,7 @@ async function failure(promise: Promise<unknown>): Promise<string> {
   );
 }
 
-describe("a message to a remote agent of A2A", () => {
+describe("a message to a remote A2A agent", () => {
   test("is sent, its task followed to its end, and READY with its artifact", async () => {
     await using remote = await startA2aServer((message) => [
       WORKING,
@@ -50,7 +50,7 @@ describe("a message to a remote agent of A2A", () => {
     assert.isAtMost(remote.cards(), 2, "one fetch of the card speaks for all agents of a thread");
   });
 
-  test("goes where its card sends it only if that is the same origin, or an allowed one", async () => {
+  test("goes to the card's URL only if its origin is the same or allowed", async () => {
     await using remote = await startA2aServer(() => [done("tea")]);
     const cards = createServer((_request, response) => {
       fetch(`${remote.url}/.well-known/agent-card.json`)
@@ -112,7 +112,7 @@ describe("a message to a remote agent of A2A", () => {
     assert.equal(mesh.status().restarts.agents, 0);
   });
 
-  test("is sent again under its key after trouble, and when its task was forgotten", async () => {
+  test("is resent with the same key after an error, and when its task was forgotten", async () => {
     let left = 1;
     await using remote = await startA2aServer(() => (left-- > 0 ? [WORKING] : [done("second")]));
     remote.trouble.push({ status: 503 }, { status: 429, retryAfter: "0.3" });
@@ -127,7 +127,7 @@ describe("a message to a remote agent of A2A", () => {
     assert.equal(remote.messages[0].messageId, remote.messages[1].messageId);
   });
 
-  test("is TRANSIT while nobody is there; without a deadline it fails after its attempts", async () => {
+  test("is TRANSIT while the server is down; without a deadline it fails after its retries", async () => {
     const nobody = await startA2aServer(() => []);
     await nobody[Symbol.asyncDispose]();
     await using mesh = await start(nobody.url, { attempts: 3 });
@@ -139,7 +139,7 @@ describe("a message to a remote agent of A2A", () => {
     );
   });
 
-  test("that is told to wait, again and again, is done when it is let in", async () => {
+  test("that is repeatedly told to back off completes once it is accepted", async () => {
     await using remote = await startA2aServer(() => [done("at last")]);
     remote.trouble.push(...Array.from({ length: 5 }, () => ({ status: 429 })));
     await using mesh = await start(remote.url, { attempts: 2 });
@@ -162,7 +162,7 @@ test.each([
   [{}, "agent.a2a.url: expected"],
   [{ url: "http://a", attempts: 0 }, "agent.a2a.attempts: expected a whole number from 1"],
   [{ url: "http://a", card: "x" }, "agent.a2a: expected members among url, skill"],
-])("options that are wrong are named: %j", async (a2a, sentence) => {
+])("invalid options are named in the error: %j", async (a2a, sentence) => {
   const error = await failure(createMesh({ ...SMALL, agent: { a2a: a2a as never } }));
   assert.include(error, sentence);
 });

@@ -21,7 +21,7 @@ async function fresh(...addresses: string[]): Promise<void> {
 }
 
 describe("timers, stash, become", () => {
-  test("once comes once, every comes again, cancel ends it", async () => {
+  test("once fires once, every repeats, and cancel stops a timer", async () => {
     await fresh(HERE, FAR);
     mesh.tell(HERE, { do: "once", ms: 10, id: "once" });
     mesh.tell(FAR, { do: "every", ms: 5, id: "tick" });
@@ -61,7 +61,7 @@ describe("timers, stash, become", () => {
     expect(mesh.status().restarts.workers).toBe(0);
   });
 
-  test("sleep is over at the end of the incarnation", async () => {
+  test("sleep ends with the incarnation", async () => {
     await fresh(FAR);
     const asked = mesh.ask(FAR, { do: "sleep", ms: 60_000 }, { timeoutMs: 60_000 });
     const rejected = expect(asked).rejects.toMatchObject({ code: "MESH_AGENT_FAILED" });
@@ -160,7 +160,7 @@ describe("children and death watch", () => {
     await expect(mesh.ask(child, 1)).rejects.toMatchObject({ code: "MESH_UNDELIVERABLE" });
   });
 
-  test("who watches an actor that has ended hears so at once", async () => {
+  test("watching an actor that has ended notifies the watcher immediately", async () => {
     await fresh(HERE, FAR);
     const child = (await call(mesh, HERE, { do: "spawn" })) as number;
     await call(mesh, HERE, { do: "stopChild" });
@@ -173,7 +173,7 @@ describe("children and death watch", () => {
     }
   });
 
-  test("who has unwatched hears nothing", async () => {
+  test("an agent gets no notification after unwatch", async () => {
     await fresh(HERE, FAR);
     const child = (await call(mesh, HERE, { do: "spawn" })) as number;
     await call(mesh, FAR, { do: "watch", who: child });
@@ -223,7 +223,7 @@ describe("children and death watch", () => {
     await settled(mesh);
   });
 
-  test("the places of children are used again", async () => {
+  test("child slots are reused", async () => {
     await fresh(HERE);
     for (let i = 0; i < 100; i++) {
       const child = (await call(mesh, HERE, { do: "spawn" })) as number;
@@ -232,7 +232,7 @@ describe("children and death watch", () => {
     }
   });
 
-  test("a child that cannot begin does not take its worker along", async () => {
+  test("a child that fails to start does not crash its worker", async () => {
     await fresh(HERE);
     await call(mesh, HERE, { do: "spawnBrittle" });
     await until("the incident", () =>
@@ -258,7 +258,7 @@ describe("probe", () => {
   });
 });
 
-describe("chance", () => {
+describe("randomness", () => {
   test("a seed gives each agent its own numbers again, in any order of drawing", async () => {
     const draw = async (
       seed: number,

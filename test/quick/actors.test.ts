@@ -431,7 +431,7 @@ describe("time", () => {
   });
 });
 
-describe("circles of asks", () => {
+describe("ask cycles", () => {
   /** `path` each asks the next when asked; the last closes the circle. */
   function chain(path: readonly string[]): unknown {
     const [next, ...rest] = path;

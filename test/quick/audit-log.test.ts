@@ -81,7 +81,7 @@ async function faultOf(): Promise<string | null> {
   return (await checkAudit(auditPaths(dataDir))).fault;
 }
 
-describe("somebody who can write its folder", () => {
+describe("an attacker who can write its directory", () => {
   let whole: Map<string, string>;
 
   beforeEach(() => {
@@ -91,7 +91,7 @@ describe("somebody who can write its folder", () => {
     whole = read();
   });
 
-  test("is found whichever byte they change", async () => {
+  test("is detected whichever byte they change", async () => {
     assert.isNull(await faultOf());
     assert.isAbove(whole.size, 2);
     const random = seededRandom(SEED);
@@ -106,7 +106,7 @@ describe("somebody who can write its folder", () => {
     }
   });
 
-  test("is found wherever they take out, repeat, swap, or cut off lines", async () => {
+  test("is detected wherever they remove, repeat, swap or truncate lines", async () => {
     for (const [name, text] of whole) {
       const lines = text.split("\n").slice(0, -1);
       for (let i = 0; i < lines.length; i++) {
@@ -125,7 +125,7 @@ describe("somebody who can write its folder", () => {
     }
   });
 
-  test("is found whichever segment they take away, and when they take all", async () => {
+  test("is detected when they delete any segment, or all of them", async () => {
     for (const name of whole.keys()) {
       put(new Map([...whole].filter(([other]) => other !== name)));
       assert.isNotNull(await faultOf(), name);
@@ -174,7 +174,7 @@ describe("somebody who can write its folder", () => {
   });
 });
 
-describe("a log of before anchors were signed", () => {
+describe("a log with unsigned anchors", () => {
   /** As it was written then: checkpoints that sign their moment, and an anchor with a checksum. */
   function writeEarlier(key: Signer): void {
     const log = "ab".repeat(16);
@@ -198,7 +198,7 @@ describe("a log of before anchors were signed", () => {
     writeFileSync(anchor, `${place} ${sum}\n`);
   }
 
-  test("goes on, when its checkpoints are by its signer", async () => {
+  test("is continued when its checkpoints are by its signer", async () => {
     writeEarlier(logSigner(dataDir, {}));
     const log = open();
     write(log, 1, true);
@@ -208,7 +208,7 @@ describe("a log of before anchors were signed", () => {
     assert.deepInclude(more, { isFault: false });
   });
 
-  test("is not what it was, when they are by somebody else", async () => {
+  test("counts as tampered when its checkpoints are by another signer", async () => {
     logSigner(dataDir, {});
     writeEarlier(nativeSignatures.signer(new Uint8Array(32).fill(7)));
     open().close();
@@ -239,7 +239,7 @@ test("a foreign key placed next to the signer's is not trusted", async () => {
   assert.match((await faultOf()) ?? "", /altered before this entry/);
 });
 
-test("the log is bounded, and says itself what it has let go", async () => {
+test("the log is bounded, and records what it has dropped", async () => {
   const log = open();
   write(log, 100, true);
   log.close();
@@ -275,7 +275,7 @@ test("a last line that was cut short is dropped, and the log goes on", async () 
   assert.deepInclude(entries.find(({ what }) => what === "recovered")?.more, { isFault: false });
 });
 
-test("what cannot be written is not done", () => {
+test("a command that cannot be logged is not run", () => {
   const log = open();
   log.close();
   assert.throws(() => write(log, 1), /audit: the log cannot be written/);

@@ -55,8 +55,8 @@ async function refusal(from: string, to: string, token?: Uint8Array | string): P
   return (answer as { conflict: { received: unknown } }).conflict.received;
 }
 
-describe("what an agent guards", () => {
-  test("is done for who holds a token for it, on its own thread and on another's, and for nobody else", async () => {
+describe("a guarded action", () => {
+  test("runs only for token holders, on the same thread or another", async () => {
     const before = (await call(mesh, FAR, { do: "refunds" })) as number;
     expect(await refusal(CLERK, FAR)).toBe("none");
     const token = granted();
@@ -77,7 +77,7 @@ describe("what an agent guards", () => {
     expect(await call(mesh, FAR, { do: "refunds" })).toBe(before + 1);
   });
 
-  test("is done for the program that holds the mesh, and what is not guarded for everybody", async () => {
+  test("runs for the host program, and unguarded actions run for any caller", async () => {
     expect(await call(mesh, FAR, { do: "refund" })).toMatchObject({ granted: ["refund"] });
     const message = { do: "granted" };
     expect(await call(mesh, CLERK, { do: "ask", to: FAR, message })).toEqual({
@@ -91,7 +91,7 @@ describe("what an agent guards", () => {
     });
   });
 
-  test("is passed on in part, and never more", async () => {
+  test("can be delegated with narrower permissions, never wider ones", async () => {
     const token = granted({ capabilities: ["refund", "look"], ttlMs: MINUTE_MS });
     const pass = (from: string, wish: TokenRequest, held = token): Promise<unknown> =>
       call(mesh, from, { do: "pass on", token: held, wish });
@@ -196,7 +196,7 @@ describe("the command tokens", () => {
 });
 
 describe("what a message requires", () => {
-  test("is looked at before it is sent: who lacks it is not asked, and the conflict is recorded", async () => {
+  test("is checked before sending: an agent that lacks it is not asked, and the conflict is recorded", async () => {
     const options = { requiresCapabilities: ["till", "forge"] };
     const message = { do: "refunds" };
     const answer = await mesh.ask(FAR, message, options);
@@ -216,7 +216,7 @@ describe("what a message requires", () => {
     });
   });
 
-  test("who has it handles the message as it is", async () => {
+  test("an agent that has the capability handles the message unchanged", async () => {
     const options = { requiresCapabilities: ["till"] };
     expect(await mesh.ask(FAR, { do: "refunds" }, options)).toMatchObject({ state: 1 });
     await expect(

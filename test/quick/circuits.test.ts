@@ -48,7 +48,7 @@ describe("a cluster's circuit", () => {
     expect(mesh.guards.circuits.list()).toMatchObject([{ target: CLUSTER, state: "OPEN" }]);
   });
 
-  test("keeps out what comes from outside: a tell becomes a dead letter, an ask is refused", async () => {
+  test("blocks outside traffic: a tell becomes a dead letter, an ask is refused", async () => {
     const mesh = await broken();
     expect(mesh.tell(0, "work")).toBe("dropped");
     expect(mesh.letters).toEqual(["circuit-open"]);
@@ -57,7 +57,7 @@ describe("a cluster's circuit", () => {
     expect(await mesh.ask(2, "work")).toBe("done");
   });
 
-  test("lets critical messages through, and those inside go on among themselves", async () => {
+  test("lets critical messages through, and traffic within the cluster continues", async () => {
     const seen: unknown[] = [];
     const mesh = await broken(seen);
     expect(await mesh.ask(0, "critical", { priority: 3 })).toBe("done");

@@ -98,7 +98,7 @@ describe("a log in an SQLite file", () => {
     log.close();
   });
 
-  test("is for its owner's eyes only, and syncs every commit", () => {
+  test("is readable only by its owner, and syncs every commit", () => {
     const dataDir = written();
     for (const path of Object.values(logFiles(dataDir)))
       assert.equal(statSync(path).mode & 0o077, 0, path);
@@ -292,7 +292,7 @@ describe("a log in an SQLite file", () => {
       second.close();
     });
 
-    test("is taken over once: who takes the signatures off later is found", () => {
+    test("is adopted once: removing the signatures later is detected", () => {
       const dataDir = unsigned();
       new SqliteLog(dataDir).close();
       unsign(dataDir);
@@ -318,7 +318,7 @@ describe("a log in an SQLite file", () => {
     });
   });
 
-  test("of two meshes on one folder the second is told, and the first goes on", () => {
+  test("a second mesh on the same directory is refused, and the first continues", () => {
     const dataDir = newFolder();
     const log = new SqliteLog(dataDir);
     assert.throws(() => new SqliteLog(dataDir), /another mesh keeps its conflict log/);

@@ -75,7 +75,7 @@ describe("a conflict", () => {
     assert.isTrue((await mesh.conflicts.verify()).ok);
   });
 
-  test("of priority 3 is put before its sector, of 4 before the orchestrator too", async () => {
+  test("of priority 3 is escalated to its sector, and of priority 4 to the orchestrator too", async () => {
     await start();
     const escalated: string[] = [];
     mesh.conflicts.on("escalated", ({ record, to }) => escalated.push(`${record.type} ${to}`));
@@ -93,7 +93,7 @@ describe("a conflict", () => {
     assert.equal(mesh.conflicts.counts().escalated, 2);
   });
 
-  test("whose details are too long to be told is recorded without them, and says so", async () => {
+  test("with oversized details is recorded without them, and says so", async () => {
     await start({ maxPayloadBytes: 4096 });
     const detail = { type: "DATA_CONTRADICTION", received: "x".repeat(3000) } as const;
     mesh.tell(A, { do: "conflict", detail });
@@ -107,7 +107,7 @@ describe("a conflict", () => {
     assert.match(missing.get(B) ?? "", /details could not be encoded|message is too large/);
   });
 
-  test("of a flood is recorded each and all, however fast they come", async () => {
+  test("is recorded even in a flood, at any rate", async () => {
     await start({ log: "silent" });
     const detail = { type: "DATA_CONTRADICTION", expected: 1, received: 2 } as const;
     for (let n = 0; n < 5000; n++) tellOf(n % 2 ? A : B, detail);
@@ -149,7 +149,7 @@ describe("a strategy", () => {
     assert.match(resolution?.steps[2].found ?? "", /agree in all 3/);
   });
 
-  test("BRANCH_AND_RECONCILE puts what is irreconcilable before people", async () => {
+  test("BRANCH_AND_RECONCILE escalates irreconcilable contexts to people", async () => {
     await start();
     tellOf(A, { type: "CONTEXT_DIVERGENCE", expected: { a: 1, b: 4 }, received: { a: 2, b: 4 } });
     const { state, record, resolution } = await resolvedOne();
@@ -302,7 +302,7 @@ describe("a strategy", () => {
     await until("it is trusted", () => mesh.route.list().length === 0);
   });
 
-  test("is left to people where there is nobody to ask again", async () => {
+  test("escalates to people when there is no source to ask again", async () => {
     await start();
     tellOf(A, { type: "HASH_MISMATCH", expected: "a", received: "b" });
     const { state, resolution } = await resolvedOne();

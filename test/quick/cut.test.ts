@@ -62,7 +62,7 @@ describe("a mesh that starts from a cut", () => {
     expect(mesh.status().messages).toMatchObject({ expired: 1, inFlight: 0, redelivered: 4 });
   });
 
-  test("counts on in its ids, so that none comes twice", async () => {
+  test("continues its id sequence, so no id repeats", async () => {
     await using mesh = await startMesh("puppet", { from: cutOf([], [], 0, { epoch: 41 }) });
     const { sequence } = (await call(mesh, 3, { do: "envelope" })) as { sequence: number };
     expect(Math.floor(sequence / 2 ** 36)).toBe(42);

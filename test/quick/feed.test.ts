@@ -146,7 +146,7 @@ describe("a viewer", () => {
   });
 });
 
-describe("when nobody looks", () => {
+describe("without viewers", () => {
   test("nothing is read: before the first viewer, after the last, and while all look away", async () => {
     assert.isFalse(server.isWatched);
     const page = new Page();
@@ -167,8 +167,8 @@ describe("when nobody looks", () => {
   });
 });
 
-describe("who may look", () => {
-  test("only who has the token, from a page of ours", async () => {
+describe("feed access", () => {
+  test("requires the token and the dashboard's origin", async () => {
     const wrong = new Page({ token: "x".repeat(43) });
     const foreign = new Page({ headers: { origin: "http://evil.example" } });
     const rebound = new Page({ headers: { host: "evil.example" } });
@@ -178,7 +178,7 @@ describe("who may look", () => {
     await inQuery.frames(1);
   });
 
-  test("32 at once; one more is told to come later, and has a place when one goes", async () => {
+  test("allows 32 viewers; another is told to retry, and is admitted when one leaves", async () => {
     const all = Array.from({ length: 32 }, () => new Page());
     await Promise.all(all.map((page) => page.frames(1)));
     const late = new Page();

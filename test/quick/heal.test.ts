@@ -30,7 +30,7 @@ async function look(mesh: Mesh, address: string): Promise<Record<string, unknown
 }
 
 describe("heal", () => {
-  test("restarts who has stopped, replaces who is in quarantine, and asks each for a turn", async () => {
+  test("restarts stopped agents, replaces quarantined ones, and probes each", async () => {
     await using mesh = await start();
     await call(mesh, ONE, { do: "stop" });
     await call(mesh, THREE, { do: "stop" });
@@ -66,7 +66,7 @@ describe("heal", () => {
     expect(recoveries.sector?.count).toBe(1);
   });
 
-  test("a clean record: who is replaced fails as often again before it is given up", async () => {
+  test("a replaced agent starts with a fresh restart limit", async () => {
     await using mesh = await start({ supervision: { intensity: { maxRestarts: 1 } } });
     await expect(mesh.ask(TWO, { do: "throw" })).rejects.toThrow();
     await quarantine(mesh, TWO);
@@ -88,7 +88,7 @@ describe("heal", () => {
     expect(await mesh.heal()).toMatchObject({ found: 0, healthy: true });
   });
 
-  test("who does not come back is named, and the mesh is not called healthy", async () => {
+  test("an agent that does not recover is named, and the mesh is not reported healthy", async () => {
     await using mesh = await start({ agentOptions: { throws: [TWO] } });
     await until("the quarantine", () => stateOf(mesh, TWO) === "quarantined");
     await call(mesh, ONE, { do: "stop" });
@@ -120,7 +120,7 @@ describe("heal", () => {
     ]);
   });
 
-  test("a worker that was waited for, and had to be replaced for all that, is told of", async () => {
+  test("reports a worker that had to be replaced after waiting for it", async () => {
     await using mesh = await start({ watchdogMs: 60_000, maxDeliveries: 1 });
     const asked = mesh.ask(ONE, { do: "block", ms: 60_000 }, { timeoutMs: 60_000 });
     const refused = expect(asked).rejects.toMatchObject({ code: "MESH_UNDELIVERABLE" });
@@ -157,7 +157,7 @@ describe("heal", () => {
     expect(mesh.roles.coordinator("sector-1")).toMatchObject({ heldBy: "worker-1" });
   });
 
-  test("refuses what is no place", async () => {
+  test("rejects an invalid target", async () => {
     await using mesh = await start();
     for (const target of ["sector-9", "worker-3", "spawned-1", "everything"])
       await expect(mesh.heal(target)).rejects.toMatchObject({ code: "MESH_UNKNOWN_ACTOR" });
@@ -204,7 +204,7 @@ describe("a context that was lost", () => {
     for (const address of all) expect((await look(mesh, address)).context).toEqual(LESSON);
   });
 
-  test("who does not hold what it was given, or fails at it, is named", async () => {
+  test("names agents that do not keep the given context, or fail to load it", async () => {
     await using mesh = await school([CLUSTER], { forgets: [ONE], refuses: [TWO] });
     for (const address of [ONE, TWO]) await quarantine(mesh, address);
     const result = await mesh.heal(CLUSTER);
@@ -215,7 +215,7 @@ describe("a context that was lost", () => {
   });
 });
 
-test("a healing waits for the one before", async () => {
+test("a heal waits for the previous one", async () => {
   await using mesh = await start({ agentOptions: { slow: [ONE] } });
   await quarantine(mesh, ONE);
   const [first, second] = await Promise.all([mesh.heal(), mesh.heal()]);

@@ -45,7 +45,7 @@ describe("a message to an agent behind HTTP", () => {
     assert.equal(headers["webhook-signature"], `v1,${mac}`);
   });
 
-  test("is called off when its agent is killed", async () => {
+  test("is cancelled when its agent is killed", async () => {
     let isClosed = false;
     await using other = await startOtherSide((_, response) => {
       response.on("close", () => {
@@ -78,7 +78,7 @@ describe("a message to an agent behind HTTP", () => {
     }
   });
 
-  test("is sent again with the same key and body while the other side has trouble", async () => {
+  test("is retried with the same key and body while the server fails", async () => {
     const trouble = [
       (response: Parameters<typeof say>[0]) => response.destroy(),
       (response: Parameters<typeof say>[0]) => say(response, 503),
@@ -102,7 +102,7 @@ describe("a message to an agent behind HTTP", () => {
     assert.equal(effects.size, 2, "another message of the same text has another key");
   });
 
-  test("is asked for again while the other side says that it is still at it, and acts once", async () => {
+  test("is retried while the server reports it in progress, and acts once", async () => {
     const results = new Map<string, unknown>();
     await using other = await startOtherSide(async ({ json: { id } }, response) => {
       if (results.has(id)) {
@@ -161,7 +161,7 @@ describe("an answer", () => {
     await until("three conflicts", () => mesh.conflicts.counts().told === 3);
   });
 
-  test("that says no, leads elsewhere or is too long is a failure of the agent, not asked twice", async () => {
+  test("that is a rejection, a redirect or too long fails the agent without a retry", async () => {
     await using other = await startOtherSide(({ json }, response) => {
       if (json.message === "no") say(response, 403, { reason: "not you" });
       else if (json.message === "elsewhere") say(response, 302, {}, { location: "/other" });
@@ -175,7 +175,7 @@ describe("an answer", () => {
     assert.lengthOf(other.heard, 3);
   });
 
-  test("that is told to wait, again and again, is done when it is let in", async () => {
+  test("that repeatedly asks for a backoff completes once the request is accepted", async () => {
     await using other = await startOtherSide((_, response) => {
       if (other.heard.length <= 5) say(response, 429);
       else say(response, 200);
@@ -250,7 +250,7 @@ test("connections are kept and bounded", async () => {
   assert.isAtMost(other.connections(), 6, "three on each of two threads");
 });
 
-test("stamps tell the way there and the work apart, whatever the other clock says", async () => {
+test("timestamps separate network delay from processing time, despite clock offset", async () => {
   const aheadMs = 3_600_000;
   await using other = await startOtherSide(async ({ json }, response) => {
     const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -292,7 +292,7 @@ test.each([
   [{ url: "http://a", secret: { env: "NOT_SET" } }, "agent.http.secret: expected a variable that"],
   [{ url: "http://a", timeoutMs: 0 }, "agent.http.timeoutMs: expected a whole number from 1"],
   [{ url: "http://a", retries: 3 }, "agent.http: expected members among url, secret"],
-])("options that are wrong are named: %j", async (http, sentence) => {
+])("invalid options are named in the error: %j", async (http, sentence) => {
   const error = await failure(createMesh({ ...SMALL, agent: { http: http as never } }));
   assert.include(error, sentence);
 });
@@ -301,7 +301,7 @@ test.each([
   [{ htp: {} }, "agent: expected"],
   [{ http: { url: "http://a" }, trace: {} }, "agent: expected one kind"],
   [{ CLASS_A_EDGE: { trace: {} } }, "agent.CLASS_B_SERVERLESS: expected a module for this class"],
-])("agents that are none are named: %j", async (agent, sentence) => {
+])("invalid agents are named in the error: %j", async (agent, sentence) => {
   const error = await failure(createMesh({ ...SMALL, agent: agent as never }));
   assert.include(error, sentence);
 });

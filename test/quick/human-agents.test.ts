@@ -85,7 +85,7 @@ describe("a question to a person", () => {
     for (const answer of await Promise.all(answers)) assert.equal(answer.state, 1);
   });
 
-  test("goes on when the worker dies that waits for it, as the same item", async () => {
+  test("survives the death of the waiting worker, as the same item", async () => {
     const answer = ask(mesh, "Still there?");
     const [itemId] = await openItems(mesh, 1);
     const back = new Promise((resolve) => mesh.on("workerBack", resolve));
@@ -105,7 +105,7 @@ describe("a question to a person", () => {
     assert.equal(mesh.status().restarts.agents, 0);
   });
 
-  test("is told of elsewhere when it is opened, due and decided: signed, and until it is taken", async () => {
+  test("triggers a signed webhook when opened, due and decided, retried until accepted", async () => {
     const answer = ask(mesh, { text: "Due?", id: "due", withinMs: 1_500 });
     await openItems(mesh, 1);
     const events = () =>
@@ -129,7 +129,7 @@ describe("a question to a person", () => {
     assert.equal(headers["webhook-signature"], `v1,${mac}`);
   });
 
-  test("may be about what JSON lacks: elsewhere it is told as text", async () => {
+  test("may contain non-JSON values, which the webhook gets as text", async () => {
     const answer = ask(mesh, { text: "All?", id: "all", about: { atoms: 2n ** 60n } });
     await openItems(mesh, 1);
     const notice = await until("the notice", () =>
@@ -155,14 +155,11 @@ describe("a question to a person", () => {
   test.each([
     [{ txt: "?" }, /text: expected the question as a string, got undefined/],
     [{ text: "?", replyTo: "sector-9" }, /replyTo: expected the address of an agent, got sector-9/],
-  ])(
-    "that is none is a failure of its asker's making, with its reason: %j",
-    async (message, why) => {
-      const error = await ask(mesh, message).catch((failed: Error) => failed);
-      assert.match((error as Error).message, why);
-      assert.isEmpty(await mesh.inbox.list());
-    },
-  );
+  ])("that is invalid fails with its reason: %j", async (message, why) => {
+    const error = await ask(mesh, message).catch((failed: Error) => failed);
+    assert.match((error as Error).message, why);
+    assert.isEmpty(await mesh.inbox.list());
+  });
 });
 
 test("questions outlive the process: what was told is answered, what is asked again is known", async () => {
@@ -202,7 +199,7 @@ test.each([
   [{ withinMs: 0 }, "agent.human.withinMs: expected a whole number from 1"],
   [{ notify: {} }, "agent.human.notify.url: expected where to POST"],
   [{ remindEveryMs: 10 }, "agent.human.remindEveryMs: expected a whole number from 1000"],
-])("options that are wrong are named: %j", async (human, sentence) => {
+])("invalid options are named in the error: %j", async (human, sentence) => {
   const error = await start(human as never).catch((failed: Error) => failed);
   assert.include((error as Error).message, sentence);
 });

@@ -220,7 +220,7 @@ describe("the copy of a journal", () => {
   });
 });
 
-test("the log of who may be lost is read ahead: then only what has come since", async () => {
+test("a suspected node's log is prefetched, so only newer entries are read later", async () => {
   const desk = new JournalHarness(undefined, 1 << 20);
   let offset = 0;
   const grow = (sequence: number): void => {
@@ -278,7 +278,7 @@ test("a segment that is compacted while half copied is not in what a successor r
   assert.isTrue((await opened).orphan.isOpen(256, 2));
 });
 
-test("the log of who is dead is gone through before it is sealed, and not again", async () => {
+test("a dead node's log is scanned before it is sealed, and not again", async () => {
   const desk = new JournalHarness(undefined, 1 << 20);
   desk.accept(0, 1);
   desk.publish(0);
@@ -297,7 +297,7 @@ test("the log of who is dead is gone through before it is sealed, and not again"
   assert.isTrue((await opened).orphan.isOpen(256, 1));
 });
 
-test("what a lost node has left goes after ten minutes, but for the word that it was given up", async () => {
+test("a lost node's data is deleted after ten minutes, except the marker that it was given up", async () => {
   const part = { segment: 1, offset: 0, bytes: Uint8Array.of(1, 2, 3) };
   server.append("lost", encodeRecord(codec, { kind: "part", madeMs: 0, part }), undefined);
   const orphans = orphansOf();

@@ -38,7 +38,7 @@ test("operations, conflicts and recoveries are counted where they belong", async
   expect(lastCascadeMs).toBeGreaterThan(0);
 });
 
-test("who is in CONFLICT has not hit its T, and a cascade by priority is one", async () => {
+test("an agent in CONFLICT has missed T, and a cascade by priority counts once", async () => {
   await using mesh = await start();
   const detail = { type: "DATA_CONTRADICTION" };
   const payload = { do: "conflict", detail };

@@ -34,7 +34,7 @@ describe("cells", () => {
     assert.isTrue(cells.every((byte) => byte === 3 || byte === 4));
   });
 
-  test("show the impedance in steps of four points, and who is not up", async () => {
+  test("show impedance in steps of four points, and which agents are down", async () => {
     const cells = new Uint8Array(mesh.topology.agents);
     mesh.live.cells("impedance", cells);
     for (const [i, { impedanceScore }] of mesh.agents({ limit: 40 }).entries())
@@ -51,7 +51,7 @@ describe("cells", () => {
 });
 
 describe("an operation", () => {
-  test("is seen while it is out: who was sent to, who is READY, who has acted", async () => {
+  test("shows which agents were sent to, are READY and have acted while it runs", async () => {
     const select = "sector-2";
     // Ten agents, one of which is busy until long after T.
     const who = "sector-2/cluster-1/agent-1";

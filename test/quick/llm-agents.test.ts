@@ -16,7 +16,7 @@ function ask(mesh: Mesh, agent: string, message: unknown): Promise<Answer<LlmAns
   return mesh.ask<unknown, LlmAnswer>(agent as never, message, { timeoutMs: 20_000 });
 }
 
-test("how long a model will take is foretold by the prompt and by what it is expected to write", async () => {
+test("a model's latency is predicted from the prompt and the expected output length", async () => {
   await using chat = await startChatServer();
   await using mesh = await start(chat.url);
   const saying = (words: number) => ({ prompt: `say ${words} words`, expectedTokens: words });
@@ -153,7 +153,7 @@ describe("a message to a language model", () => {
     assert.equal(readyValue(await ask(mesh, ONE, "again")).text, "word word word");
   });
 
-  test("is asked without what the endpoint does not take, from then on", async () => {
+  test("omits parameters that the endpoint rejects, from then on", async () => {
     const before = chat.calls.length;
     chat.intercept = (response, { json }) => {
       if (json.stream_options === undefined) return false;
@@ -216,7 +216,7 @@ test("an answer that is too long is paid for once", async () => {
   assert.lengthOf(chat.calls, 1);
 });
 
-test("who has no deadline waits for its turn however often there are too many calls", async () => {
+test("a call without a deadline keeps waiting through repeated rate limits", async () => {
   await using chat = await startChatServer(10);
   chat.intercept = (response) => {
     if (chat.calls.length > 5) return false;
@@ -283,7 +283,7 @@ test.each([
     { url: "http://a", model: "m", price: { input: -1 } },
     "agent.llm.price.input: expected a number",
   ],
-])("options that are wrong are named: %j", async (llm, sentence) => {
+])("invalid options are named in the error: %j", async (llm, sentence) => {
   const error = await createMesh({ ...SMALL, agent: { llm: llm as never } }).catch((e: Error) => e);
   assert.include((error as Error).message, sentence);
 });

@@ -112,7 +112,7 @@ test("without a mesh it says so and ends with 69, and writes nothing where the p
   assert.equal(out, "");
 });
 
-test("it ends with 0 when its client has gone", async () => {
+test("it exits with 0 when its client disconnects", async () => {
   const mesh = start("start", ...SIZE, "--agent", PUPPETS);
   await hears(mesh, /mesh ready/);
   const server = start("mcp");

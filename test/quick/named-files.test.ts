@@ -31,7 +31,7 @@ const REFUSED: readonly [why: string, command: string, args: () => object][] = [
   ["of another folder", "backup", () => ({ action: "list", to: "/tmp" })],
 ];
 
-describe("whatever the role, nobody beyond the machine has the mesh", () => {
+describe("whatever the role, no remote client can make the mesh", () => {
   test.each(REFUSED)("use a file %s: %s", async (_why, command, args) => {
     const reply = await world.run(command, args(), { token: world.token });
     assert.equal(reply.status, 403);
@@ -71,7 +71,7 @@ test("break-glass stops the mesh, and says nothing of files", async () => {
   assert.equal((await world.run("freeze", { scope: "sector-1" }, { cookie })).status, 200);
 });
 
-test("each path that a command of a mesh takes has its bounds from afar, or needs an admin", () => {
+test("every path argument of a mesh command is restricted for remote clients, or requires an admin", () => {
   const open = COMMANDS.flatMap(({ name, needs, parameters }) =>
     Object.entries(parameters)
       .filter(([, { file, value }]) => file === undefined && /^(file|dir)$/.test(value ?? ""))

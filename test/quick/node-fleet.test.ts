@@ -17,7 +17,7 @@ async function joined(): Promise<{ fleet: NodeFleet; errands: LoadAgents }> {
   return { fleet, errands: loadTasks };
 }
 
-test("what nodes say is what they hear, and each message is handled once", async () => {
+test("nodes receive what was sent, and each message is handled once", async () => {
   const { fleet, errands: loadTasks } = await joined();
   for (let sector = 0; sector < SECTORS; sector++)
     expect(fleet.nodes.filter((node) => node.runs(sector))).toHaveLength(1);

@@ -67,7 +67,7 @@ test.each<[string, Flood]>([
     { custodyBytes: 16 * MIB, tellers: 1, targets: 1, messages: 12_000, chars: 10 },
   ],
   ["either", { custodyBytes: MIB, tellers: 1, targets: 1, messages: 12_000, chars: 10 }],
-])("agents of two nodes that tell each other more than %s go on", async (_, flood) => {
+])("agents on two nodes that send each other more than %s do not deadlock", async (_, flood) => {
   const [sent, handled]: Log[] = [new Map(), new Map()];
   const behavior = flooding(flood, sent, handled);
   const shape = { ...shapeOf(AGENTS), custodyBytes: flood.custodyBytes, workers: 1 };

@@ -67,7 +67,7 @@ describe("integrity", () => {
     expect([...seen]).toEqual([{ text: "as it was sent" }]);
   });
 
-  test("who has lost a capability since it was selected answers CAPABILITY_MISMATCH", async () => {
+  test("an agent that lost a capability after selection answers CAPABILITY_MISMATCH", async () => {
     const threads = await twoThreads({ capabilities: ["see", "hear"] });
     threads.shard.view.registry.capabilitiesLow[3] = 1;
     const { gather } = scatter(threads, "look", { requiresLow: 3 });
@@ -182,7 +182,7 @@ describe("time", () => {
     expect(gather.counts).toMatchObject({ ready: 8, acted: 8 });
   });
 
-  test("who is quarantined between READY and T does not act, and keeps nobody waiting", async () => {
+  test("an agent quarantined between READY and T does not act, and blocks no other", async () => {
     const acts: number[] = [];
     const threads = await twoThreads({ act: (_state, _message, ctx) => void acts.push(ctx.self) });
     const { clock, shard } = threads;
@@ -200,7 +200,7 @@ describe("time", () => {
     expect(shard.sectorCoordinator.size).toBe(0);
   });
 
-  test("who was READY in a sector that is nobody's at T acts, unasked, in the next attempt", async () => {
+  test("a READY agent whose sector has no owner at T acts in the next attempt without being asked again", async () => {
     const asked: number[] = [];
     const acts: number[] = [];
     const threads = await twoThreads({
@@ -296,7 +296,7 @@ test.each([
   },
 );
 
-test("who is READY and busy at T does not act when it is aborted before they are free", async () => {
+test("a READY agent that is busy at T does not act if the abort comes before it is free", async () => {
   const busy = 2;
   const acts: number[] = [];
   const { work, finish } = openWork();
@@ -323,7 +323,7 @@ test("who is READY and busy at T does not act when it is aborted before they are
   expect(shard.sectorCoordinator.size).toBe(0);
 });
 
-test("what is aborted before T is over when nobody is at work on it any more", async () => {
+test("an operation aborted before T ends once no agent is working on it", async () => {
   const slow = 2;
   const { work, finish } = openWork();
   const threads = await twoThreads({
@@ -352,7 +352,7 @@ test("what is aborted before T is over when nobody is at work on it any more", a
 test.each([
   ["acts for them as well", false],
   ["does not act when they are READY before it does", true],
-])("who stands in for a straggler %s", async (_what, isOvertaken) => {
+])("an agent that hedges for a straggler %s", async (_what, isOvertaken) => {
   const [slow, peer] = [2, 3];
   const asked: number[] = [];
   const acts: number[] = [];
@@ -393,7 +393,7 @@ test.each([
   expect(acts).toHaveLength(8);
 });
 
-test("nobody stands in for who has ended, and who is at work is waited for", async () => {
+test("finished agents are not hedged, and working agents are awaited", async () => {
   const [ended, slow] = [0, 2];
   const asked: number[] = [];
   const { work, finish } = openWork();
@@ -422,7 +422,7 @@ test("nobody stands in for who has ended, and who is at work is waited for", asy
   expect(gather.counts.ready).toBe(7);
 });
 
-test("who has acted, of which another node has heard too late, does nothing when that tries again", async () => {
+test("an agent that has acted does nothing when a node that learned of it too late retries", async () => {
   const turns: string[] = [];
   const threads = await twoThreads({
     receive: (_state, _message, ctx) => void turns.push(`receive ${ctx.self}`),
@@ -438,7 +438,7 @@ test("who has acted, of which another node has heard too late, does nothing when
   expect(turns).toHaveLength(16);
 });
 
-test("who is READY after T, before its timer has come, is asked once and acts once", async () => {
+test("an agent that is READY after T, before its timer fires, is asked once and acts once", async () => {
   const acts: number[] = [];
   let asked = 0;
   let arrivalMs = 0;

@@ -19,7 +19,7 @@ afterEach(async () => {
   rmSync(world.dataDir, { recursive: true });
 });
 
-test("who keeps failing waits longer each time, and who then is right gets in", async () => {
+test("repeated failed logins back off longer each time, and a correct one then succeeds", async () => {
   const { key } = await world.enrol("alice", "admin");
   const waits: number[] = [];
   for (let tries = 0; tries < 9; tries++) {
@@ -111,7 +111,7 @@ test("what one order did is taken back by one signature after the other, and non
   assert.notInclude(JSON.stringify(world.signs), "bad-signature");
 });
 
-test("those who watch operators are told of every login and of every end of a session, once", async () => {
+test("operator monitoring is notified once of every login and session end", async () => {
   const { key, cookie } = await world.enrol("alice", "admin");
   await world.ask("/v1/login", { method: "DELETE", cookie });
   await world.login(key);
@@ -128,7 +128,7 @@ test("those who watch operators are told of every login and of every end of a se
   );
 });
 
-test("sessions end also when that cannot be written down", async () => {
+test("sessions end even when that cannot be logged", async () => {
   const { cookie } = await world.enrol("alice", "admin");
   world.authorizer.auditLog?.close();
   world.nowMs += 15 * 60_000;

@@ -65,7 +65,7 @@ for (const { name, phrasings, idle, least } of TABLES) {
       }
     });
 
-    test("are never understood as a change when they are no order to make one", () => {
+    test("are never read as a change when they do not request one", () => {
       const misread = idle
         .map((said) => ({ said, got: understood(said) }))
         .filter(({ got }) => got?.changes === true);
@@ -89,7 +89,7 @@ for (const { name, phrasings, idle, least } of TABLES) {
   });
 }
 
-test("small talk is never taken for an order to change something", () => {
+test("small talk is never read as a change request", () => {
   const taken = SMALL_TALK.filter((said) => understood(said)?.changes === true);
   assert.isEmpty(taken, taken.join("\n"));
 });

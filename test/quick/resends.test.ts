@@ -66,7 +66,7 @@ async function resolve({ threads, resends }: Sent, place: number): Promise<Findi
   return finding;
 }
 
-test("what is still as it was promised goes to all that had it damaged, once, under the same id", async () => {
+test("an unchanged payload is resent once, under the same id, to all agents that got it damaged", async () => {
   const seen: unknown[] = [];
   const sent = await damagedOperation(seen);
   const findings = [await resolve(sent, 0), await resolve(sent, 5)];

@@ -29,7 +29,7 @@ afterAll(() => mesh.stop({ deadlineMs: 0 }));
 
 const tasksOf = (agent: string) => mesh.tasks.list().filter((task) => task.agent === agent);
 
-test("a task that nobody else may have stays where it is, and no cause is seen where there is no other", async () => {
+test("a task that no other agent may take stays, and no cause is inferred without another agent to compare", async () => {
   const call = new AbortController();
   const given = mesh.delegate("x", { ...NEEDS, to: PI, signal: call.signal });
   expect(tasksOf(PI)).toMatchObject([{ agentClass: PIS, requires: ["llm_inference"] }]);
@@ -133,7 +133,7 @@ test("a forecast names the first choice, its backlog, and the agents that get no
   await mesh.restart(PI);
 });
 
-test("what is no agent has no tasks", async () => {
+test("a target that is not an agent has no tasks", async () => {
   await expect(mesh.tasks.reassign(["sector-1"])).rejects.toThrow(/address of an agent/);
   await expect(mesh.tasks.reassign([PI], { timeoutMs: 0 })).rejects.toThrow(/timeoutMs/);
   expect(await mesh.tasks.reassign([PI])).toEqual({ tasks: [], released: [] });

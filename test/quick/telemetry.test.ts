@@ -126,7 +126,7 @@ describe("operations, with an SDK on main alone", () => {
     for (const agent of agents) expect(agent.attributes["mesh.outcome"]).toBe("ready");
   });
 
-  test("is a root where nobody has one; a missed quorum and who never answered are errors", async () => {
+  test("is a root span without a parent; a missed quorum and silent agents are errors", async () => {
     const operation = { payload: { ms: 5_000 }, at: "now" } as const;
     await mesh.scatterGather(operation, { timeoutMs: 50, select: "sector-2/cluster-1" });
     const [root] = named("mesh scatter-gather");
@@ -158,7 +158,7 @@ describe("operations, with an SDK on main alone", () => {
       expect(sector.parentSpanContext?.spanId).toBe(idOf(broadcast));
   });
 
-  test("who is not sampled costs nothing: no spans below, no context on the way", async () => {
+  test("an unsampled operation creates no child spans and propagates no context", async () => {
     const unsampled = trace.wrapSpanContext({
       traceId: "1".repeat(32),
       spanId: "2".repeat(16),
@@ -255,7 +255,7 @@ describe("with an SDK in the workers too", () => {
     }
   });
 
-  test("a tell's turn has one too, and its failure is told", async () => {
+  test("a tell's turn has a span too, which records its failure", async () => {
     await inSpan(async () => mesh.tell(A, { path: [C], tell: true }));
     const told = childOf(named("caller")[0], "mesh tell");
     const { traceId } = told.spanContext();

@@ -48,7 +48,7 @@ test("the latest of several is the one that is told", async () => {
   ]);
 });
 
-test("what is not remembered, and what is none, is told as such", async () => {
+test("forgotten and invalid ids are reported as such", async () => {
   await expect(mesh.traces.of("sector-2/cluster-1/agent-1")).rejects.toThrow(/no record of/);
   await expect(mesh.traces.of(`${A}#999999999999`)).rejects.toThrow(/no record of/);
   await expect(mesh.traces.of("sector-1")).rejects.toThrow(/expected the address of an agent/);
