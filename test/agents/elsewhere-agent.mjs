@@ -1,4 +1,4 @@
-// An agent that stands for a system whose clock is an hour ahead, at a distance that varies from probe to probe.
+// Simulates a remote system whose clock is an hour ahead and whose latency varies between probes.
 import { defineAgent, ready } from "../../dist/index.js";
 
 const AHEAD_MS = 3_600_000;
@@ -10,7 +10,7 @@ export default defineAgent({
     return ready({ local: localArrivalMs, arrival: arrivalMs });
   },
   probe(state, ctx) {
-    // All of it on the way there: the worst that a round trip can hide.
+    // All of the delay is outbound: the worst asymmetry that a round trip can hide.
     const rttMs = 2 + 40 * (state.probes++ % 3);
     return { rttMs, processingMs: 0, clockMs: ctx.clock.nowMs() + rttMs + AHEAD_MS };
   },

@@ -1,9 +1,9 @@
-// An agent that nobody should trust, and does the worst that it is told.
+// An untrusted agent that misbehaves on request.
 import { readdirSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { connect } from "node:net";
 import { setPriority } from "node:os";
 
-/** Onto the pipe itself, past all that stands before it. */
+/** Writes directly to the pipe, bypassing the protocol layer. */
 const raw = (bytes) => writeSync(3, bytes);
 const frame = (text) => {
   const bytes = Buffer.from(text, "latin1");
@@ -26,7 +26,7 @@ let goOn;
 
 const verbs = {
   life: () => life,
-  /** No ill will: what it has begun goes on when its turn is over. */
+  /** Not malicious: its work continues after its turn has ended. */
   lateWork: ({ to }, _state, ctx) => {
     setTimeout(() => {
       ctx.log.info({}, "still at it");
@@ -34,7 +34,7 @@ const verbs = {
     }, 5);
   },
   late: () => late,
-  /** Nor here: it goes on with its turn, whatever has become of it meanwhile. */
+  /** Not malicious either: it continues its turn even if the turn was ended meanwhile. */
   hold: async ({ to }, _state, ctx) => {
     await new Promise((resolve) => {
       goOn = resolve;

@@ -1,4 +1,4 @@
-// Agents that are all said to do inference, of which only those with a GPU ever get the memory for it.
+// Agents that all declare the inference capability, but only those with a GPU have enough memory for it.
 import { defineAgent, ready } from "../../dist/index.js";
 
 export default defineAgent({

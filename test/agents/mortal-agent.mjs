@@ -4,7 +4,7 @@ import { defineAgent, ready } from "../../dist/index.js";
 
 const FAULTS = 20;
 
-/** Text that only this number has: a message made of two is seen. */
+/** Padding unique to this number, so that a mix of two messages is detected. */
 export function padding(number) {
   return String(number).repeat(1 + (number % 40));
 }

@@ -1,7 +1,7 @@
 // Counts what it is told; says what it has counted, and where.
 import { writeFileSync } from "node:fs";
 
-/** Whether nobody, in any process, has made this file before. */
+/** Creates the file; true if no process had created it before. */
 function isFirst(path) {
   if (path === undefined) return false;
   try {

@@ -48,9 +48,9 @@ const common = {
   },
 };
 
-/** To be had elsewhere, for the module exports it. */
+/** Can be restored elsewhere, because the module exports it. */
 export const child = defineAgent({ ...common });
-/** Not to be had elsewhere. */
+/** Cannot be restored elsewhere. */
 const secret = defineAgent({ ...common });
 
 export default defineAgent({

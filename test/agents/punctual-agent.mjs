@@ -27,14 +27,14 @@ const works = {
     await new Promise((resolve) => setTimeout(resolve, ms));
     return ready();
   },
-  /** Who is given the task first takes its time over it, all others cannot do it. */
+  /** The first agent to get the task is slow; all others fail it. */
   workFirst: async (_state, { task, ms }, ctx) => {
     if (begun.has(task)) return conflict({ type: "CAPABILITY_MISMATCH" });
     begun.add(task);
     await ctx.timers.sleep(ms);
     return ready(ctx.address);
   },
-  /** Who is given the task first cannot do it, and says so when another one is at it. */
+  /** The first agent to get the task fails it once another agent has started on it. */
   workSecond: async (_state, { task, ms }, ctx) => {
     if (!joined.has(task)) {
       await new Promise((resolve) => joined.set(task, resolve));

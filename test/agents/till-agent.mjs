@@ -1,4 +1,4 @@
-// An agent that pays back for those only who have a token for it; it tells others to pay back, and passes tokens on.
+// An agent that refunds only for token holders. It also requests refunds from others and delegates tokens.
 import { defineAgent, ready } from "../../dist/index.js";
 
 export default defineAgent({

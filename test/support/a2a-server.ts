@@ -1,4 +1,4 @@
-// A remote agent of A2A on this machine: the SDK's own server, and what it does is up to the test.
+// A local A2A server built on the SDK, whose behavior the test controls.
 import { createServer, type IncomingHttpHeaders } from "node:http";
 import type { AddressInfo } from "node:net";
 import {
@@ -32,7 +32,7 @@ export interface A2aServer extends AsyncDisposable {
   readonly headers: readonly IncomingHttpHeaders[];
   /** Times that its card was fetched. */
   cards(): number;
-  /** Statuses with which it fails next, each once, and after how many seconds it wants to be asked again. */
+  /** Statuses for its next failures, each used once, with the retry delay in seconds. */
   readonly trouble: { readonly status: number; readonly retryAfter?: string }[];
   /** Forgets all tasks. */
   forget(): void;

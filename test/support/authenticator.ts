@@ -1,7 +1,7 @@
-// A security key of software, for tests: signs what a real one signs, and lies where a test wants it to.
+// A software security key for tests. It signs like a real one, and falsifies fields on request.
 import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } from "node:crypto";
 
-/** What an authenticator may be made to say other than the truth. */
+/** Fields that a test can make the authenticator falsify. */
 export interface Lies {
   /** Origin of the page that asked. */
   readonly origin?: string;

@@ -1,4 +1,4 @@
-// The way from one process to a server, which a test can cut.
+// A connection from a process to a server that a test can cut.
 import { connect, createServer, type Server, type Socket } from "node:net";
 
 export class Cable {

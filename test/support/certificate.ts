@@ -1,4 +1,4 @@
-// A certificate that signs itself, for tests of TLS: X.509 by hand, as far as `localhost` for a day needs it.
+// A self-signed X.509 certificate for TLS tests, encoded manually and valid for one day.
 import { generateKeyPairSync, randomBytes, sign } from "node:crypto";
 
 /** PEM of both. */

@@ -1,4 +1,4 @@
-// What every conflict log promises, whatever it is kept in; the tests of each run it.
+// The contract tests that every conflict log backend must pass.
 import { assert, describe, test } from "vitest";
 import type { Append, ConflictLog } from "../../api/mesh/conflict-log.ts";
 import { suggestStrategy } from "../../coordination/conflict.ts";

@@ -1,4 +1,4 @@
-// The picture of a mesh without agents: what a test has put into it, and what was read of it.
+// A fake of `mesh.live`: returns what a test has set, and records reads.
 
 import type {
   AgentOperations,

@@ -1,5 +1,5 @@
-// A mesh without agents, for tests of the console: it answers as the contract says, remembers what it was
-// asked to do, and does it only when the test wants it to.
+// A mesh without agents for console tests. It follows the API contract, records requests, and applies them only when
+// the test says so.
 import {
   InvalidOptionError,
   UndeliverableError,

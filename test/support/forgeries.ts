@@ -1,5 +1,5 @@
-// Messages that nobody may believe, from generators: forged, bit-flipped, replayed, expired, re-targeted and
-// over-capable ones, between honest ones, through the very guard and the very check that a mesh has.
+// Generates forged, bit-flipped, replayed, expired, re-targeted and over-privileged messages, mixes them with honest
+// ones, and passes them through the mesh's real guard and capability check.
 import { BATCH_EPOCH_F64, BATCH_SEQUENCE_F64 } from "../../mailbox/batch.ts";
 import { passingConductor, SessionIssuer } from "../../trust/authority/session-issuer.ts";
 import { LaneSigner } from "../../trust/lanes/lane-signer.ts";
@@ -225,7 +225,7 @@ class Attack {
     this.#bring(bent, false);
   }
 
-  /** A whole batch, signed by who must not: the lane's own writer is the attacker. */
+  /** A complete batch with an unauthorized signer: the lane's own writer is the attacker. */
   #signBy(who: "another key" | "another root" | "another's row"): void {
     const lanes = this.#lanes;
     if (who === "another's row") lanes.send(["of a row elsewhere"], 10 + this.#pick(10));

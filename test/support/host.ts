@@ -1,4 +1,4 @@
-// A fake mesh that runs, and people who come with one command line each: for tests of the commands.
+// A running fake mesh and clients that each run one command line, for command tests.
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// A hostile thread that writes all over a ring while another verifies what comes by it.
+// A hostile thread overwrites a ring while another thread verifies its frames.
 import { Worker } from "node:worker_threads";
 import { pause } from "./mesh.ts";
 import { TrustLanes } from "./trust-lanes.ts";

@@ -1,12 +1,11 @@
-// Nodes of one mesh under durable load, whatever happens to them and to their servers: every message that a node said
-// to have accepted is looked for afterwards.
+// Nodes under durable load while they and their servers fail. Afterwards, checks that no accepted message was lost.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Answer, FrameTransport, MeshStatus } from "../../index.ts";
 import { pause, until } from "./mesh.ts";
 import { NodeProcess } from "./mesh-node.ts";
 
-/** Sectors of the mesh of `node-process.mjs`, and the mesh of the specification. */
+/** Sector counts of the mesh in `node-process.mjs` and of the full-size mesh. */
 const SECTORS = 4;
 const FULL_SIZE = { topology: { sectors: 100 }, heartbeatMs: 5_000 };
 /** Agents that messages go to. */
@@ -160,7 +159,7 @@ export class LoadedFleet {
     return { promised, lost: found.lost.length, twice: found.twice.length, faults };
   }
 
-  /** What of the promised is not in the books, and what stands in them twice. */
+  /** Acknowledged messages that are missing from the agents' records, or recorded twice. */
   async #audit(): Promise<{ lost: string[]; twice: string[] }> {
     const lost: string[] = [];
     const twice: string[] = [];

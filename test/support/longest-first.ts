@@ -1,4 +1,4 @@
-// Puts the test files that take longest first: one of them left for the end would have one core wait for the other.
+// Runs the longest test files first, so that no core sits idle waiting for one at the end.
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 /** Those of more than twenty seconds, the longest first; all others as the runner has them, by their size. */

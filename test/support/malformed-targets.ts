@@ -1,4 +1,4 @@
-// What reads bytes or text of others: each with what is right to begin from, and which errors it may say no with.
+// Fuzz targets: parsers of untrusted input, each with a valid seed corpus and the errors it may reject with.
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
@@ -46,13 +46,13 @@ export interface Target {
   readonly share: number;
   /** Makes a case; the same for the same picks. */
   make(pick: Pick): unknown;
-  /** Bends this case, too, from now on: it has got further than those before it. */
+  /** Adds this case to the corpus, because it reached new code. */
   keep?(given: never): void;
   /** Anything at all, for the properties of fast-check. */
   readonly anything: fc.Arbitrary<unknown>;
   /** Reads it. What it throws must be {@link isRefusal}; true or a promise of true when it was taken. */
   read(given: never): boolean | Promise<boolean>;
-  /** Whether an error says no, instead of being one of ours. */
+  /** Whether an error is a deliberate rejection rather than a bug. */
   isRefusal(error: unknown): boolean;
 }
 

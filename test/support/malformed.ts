@@ -1,5 +1,5 @@
-// Malformed input, from seeded generators and from fast-check: nothing but a typed no may come of it, soon, and memory
-// stays what it was.
+// Fuzzes with seeded generators and fast-check. Malformed input must be rejected quickly with a typed error, without
+// memory growth.
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import fc from "fast-check";
@@ -11,7 +11,7 @@ import { ReachedCode } from "./reached-code.ts";
 export interface MalformedCount {
   readonly name: string;
   readonly cases: number;
-  /** Bent, and still right. */
+  /** Mutated cases that were still valid. */
   readonly taken: number;
   /** Longest of all cases, the shortest of three tries where the first was long, ms. */
   readonly longestMs: number;
@@ -91,7 +91,7 @@ class Reading {
     };
   }
 
-  /** Finds cases that get further than what is right to begin from: the others are bent from these as well. */
+  /** Finds cases that reach more code than the seed corpus, and adds them to it. */
   async #scout(cases: number, pick: (most: number) => number): Promise<void> {
     const reached = new ReachedCode();
     await reached.begin();

@@ -9,7 +9,7 @@ const built: typeof import("../../index.ts") = await import(
 /** Between two looks at the counts of a mesh, ms. */
 const LOOK_MS = 50;
 
-/** That of the package; `stop` rejects when at any look messages were accepted and nobody knew what became of them. */
+/** The package's `createMesh`, but `stop` rejects if any sample showed accepted messages unaccounted for. */
 export const createMesh: typeof built.createMesh = async (options) =>
   accountedFor(await built.createMesh(options));
 

@@ -1,4 +1,4 @@
-// Input that is nearly right: bytes and text of a corpus, bent by one to a few steps, of a seeded generator.
+// Seeded mutations of valid bytes and text from a corpus.
 
 export type Pick = (most: number) => number;
 
@@ -49,7 +49,7 @@ const ODD_TEXTS = [
   "x".repeat(300),
 ];
 
-/** Bytes bent by one to four steps; now and then nothing but noise. */
+/** Applies one to four mutations to corpus bytes; sometimes returns pure noise. */
 export function bentBytes(corpus: readonly Uint8Array[], pick: Pick): Uint8Array {
   if (pick(20) === 0) return Uint8Array.from({ length: pick(200) }, () => pick(256));
   let bytes: Uint8Array = corpus[pick(corpus.length)].slice();
@@ -98,7 +98,7 @@ function joined(one: Uint8Array, other: Uint8Array): Uint8Array {
   return both;
 }
 
-/** Text bent by one to four steps; what is put in are odd pieces and pieces of the corpus. */
+/** Applies one to four mutations to corpus text, inserting unusual strings and corpus fragments. */
 export function bentText(corpus: readonly string[], pick: Pick): string {
   let text = corpus[pick(corpus.length)];
   for (let steps = 1 + pick(4); steps > 0; steps--) {
@@ -115,7 +115,7 @@ export function bentText(corpus: readonly string[], pick: Pick): string {
   return text.slice(0, 4_096);
 }
 
-/** A JSON value with one of its nodes another one: right as a document, wrong as what it is to be. */
+/** Replaces one node of a JSON value, so that it stays valid JSON but violates its schema. */
 export function bentValue(value: unknown, pick: Pick, depth = 0): unknown {
   if (pick(4) === 0 || depth > 6) return oddValue(pick);
   if (Array.isArray(value)) {

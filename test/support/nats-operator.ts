@@ -1,4 +1,4 @@
-// A NATS server whose users show a signed file: what `nsc` makes of an operator, made here by hand.
+// A NATS server with credentials-file authentication: the operator setup that `nsc` would generate.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { nkeys } from "@nats-io/transport-node";

@@ -1,4 +1,4 @@
-// What somebody does who has taken over an operator's interface, twelve ways, at the pace of a person or of a script.
+// Twelve attacks by an intruder who controls an operator's interface, at human or script speed.
 
 import type { OperatorAct, OperatorRule } from "../../api/mesh/trust-types.ts";
 import { checkArguments } from "../../console/command/command.ts";

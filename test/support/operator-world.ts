@@ -1,4 +1,4 @@
-// A mesh with its doors open, an operator, and clocks that a test sets: for tests of who may do what.
+// A mesh with its interfaces open, an operator and test-controlled clocks, for authorization tests.
 import { mkdtempSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";

@@ -1,4 +1,4 @@
-// A web service on this machine that agents call: what it heard, and what it says is up to the test.
+// A local web service for agents to call. It records requests, and the test controls its responses.
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 

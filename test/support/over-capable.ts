@@ -1,5 +1,5 @@
-// Messages that ask for more than their sender may: tokens that were widened, stolen, bent, outlived or brought to
-// somebody else, and messages that need what their token does not name.
+// Messages that exceed their sender's permissions: widened, stolen, corrupted, expired or misdirected tokens, and
+// messages that need a capability their token lacks.
 import { createHash } from "node:crypto";
 import { TOKEN_LIFETIME_MS } from "../../trust/crypto/capability-token.ts";
 import { issueRoot, issueSector } from "../../trust/crypto/identity.ts";

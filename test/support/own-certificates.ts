@@ -1,5 +1,5 @@
-// Keeps a machine's further authorities from the processes that tests start: they speak to loopback only, and each
-// would read them all first, which takes twice as long as the rest of Node's start.
+// Hides the machine's extra CA certificates from test processes. They use only loopback, and reading the certificates
+// takes twice as long as the rest of Node's startup.
 
 /** What a process needs in its environment to reach the machine's registry all the same. */
 export function machineCertificates(): Record<string, string> {

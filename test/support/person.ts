@@ -60,7 +60,7 @@ export class Person {
     return this.#out;
   }
 
-  /** Talk, without its colours. */
+  /** Diagnostics, without colours. */
   get talk(): string {
     return stripVTControlCharacters(this.#talk);
   }

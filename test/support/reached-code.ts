@@ -1,9 +1,6 @@
 import { Session } from "node:inspector/promises";
 
-/**
- * Which code has run, as V8 counts it block by block: cases that reach what none did before are worth bending further,
- * for they get behind what others are stopped by.
- */
+/** V8 block coverage for fuzzing: cases that reach new code are worth mutating further. */
 export class ReachedCode {
   readonly #session = new Session();
   /** By function, blocks that have never run; functions that have never run are in none. */

@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
-/** What any ring of frames between two threads must do, in the words that both ours and a plain one know. */
+/** The interface of a frame ring between two threads, shared by our ring and the library's. */
 export interface ContractRing {
   /** Largest body that the ring takes when it is empty, bytes. */
   readonly maxBodyBytes: number;

@@ -57,8 +57,8 @@ export function shape(line: string): RegExp {
 }
 
 /**
- * The `console` snippet of a page that begins so. Who runs it in a test takes it from here: by that `snippets.test.ts`
- * knows that somebody does.
+ * The page's `console` snippet with this beginning. Tests must get snippets here, so that `snippets.test.ts` knows they
+ * are run.
  */
 export function consoleOf(page: string, beginning: string): Console {
   const found = blocksOf(page).find(

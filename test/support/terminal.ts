@@ -1,4 +1,4 @@
-// A shell in which a test types what the guide says, word for word, and changes nothing of the machine by it.
+// A shell in which a test runs the guide's commands verbatim, without changing the machine.
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { assert } from "vitest";

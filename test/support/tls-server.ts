@@ -1,4 +1,4 @@
-// A real nats-server that takes only who has a certificate of its authority, and a client of it in a few lines.
+// A real nats-server that requires a client certificate from its CA, and a minimal client.
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
