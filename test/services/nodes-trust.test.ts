@@ -128,7 +128,7 @@ describe("two nodes and somebody else at their server", () => {
     assert.deepEqual([lost, messages.deadLettered], [0, 0]);
     const incidents = await b.do<Incident[]>("incidents");
     const told = incidents.filter(({ subject }) => subject === "nodes").map(({ error }) => error);
-    assert.isTrue(told.some((error) => /refused: replay, (link|rows)\./.test(error)));
+    assert.isTrue(told.some((error) => /sent: replay, (link|rows)\./.test(error)));
     // One of each reason, however many there were.
     assert.isBelow(told.length, 8);
   });
