@@ -111,8 +111,8 @@ async function failure(promise: Promise<unknown>): Promise<Error> {
   );
 }
 
-describe("the card", () => {
-  test("tells anybody how to get in, and who has the token what the agents can and how busy they are", async () => {
+describe("the agent card", () => {
+  test("shows anyone how to authenticate, and shows token holders the agents' skills and load", async () => {
     const at = `${server.origin}/.well-known/agent-card.json`;
     const read = async (more = {}) =>
       jsonOf(await fetch(at, { headers: { "a2a-version": "1.0", ...more } }));
@@ -139,7 +139,7 @@ describe("the card", () => {
 });
 
 describe("a message to a published mesh", () => {
-  test("goes to who has the skill, and its task is completed with what the agent answers", async () => {
+  test("goes to an agent with the skill, and its task completes with the agent's reply", async () => {
     const client = await clientAt();
     const metadata = { skill: "puppet" };
     const task = await send(client, { do: "echo", value: { tea: 2 } }, { metadata });
@@ -152,7 +152,7 @@ describe("a message to a published mesh", () => {
     assert.deepEqual(resultOf(await send(old, { do: "echo", value: 7 }, { metadata })), 7);
   });
 
-  test("to an address goes there, and its task is known there only", async () => {
+  test("is delivered to the address it names, and its task is visible only there", async () => {
     const client = await clientAt(`a2a/${BUSY}/`);
     const task = await send(client, { do: "about" });
     assert.deepInclude(resultOf(task), { address: BUSY });
@@ -162,7 +162,7 @@ describe("a message to a published mesh", () => {
     assert.match(error.name, /TaskNotFound/);
   });
 
-  test("that is sent again under its id is the task that it was", async () => {
+  test("returns the same task when resent with the same id", async () => {
     const client = await clientAt(`a2a/${BUSY}/`);
     const twice = { messageId: "the same" };
     const note = { do: "note", id: "once" };
@@ -172,7 +172,7 @@ describe("a message to a published mesh", () => {
     assert.deepEqual(seen, ["once"]);
   });
 
-  test("ends as its agent ends it: conflict, no result in time, failure, nobody who can", async () => {
+  test("reflects the agent's outcome: conflict, timeout, failure, no capable agent", async () => {
     const client = await clientAt();
     const end = async (value: unknown, more = {}) => {
       const task = await send(client, value, { metadata: { skill: "puppet", ...more } });
@@ -196,7 +196,7 @@ describe("a message to a published mesh", () => {
     assert.match(wrong.message, /timeout: expected a duration/);
   });
 
-  test("can be followed, listed page by page, and called off", async () => {
+  test("can be followed, listed page by page, and cancelled", async () => {
     const client = await clientAt(`a2a/${BUSY}/`);
     const states: string[] = [];
     let id = "";
@@ -231,7 +231,7 @@ describe("a message to a published mesh", () => {
     await mesh.restart(BUSY);
   });
 
-  test("to a person waits for input: who asks may add a word, and a person decides", async () => {
+  test("to a person waits for input: the caller can add a message, and a person decides", async () => {
     const client = await clientAt(`a2a/${PERSON}/`);
     const asked = await send(client, "May I?");
     assert.equal(stateOf(asked), TaskState.TASK_STATE_INPUT_REQUIRED);
@@ -251,7 +251,7 @@ describe("a message to a published mesh", () => {
   });
 });
 
-test("a task needs the right to delegate, is in the audit log, and without the token there is none", async () => {
+test("a task needs the delegate permission, is audited, and is not created without the token", async () => {
   await using looking = await serveMesh(mesh, { tokenRole: "observe" });
   const ask = (token: string, method: string, params: unknown) =>
     fetch(`${looking.origin}/a2a`, {
@@ -273,8 +273,8 @@ test("a task needs the right to delegate, is in the audit log, and without the t
   for (const { face, who } of faces) assert.deepEqual([face, who], ["a2a", "token"]);
 });
 
-describe("a mesh that has another one as an agent", () => {
-  test("believes its card until it knows better, and gets answers and conflicts as they were", async () => {
+describe("a mesh that uses another mesh as an agent", () => {
+  test("trusts the card until it learns otherwise, and gets replies and conflicts unchanged", async () => {
     // Who did not look when the card says would come too late.
     const patient = { backoffMs: 60_000, maxBackoffMs: 60_000 };
     const a2a = { url: server.origin, headers, ...patient };

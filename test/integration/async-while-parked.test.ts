@@ -44,7 +44,7 @@ test("a fetch is answered while its worker sleeps", async () => {
   expect(await asked).toBe("answer /?delay=300");
 });
 
-test("many fetches of many agents at once are all answered", async () => {
+test("concurrent fetches from many agents are all answered", async () => {
   const refs = mesh.select("all");
   const texts = await Promise.all(
     refs.map((ref) => call(mesh, ref, { do: "fetch", url: `${url}/?delay=50&agent=${ref}` })),
@@ -52,7 +52,7 @@ test("many fetches of many agents at once are all answered", async () => {
   expect(texts).toEqual(refs.map((ref) => `answer /?delay=50&agent=${ref}`));
 });
 
-test("a fetch with the turn's signal is given up at the deadline", async () => {
+test("a fetch with the turn's signal is aborted at the deadline", async () => {
   const startMs = performance.now();
   expect(
     await mesh.ask(ONE, { do: "fetch", url: `${url}/?delay=20000` }, { timeoutMs: 150 }),
@@ -62,11 +62,11 @@ test("a fetch with the turn's signal is given up at the deadline", async () => {
   expect(mesh.status().messages.expired).toBeGreaterThanOrEqual(1);
 });
 
-test("setTimeout and promises go on, one after the other", async () => {
+test("setTimeout and promises keep running in sequence", async () => {
   expect(await call(mesh, ONE, { do: "pauses", count: 30, ms: 3 })).toBe(30);
 });
 
-test("what an agent starts and does not await comes back to it as a message", async () => {
+test("work that an agent starts without awaiting comes back to it as a message", async () => {
   await call(mesh, OTHER, { do: "aside", ms: 200, id: "back" });
   await until("sleep", () => parked(2));
   await until(

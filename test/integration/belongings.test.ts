@@ -30,8 +30,8 @@ async function elsewhere(mesh: Mesh, workers: number, awayMs = 0): Promise<[Mesh
   return [await startMesh("nursing", { workers, from }), from];
 }
 
-describe("elsewhere, from a file", () => {
-  test("a timer fires after the time that it had left, not after the time of the world", async () => {
+describe("restoring a mesh from a file", () => {
+  test("a timer fires after its remaining time, not by the wall clock", async () => {
     const first = await startMesh("nursing");
     await call(first, 3, { do: "once", ms: 900, id: "slow" });
     await call(first, 3, { do: "once", ms: 60_000, id: "never" });
@@ -79,7 +79,7 @@ describe("elsewhere, from a file", () => {
     expect(mesh.status().lost).toBe(0);
   });
 
-  test("a child whose behavior no module exports is told of, its messages become dead letters", async () => {
+  test("a child whose behavior no module exports is reported, and its messages are dead-lettered", async () => {
     const first = await startMesh("nursing");
     const child = (await call(first, 25, { do: "spawn", kind: "secret" })) as number;
     await call(first, 4, { do: "watch", who: child });
@@ -94,7 +94,7 @@ describe("elsewhere, from a file", () => {
     await expect(mesh.ask(child, { do: "seen" })).rejects.toThrow(/stopped/);
   });
 
-  test("a turn that had not ended has neither started its timer nor had its child, until it comes again", async () => {
+  test("an unfinished turn starts its timer and spawns its child only when it is rerun", async () => {
     const first = await startMesh("nursing");
     await call(first, 7, { do: "once", ms: 2500, id: "before" });
     first.tell(7, { do: "begin", ms: 1200 });
@@ -112,7 +112,7 @@ describe("elsewhere, from a file", () => {
     expect(await call(mesh, 7, { do: "children" })).toHaveLength(1);
   });
 
-  test("who starts timers of its own in `restore` has no others", async () => {
+  test("an agent that starts timers in `restore` has only those timers", async () => {
     const first = await startMesh("nursing");
     await call(first, 9, { do: "note", id: "on my own" });
     await call(first, 9, { do: "every", ms: 10, id: "theirs" });
@@ -127,7 +127,7 @@ describe("elsewhere, from a file", () => {
   });
 });
 
-test("a worker killed while it is frozen has a successor with its timers and children", async () => {
+test("a worker killed while frozen is replaced with its timers and children intact", async () => {
   await using mesh = await startMesh("nursing");
   const child = (await call(mesh, 3, { do: "spawn" })) as number;
   await call(mesh, child, { do: "note", id: "kept" });

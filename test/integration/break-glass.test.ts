@@ -15,7 +15,7 @@ afterEach(async () => {
   rmSync(world.dataDir, { recursive: true });
 });
 
-test("what is set or cleared while old secrets are being checked stays so", async () => {
+test("secrets set or cleared while old secrets are being verified stay set or cleared", async () => {
   const breakGlass = new BreakGlass(world.dataDir);
   const old = await breakGlass.set("old");
   const check = ({ passphrase, uri }: BreakGlassSecrets): Promise<unknown> =>

@@ -19,7 +19,7 @@ function fill(budget: BudgetTree): void {
   for (let purse = 0; purse < budget.purses; purse++) budget.put(purse, budget.limitOf(purse) ?? 0);
 }
 
-test("three threads spend what there is to spend, and at no moment hold more", async () => {
+test("three threads spend the whole budget and never exceed it", async () => {
   const seed = printedSeed();
   const topology = createTopology(SHAPE);
   const shared = new SharedArrayBuffer(budgetBytes(topology, THREADS + 1));
@@ -64,7 +64,7 @@ test("three threads spend what there is to spend, and at no moment hold more", a
   }
 });
 
-test("what a thread held that has died is spent by its successor", () => {
+test("a dead thread's share of the budget is spent by its successor", () => {
   const topology = createTopology(SHAPE);
   const shared = new SharedArrayBuffer(budgetBytes(topology, 2));
   const limits = { sector: { tokens: 100 } };

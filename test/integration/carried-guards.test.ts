@@ -16,7 +16,7 @@ const LIARS: Threat = {
   state: "open",
 };
 
-describe("a mesh that goes on from a cut", () => {
+describe("a mesh restored from a snapshot", () => {
   let mesh: Mesh;
 
   beforeAll(async () => {
@@ -35,7 +35,7 @@ describe("a mesh that goes on from a cut", () => {
 
   afterAll(() => mesh.stop({ deadlineMs: 0 }));
 
-  test("keeps what was isolated so, for the time that was left", () => {
+  test("keeps isolations in force for their remaining time", () => {
     const { state, reason, dueMs = 0 } = mesh.circuits.state("sector-1/cluster-2");
     expect({ state, reason }).toEqual({ state: "OPEN", reason: "drill" });
     expect(dueMs - Date.now()).toBeLessThan(30_000);
@@ -52,7 +52,7 @@ describe("a mesh that goes on from a cut", () => {
     expect(mesh.circuits.state(LIARS.subject).state).toBe("CLOSED");
   });
 
-  test("lets a suspended operator do nothing but look until a person lifts it, and runs", () => {
+  test("keeps a suspended operator read-only until a person lifts the suspension, and runs", () => {
     const act = { kind: "kill", command: "kill worker-1", target: "worker-1", share: 1 } as const;
     expect(mesh.status().state).toBe("running");
     expect(() => mesh.threats.act({ who: ADA, ...act })).toThrow(/suspended/);
@@ -62,7 +62,7 @@ describe("a mesh that goes on from a cut", () => {
   });
 });
 
-test("a mode that there is not, in a cut, is refused at once", async () => {
+test("a snapshot with an unknown mode is rejected immediately", async () => {
   const { guards } = await Guarded.of({});
   const cut = { circuits: [], mode: "SPLENDID" as never, threats: [], suspended: [] };
   expect(() => guards.adopt(cut)).toThrow(/^mode: expected one of FULL, .* got "SPLENDID"/);

@@ -54,8 +54,8 @@ async function ended(mesh: Mesh, count = 1): Promise<EndedOperation> {
   return mesh.live.endedOperations()[0];
 }
 
-describe("a cascade that is frozen half way", () => {
-  test("ends elsewhere, with other workers, and each agent acts once", async () => {
+describe("a cascade frozen halfway", () => {
+  test("finishes in a restored mesh with different workers, and each agent acts once", async () => {
     const first = await startMesh("punctual");
     const operation = { payload: { do: "work", ms: 0 }, at: "in 900ms" } as const;
     const result = first.cascade(operation, { strategy: "wave" });
@@ -92,7 +92,7 @@ describe("a cascade that is frozen half way", () => {
   });
 });
 
-test("an operation without a T: who was done is not asked again, who was at it is", async () => {
+test("an operation without a T: finished agents are not asked again, unfinished ones are", async () => {
   const first = await startMesh("punctual");
   const who = "sector-3/cluster-1/agent-2";
   const payload = { do: "workUnless", who, ms: 1000 };
@@ -114,7 +114,7 @@ test("an operation without a T: who was done is not asked again, who was at it i
   expect(mesh.status().lost).toBe(0);
 });
 
-test("a cascade by priority goes through the classes that were still to come", async () => {
+test("a priority-first cascade continues with its remaining classes", async () => {
   const topology = {
     ...SMALL.topology,
     classes: { CLASS_D_GPU: 1, CLASS_A_EDGE: 2, CLASS_E_LOCAL: 1 },
@@ -130,7 +130,7 @@ test("a cascade by priority goes through the classes that were still to come", a
   expect(all.map(({ received }) => received.length)).toEqual(new Array(AGENTS).fill(1));
 });
 
-test("a sector that ended its part is left alone, though its report was lost; one that never had it gets it", () => {
+test("a finished sector is left alone even if its report was lost; one that never got its part gets it", () => {
   const share = { map: [7], maps: [1, 0, 0, 0, 0], final: false, sent: true };
   const { operations, parts } = carriedOperations(
     cutOf([], [], 0, {

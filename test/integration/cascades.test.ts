@@ -37,7 +37,7 @@ describe("cascades", () => {
     expect(result.clusters.elapsedMs).toBeLessThanOrEqual(result.agents.elapsedMs);
   });
 
-  test("a wave whose sectors do not confirm in time goes to no agent", async () => {
+  test("a wave whose sectors do not confirm in time reaches no agent", async () => {
     await using mesh = await start({ topology: onlyFast(), watchdogMs: 10_000 });
     mesh.tell("sector-4/cluster-1/agent-1", { do: "block", ms: 900 });
     await pause(50);
@@ -62,7 +62,7 @@ describe("cascades", () => {
     expect(result).toMatchObject({ status: "SUCCESS", ready: 39, transit: 1 });
   });
 
-  test("priority-first goes class by class, notes who is degraded, and goes on", async () => {
+  test("priority-first runs class by class, records degraded agents, and continues", async () => {
     await using mesh = await start();
     const gpus = mesh.select("CLASS_D_GPU").map((ref) => mesh.address(ref));
     const detail = { type: "CONTEXT_DIVERGENCE" };
@@ -88,7 +88,7 @@ describe("cascades", () => {
     expect(result.ready + result.conflict).toBe(result.selected);
   });
 
-  test("the quorum of a priority-first is that of each class, by its own threshold or the one given", async () => {
+  test("the priority-first quorum applies per class, with the class threshold or the given one", async () => {
     await using mesh = await start({ topology: TWO_CLASSES });
     const [first, second] = ["CLASS_C_PERSISTENT", "CLASS_A_EDGE"].map((name) =>
       mesh.select(name).map((ref) => mesh.address(ref)),
@@ -111,7 +111,7 @@ describe("cascades", () => {
     });
   });
 
-  test("priority-first with a T: the first class acts at it, and each other as soon as it can", async () => {
+  test("priority-first with a T: the first class acts at T, and the others as soon as they can", async () => {
     await using mesh = await start({ topology: TWO_CLASSES });
     const arrivalMs = nowMs() + 700;
     const result = await mesh.cascade(
@@ -128,7 +128,7 @@ describe("cascades", () => {
     }
   });
 
-  test("a priority-first that is aborted between two classes goes to no other", async () => {
+  test("priority-first aborted between two classes reaches no further class", async () => {
     await using mesh = await start({ topology: TWO_CLASSES });
     const stop = new AbortController();
     const onProgress = ({ ready, addressed }: OperationProgress): void => {
@@ -147,7 +147,7 @@ describe("cascades", () => {
     expect(reached).toHaveLength(mesh.select("CLASS_C_PERSISTENT").length);
   });
 
-  test("what onProgress throws ends no priority-first: it rejects when all classes have had their turn", async () => {
+  test("an error in onProgress does not stop priority-first: it rejects after all classes have run", async () => {
     await using mesh = await start({ topology: TWO_CLASSES });
     const onProgress = (): void => {
       throw new Error("a bug in my progress bar");
@@ -160,7 +160,7 @@ describe("cascades", () => {
     for (const { received } of (await seenBy(mesh)).values()) expect(received).toHaveLength(1);
   });
 
-  test("people are asked beside the classes, by their own deadline, and not waited for", async () => {
+  test("people are asked in parallel with the classes, with their own deadline, and are not awaited", async () => {
     await using mesh = await start({
       topology: { ...onlyFast(), classes: { CLASS_A_EDGE: 3, CLASS_F_HUMAN: 1 } },
     });
@@ -229,7 +229,7 @@ describe("cascades", () => {
     expect(mesh.status().lost).toBe(0);
   });
 
-  test("a worker killed while its agents hold: who was READY is not asked again, and acts once", async () => {
+  test("a worker killed while its agents wait for T: READY agents are not asked again, and act once", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const running = mesh.cascade(
       { payload: { do: "work", ms: 0 }, at: "in 1500ms", readyBy: 0.999 },
@@ -250,7 +250,7 @@ describe("cascades", () => {
 });
 
 describe("second attempts", () => {
-  test("resume asks only those that were not done, under the same id", async () => {
+  test("resume asks only unfinished agents, under the same id", async () => {
     await using mesh = await start();
     const first = await mesh.scatterGather(
       { payload: { do: "workUnless", who: SLOW, ms: 2_500 }, at: "now" },
@@ -294,7 +294,7 @@ describe("second attempts", () => {
     expect(await second.resume()).toMatchObject({ selected: 1, ready: 1 });
   });
 
-  test("resume that is called off before it begins does not begin", async () => {
+  test("a resume cancelled before it starts does not start", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const first = await mesh.scatterGather({ payload: { do: "fail" }, at: "now" });
     const signal = AbortSignal.abort(new Error("changed my mind"));
@@ -314,7 +314,7 @@ describe("second attempts", () => {
     expect(received).toEqual([first.operationId]);
   });
 
-  test("who has missed T acts at once when it is asked again", async () => {
+  test("an agent that missed T acts immediately when asked again", async () => {
     await using mesh = await start({ topology: onlyFast() });
     mesh.tell(SLOW, { do: "dawdle", ms: 900 });
     const first = await mesh.scatterGather(
@@ -329,7 +329,7 @@ describe("second attempts", () => {
     expect(acted.map(({ id }) => id)).toEqual([first.operationId]);
   });
 
-  test("who was READY too late for the result is not asked again, and acts when it is resumed", async () => {
+  test("an agent that was READY too late for the result is not asked again, and acts on resume", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const first = await mesh.scatterGather(
       { payload: { do: "dawdle", ms: 800 }, at: "in 100ms" },
@@ -345,7 +345,7 @@ describe("second attempts", () => {
     expect(acted.map(({ id }) => id)).toEqual([first.operationId]);
   });
 
-  test("who has ended it since counts at once, whatever it is busy with by then", async () => {
+  test("an agent that has finished since counts immediately, even if it is busy by then", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const first = await mesh.scatterGather(
       { payload: { do: "dawdle", ms: 2_000 }, at: "now" },
@@ -358,7 +358,7 @@ describe("second attempts", () => {
     expect(await first.resume({ timeoutMs: 1500 })).toMatchObject({ ready: 1, transit: 0 });
   });
 
-  test("two attempts at once ask an agent once, and both hear of it", async () => {
+  test("two concurrent attempts ask an agent once, and both get its outcome", async () => {
     await using mesh = await start();
     mesh.tell(SLOW, { do: "dawdle", ms: 600 });
     const first = await mesh.scatterGather(
@@ -373,7 +373,7 @@ describe("second attempts", () => {
   });
 
   test.each(["answer", "conflict", "fail"])(
-    "a straggler has one stand-in, who may %s, and what that one answers is the straggler's",
+    "a straggler has one stand-in, which may %s, and the stand-in's reply counts as the straggler's",
     async (then) => {
       await using mesh = await start({ topology: onlyFast() });
       await warm(mesh);
@@ -394,7 +394,7 @@ describe("second attempts", () => {
     },
   );
 
-  test("a straggler of what may be done twice is helped out by an idle peer", async () => {
+  test("an idle peer stands in for a straggler of an idempotent operation", async () => {
     await using mesh = await start({ topology: onlyFast() });
     await warm(mesh);
     const payload = { do: "workUnless", who: SLOW, ms: 20_000 };
@@ -411,7 +411,7 @@ describe("second attempts", () => {
     expect(hedged).toMatchObject({ ready: 10, transit: 0 });
   });
 
-  test("a straggler is helped out by a peer that was READY itself", async () => {
+  test("a peer that was READY itself stands in for a straggler", async () => {
     await using mesh = await start({ topology: onlyFast() });
     await warm(mesh);
     const [torn, , , , who] = mesh.select("sector-3/cluster-2").map((ref) => mesh.address(ref));
@@ -422,7 +422,7 @@ describe("second attempts", () => {
     expect(result).toMatchObject({ ready: 4, conflict: 1, transit: 0 });
   });
 
-  test("an abort rejects at once, and what has not gone out stays", async () => {
+  test("an abort rejects immediately, and unsent requests are not sent", async () => {
     await using mesh = await start({ topology: onlyFast() });
     await warm(mesh);
     const stop = new AbortController();

@@ -14,7 +14,7 @@ function heapMib(): number {
 }
 
 test.each(["encode", "encodeDescribed", "encodeKeyed"] as const)(
-  "%s does not keep the keys that it has seen, and keeps the shapes that are shared",
+  "%s does not retain the keys it has seen, and keeps shared shapes",
   (way) => {
     const table = new SharedArrayBuffer(shapesBytes(2));
     const [writer, reader] = [0, 1].map(

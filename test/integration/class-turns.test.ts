@@ -35,7 +35,7 @@ async function turnsOf(mesh: Mesh, name: string): Promise<readonly number[]> {
 
 const each = (times: number): number[] => new Array(AGENTS / 2).fill(times);
 
-test("whose circuit has opened since is skipped, and is told of", async () => {
+test("an agent whose circuit has opened in the meantime is skipped and reported", async () => {
   await using mesh = await start({ topology });
   const running = cascade(mesh);
   const [gone] = mesh.select(SECOND).map((ref) => mesh.address(ref).replace(/\/agent-\d+$/, ""));
@@ -52,7 +52,7 @@ test("whose circuit has opened since is skipped, and is told of", async () => {
   expect((await turnsOf(mesh, SECOND)).filter((turns) => turns === 0)).toHaveLength(plans.length);
 });
 
-test("who is behind a circuit that opens while an operation is on its way is skipped, too", async () => {
+test("agents behind a circuit that opens while an operation is in flight are also skipped", async () => {
   await using mesh = await start({ topology, workers: 1 });
   mesh.tell("sector-1/cluster-1/agent-1", { do: "block", ms: 300 });
   await until("the turn that blocks", () => mesh.status().workers[0].current !== undefined);
@@ -61,7 +61,7 @@ test("who is behind a circuit that opens while an operation is on its way is ski
   expect(await running).toMatchObject({ addressed: AGENTS - 10, skipped: 10, ready: AGENTS - 10 });
 });
 
-test("a class that nobody consents to any more is skipped", async () => {
+test("a class that no longer has consent is skipped", async () => {
   await using mesh = await start({ topology, operators: { approve: async () => false } });
   const running = cascade(mesh, { priority: 3 });
   await mesh.mode.set("EMERGENCY");
@@ -73,14 +73,14 @@ test("a class that nobody consents to any more is skipped", async () => {
   expect(await turnsOf(mesh, SECOND)).toEqual(each(0));
 });
 
-test("an order that is void by then goes to no other class", async () => {
+test("an operation that is no longer valid reaches no further class", async () => {
   await using mesh = await start({ topology });
   const { phases } = await cascade(mesh, { ttlMs: 50 });
   expect(phases.map(({ result }) => result.skipped)).toEqual([0, AGENTS / 2]);
   expect(await turnsOf(mesh, SECOND)).toEqual(each(0));
 });
 
-test("a frozen mesh delays the next class, and its cut records that class as pending", async () => {
+test("a frozen mesh delays the next class, and its snapshot records that class as pending", async () => {
   const { mesh, running } = await betweenClasses();
   await using _ = mesh;
   await mesh.freeze();
@@ -93,7 +93,7 @@ test("a frozen mesh delays the next class, and its cut records that class as pen
     for (const name of [FIRST, SECOND]) expect(await turnsOf(one, name)).toEqual(each(1));
 });
 
-test("a good stop between two classes leaves the next one to the next start", async () => {
+test("a graceful stop between two classes defers the next class to the next start", async () => {
   const dataDir = await mkdtemp(join(tmpdir(), "class-turns-"));
   try {
     const { mesh, running } = await betweenClasses({ dataDir });

@@ -40,7 +40,7 @@ function killedAfter(afterMs: number): Promise<readonly string[]> {
   });
 }
 
-test(`of ${KILLS} processes killed while they record conflicts, all that was recorded is there`, async () => {
+test(`${KILLS} processes killed while recording conflicts lose no recorded conflict`, async () => {
   const seed = printedSeed();
   const random = randomOf(seed);
   const recorded: string[] = [];

@@ -66,8 +66,8 @@ const SPOKEN = [
   "Yeah route around, and show me what they're stuck on",
 ] as const;
 
-describe("the conversation of the specification", () => {
-  test("is about the mesh as it is", async () => {
+describe("the sample conversation from the specification", () => {
+  test("describes the actual state of the mesh", async () => {
     await until("both are overdue", () => mesh.tasks.list().filter((t) => t.overdue).length === 2);
     expect(mesh.tasks.list().map(({ agent }) => agent)).toEqual(STUCK);
     await until("they are slow", () =>
@@ -77,7 +77,7 @@ describe("the conversation of the specification", () => {
     );
   });
 
-  test("changes nothing without a yes", async () => {
+  test("changes nothing without confirmation", async () => {
     const out = await said(...SPOKEN, "no");
     expect(out).toMatch(
       /Shall I reassign the task and fix the capability mapping\? \(yes or no\)\nNothing was changed/,
@@ -87,7 +87,7 @@ describe("the conversation of the specification", () => {
     for (const agent of STUCK) mesh.route.allow(agent);
   });
 
-  test("goes from what happens to what is the matter, and puts it right", async () => {
+  test("goes from status to diagnosis, and fixes the problem", async () => {
     const out = await said(...SPOKEN, "Do it");
     const turns = [
       /Sector 7 Status:\n- 77\/80 agents active\n- Mean impedance: \d+ms/,
@@ -114,7 +114,7 @@ describe("the conversation of the specification", () => {
     }
   });
 
-  test("is true: the tasks are done, by the agents it named, and the two are healthy again", async () => {
+  test("is accurate: the named agents complete the tasks, and the two agents are healthy again", async () => {
     for (const { agent, answer } of await Promise.all(results)) {
       expect(answer).toEqual({ state: 1, value: "a sonnet" });
       expect(agent).toMatch(/^sector-3\/cluster-1\//);

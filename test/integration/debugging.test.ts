@@ -90,7 +90,7 @@ describe.each([
     expect(mesh.status().restarts).toEqual({ agents: 0, workers: 0 });
   });
 
-  test("drops an aborted ask that waits, and sees the abort of the one that runs", async () => {
+  test("drops an aborted ask that is queued, and sees the abort of the running one", async () => {
     await using mesh = await createMesh({ ...TINY, agent });
     const [running, waiting] = [new AbortController(), new AbortController()];
     const ask = (name, { signal }) =>
@@ -212,7 +212,7 @@ describe("a start that fails", () => {
   });
 });
 
-test("cleanup is told why, once for each state, also at a reload and when the mesh stops", async () => {
+test("cleanup gets the reason, once per state, including on reload and mesh stop", async () => {
   const notes = file("notes", "");
   const source = (version) => `import { appendFileSync } from "node:fs";
     let made = 0;
@@ -261,7 +261,7 @@ describe("an abort", () => {
     expect(mesh.status().restarts.agents).toBe(0);
   });
 
-  test("drops asks that are still on their way or wait for room, and keeps the others in order", async () => {
+  test("drops asks that are in flight or waiting for capacity, and keeps the others in order", async () => {
     const agent = agentModule("debugged");
     await using mesh = await createMesh({ ...TINY, agent, mailbox: { maxMessages: 8 } });
     const held = mesh.ask(ONE, job("held"), PATIENT);

@@ -4,7 +4,7 @@ import { pause } from "../support/mesh.ts";
 import { block, onlyFast, start, warm } from "../support/punctual.ts";
 
 describe("delegation, samples, pipelines", () => {
-  test("a task goes to who is expected to finish it first, and its answer comes back", async () => {
+  test("a task goes to the agent expected to finish first, and its reply is returned", async () => {
     await using mesh = await start();
     const done = await mesh.delegate({ do: "work", ms: 0 }, { to: "sector-3" });
     expect(done.answer).toEqual({ state: 1, value: done.agent });
@@ -21,7 +21,7 @@ describe("delegation, samples, pipelines", () => {
     expect(new Set(all.map(({ agent }) => agent)).size).toBe(5);
   });
 
-  test("an idempotent task has a competitor when it is late, and the first answer counts", async () => {
+  test("a late idempotent task is hedged, and the first reply wins", async () => {
     await using mesh = await start({ topology: onlyFast() });
     await warm(mesh);
     const to = "sector-2/cluster-1";
@@ -45,7 +45,7 @@ describe("delegation, samples, pipelines", () => {
     expect(done.tried[doer]).toBe(done.agent);
   });
 
-  test("idempotent tasks have no competitors at agents that have as much to do", async () => {
+  test("idempotent tasks are not hedged to equally busy agents", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const options = { to: "sector-2/cluster-1", idempotent: true, timeoutMs: 2000 };
     const all = await Promise.all(
@@ -54,28 +54,28 @@ describe("delegation, samples, pipelines", () => {
     expect(all.map(({ hedged }) => hedged)).toEqual(Array(5).fill(false));
   });
 
-  test("an idempotent task whose agent has failed waits for no competitor that does not come", async () => {
+  test("an idempotent task whose agent has failed does not wait for a hedge that never starts", async () => {
     await using mesh = await start();
     const to = "sector-1/cluster-1/agent-1";
     const done = mesh.delegate({ do: "fail" }, { to, idempotent: true, timeoutMs: 2000 });
     await expect(done).rejects.toThrow(/told to fail/);
   });
 
-  test("a mesh that stops lets an idempotent task end where it is, without a competitor", async () => {
+  test("a stopping mesh lets an idempotent task finish on its agent, without hedging", async () => {
     const mesh = await start({ topology: onlyFast() });
     const done = mesh.delegate({ do: "work", ms: 1000 }, { idempotent: true });
     await mesh.stop({ deadlineMs: 20_000 });
     expect(await done).toMatchObject({ answer: { state: 1 }, hedged: false });
   });
 
-  test("nobody able is a clear error", async () => {
+  test("having no capable agent gives a clear error", async () => {
     await using mesh = await start();
     await expect(mesh.delegate({}, { to: "fly" })).rejects.toMatchObject({
       code: "MESH_INVALID_OPTION",
     });
   });
 
-  test("nobody free to take it is an error that says why", async () => {
+  test("having no available agent gives an error with the reason", async () => {
     await using mesh = await start();
     const to = "sector-1/cluster-1/agent-1";
     mesh.route.avoid(to);
@@ -85,7 +85,7 @@ describe("delegation, samples, pipelines", () => {
     });
   });
 
-  test("traffic goes around who is avoided, until they are allowed again", async () => {
+  test("traffic bypasses avoided agents until they are allowed again", async () => {
     await using mesh = await start();
     const payload = { do: "work", ms: 0 };
     const addressed = async (): Promise<number> =>
@@ -113,7 +113,7 @@ describe("delegation, samples, pipelines", () => {
     expect(() => mesh.route.avoid("CLASS_A_EDGE", { capability: "fly" })).toThrow(/^capability: /);
   });
 
-  test("a sample is asked once each, and its answers are grouped by value", async () => {
+  test("each agent in a sample is asked once, and the replies are grouped by value", async () => {
     await using mesh = await start();
     const asked = await mesh.ask(
       { sample: 12, capability: "punctual" },
@@ -126,7 +126,7 @@ describe("delegation, samples, pipelines", () => {
     expect(each.groups).toHaveLength(10);
   });
 
-  test("a pipeline passes each answer on, and ends where there is none", async () => {
+  test("a pipeline passes each reply on, and stops at a stage without a reply", async () => {
     await using mesh = await start();
     const stages = ["sector-1/cluster-1/agent-1", "sector-4", "punctual"];
     const message = {
@@ -143,7 +143,7 @@ describe("delegation, samples, pipelines", () => {
     expect(broken.stages).toHaveLength(1);
   });
 
-  test("a pipeline whose time is over between two stages is TRANSIT, with those that were done", async () => {
+  test("a pipeline that times out between two stages is TRANSIT, with the completed stages", async () => {
     await using mesh = await start();
     const stages = ["sector-1/cluster-1/agent-1", "sector-4/cluster-1/agent-1"];
     const message = { do: "work", ms: 50, value: { do: "work", ms: 0 } };
@@ -158,7 +158,7 @@ describe("delegation, samples, pipelines", () => {
     expect(seen).toMatchObject({ value: { received: [] } });
   });
 
-  test("a timeout that is none is refused as it was given", async () => {
+  test("an invalid timeout is rejected with the value as given", async () => {
     await using mesh = await start();
     for (const given of [-5, Number.NaN]) {
       const refusal = new RegExp(`^timeoutMs: expected .+, got ${given}$`);
@@ -168,7 +168,7 @@ describe("delegation, samples, pipelines", () => {
   });
 });
 
-test("what delegations take is learned: the next goes to who is faster", async () => {
+test("delegation latency is learned: the next task goes to the faster agent", async () => {
   await using mesh = await start({ topology: onlyFast() });
   const to = "sector-3/cluster-1";
   const slow = mesh

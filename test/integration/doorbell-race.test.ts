@@ -6,7 +6,7 @@ import { CONTROL_WORDS } from "../../mailbox/layout.ts";
 const ROUNDS = 100_000;
 const SEED = Number(process.env.RACE_SEED ?? 1);
 
-test(`two threads that park and wake each other in turn never sleep through a ring, seed ${SEED}`, async () => {
+test(`two threads that park and wake each other in turn never miss a wake-up, seed ${SEED}`, async () => {
   const control = new SharedArrayBuffer(2 * CONTROL_WORDS * 4);
   const turns = new Int32Array(new SharedArrayBuffer(8));
   const workers = [0, 1].map(

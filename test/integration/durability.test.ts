@@ -60,7 +60,7 @@ function runAndDie(script: string): void {
 }
 
 describe("a mesh that stops gracefully", () => {
-  test("comes back with its states, with nothing left to do", async () => {
+  test("restarts with its states and no pending work", async () => {
     {
       await using mesh = await start();
       expect(mesh.journal?.status()).toMatchObject({
@@ -83,7 +83,7 @@ describe("a mesh that stops gracefully", () => {
     expect(mesh.status()).toMatchObject({ lost: 0, messages: { redelivered: 0 } });
   });
 
-  test("delivers at its next start what its end cut off, if it is durable", async () => {
+  test("delivers durable messages interrupted by the stop at its next start", async () => {
     const mesh = await startMesh("puppet", { dataDir });
     mesh.tell(AGENT, { do: "sleep", ms: 60_000 });
     expect(await mesh.tell(AGENT, { do: "note", id: "durable" }, { durable: true })).toBe(
@@ -101,7 +101,7 @@ describe("a mesh that stops gracefully", () => {
     expect(again.status().lost).toBe(0);
   });
 
-  test("writes nothing when nobody asks for anything that outlives it", async () => {
+  test("writes nothing when no durability is requested", async () => {
     {
       await using mesh = await startMesh("puppet", { dataDir });
       mesh.tell(AGENT, { do: "note", id: 1 });
@@ -112,7 +112,7 @@ describe("a mesh that stops gracefully", () => {
   });
 });
 
-test("a mesh that is stopped at once says of each durable message what became of it", async () => {
+test("a mesh stopped immediately reports the outcome of each durable message", async () => {
   const mesh = await start();
   const receipts = [...Array(500).keys()].map((id) =>
     mesh.tell(AGENT, { from: "main", id }, { durable: true }),
@@ -126,7 +126,7 @@ test("a mesh that is stopped at once says of each durable message what became of
   expect(next.main ?? 0).toBeGreaterThanOrEqual(accepted.length);
 });
 
-test("a mesh that is stopped while agents do an operation has those do it at its next start", async () => {
+test("a mesh stopped during an operation has the interrupted agents run it at the next start", async () => {
   const [slow, quick] = [0, 1];
   vi.stubEnv("DURABLE_SLOW", "1");
   const first = await start().finally(() => vi.unstubAllEnvs());
@@ -150,7 +150,7 @@ test("a mesh that is stopped while agents do an operation has those do it at its
 });
 
 describe("a mesh whose process dies", () => {
-  test("loses of states that nobody waited for no more than was not on disk", async () => {
+  test("loses only the unawaited state changes that were not yet on disk", async () => {
     runAndDie(`
       mesh.tell(0, { from: "main", id: 0 });
       await mesh.ask(0, { do: "books" });
@@ -161,7 +161,7 @@ describe("a mesh whose process dies", () => {
     expect(mesh.journal?.status().restored).toMatchObject({ agents: 1, cleanly: false });
   });
 
-  test("goes on with its operations, under their ids, for those who had not done them", async () => {
+  test("resumes its operations, under the same ids, for agents that had not finished them", async () => {
     runAndDie(`
       const operation = { payload: { do: "operation" }, verb: "act", at: "now" };
       mesh.scatterGather(operation, { timeoutMs: 60_000 }).catch(() => {});
@@ -192,7 +192,7 @@ describe("a mesh whose process dies", () => {
       expect(Object.values((await booksOf(mesh, agent)).operations)).toEqual([1]);
   });
 
-  test("has agents act that were READY when it ended, though T has passed since", async () => {
+  test("lets agents that were READY at the crash act, even though T has passed", async () => {
     runAndDie(`
       const atMs = performance.timeOrigin + performance.now() + 1500;
       const operation = { payload: { do: "operation" }, verb: "act", at: atMs };
@@ -211,7 +211,7 @@ describe("a mesh whose process dies", () => {
     expect((await booksOf(mesh, 1)).acted).toEqual(acted);
   });
 
-  test("has in its own folder all that it began with from a file", async () => {
+  test("has everything it restored from a file in its own data directory", async () => {
     const file = join(dataDir, "frozen.mesh");
     const copy = join(dataDir, "copy");
     runAndDie(`
@@ -238,7 +238,7 @@ describe("a mesh whose process dies", () => {
     ["before T", "at: 'in 1500ms'", 1],
     ["in the middle of its act", "at: 'now', hold: true", 2],
   ])(
-    "sends nothing twice of an agent that was READY when it ended %s, which receives once",
+    "does not repeat the sends of an agent that was READY when it ended %s, which receives once",
     async (_, at, sent) => {
       runAndDie(`
       const operation = { payload: { do: "operation", to: 3 }, verb: "act", ${at} };
@@ -256,7 +256,7 @@ describe("a mesh whose process dies", () => {
     },
   );
 
-  test("goes through the classes of a cascade that were still to come, also when it ended between two", async () => {
+  test("runs the remaining classes of a cascade, even after a crash between two classes", async () => {
     runAndDie(`
       const operation = { payload: { from: "main", id: 0 }, verb: "act", at: "now" };
       mesh.cascade(operation, { strategy: "priority-first", timeoutMs: 60_000 }).catch(() => {});
@@ -273,7 +273,7 @@ describe("a mesh whose process dies", () => {
     await settled(mesh);
   });
 
-  test("goes through them though the time of the class that was at work is over, without that one", async () => {
+  test("runs the remaining classes when the interrupted class has timed out, and skips that class", async () => {
     runAndDie(`
       const operation = { payload: { do: "operation" }, verb: "act", at: "now" };
       mesh.cascade(operation, { strategy: "priority-first", timeoutMs: 2_000 }).catch(() => {});
@@ -297,7 +297,7 @@ describe("a mesh whose process dies", () => {
     for (const agent of first) expect(await timesOf(agent)).toEqual([]);
   });
 
-  test("does nothing of an operation whose time is over", async () => {
+  test("does not run an expired operation", async () => {
     runAndDie(`
       const operation = { payload: { do: "operation" }, verb: "act", at: "now" };
       mesh.scatterGather(operation, { timeoutMs: 300 }).catch(() => {});
@@ -311,7 +311,7 @@ describe("a mesh whose process dies", () => {
   });
 });
 
-test("an operation whose payload is too long is refused, also where the journal has no room for it", async () => {
+test("an operation with an oversized payload is rejected, even when it does not fit in the journal", async () => {
   await using mesh = await start();
   const operation = { payload: "x".repeat(1_000_000) };
   await expect(mesh.cascade(operation)).rejects.toMatchObject({ code: "MESH_PAYLOAD_TOO_LARGE" });
@@ -326,14 +326,14 @@ test("a read-only operation is not journaled, a mutating one is", async () => {
   expect(mesh.journal?.status().batches).toBeGreaterThan(0);
 });
 
-describe("a folder", () => {
+describe("a data directory", () => {
   /** Leaves a state in the folder. */
   async function leaveState(): Promise<void> {
     await using mesh = await start();
     await mesh.tell(AGENT, { from: "main", id: 0 }, { durable: true });
   }
 
-  test("of another mesh is refused, and set aside when asked to", async () => {
+  test("from another mesh is rejected, and moved aside on request", async () => {
     await leaveState();
     const topology = { ...SMALL.topology, sectors: 5 };
     await expect(start({ topology })).rejects.toMatchObject({
@@ -352,13 +352,13 @@ describe("a folder", () => {
     await expect(start({ fresh: "yes" as never })).rejects.toMatchObject({ field: "fresh" });
   });
 
-  test("with another number of workers goes on", async () => {
+  test("works with a different number of workers", async () => {
     await leaveState();
     await using mesh = await start({ workers: 3 });
     expect((await booksOf(mesh, AGENT)).next).toEqual({ main: 1 });
   });
 
-  test("that another mesh uses is refused", async () => {
+  test("in use by another mesh is rejected", async () => {
     await using mesh = await start();
     await expect(start()).rejects.toMatchObject({
       code: "MESH_DATA_IN_USE",
@@ -369,7 +369,7 @@ describe("a folder", () => {
     expect(await call(mesh, AGENT, { do: "books" })).toBeDefined();
   });
 
-  test("that a process used which is dead is taken over", async () => {
+  test("left by a dead process is taken over", async () => {
     const lock = join(dataDir, "journal.lock");
     writeFileSync(lock, "1 0\n");
     // Process 1 lives; but it did not begin then, where the system says when.
@@ -379,7 +379,7 @@ describe("a folder", () => {
     expect(journalsIn(dataDir)).toEqual(["journal"]);
   });
 
-  test("that is damaged is refused, with nothing changed", async () => {
+  test("that is corrupt is rejected and left unchanged", async () => {
     await leaveState();
     const [segment] = readdirSync(join(dataDir, "journal"));
     const path = join(dataDir, "journal", segment);
@@ -395,8 +395,8 @@ describe("a folder", () => {
   });
 });
 
-describe("without a folder", () => {
-  test("nothing durable is promised", async () => {
+describe("without a data directory", () => {
+  test("durability is not promised", async () => {
     await using mesh = await startMesh("puppet");
     expect(mesh.journal).toBeUndefined();
     expect(() => mesh.tell(AGENT, { do: "note", id: 1 }, { durable: true })).toThrow(
@@ -418,7 +418,7 @@ describe("without a folder", () => {
   });
 });
 
-test("a volatile message is not delivered again when its worker dies, another one is", async () => {
+test("a volatile message is not redelivered when its worker dies, but other messages are", async () => {
   await using mesh = await startMesh("deadly");
   const back = new Promise((resolve) => mesh.on("workerBack", resolve));
   // The first of them is at work, and the others wait, when the worker goes.

@@ -5,7 +5,7 @@ import { printedSeed, randomOf } from "../support/mesh.ts";
 
 const KILLS = Number(process.env.DURABLE_KILLS ?? 10);
 
-test(`${KILLS} times killed under load: nothing that was promised is lost, nothing has its effect twice`, async () => {
+test(`${KILLS} kills under load: nothing acknowledged is lost, nothing takes effect twice`, async () => {
   const seed = printedSeed();
   const { promised, lost, unfinished, faults } = await killDurable(KILLS, seed, randomOf(seed));
   expect({ lost, faults }).toEqual({ lost: 0, faults: [] });

@@ -10,7 +10,7 @@ function storm(seed: number, more: Partial<NodeStormOptions> = {}): Promise<Node
   return nodeStorm({ seed, forMs: 5_000, isDurable: true, ...more });
 }
 
-test(`${SEEDS} storms: no durable message is lost, none has its effect twice`, async () => {
+test(`${SEEDS} storms: no durable message is lost, none takes effect twice`, async () => {
   // These by default; with NODE_STORMS so many others.
   const first = process.env.NODE_STORMS === undefined ? 1 : printedSeed();
   const sums = { promised: 0, kills: 0, disks: 0, stops: 0, cuts: 0, pauses: 0, resets: 0 };
@@ -53,7 +53,7 @@ test("nodes recover when the server restarts without its last writes", async () 
   for (const sum of Object.values(sums)) expect(sum).toBeGreaterThan(0);
 }, 120_000);
 
-test("the same seed is the same storm", async () => {
+test("the same seed gives the same storm", async () => {
   expect(await storm(5)).toEqual(await storm(5));
 }, 60_000);
 
@@ -71,14 +71,14 @@ async function foundOf(
   return undefined;
 }
 
-test("successor nodes that finish nothing are found", async () => {
+test("detects successor nodes that finish nothing", async () => {
   const idle = (side: NodeEndpoint): void => {
     side.inherit = async () => true;
   };
   expect(await foundOf(idle)).toBe("lost");
 }, 120_000);
 
-test("sectors that forget on their way what they have finished are found", async () => {
+test("detects sectors that forget their finished work when they move", async () => {
   const forgetful = (side: NodeEndpoint): void => {
     const takeOver = side.takeOver.bind(side);
     side.takeOver = (sector, epoch, states, tenure, past) =>
@@ -87,7 +87,7 @@ test("sectors that forget on their way what they have finished are found", async
   expect(await foundOf(forgetful)).toBe("once");
 }, 120_000);
 
-test("nodes that keep what their lost sectors have sent are found", async () => {
+test("detects nodes that keep messages sent by sectors they have lost", async () => {
   const keeping = (side: NodeEndpoint): void => {
     side.discard = () => {};
   };

@@ -46,21 +46,21 @@ test("human-agents: a person decides after a restart on what an agent asked befo
   assert.match(story, /Delete the backups\? denied by anna/);
 });
 
-test("a2a-meshes: bakers take an order over A2A, and are the agent of another mesh", () => {
+test("a2a-meshes: bakers take an order over A2A, and act as an agent in another mesh", () => {
   const story = run("a2a-meshes");
   assert.match(story, /TASK_STATE_COMPLETED \{ loaves: 12/);
   assert.match(story, /READY \{ loaves: 3/);
   assert.match(story, /CONFLICT .*at most 100/);
 });
 
-test("module-reload: a module in TypeScript changes while its agents run, and a bad version is taken back", () => {
+test("module-reload: a TypeScript module changes while its agents run, and a bad version is rolled back", () => {
   const story = run("module-reload");
   assert.match(story, /the second one was reloaded for 40 agents: 8 apples/);
   assert.match(story, /the third one was: reverted/);
   assert.match(story, /have their states: 9 apples/);
 });
 
-test("http-agents: one agent crashes, one hangs, and 298 go on calling the web service", () => {
+test("http-agents: one agent crashes, one hangs, and 298 keep calling the web service", () => {
   const { typed } = consoleOf("docs/agents.md", "node examples/http-agents/main.js");
   const [, , name] = typed[0].split(/[ /]/);
   const stdout = run(name);

@@ -345,7 +345,7 @@ afterAll(async () => {
   rmSync(cwd, { recursive: true });
 });
 
-test("every command is told something here", () => {
+test("every command has a test case here", () => {
   const names = COMMANDS.map(({ name }) => name);
   assert.sameMembers(Object.keys(TOLD), names);
 });
@@ -360,9 +360,9 @@ for (const [name, { only, alone }] of Object.entries(TOLD)) {
 }
 
 for (const [name, { alone }] of Object.entries(TOLD))
-  if (alone) test(`${name} in every face`, () => answersEverywhere(name));
+  if (alone) test(`${name} in every front end`, () => answersEverywhere(name));
 
-test("where no message came that could be proved, a script reads an error", async () => {
+test("a script gets an error when no provable message arrived", async () => {
   const { code, out } = await begin(["evidence", AGENT, "--within", "10ms", "--json"], "").ended;
   assert.equal(code, 1);
   const message = `no message from or to ${AGENT} crossed a thread in 10ms`;
@@ -384,7 +384,7 @@ test.each([
   assert.equal((document as { error: { field?: string } }).error.field, field);
 });
 
-test("what goes wrong has the same code and sentence everywhere", async () => {
+test("an error has the same code and message in every front end", async () => {
   const [line, args] = ["inspect sector-99", { address: "sector-99" }];
   const { code, out, talk } = await begin([...line.split(" "), "--json"], "").ended;
   assert.equal(code, 1);

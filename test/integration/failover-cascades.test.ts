@@ -35,7 +35,7 @@ function expectWhole(result: CascadeResult): void {
 }
 
 test(
-  "whatever is lost, and when: all act exactly once, or the wave fails and nobody hears of it",
+  "for any loss at any time, all agents act exactly once, or the wave fails and reaches none",
   async () => {
     const seed = printedSeed();
     const random = randomOf(seed);
@@ -80,7 +80,7 @@ test(
   60_000 + ROUNDS * 5000,
 );
 
-test("a worker that is not back by the end: its sectors' part is told by what was committed", async () => {
+test("a worker that is not back by the end: its sectors' results come from committed data", async () => {
   const late = new Int32Array(new SharedArrayBuffer(4));
   await using mesh = await startMesh("tardy", { agentOptions: { late } });
   const slow = "sector-1/cluster-2/agent-4";

@@ -28,7 +28,7 @@ function back(mesh: Mesh): Promise<unknown> {
 }
 
 describe("a lead", () => {
-  test("is an agent of its cluster; killed, another leads in the next term, and the agents go on", async () => {
+  test("is an agent of its cluster; when killed, another leads in the next term and the agents continue", async () => {
     await using mesh = await start();
     await call(mesh, ONE, { do: "note", id: 1 });
     expect(mesh.roles.lead(TWO)).toEqual({
@@ -48,7 +48,7 @@ describe("a lead", () => {
     expect(mesh.incidents()[0]).toMatchObject({ subject: CLUSTER, decision: "promote" });
   });
 
-  test("that has ended is followed by a healthy agent; without one the seat is empty until one is back", async () => {
+  test("that has ended is replaced by a healthy agent; without one the role is vacant until one returns", async () => {
     await using mesh = await start({ supervision: { intensity: { maxRestarts: 0 } } });
     await fail(mesh, ONE);
     expect(mesh.roles.lead(CLUSTER)).toMatchObject({ term: 2 });
@@ -58,7 +58,7 @@ describe("a lead", () => {
     expect(mesh.roles.lead(CLUSTER).heldBy).toBe(THREE);
   });
 
-  test("takes its decisions along: its successor restarts at once who waited, and is not cut short by it", async () => {
+  test("loses its pending decisions: the successor restarts waiting agents at once, unaffected by them", async () => {
     const backoff = { firstMs: 1000, factor: 1, maxMs: 1000, jitter: 0 };
     await using mesh = await start({ supervision: { backoff } });
     // The first restart is at once, the second waits for a second.
@@ -76,7 +76,7 @@ describe("a lead", () => {
   });
 });
 
-describe("a cluster that is given up", () => {
+describe("an abandoned cluster", () => {
   const supervision = {
     intensity: { maxRestarts: 1, withinMs: 60_000 },
     backoff: { firstMs: 0, factor: 1, maxMs: 0, jitter: 0 },
@@ -89,7 +89,7 @@ describe("a cluster that is given up", () => {
     await until("the adoption", () => mesh.roles.lead(CLUSTER).adoptedBy !== undefined);
   }
 
-  test("goes into the care of another of its sector: its agents work on, but the one that failed", async () => {
+  test("is adopted by another cluster in its sector: its agents keep working, except the failed one", async () => {
     await using mesh = await start({ supervision });
     await call(mesh, ONE, { do: "note", id: 1 });
     await giveUp(mesh);
@@ -103,7 +103,7 @@ describe("a cluster that is given up", () => {
     expect(mesh.incidents()[0]).toMatchObject({ subject: CLUSTER, decision: "adopt" });
   });
 
-  test("a guest has a clean record, and is kept from work alone when it fails too often", async () => {
+  test("an adopted agent starts with a clean record, and only it is taken out when it fails too often", async () => {
     await using mesh = await start({ supervision });
     await giveUp(mesh);
     const before = await born(mesh, THREE);
@@ -117,7 +117,7 @@ describe("a cluster that is given up", () => {
     expect(mesh.agents({ within: SIBLING, state: "active" })).toHaveLength(5);
   });
 
-  test("comes home by heal, with a lead of its own", async () => {
+  test("is restored by heal, with its own lead", async () => {
     await using mesh = await start({ supervision });
     await giveUp(mesh);
     const result = await mesh.heal(CLUSTER);
@@ -133,7 +133,7 @@ describe("a cluster that is given up", () => {
     expect(mesh.roles.lead(CLUSTER).adoptedBy).toBeUndefined();
   });
 
-  test("can be by order; its care outlives the worker, and moves on when the adopter fails too", async () => {
+  test("can be abandoned by command; the adoption survives the worker, and moves if the adopter fails", async () => {
     await using mesh = await start({
       topology: { sectors: 2, clustersPerSector: 3, agentsPerCluster: 2, spawnCapacity: 0 },
       workers: 2,
@@ -170,7 +170,7 @@ describe("a coordinator", () => {
     expect(mesh.roles.coordinator("sector-4")).toMatchObject({ heldBy: "worker-1", term: 3 });
   });
 
-  test("is its sector's worker, and its backup another; killed, the next one begins with a clean record", async () => {
+  test("is its sector's worker, with another as backup; when killed, the next starts with a clean record", async () => {
     await using mesh = await start({
       supervision: {
         intensity: { maxRestarts: 1, withinMs: 60_000 },

@@ -25,7 +25,7 @@ describe("TRANSIENT_NETWORK", () => {
     return { mesh, probes };
   }
 
-  test("a probe that is not answered is sent again; the third missed heartbeat escalates", async () => {
+  test("an unanswered probe is resent; the third missed heartbeat escalates", async () => {
     const { mesh, probes } = await remote();
     expect(probes).toHaveLength(1);
     await mesh.pass(5_000);
@@ -37,7 +37,7 @@ describe("TRANSIENT_NETWORK", () => {
     expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry", "TRANSIENT_NETWORK escalate!"]);
   });
 
-  test("an answer to any of them ends it: the next silence is a new one", async () => {
+  test("a reply to any probe clears the failure: the next silence counts as new", async () => {
     const { mesh, probes } = await remote();
     await mesh.pass(5_000);
     await mesh.pass(5_000);
@@ -47,7 +47,7 @@ describe("TRANSIENT_NETWORK", () => {
     expect(mesh.story(ONE)).toEqual(["TRANSIENT_NETWORK retry", "TRANSIENT_NETWORK retry"]);
   });
 
-  test("a probe that fails is a heartbeat missed at once, and no crash; one that succeeds ends it", async () => {
+  test("a failed probe is an immediate missed heartbeat, not a crash; a successful probe clears it", async () => {
     let isThere = false;
     let probes = 0;
     const mesh = await Guarded.of(
@@ -74,7 +74,7 @@ describe("TRANSIENT_NETWORK", () => {
     expect(mesh.threads.main.view.registry.generation[0]).toBe(1);
   });
 
-  test("an other side that refuses all probes for 30 s has crashed", async () => {
+  test("a remote peer that refuses all probes for 30 s counts as crashed", async () => {
     const mesh = await Guarded.of(
       { probe: (_state, ctx) => (ctx.self === 0 ? Promise.reject(new Error("gone")) : undefined) },
       PATIENT,
@@ -85,7 +85,7 @@ describe("TRANSIENT_NETWORK", () => {
     expect(mesh.story(ONE)).toContain("AGENT_CRASH restart");
   });
 
-  test("30 s without one is a crash: its supervisor starts a replacement", async () => {
+  test("30 s without a heartbeat is a crash: the supervisor starts a replacement", async () => {
     const { mesh } = await remote();
     for (let i = 0; i < 8; i++) await mesh.pass(5_000);
     expect(mesh.story(ONE)).toContain("AGENT_CRASH restart");
@@ -113,7 +113,7 @@ describe("TRANSIENT_NETWORK", () => {
   });
 });
 
-test("AGENT_CRASH: a replacement is started; that it fails too is escalated", async () => {
+test("AGENT_CRASH: a replacement is started; if it also fails, the failure escalates", async () => {
   const mesh = await Guarded.of(
     {
       receive() {
@@ -132,7 +132,7 @@ test("AGENT_CRASH: a replacement is started; that it fails too is escalated", as
   expect(mesh.story("sector-1/cluster-1/agent-2")).toEqual(["AGENT_CRASH restart"]);
 });
 
-test("AGENT_CRASH: what an operator kills has not failed", async () => {
+test("AGENT_CRASH: an operator's kill does not count as a failure", async () => {
   const mesh = await Guarded.of({}, { clusterFailures: 1 });
   for (const agent of [0, 1, 0, 1]) {
     mesh.threads.shard.supervisionTree.kill(agent);
@@ -142,7 +142,7 @@ test("AGENT_CRASH: what an operator kills has not failed", async () => {
   expect(mesh.circuits).toEqual([]);
 });
 
-test("IMPEDANCE_SPIKE: routed around, let in again when it has recovered", async () => {
+test("IMPEDANCE_SPIKE: the agent is routed around, and readmitted when it recovers", async () => {
   const mesh = await Guarded.of({}, PATIENT);
   const { registry, routes } = mesh.threads.main.view;
   registry.flags[0] |= FLAG_SPIKING;
@@ -156,7 +156,7 @@ test("IMPEDANCE_SPIKE: routed around, let in again when it has recovered", async
   expect(routes.isRoutable(0)).toBe(true);
 });
 
-test("IMPEDANCE_SPIKE: an agent of another node is routed around, and told of by that node alone", async () => {
+test("IMPEDANCE_SPIKE: an agent on another node is routed around, and reported only by that node", async () => {
   const mesh = await Guarded.of({}, PATIENT);
   const { registry, routes, placement } = mesh.threads.main.view;
   placement[0] = 0;
@@ -165,7 +165,7 @@ test("IMPEDANCE_SPIKE: an agent of another node is routed around, and told of by
   expect([routes.isRoutable(0), mesh.incidents]).toEqual([false, []]);
 });
 
-test("IMPEDANCE_SPIKE: who becomes slow is found by its heartbeats; the third of a cluster escalates", async () => {
+test("IMPEDANCE_SPIKE: heartbeats reveal an agent that slows down; the third in a cluster escalates", async () => {
   let slow = 0;
   const probe = (_: unknown, { self }: { self: number }): Probe => ({
     rttMs: self < slow ? 2_000 : 10,
@@ -185,7 +185,7 @@ test("IMPEDANCE_SPIKE: who becomes slow is found by its heartbeats; the third of
 });
 
 describe("CONTEXT_CORRUPTION", () => {
-  test("a context that has changed is loaded again at the next heartbeat, and the agent goes on", async () => {
+  test("a changed context is reloaded at the next heartbeat, and the agent continues", async () => {
     const mesh = await Guarded.of(
       {
         init: () => ({ rules: ["be kind"] }),
@@ -205,7 +205,7 @@ describe("CONTEXT_CORRUPTION", () => {
     expect(mesh.story(ONE)).toHaveLength(1);
   });
 
-  test("what it is loaded from has changed: quarantined, until an operator starts it with that", async () => {
+  test("a changed context source quarantines the agent until an operator starts it with that source", async () => {
     let source = "be kind";
     const mesh = await Guarded.of(
       { init: () => ({ rule: source }), context: (state) => (state as { rule: string }).rule },
@@ -228,7 +228,7 @@ describe("CONTEXT_CORRUPTION", () => {
   });
 });
 
-test("BYZANTINE_BEHAVIOR: who contradicts its peers is quarantined with what it said", async () => {
+test("BYZANTINE_BEHAVIOR: an agent that contradicts its peers is quarantined, with its answer recorded", async () => {
   const mesh = await Guarded.of({}, PATIENT);
   mesh.guards.failures.contradicted([[0, '"the earth is flat"']]);
   await mesh.pass(1);

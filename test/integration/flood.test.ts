@@ -10,7 +10,7 @@ const OFFERED = 150_000;
 /** As by default: what waits to be sent would fill it. */
 const CUSTODY_BYTES = 64 * 1024 * 1024;
 
-test("low priorities are refused first, all are counted, control works, and what was taken is handled", async () => {
+test("low priorities are rejected first, all are counted, control works, and accepted messages are handled", async () => {
   const handled = [0, 0, 0, 0];
   const mesh = await Guarded.of({
     receive(_state, message) {
@@ -85,7 +85,7 @@ test("an urgent message waits for the turns of one other agent, not of all that 
 }, 30_000);
 
 test.each([1, 3] as const)(
-  "an agent that tells itself more than it handles, at priority %d, keeps no other from answering",
+  "an agent that sends itself more than it handles, at priority %d, does not starve other agents",
   async (priority) => {
     const text = "x".repeat(8_000);
     const handled = [0, 0, 0, 0];
@@ -131,7 +131,7 @@ test.each([1, 3] as const)(
   60_000,
 );
 
-test("who waits for its receipts is never refused, however much it sends", async () => {
+test("a sender that awaits its receipts is never rejected, however much it sends", async () => {
   const mesh = await Guarded.of({});
   const { main, settle, clock } = mesh.threads;
   const { orchestrator } = main.view.topology;
