@@ -31,7 +31,7 @@ function commentOf(node, source) {
     .trim();
 }
 
-/** Prose as Markdown; what stands under @example becomes a block of code. */
+/** Renders prose as Markdown; the text under @example becomes a code block. */
 function prose(comment) {
   const [text, ...examples] = comment.split(/^@example\n?/m);
   const linked = text.replace(/\{@link ([^}]+)\}/g, "`$1`").trim();
@@ -48,7 +48,7 @@ function signature(node, source) {
     return `${head.replace(/^export async /, "export ")};`;
   }
   if (node.kind === SyntaxKind.VariableDeclaration) {
-    // Without a type its value says what it is.
+    // Without a type annotation, show the value instead.
     const end = node.type === undefined ? node.end : node.type.end;
     return `export const ${text(start, end)};`;
   }
@@ -61,7 +61,7 @@ function signature(node, source) {
   return members.length === 0 ? `${opening}}` : `${opening}\n${members.join("\n")}\n}`;
 }
 
-/** All names of types that a declaration mentions, its bodies left out. */
+/** All type names that a declaration mentions outside its bodies. */
 function mentions(node) {
   const found = [];
   const visit = (part) => {
@@ -137,7 +137,7 @@ function written({ name, nodes }) {
   return `### ${name}\n\n${text}\`\`\`typescript\n${code}\n\`\`\`\n`;
 }
 
-/** The comment of a constant stands in front of its statement. */
+/** A constant's doc comment is attached to its statement. */
 function holder(node) {
   return node.kind === SyntaxKind.VariableDeclaration ? node.parent.parent : node;
 }
@@ -165,7 +165,7 @@ function sectionsOf({ exported, named }) {
   return sections.set(REST, named);
 }
 
-/** GitHub's anchors of all headings, in their order: a name that was there before gets a number. */
+/** GitHub's anchors for all headings, in order: a repeated name gets a numeric suffix. */
 function anchors(headings) {
   const counts = new Map();
   return headings.map((heading) => {
@@ -182,7 +182,7 @@ function page(reference) {
     heading,
     ...entries.map(({ name }) => name),
   ]);
-  // The page's own title and the heading of the contents stand in front.
+  // The page title and the contents heading come first.
   const links = anchors(["API reference", "Contents", ...headings]).slice(2);
   const contents = [...sections].map(([heading, entries]) => {
     const [own, ...others] = links.splice(0, entries.length + 1);

@@ -13,7 +13,7 @@ const OPERATION = { payload: null, verb: "sync" };
 const FROM_MS = -1_500;
 const TO_MS = 200;
 const BIN_MS = 10;
-/** Agents drawn one by one, of each class. */
+/** The number of agents of each class that are drawn individually. */
 const DRAWN = 9;
 const CLASSES = [
   ["CLASS_A_EDGE", "edge devices"],
@@ -25,7 +25,7 @@ const CLASSES = [
 const number = (value) => value.toLocaleString("en-US");
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
-/** One line for each agent that took part: its class, and sending, READY and acting, ms from T. */
+/** One line per participating agent: its class, and its send, READY and act times in ms relative to T. */
 function agentLines(mesh, result) {
   const classOf = new Map(
     mesh.agents({ limit: mesh.topology.agents }).map((row) => [row.agentId, row.agentClass]),
@@ -46,7 +46,7 @@ function agentLines(mesh, result) {
   return lines;
 }
 
-/** The members of a class from the shortest lead to the longest, evenly taken. */
+/** An even sample of a class's members, from the shortest lead time to the longest. */
 function sample(lines, name) {
   const own = lines.filter((line) => line.class === name).sort((a, b) => b.sentMs - a.sentMs);
   const picked = Math.min(DRAWN, own.length);

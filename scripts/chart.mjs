@@ -37,13 +37,13 @@ export function text(x, y, words, { anchor = "start", kind = "" } = {}) {
   return `<text${name} x="${rounded(x)}" y="${rounded(y)}" text-anchor="${anchor}">${escaped(words)}</text>`;
 }
 
-/** A straight line of a class. */
+/** A straight line with the given CSS class. */
 export function rule(x1, y1, x2, y2, kind) {
   const ends = [x1, y1, x2, y2].map(rounded);
   return `<line class="${kind}" x1="${ends[0]}" y1="${ends[1]}" x2="${ends[2]}" y2="${ends[3]}"/>`;
 }
 
-/** A panel with its scales: `x` and `y` are [from, to], the place on the sheet is its inner corner and size. */
+/** A chart panel: `x` and `y` are [from, to] scales, and its position is the corner and size of the plot area. */
 export class Panel {
   #box;
   #x;
@@ -68,7 +68,7 @@ export class Panel {
     return this.#box.top + (1 - share) * this.#box.height;
   }
 
-  /** Title, frame, ticks with their names and grid; `nameX` writes a value of the scale. */
+  /** Title, frame, labelled ticks and grid; `nameX` formats an axis value. */
   frame({ title, xTicks, yTicks, xName = "", yName = "", nameX = String }) {
     const { left, top, width, height } = this.#box;
     const bottom = top + height;
@@ -129,14 +129,14 @@ export class Panel {
       });
   }
 
-  /** An upright mark over the whole height. */
+  /** A vertical marker across the full height. */
   mark(value) {
     const { top, height } = this.#box;
     return rule(this.atX(value), top, this.atX(value), top + height, "T");
   }
 }
 
-/** Names of colours in a row. */
+/** A one-row colour legend. */
 export function legend(x, y, names) {
   let left = x;
   return names.flatMap(([colour, words]) => {

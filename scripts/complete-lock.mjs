@@ -27,7 +27,7 @@ for (const [path, entry] of Object.entries(lock.packages)) {
     added++;
   }
 }
-// A lock that names a registry host would tie every reader to that host; the hashes are what counts.
+// A lock that names a registry host would tie every user to that host; the hashes are enough.
 for (const entry of Object.values(lock.packages)) delete entry.resolved;
 
 lock.packages = Object.fromEntries(

@@ -1,6 +1,6 @@
-// Takes docs/dashboard*.png of a mesh of 30,000 agents after some cascades: halfway through one more, and then at rest
-// in light, of one agent, and on a phone. Needs the build and Chromium (CHROMIUM=/path/to/it), and a machine that does
-// nothing else, or the figures in the pictures are not fair.
+// Takes the docs/dashboard*.png screenshots of a 30,000-agent mesh after some cascades: halfway through another
+// cascade, then idle in the light theme, for one agent, and on a phone. Needs the build, Chromium
+// (CHROMIUM=/path/to/it) and an otherwise idle machine, or the figures shown are skewed.
 //   node scripts/dashboard-picture.mjs [FOLDER]
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -10,7 +10,7 @@ import { createMesh, serveMesh } from "../dist/index.js";
 const [folder = fileURLToPath(new URL("../docs", import.meta.url))] = process.argv.slice(2);
 const BEFORE = 12;
 const OPERATION = { payload: null, verb: "sync" };
-/** Time before T at which the first picture is taken, ms. Taking it holds the mesh up for as long. */
+/** Time before T at which the first screenshot is taken, ms. Taking it stalls the mesh for that long. */
 const EARLY_MS = 320;
 const DESK = { viewport: { width: 1_440, height: 900 } };
 const PHONE = { viewport: { width: 390, height: 844 }, deviceScaleFactor: 2, isMobile: true };
@@ -56,7 +56,7 @@ try {
   await take("dashboard-light", { ...DESK, colorScheme: "light" });
   await take("dashboard-agent", { ...DESK, colorScheme: "dark" }, async (page) => {
     await page.focus("#cells");
-    // Where clusters of several classes meet, close enough to read the numbers of their agents.
+    // Zoom in where clusters of several classes meet, close enough to read the agents' numbers.
     for (let i = 0; i < 23; i++) await page.keyboard.press("ArrowRight");
     for (let i = 0; i < 5; i++) await page.keyboard.press("ArrowDown");
     for (let i = 0; i < 6; i++) await page.keyboard.press("+");

@@ -26,7 +26,7 @@ function readStreams(file) {
   for (const line of lines) {
     const fields = line.split(",");
     const field = (name) => fields[columns.indexOf(name)];
-    // A measured round trip would have to be kept apart from the processing, which this table cannot say.
+    // A measured round trip would have to be separated from the processing time, which this table cannot express.
     if (field("rtt_ms") !== "") throw new Error(`${file}: a stream measures rtt_ms: ${line}`);
     const delays = streams.get(field("agent")) ?? [];
     delays.push(Number(field("proc_ms")) + Number(field("other_ms")));

@@ -18,7 +18,7 @@ const SEED = 1;
 /** Warm-up rounds before the spread is measured. */
 const WARM = 40;
 
-/** Streams by trace; those that no file here has are drawn from quantiles that were measured. */
+/** Streams by trace. Traces without a file here are sampled from measured quantiles. */
 function allTraces() {
   return new Map(
     TRACES.map((name) => {
@@ -28,7 +28,7 @@ function allTraces() {
   );
 }
 
-/** Calls `each(round, agent, delayMs, lead)` for every message, before the predictor learns of it. */
+/** Calls `each(round, agent, delayMs, lead)` for every message, before the predictor observes it. */
 function replay(streams, kind, each) {
   const predictor = createPredictor({
     agents: streams.length,
@@ -52,7 +52,7 @@ function replay(streams, kind, each) {
   }
 }
 
-/** One stream from `from` on, message by message: what was measured, and the leads predicted before. */
+/** One stream starting at `from`: each message's measured delay, and the lead times predicted for it. */
 function oneAgent(traces, trace, agent, from, letter) {
   const stream = traces.get(trace).find((candidate) => candidate.agent === agent);
   const cut = (column) => column.slice(from, from + ROUNDS);
@@ -145,7 +145,7 @@ function arrivals(streams) {
     aimed.push(delayMs - lead(0.5));
     sure.push(delayMs - lead(0.95));
   });
-  // One lead for all: the best there is, known only afterwards.
+  // One lead time for all agents: the best possible, known only in hindsight.
   const together = byRound.slice(WARM).flatMap((delays) => {
     const lead = Float64Array.from(delays).sort()[Math.ceil(0.95 * delays.length) - 1];
     return delays.map((delay) => delay - lead);

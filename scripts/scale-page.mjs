@@ -37,7 +37,7 @@ async function each(name, questions) {
   return answers;
 }
 
-/** Rows of a name and its figures. */
+/** Renders a table with a name and its figures in each row. */
 function table(head, rows) {
   const line = (cells) => `| ${cells.join(" | ")} |`;
   const rule = head.map((_, at) => (at === 0 ? "---" : "---:"));

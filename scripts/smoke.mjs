@@ -1,7 +1,7 @@
-// Runs the built package as other machines would: boots a mesh, has a cascade arrive, and follows its log. Node and the
-// parts of the packages that are native come from the npm registry.
-//   npm run smoke:next      with the Node that follows, on this processor
-//   npm run smoke:arm64     for an arm64 one, under Debian's qemu-user:
+// Runs the built package on other platforms: boots a mesh, runs a cascade, and follows its log. Node and the native
+// parts of the packages come from the npm registry.
+//   npm run smoke:next      with the next Node version, on this processor
+//   npm run smoke:arm64     for arm64, under Debian's qemu-user:
 //                           apt-get install qemu-user-static libc6-arm64-cross libstdc++6-arm64-cross
 import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
@@ -55,7 +55,7 @@ try {
   ];
   run("npm", ["ci", "--omit=dev", ...platform], { cwd: app });
   mkdirSync(tools);
-  // By force: npm would refuse a package for another processor.
+  // Forced, because npm would refuse a package for another architecture.
   run(
     "npm",
     [

@@ -26,7 +26,7 @@ while sleep 2; do
 done`;
 
 export class ContainerEngine implements AsyncDisposable {
-  /** What a row of a proof has to say of it. */
+  /** The engine's name in a proof's result row. */
   readonly name: string;
   readonly #folder = mkdtempSync(join(tmpdir(), "mesh-engine-"));
   readonly #env: NodeJS.ProcessEnv = { ...process.env };
@@ -54,7 +54,7 @@ export class ContainerEngine implements AsyncDisposable {
     Object.assign(this.#env, {
       CONTAINERS_CONF: config,
       DOCKER_HOST: `unix://${join(this.#folder, "socket")}`,
-      // It builds as Docker did before BuildKit, and keeps health checks in images of Docker's format alone.
+      // Podman builds as Docker did before BuildKit, and keeps health checks only in Docker-format images.
       DOCKER_BUILDKIT: "0",
       BUILDAH_FORMAT: "docker",
       BUILDAH_ISOLATION: "chroot",

@@ -3,7 +3,7 @@
 import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** Each is a stage of the file below. */
+/** Each image is a stage of the file below. */
 const IMAGES = ["node:24-bookworm-slim", "nats:2.11-alpine", "postgres:17-bookworm"];
 
 const DOCKERFILE = `
@@ -27,7 +27,7 @@ STOPSIGNAL SIGINT
 ENTRYPOINT ["postgres.sh"]
 `;
 
-/** At its first start it makes the database, and runs what is mounted for that; nobody can connect meanwhile. */
+/** On its first start it creates the database and runs the mounted init scripts; no client can connect meanwhile. */
 const POSTGRES = `#!/bin/bash
 set -eu
 export PGDATA=/var/lib/postgresql/data PATH=$PATH:$(echo /usr/lib/postgresql/*/bin)
@@ -49,7 +49,7 @@ fi
 exec postgres -c 'listen_addresses=*'
 `;
 
-/** Makes them in an empty folder; `type` runs lines of a shell there in which `docker` speaks to the engine. */
+/** Builds the images in an empty directory; `type` runs shell lines there, with `docker` connected to the engine. */
 export async function makeImages(
   folder: string,
   type: (...lines: readonly string[]) => Promise<string>,

@@ -11,24 +11,24 @@ import { count, type Proof, type Row } from "./proof.ts";
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const PAGE = "docs/deployment.md";
 const LINK = /http:\/\/localhost:7300\/#invitation=\S+ enrols the first operator/;
-/** A mesh of 30,000 agents has that long to start, on a machine with other things to do. */
+/** Time allowed for a 30,000-agent mesh to start on a busy machine. */
 const START_MS = 120_000;
 
 interface Seen {
   readonly lines: number;
-  /** What a reader is to see, and did. */
+  /** The expected output that was actually seen. */
   readonly seen: readonly string[];
   readonly missing: readonly string[];
 }
 
-/** Which of these was said. */
+/** Records which of the expected outputs appeared. */
 function look(lines: number, said: string, wanted: Readonly<Record<string, RegExp>>): Seen {
   const names = Object.keys(wanted);
   const seen = names.filter((name) => wanted[name].test(said));
   return { lines, seen, missing: names.filter((name) => !seen.includes(name)) };
 }
 
-/** The line that runs it keeps its terminal until the container is stopped. */
+/** The run command occupies its terminal until the container is stopped. */
 async function image(engine: ContainerEngine, clone: string): Promise<Seen> {
   const { typed } = consoleOf(PAGE, "docker build");
   const [build, run, status] = typed;
@@ -68,7 +68,7 @@ async function compose(engine: ContainerEngine, clone: string): Promise<Seen> {
   });
 }
 
-/** Goes on in the folder where the lines before have ended. */
+/** Continues in the directory where the previous commands ended. */
 async function nodes(engine: ContainerEngine, clone: string): Promise<Seen> {
   const deploy = join(clone, "deploy");
   const certs = blocksOf(PAGE).find(({ text }) =>
@@ -92,7 +92,7 @@ async function nodes(engine: ContainerEngine, clone: string): Promise<Seen> {
   return look(typed.length, said, { "two nodes share the sectors": /Node node-1: \d+ sectors/ });
 }
 
-/** What the lines have made, by the names that they gave it. */
+/** Removes what the commands created, by the names that they used. */
 const REMOVE = [
   "[ ! -f deploy/.env ] || (cd deploy && docker compose --profile nodes down --volumes)",
   "docker image rm -f mesh-30k",
@@ -119,7 +119,7 @@ export const containers: Proof = {
       tell("makes an engine ready");
       await using engine = await ContainerEngine.start();
       await engine.type(ROOT, `git ls-files -z | tar -c --null -T - | tar -x -C ${clone}`);
-      // Its name for engines that know no other.
+      // The file name for engines that accept no other.
       await engine.type(clone, "cp deploy/Dockerfile.dockerignore .dockerignore", MUST_BE_NEW);
       const rows: Row[] = [];
       try {

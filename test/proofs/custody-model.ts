@@ -38,7 +38,7 @@ export function chunkOf(slot: number): number {
   return Math.floor((slot - FIRST_CHUNK) / CHUNK_WORDS);
 }
 
-/** Which slots are handed out, as the memory shows it: knows where there is room and what overlaps. */
+/** Tracks the allocated slots as they appear in memory, to detect free capacity and overlaps. */
 export class Held {
   readonly slots: Map<number, number> = new Map();
   readonly #words: Int32Array;
@@ -65,7 +65,7 @@ export class Held {
     this.slots.delete(slot);
   }
 
-  /** True when the custody may not say FULL, and false when it must. */
+  /** True when the custody must not report FULL, and false when it must. */
   hasRoom(frameBytes: number, urgent: boolean): boolean {
     const list = sizeClassOf(frameBytes);
     const used: number[] = Array(CHUNKS).fill(0);
@@ -82,7 +82,7 @@ export class Held {
   }
 }
 
-/** Sizes of frames, of all classes. */
+/** Frame sizes from all size classes. */
 export const frameBytes: fc.Arbitrary<number> = fc.oneof(
   fc.integer({ min: 64, max: 200 }),
   fc.integer({ min: 64, max: 5_000 }),
@@ -103,7 +103,7 @@ interface Item {
   readonly rank: number;
 }
 
-/** One store into the memory, or the commit of a cycle. */
+/** One memory store, or the commit of a cycle. */
 type Store =
   | { readonly view: "words" | "doubles"; readonly index: number; readonly value: number }
   | { readonly view: "commit"; readonly cycle: number };
@@ -122,16 +122,16 @@ export type Operation =
  */
 export class Thread {
   readonly log: Store[] = [];
-  /** What must be found when the thread dies while the log has this length, by operation. */
+  /** By operation: the state that must be found if the thread dies while the log has this length. */
   readonly history: { readonly upTo: number; readonly durable: Durable }[] = [];
   readonly #custody: Custody;
   readonly #held: Held;
   #cycle: number;
-  /** As the thread sees it. */
+  /** The queue as the thread sees it. */
   #queued: Item[] = [];
   #checkpoints = new Map<number, Item>();
   #payloads: Item[] = [];
-  /** As a successor would. */
+  /** The state as a successor would see it. */
   #durable: Durable = { messages: [], checkpoints: [], payloads: [] };
   #ranks = new Map<number, number>();
   #sent: number[] = [];
@@ -147,7 +147,7 @@ export class Thread {
     this.#ids = ids;
   }
 
-  /** Continues with what a predecessor left, which has been found to be right. */
+  /** Continues from a predecessor's state, which has already been verified. */
   adopt(durable: Durable, slots: ReadonlyMap<number, { slot: number; bytes: number }>): void {
     this.#durable = durable;
     const item = (id: number): Item => {
@@ -220,7 +220,7 @@ export class Thread {
     this.#note();
   }
 
-  /** The memory, and the last committed cycle, as the thread leaves them when it dies behind `stores`. */
+  /** The memory and the last committed cycle if the thread dies after `stores` stores. */
   deathAfter(
     stores: number,
     before: SharedArrayBuffer,
@@ -310,7 +310,7 @@ export interface Successor {
 
 export function recovered(memory: SharedArrayBuffer, cycle: number): Successor {
   const custody = new Custody(memory);
-  // Another thread that only looks sees the same, and changes nothing.
+  // A read-only survey from another thread sees the same state, and changes nothing.
   const seen = new Custody(memory).survey(cycle);
   const { messages, payloads, checkpoints } = custody.recover(cycle);
   expect(seen).toEqual({ messages, payloads, checkpoints, belongings: [], outgoing: [] });
@@ -334,7 +334,7 @@ export function recovered(memory: SharedArrayBuffer, cycle: number): Successor {
   return { custody, found, slots };
 }
 
-/** Takes all that is left, and checks that it is all there is and touches nothing that survived. */
+/** Allocates all free slots, and checks that none is missing and none overlaps a surviving slot. */
 export function expectWholeFreeLists(
   memory: SharedArrayBuffer,
   cycle: number,
@@ -361,7 +361,7 @@ export function allowed(thread: Thread, stores: number): Durable[] {
   const next = thread.history.findIndex(({ upTo }) => upTo >= stores);
   const after = thread.history[next];
   if (after.upTo === stores || next === 0) {
-    // Several operations may end here, with no store of their own.
+    // Several operations may end here, because some make no store.
     const same = thread.history.filter(({ upTo }) => upTo === stores);
     return (same.length > 0 ? same.slice(-1) : [after]).map(({ durable }) => durable);
   }

@@ -1,13 +1,13 @@
-// A cycle as a transaction, as an explorer sees it: the code of the build that takes messages into custody, ends
-// their turns, sends, takes snapshots and commits, and the succession of a thread that died at any store of it.
+// Explorer model of a cycle as a transaction. It runs the built code that takes messages into custody, ends their
+// turns, sends, takes snapshots and commits, and the recovery from a thread's death at any store.
 //
 //   lane, filled before ──▶ worker (thread 1) ──replies──▶ reader (thread 0)      monitor: reads the counts
 //
-// Run for real are `Custody`, `CycleCounters`, `Lanes`, `Checkpoints`, `Inbox.accept` and `acceptLocal`, `recoverThread`, and of
-// the thread's `drainLanes`, `onFrame`, `takeIntoCustody`, `finish`, `giveBack`, `busy` and `commit`. A turn is
-// the one below.
-// Steps are all accesses to the words by which lanes, doorbells and counts are shared, and of custody the writes of
-// all but message bodies: of these only the last word is one, for a slot is looked at when its stamp says so.
+// The real code is `Custody`, `CycleCounters`, `Lanes`, `Checkpoints`, `Inbox.accept` and `acceptLocal`,
+// `recoverThread`, and the thread's `drainLanes`, `onFrame`, `takeIntoCustody`, `finish`, `giveBack`, `busy` and
+// `commit`. The turn is defined below. Every access to the shared words of lanes, doorbells and counters is a step. So
+// is every custody write except to message bodies: only a body's last word is a step, because a slot is read only once
+// its stamp marks it valid.
 
 import { freezeOperator, THAWED } from "../support/freeze-operator.ts";
 import type { Operation, Protocol, Role } from "./explorer.ts";
@@ -17,15 +17,15 @@ import { READ_IS_STEP, Stepper, WRITE_IS_STEP } from "./stepper.ts";
 export interface CustodyProtocolOptions {
   /** Messages for the worker's agent, numbered from 0. */
   readonly messages: number;
-  /** Numbers of those whose turn sends a message to the agent itself; its turn sends the reply. */
+  /** The messages whose turn sends a message to the agent itself; that second turn sends the reply. */
   readonly local?: readonly number[];
-  /** Numbers of those whose turn is suspended until after the next commit. */
+  /** The messages whose turn is suspended until after the next commit. */
   readonly suspended?: readonly number[];
   /** Whether the slot of a message that was sent and finished in one cycle is reused before the commit. */
   readonly reuses?: boolean;
   readonly turnsACycle: number;
   readonly deaths: number;
-  /** How often the counts are read meanwhile; their words are steps then. */
+  /** How often the counters are read during the run; accesses to them are then steps. */
   readonly looks?: number;
   /** Whether the worker is frozen and thawed once; see `freeze-operator.ts`. */
   readonly freeze?: boolean;
@@ -65,7 +65,7 @@ const LOADED = [
 ];
 /** Word of a frame that holds the number of a message. */
 const NUMBER = 15;
-/** A message to itself has the number of the one it came from and this. */
+/** A message to self is numbered as its originating message plus this offset. */
 const LOCAL = 100;
 const AGENT = 0;
 const READER = 1;
@@ -119,7 +119,7 @@ export function custodyProtocol(
     options,
   };
   fillLane(parts);
-  // Frozen, it has no reader: what it published waits on the lane.
+  // With a freeze there is no reader: published frames wait on the lane.
   const roles = options.freeze ? [worker(parts)] : [worker(parts), reader(parts)];
   if (options.looks !== undefined) roles.push(monitor(parts, options.looks));
   if (options.freeze) {
@@ -165,11 +165,11 @@ function fillLane(parts: Parts): void {
   }
 }
 
-/** A dispatcher of one agent, which keeps as state the set of numbers that had their effect. */
+/** A dispatcher with one agent, whose state is the set of message numbers that took effect. */
 function dispatcherOf(parts: Parts): Module {
   const { code, stepper } = parts;
   const control = code.controlOf(parts.control, 1);
-  // As `runtime/workers/shard-pool.ts` does before it starts a worker: its predecessor stands no more.
+  // As `runtime/workers/shard-pool.ts` does before it starts a worker: clear the predecessor's paused state.
   stepper.write(control, code.CONTROL_FROZEN, 0);
   stepper.write(control, code.CONTROL_QUIET, 0);
   const epoch = stepper.read(control, code.CONTROL_EPOCH) + 1;
@@ -332,7 +332,7 @@ function worker(parts: Parts): Role {
       dispatcher.commit();
       me.turns = 0;
       if (suspended.length > 0) return 7;
-      // Where nobody freezes, a look at lanes that are empty by then brings nothing but more states.
+      // Without a freeze, polling lanes that are already empty only adds states.
       return queue.length > 0 && options.freeze !== true ? 2 : 1;
     };
     const sleep = (): number => {
@@ -394,7 +394,7 @@ function reader(parts: Parts): Role {
   return { name: "reader", operations: ["drain", "lie down", "sleep", "rise"], deaths: 0, create };
 }
 
-/** Reads the counts without stopping anybody: the law of conservation holds at every instant. */
+/** Reads the counters without pausing any thread: message conservation must hold at every instant. */
 function monitor(parts: Parts, looks: number): Role {
   const { code, stepper } = parts;
   const create = (): { state: object; run: Operation[] } => {

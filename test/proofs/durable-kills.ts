@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import type { DurableSubject } from "./power-cut.ts";
 
 const AGENTS = 12;
-/** Of main: to each agent one of each priority that is never dropped for want of room. */
+/** Streams from main: one per agent for each priority that is never dropped when a queue is full. */
 const STREAMS = Array.from({ length: AGENTS }, (_, target) =>
   [1, 2, 3].map((priority) => ({ name: `main-${target}-${priority}`, target, priority })),
 ).flat();
@@ -23,14 +23,14 @@ interface Books {
   readonly sent: Record<string, number>;
 }
 
-/** What the process finds when it comes up. */
+/** The state that the process recovers at startup. */
 interface Found {
   readonly books: readonly Books[];
   readonly lost: number;
   readonly restored: { readonly messages: number; readonly tornBytes: number };
 }
 
-/** A message of which the process was told that it is on disk. */
+/** A message that was acknowledged to the process as durable. */
 interface Said {
   readonly name: string;
   readonly id: number;
@@ -43,7 +43,7 @@ export interface DurableKills {
   /** Messages acknowledged as durable, and how many of them were missing afterwards. */
   readonly promised: number;
   readonly lost: number;
-  /** Messages that were found unfinished, and finished. */
+  /** Messages that were recovered unfinished and then completed. */
   readonly unfinished: number;
   /** Descriptions of duplicated, missing, reordered or spurious messages. */
   readonly faults: readonly string[];
@@ -85,7 +85,7 @@ function faultsOf({ books, lost }: Found): string[] {
   const faults = lost > 0 ? [`${lost} messages lost`] : [];
   for (const [agent, { twice, gaps, sent }] of books.entries()) {
     if (twice > 0 || gaps > 0) faults.push(`agent ${agent}: ${twice} twice, ${gaps} gaps`);
-    // What an agent knows to have sent has come, and nothing else has.
+    // Every message that an agent recorded as sent has arrived, and no other.
     for (const [to, count] of Object.entries(sent)) {
       const came = books[Number(to)].next[agent] ?? 0;
       if (came !== count) faults.push(`agent ${agent} sent ${to} ${count}, of which ${came} came`);
@@ -94,7 +94,7 @@ function faultsOf({ books, lost }: Found): string[] {
   return faults;
 }
 
-/** By stream, one more than the last message that was promised. */
+/** By stream: the number of the last acknowledged message, plus one. */
 type Promised = Map<string, number>;
 
 function note(promised: Promised, said: readonly Said[], faults: string[]): void {
@@ -111,7 +111,7 @@ function missingOf(promised: Promised, { books }: Found): number {
   return missing;
 }
 
-/** Kills the process `kills` times under load, and lets it come up once more. */
+/** Kills the process `kills` times under load, then starts it once more. */
 export async function killDurable(
   kills: number,
   seed: number,
@@ -142,7 +142,7 @@ export async function killDurable(
   return { kills, promised: total, lost, unfinished, faults };
 }
 
-/** The same as something that is cut from its power, and killed over a folder that nobody has used before. */
+/** The same process as a subject for power cuts and kills, starting from a fresh directory. */
 export const journal: DurableSubject = {
   name: "journal: durable messages and the states of a mesh",
   writer: (folder) => argumentsOf(join(folder, "data"), 1, true),

@@ -75,7 +75,7 @@ const freezeFile: DurableSubject = {
   },
 };
 
-/** Nothing that these acknowledge may be lost. */
+/** Subjects that must not lose anything they acknowledge. */
 export const durableSubjects: readonly DurableSubject[] = [
   safeLog,
   conflictLog,

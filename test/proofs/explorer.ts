@@ -13,15 +13,15 @@ export interface Role {
   readonly name: string;
   /** Names of the operations, for traces; the first is where an incarnation begins. */
   readonly operations: readonly string[];
-  /** How often it may die. */
+  /** The maximum number of times that it may die. */
   readonly deaths: number;
-  /** Makes the private state of an incarnation, which holds only what that incarnation knows when it begins. */
+  /** Creates an incarnation's private state, which holds only what the incarnation knows at its start. */
   create(): { readonly state: object; readonly run: readonly Operation[] };
-  /** The operation of a thread that waits and has a timer set, which may fire at any time. */
+  /** The operation to run when a waiting thread's timer fires, which may happen at any time. */
   readonly alarm?: number;
 }
 
-/** What is explored: threads over the memory of one stepper. */
+/** The system to explore: threads that share one stepper's memory. */
 export interface Protocol {
   readonly name: string;
   readonly stepper: Stepper;
@@ -36,14 +36,14 @@ export interface Exploration {
   /** Terminal states reached: those in which no thread can proceed. */
   readonly ends: number;
   readonly depth: number;
-  /** False when the search was stopped at its bound. */
+  /** False when the search was stopped at its limit. */
   readonly whole: boolean;
-  /** What went wrong, and how it came to it. */
+  /** The error, and the trace that led to it. */
   readonly fault?: { readonly sentence: string; readonly trace: string };
 }
 
 export interface Bounds {
-  /** States after which the search stops. */
+  /** The search stops after this many states. */
   readonly maxStates?: number;
   /** Maximum number of deaths in one run, across all threads. */
   readonly maxDeaths?: number;
@@ -59,10 +59,10 @@ const PC = 0;
 const PAST = 1;
 const READ_LOW = 2;
 const READ_HIGH = 3;
-/** Where it waits; 0 when it does not. */
+/** The location that it waits on; 0 when it is not waiting. */
 const LOCATION = 4;
 const DEATHS = 5;
-/** Alarms in a row while nobody else could go on. */
+/** Consecutive alarms while no other thread could run. */
 const IDLE = 6;
 const PRIVATE = 8;
 /** {@link PC} of a thread that has died and has no successor yet. */
@@ -81,7 +81,7 @@ class States {
     this.#mask = (1 << 16) - 1;
   }
 
-  /** False when it was there already. */
+  /** False when the hash was already in the set. */
   add(low: number, high: number): boolean {
     const first = low === 0 && high === 0 ? 1 : low;
     if (this.size * 4 > this.#mask * 3) this.#grow();
@@ -123,7 +123,7 @@ interface Thread {
   high: number;
 }
 
-/** Depth-first search over all that the threads of a protocol can do. */
+/** Depth-first search over all interleavings of a protocol's threads. */
 export class Explorer {
   readonly #protocol: Protocol;
   readonly #stepper: Stepper;
@@ -279,7 +279,7 @@ export class Explorer {
     this.#hash(thread);
   }
 
-  /** Another thread has moved: alarms may bring something again. */
+  /** Another thread has moved, so alarms may make progress again. */
   #unidle(): void {
     for (const other of this.#threads) {
       if (other.record[IDLE] === 0) continue;
@@ -314,7 +314,7 @@ export class Explorer {
     }
     privates.save(state, record, PRIVATE);
     this.#begin(thread, next);
-    // Only as its last step: a thread that waits does nothing else.
+    // A wait can only be the last step: a waiting thread does nothing else.
     record[LOCATION] = stepper.waitsAt;
   }
 
@@ -377,7 +377,7 @@ export class Explorer {
     this.#fault ??= { sentence, trace: this.#trace() };
   }
 
-  /** The moves that led here, runs of the same written once. */
+  /** The moves that led here, with repeated moves collapsed. */
   #trace(): string {
     const said: string[] = [];
     let times = 0;

@@ -1,4 +1,4 @@
-// The protocols that are explored, in which sizes, and with which mistakes.
+// The protocols to explore, with their sizes and mutants.
 import { custodyMutants } from "./custody-mutants.ts";
 import { type CustodyProtocolOptions, custodyProtocol } from "./custody-protocol.ts";
 import type { Bounds, Protocol } from "./explorer.ts";
@@ -14,14 +14,14 @@ export interface Case extends Bounds {
 
 export interface Explored {
   readonly name: string;
-  /** Explored by each test run, whole where no bound is given; where mutants are looked for. */
+  /** Explored in every test run, exhaustively unless a limit is given. Mutants are checked against these cases. */
   readonly small: readonly Case[];
-  /** Explored on demand: 10^7 states and more in cases that are explored to the end. */
+  /** Explored on demand: the exhaustive cases have 10^7 states or more. */
   readonly full: readonly Case[];
   readonly mutants: readonly Mutant[];
 }
 
-/** Where the largest cases stop, so that they end within minutes; what was seen by then is counted apart. */
+/** Limits that end the largest cases within minutes. Their states are counted separately. */
 const LARGE: Bounds = { maxStates: 4_000_000 };
 
 function ringCase(options: RingProtocolOptions, bounds: Bounds = {}): Case {

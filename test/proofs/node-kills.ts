@@ -9,11 +9,11 @@ import { pause } from "../support/mesh.ts";
 
 export interface NodeKills extends Kept {
   readonly kills: number;
-  /** Of these, how often the node's disk was gone as well. */
+  /** The number of kills that also lost the node's disk. */
   readonly disks: number;
-  /** From a kill until agents of all sectors of that node answered elsewhere, ms. */
+  /** Time from a kill until agents in all of that node's sectors answered on another node, ms. */
   readonly awayMs: readonly number[];
-  /** And until they had worked off what was told to them by then, ms. */
+  /** Time until those agents had also processed their backlog, ms. */
   readonly behindMs: readonly number[];
 }
 
@@ -60,7 +60,7 @@ export async function killNodes(options: Options): Promise<NodeKills> {
       await fleet.whole();
       await pause(isYoung ? random() * 900 : 500 + random() * 500);
       const hosts = await fleet.hosts(fleet.witnesses);
-      // Sectors may still be on their way to the node that came last: these have to answer in time, too.
+      // Sectors may still be moving to the newest node: those must answer in time too.
       const known = hosts.filter((host) => host !== null);
       const name = isYoung ? names[0] : (known[Math.floor(random() * known.length)] ?? names[0]);
       const away = fleet.witnesses.filter((_, i) => hosts[i] === name || hosts[i] === null);

@@ -335,7 +335,7 @@ export const ATTACKS: readonly Attack[] = [
     attack: async (at) => {
       const session = await at.mcp();
       await at.enrol("alice", "admin");
-      // What was begun when the token opened everything opens no more than it does now.
+      // A session begun while the token had full access gets only the token's current permissions.
       return at.callTool(session, "tell", { address: AGENT, message: 1 });
     },
   },

@@ -12,7 +12,7 @@ import {
 } from "../support/operator-playbooks.ts";
 
 const WHOLE = { sectors: 100, clustersPerSector: 10, agentsPerCluster: 30 };
-/** Before an attack its victim has worked for a month. */
+/** The victim has a month of activity before an attack. */
 const MONTH_MS = 30 * 86_400_000;
 /** A Tuesday at three in the afternoon, UTC. */
 const NOON_MS = Date.UTC(2026, 10, 24, 15);
@@ -21,7 +21,7 @@ const mesh = new FakeMesh({ agent: "", topology: WHOLE }).mesh;
 
 export const PLAYBOOKS: readonly Playbook[] = playbooksFor(WHOLE);
 
-/** Who is watched, as those who enrol operators would say it. */
+/** The operator watch, configured as enrolment would configure it. */
 function watchOfAda(): OperatorWatch {
   const watch = new OperatorWatch();
   watch.enrol("ada", { origins: [ADA.origin, "http 10.0.0.8"], hours: [6, 22] });
@@ -33,19 +33,19 @@ function take(watch: OperatorWatch, step: Step, atMs: number): OperatorAlarm | u
   return watch.act(stepAct(mesh, step), atMs);
 }
 
-/** What became of an attack. */
+/** The result of an attack. */
 export interface Played {
   readonly playbook: Playbook;
   /** The first alarm that freezes; undefined when there was none. */
   readonly alarm: OperatorAlarm | undefined;
-  /** Steps until then, of all. */
+  /** Steps until that alarm, and in total. */
   readonly steps: number;
   readonly of: number;
   /** Virtual time from the first step to the alarm, ms. */
   readonly elapsedMs: number;
 }
 
-/** Plays an attack on a mesh whose operator has worked for a while as operators do. */
+/** Runs an attack on a mesh whose operator has a history of normal activity. */
 export function play(playbook: Playbook, seed: number): Played {
   const random = randomOf(seed);
   const watch = watchOfAda();
@@ -66,11 +66,11 @@ export function play(playbook: Playbook, seed: number): Played {
   return { playbook, alarm: undefined, steps: steps.length, of: steps.length, elapsedMs };
 }
 
-/** What a number of ordinary days came to. */
+/** The result of a number of ordinary days. */
 export interface Ordinary {
   readonly days: number;
   readonly acts: number;
-  /** Alarms, those that freeze first. */
+  /** The alarms, with freezing alarms first. */
   readonly alarms: readonly string[];
   readonly freezes: number;
 }

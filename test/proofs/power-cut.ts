@@ -7,13 +7,13 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { mount, unmount, VolatileDisk } from "../support/volatile-disk.ts";
 
-/** Cuts of what one writer has written. */
+/** The number of cuts made in one writer's output. */
 const CUTS_A_WRITER = 5;
 
-/** Something that promises that what it acknowledged is on disk. */
+/** A component that guarantees that acknowledged writes are on disk. */
 export interface DurableSubject {
   readonly name: string;
-  /** Arguments of a process that writes below `folder` and prints a line for each thing that is safe. */
+  /** Arguments for a process that writes under `folder` and prints a line for each durable write. */
   writer(folder: string): readonly string[];
   /** Counts the acknowledged items missing under `folder`. Throws if the data is mixed, torn or fails verification. */
   missing(folder: string, acked: readonly string[]): number | Promise<number>;
@@ -21,14 +21,14 @@ export interface DurableSubject {
 
 export interface Cuts {
   readonly cuts: number;
-  /** Acknowledged before the cuts, all together. */
+  /** Total writes acknowledged before the cuts. */
   readonly acked: number;
-  /** Of these not found after them. */
+  /** Acknowledged writes that were missing after the cuts. */
   readonly lost: number;
   readonly faults: readonly string[];
 }
 
-/** Why the power of no disk can be cut here; undefined when it can. */
+/** Why power cuts cannot be simulated here; undefined when they can. */
 export async function whyNoDisks(): Promise<string | undefined> {
   const folder = mkdtempSync(join(tmpdir(), "mesh-disk-"));
   try {
@@ -41,7 +41,7 @@ export async function whyNoDisks(): Promise<string | undefined> {
   }
 }
 
-/** Starts the writer; `acked` is what it has said to be safe. */
+/** Starts the writer; `acked` holds the writes that it has acknowledged. */
 function startWriter(subject: DurableSubject, folder: string): Writer {
   const run = spawn(process.execPath, subject.writer(folder), {
     stdio: ["ignore", "pipe", "pipe"],
@@ -70,7 +70,7 @@ function closedOf(run: ChildProcess): Promise<void> {
   return new Promise((resolve) => run.once("close", () => resolve()));
 }
 
-/** Waits for the first acknowledgement, and then for something else. */
+/** Waits for the first acknowledgement, and then for `meanwhile`. */
 async function writtenUntil(writer: Writer, meanwhile: () => Promise<unknown>): Promise<void> {
   const endMs = performance.now() + 60_000;
   while (writer.acked.length === 0) {
@@ -86,7 +86,7 @@ async function writtenUntil(writer: Writer, meanwhile: () => Promise<unknown>): 
     );
 }
 
-/** Cuts the power of a writer's disk `cuts` times, at any moment since it has acknowledged something. */
+/** Cuts the power to a writer's disk `cuts` times, at random points after its first acknowledgement. */
 export async function cutPower(
   subject: DurableSubject,
   cuts: number,
@@ -119,8 +119,8 @@ export async function cutPower(
 }
 
 /**
- * One disk from cut to cut: each writer goes on with what the last cut has left, on a disk that is full for a while and
- * then fails. Whatever was acknowledged before a cut must be there ever after.
+ * Repeated cuts of one disk: each writer continues from what the last cut left, on a disk that is full for a while and
+ * then fails. Anything acknowledged before a cut must survive all later cuts.
  */
 export async function cutAgain(
   subject: DurableSubject,
@@ -161,13 +161,13 @@ export async function cutAgain(
   }
 }
 
-/** What was acknowledged, and how much the disk had been written by then. */
+/** An acknowledgement, and how much had been written to the disk by then. */
 interface Acked {
   readonly line: string;
   readonly written: number;
 }
 
-/** A moment to cut at: just when something has been acknowledged, or any other since something was. */
+/** Picks a point to cut at: right at an acknowledgement, or any other point after the first one. */
 function momentOf(acked: readonly Acked[], written: number, random: () => number): number {
   if (random() < 0.5) return acked[Math.floor(random() * acked.length)].written;
   const first = acked[0].written;
@@ -178,7 +178,7 @@ function linesUntil(acked: readonly Acked[], written: number): string[] {
   return acked.filter((each) => each.written <= written).map(({ line }) => line);
 }
 
-/** Lets a writer write from its first acknowledgement until something else is over. */
+/** Runs a writer from its first acknowledgement until another task finishes. */
 async function writtenTo(
   disk: VolatileDisk,
   subject: DurableSubject,
@@ -228,7 +228,7 @@ async function missingOf(
   }
 }
 
-/** Kills the writing process with SIGKILL `kills` times; its folder stays and is written on. */
+/** Kills the writing process with SIGKILL `kills` times, reusing its directory. */
 export async function killWriter(
   subject: DurableSubject,
   kills: number,

@@ -4,16 +4,16 @@ export interface Row {
   readonly fault: string;
   readonly count: string;
   readonly outcome: string;
-  /** False when something was lost, torn, doubled or not found. */
+  /** False when something was lost, torn, duplicated or not detected. */
   readonly holds: boolean;
 }
 
 /** The size of a proof run. */
 export interface Trial {
-  /** The large numbers, instead of those of a few minutes. */
+  /** Use the full counts instead of those that take a few minutes. */
   readonly full: boolean;
   readonly seed: number;
-  /** Seeds to simulate, where fewer are wanted than otherwise. */
+  /** The number of seeds to simulate, if fewer than the default. */
   readonly seeds: number | undefined;
   /** Receives progress messages. */
   readonly tell: (line: string) => void;
@@ -25,10 +25,10 @@ export interface Proof {
   run(trial: Trial): Promise<readonly Row[]>;
 }
 
-/** Numbers as the page has them. */
+/** The number format used on the page. */
 export const number: Intl.NumberFormat = new Intl.NumberFormat("en-US");
 
-/** So many of something. */
+/** Formats a count with its noun. */
 export function count(value: number, noun: string): string {
   return `${number.format(value)} ${noun}`;
 }

@@ -23,12 +23,12 @@ import { attackTiming, honestHalfHour, type TimingTrial } from "./timing-trials.
 import { forgeries, hostileMemory, malformedInput, renewals } from "./trust-proofs.ts";
 import { killWorkers } from "./worker-kills.ts";
 
-/** What became of all cases of a protocol. */
+/** The results of all cases of a protocol. */
 interface Explorations {
-  /** States of the cases that were explored to the end, and how many of these there were. */
+  /** States in the exhaustively explored cases, and the number of those cases. */
   readonly whole: number;
   readonly cases: number;
-  /** States of those that were stopped at their bound. */
+  /** States in the cases that were stopped at their limit. */
   readonly partial: number;
   readonly depth: number;
   readonly mortal: boolean;
@@ -186,7 +186,7 @@ const durableKills: Proof = {
   },
 };
 
-/** From a kill until its sectors answer elsewhere, at most, ms. */
+/** Maximum time from a node's kill until its sectors answer on another node, ms. */
 const AWAY_MS = 5_000;
 
 const nodeKills: Proof = {
@@ -227,7 +227,7 @@ function middleAndLongest(timesMs: readonly number[]): string {
   return `${seconds[seconds.length >>> 1]} s, ${seconds.at(-1)} s at most`;
 }
 
-/** From when an agent is revoked at one node until no other hears it, at most, ms. */
+/** Maximum time from an agent's revocation on one node until no other node accepts its messages, ms. */
 const REVOKED_MS = 1_000;
 
 const revocations: Proof = {
@@ -368,7 +368,7 @@ const timingAttacks: Proof = {
   run: async ({ full, seed, tell }) => {
     const rows: Row[] = [];
     const runs = full ? 50 : 5;
-    // The same meshes and operations, with everybody honest: what else would have become of them.
+    // The baseline: the same meshes and operations with only honest agents.
     const honest: TimingTrial[] = [];
     for (let nth = 0; nth < runs; nth++) honest.push(await attackTiming(seed + nth, 1));
     const falsely = honest.filter(({ lockedMs }) => lockedMs !== undefined).length;

@@ -7,20 +7,20 @@ import { KeyStore } from "../../trust/keys/key-store.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess } from "../support/mesh-node.ts";
 
-/** Each sector of a node is on a thread of its own. */
+/** Each of a node's sectors has a dedicated thread. */
 const SHAPE = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
 
-/** What was heard of an agent after it had been revoked. */
+/** Messages received from an agent after it was revoked. */
 export interface HeardAfter {
   readonly messages: number;
-  /** Until the last of them, ms. */
+  /** Time until the last such message, ms. */
   readonly forMs: number;
 }
 
 export class RevokedNodes implements AsyncDisposable {
-  /** Where keys are revoked. */
+  /** The node on which keys are revoked. */
   readonly here: NodeProcess;
-  /** Where the agent is that is revoked, and another one on another thread, who hears it. */
+  /** The node that runs the revoked agent and, on another thread, its receiver. */
   readonly there: NodeProcess;
   speaker = "";
   hearer = "";
@@ -58,13 +58,13 @@ export class RevokedNodes implements AsyncDisposable {
     return trust?.refused.revoked ?? 0;
   }
 
-  /** When the hearer has heard something, ms of the wall clock, which is one for all processes here. */
+  /** The times at which the receiver got messages, in wall-clock ms, which all local processes share. */
   async heard(): Promise<readonly number[]> {
     const answer = await this.there.do<Answer<number[]>>("ask", this.hearer, { times: true });
     return answer.state === 1 ? answer.value : [];
   }
 
-  /** Revokes the speaker while it speaks. */
+  /** Revokes the sender while it is sending. */
   async revoke(): Promise<HeardAfter> {
     const before = await this.refused();
     const silent = (await this.heard()).length;
@@ -81,7 +81,7 @@ export class RevokedNodes implements AsyncDisposable {
     return { messages: after.length, forMs: Math.max(0, ...after.map((atMs) => atMs - revokedMs)) };
   }
 
-  /** Gives it new keys, with which it is heard again. */
+  /** Gives the sender new keys, so that its messages are accepted again. */
   async renew(): Promise<void> {
     const sector = Number(/\d+/.exec(this.speaker)) - 1;
     const row = sector * SHAPE.clustersPerSector * SHAPE.agentsPerCluster;

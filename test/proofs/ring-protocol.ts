@@ -1,11 +1,11 @@
-// Rings, lanes and doorbells as an explorer sees them: the code of the build, every access to the rings and the
-// doorbells a step, any thread dying at any of them.
+// Explorer model of rings, lanes and doorbells. It runs the built code; every access to a ring or doorbell is a step,
+// and any thread may die at any step.
 //
 //   producer (thread 1) ──urgent and bulk lane──▶ consumer (thread 0)
 //
-// A producer claims frames, commits them by `Dispatcher.commit` and sleeps when there is no room; the consumer
-// drains, takes each frame into "custody" (one store) and sleeps when there is nothing. The order of their calls
-// is that of `runtime/workers/duty.ts` and `runtime/dispatch/dispatcher.ts`.
+// A producer claims frames, commits them with `Dispatcher.commit` and sleeps when the ring is full. The consumer
+// drains, takes each frame into "custody" (one store) and sleeps when the ring is empty. The calls follow the order in
+// `runtime/workers/duty.ts` and `runtime/dispatch/dispatcher.ts`.
 import type { Operation, Protocol, Role } from "./explorer.ts";
 import { type Edit, type Module, steppedCode } from "./stepped-code.ts";
 import { READ_IS_STEP, Stepper, WRITE_IS_STEP } from "./stepper.ts";
@@ -21,7 +21,7 @@ export interface RingProtocolOptions {
   readonly refused?: readonly number[];
 }
 
-/** Cells of a lane; the least that takes a header and a frame with padding in front. */
+/** Lane size: the smallest that fits a header and a frame with leading padding. */
 const LANE_BYTES = 512;
 /** Rings begin just before their indices overflow. */
 const FIRST_INDEX = 2 ** 31 - 5;
@@ -42,7 +42,7 @@ const LOADED = [
   "runtime/dispatch/dispatcher.js",
 ];
 
-/** Places in the memory that stands for what outlives a thread besides rings: Float64 words. */
+/** Float64 offsets into the memory that models what survives a thread besides the rings. */
 const CUSTODY_AT = 0;
 const SENT_AT = 8;
 const EPOCH_AT = 40;
@@ -95,7 +95,7 @@ interface Parts {
   readonly control: ArrayBuffer;
   readonly lanes: ArrayBuffer;
   readonly sizes: object;
-  /** What outlives threads: custody of the consumer, the books of the producer. */
+  /** State that survives threads: the consumer's custody and the producer's counters. */
   readonly beyond: Float64Array;
   readonly options: RingProtocolOptions;
 }
@@ -188,7 +188,7 @@ function producer(parts: Parts): Role {
   return { name: "producer", operations, deaths: options.producerDeaths, create, alarm: 4 };
 }
 
-/** Word 2 is the number, 3 the incarnation that wrote it; the last says both again. */
+/** Word 2 is the frame number and word 3 the writer's incarnation; the last word repeats both. */
 function writeFrame(
   { code, stepper }: Parts,
   words: Int32Array,
@@ -204,9 +204,9 @@ function writeFrame(
   stepper.write(words, word + cells * 16 - 1, number * 16 + epoch);
 }
 
-/** Takes frames over, and looks at each as closely as it can. */
+/** Accepts frames, and validates each as strictly as possible. */
 class Receiver {
-  /** Frames taken over, by lane. */
+  /** Frames accepted, by lane. */
   readonly due: number[] = [0, 0];
   refusals = 0;
   lane = 0;
@@ -253,7 +253,7 @@ class Receiver {
       this.refusals |= 1 << number;
       return false;
     }
-    // One store takes it over: how many these are, and where it ended.
+    // One store accepts the frame: it records the frame count and the frame's end position.
     const count = ++this.due[this.lane];
     stepper.write(beyond, CUSTODY_AT + this.lane, (end >>> 0) * 1024 + count);
     return true;

@@ -15,17 +15,17 @@ import { sectorsOf } from "../support/mesh-node.ts";
 const NODES = ["a", "b"];
 /** Keeps an agent's backlog below its capacity for half a minute; otherwise `tell` would block too. */
 const REST_MS = 120;
-/** Between two askings of an agent on its own node, ms. */
+/** Interval between asks to an agent on its own node, ms. */
 const ASK_MS = 50;
 
 export interface ServerKills extends Kept {
-  /** Questions to agents of a node's own while the servers were away; who did not answer is among the faults. */
+  /** Asks to local agents that were answered during the server outage. Unanswered asks are listed as faults. */
   readonly answered: number;
-  /** From when the servers were started again until each node had its sectors and nothing waited, ms. */
+  /** Time from the servers' restart until each node had its sectors and no message was waiting, ms. */
   readonly backMs: number;
 }
 
-/** The server that leads where the leases are. */
+/** The leader of the servers that store the leases. */
 async function leaderOf(servers: readonly NatsServer[]): Promise<NatsServer> {
   const connection = await connect({ servers: servers.map(({ url }) => url) });
   try {
@@ -37,7 +37,7 @@ async function leaderOf(servers: readonly NatsServer[]): Promise<NatsServer> {
   }
 }
 
-/** Asks agents on their own nodes for so long; gives how many answered, and who did not. */
+/** Asks agents on their own nodes for the given time. Returns the number of answers, and the agents that gave none. */
 async function askAtHome(
   fleet: LoadedFleet,
   forMs: number,
@@ -66,7 +66,7 @@ async function isSettled(fleet: LoadedFleet): Promise<boolean> {
   return true;
 }
 
-/** Kills the one that leads, or all three, for `outageMs`. */
+/** Kills the leader, or all three servers, for `outageMs`. */
 export async function killServers(
   which: "one" | "all",
   outageMs: number,
@@ -84,7 +84,7 @@ export async function killServers(
     const killed = which === "all" ? servers : [await leaderOf(servers)];
     await Promise.all(killed.map((server) => server.kill(true)));
     const { answered, silent } = await askAtHome(fleet, outageMs);
-    // Two of three are a cluster: one node hears agents of the other before the third is back.
+    // Two of three servers are a quorum: one node reaches the other's agents before the third server is back.
     if (which === "one") await fleet.answered(fleet.targets);
     const startedMs = performance.now();
     await Promise.all(killed.map((server) => server.start()));

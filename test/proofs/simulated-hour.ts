@@ -7,13 +7,13 @@ import { count, number, type Proof, type Row } from "./proof.ts";
 
 const HOUR_MS = 3_600_000;
 
-/** What happens in an hour besides heartbeats. */
+/** The activity in an hour, besides heartbeats. */
 interface Hour {
   readonly name: string;
   readonly faults: string;
-  /** Where it is not that of `simulate`. */
+  /** Overrides the default load of `simulate`. */
   readonly load?: Partial<Load>;
-  /** Processor time that it may take, of all threads, s. */
+  /** The CPU time limit, summed over all threads, s. */
   readonly withinS?: number;
 }
 
@@ -26,7 +26,7 @@ const CASCADES: Hour = {
   withinS: 60,
 };
 
-/** Of the build: what an hour takes is to be what it takes its users. */
+/** Loaded from the build, so that the measured time is what users get. */
 const built = (path: string) => import(new URL(`../../dist/${path}`, import.meta.url).href);
 
 export const simulatedHour: Proof = {

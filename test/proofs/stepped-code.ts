@@ -1,8 +1,8 @@
-// Loads modules of the build so that every access to shared memory is a step that an explorer can stop at.
+// Loads built modules so that every shared-memory access is a step at which an explorer can stop.
 //
-// What runs is the text that the compiler wrote, with three mechanical changes: `words[i]` and its like become
-// calls, `Atomics` is the explorer's, and private names are open, so that a thread's state can be put back.
-// Sizes may be replaced by smaller ones, and a mutant is one more replacement; each must match exactly once.
+// The code is the compiler's output with three mechanical changes: accesses such as `words[i]` become calls, `Atomics`
+// is the explorer's, and private names are made public so that a thread's state can be restored. Sizes may be replaced
+// by smaller ones, and a mutant is one more replacement. Each replacement must match exactly once.
 import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 
@@ -16,10 +16,10 @@ export interface Edit {
   readonly to: string;
 }
 
-/** A mistake, made on purpose. */
+/** A deliberately injected bug. */
 export interface Mutant {
   readonly name: string;
-  /** The small case, by its place, in which it is looked for. */
+  /** The index of the small case that must detect it. */
   readonly on: number;
   readonly edits: readonly Edit[];
 }
@@ -34,7 +34,7 @@ export interface Accesses {
 // biome-ignore lint/suspicious/noExplicitAny: modules are loaded as text, their types are those of their sources
 export type Module = Record<string, any>;
 
-/** Names under which the code knows shared memory. */
+/** Matches the names that the code uses for shared memory. */
 const SHARED = /(?<![\w.])((?:\w+\.)*(?:words|doubles|source|control|_control|controlDoubles))\[/g;
 
 const texts = new Map<string, string>();
@@ -49,8 +49,8 @@ function textOf(file: string): string {
 }
 
 /**
- * A loader of such modules. `only` names files or folders (with a slash at the end) that are loaded; what others
- * export is undefined, and the protocol must not come to use it, or gives it in `stubs`.
+ * A loader for such modules. `only` lists the files, or directories with a trailing slash, to load. Exports of other
+ * modules are undefined, so the protocol must either not use them or provide them in `stubs`.
  */
 export function steppedCode(
   accesses: Accesses,
@@ -143,7 +143,7 @@ function accessesAsCalls(text: string): string {
   return out + text.slice(done);
 }
 
-/** The same within an index or a value; keeps the place of the outer search. */
+/** The same rewrite inside an index or a value; preserves the outer search position. */
 function inner(text: string): string {
   const place = SHARED.lastIndex;
   const changed = accessesAsCalls(text);

@@ -1,24 +1,24 @@
 // Runs a thread of real code one access at a time: see `stepped-code.ts` for the code, `explorer.ts` for the search.
 import type { Accesses } from "./stepped-code.ts";
 
-/** A read, or a write, of such a word is a step of its own; others happen together with the step before them. */
+/** A read (or write) of such a word is a separate step; other accesses are part of the preceding step. */
 export const READ_IS_STEP = 1;
 export const WRITE_IS_STEP = 2;
 
 /** Accesses that one operation of a thread may make. */
 export const LOG_LENGTH = 4096;
 
-/** Thrown through the code of a thread that has made its step. */
+/** Thrown to unwind a thread that has made its step. */
 const PAUSE = { pause: true };
 
-/** Memory that threads share, and that is put back when the search goes back. */
+/** Memory that threads share, restored when the search backtracks. */
 export interface Region {
   readonly name: string;
   readonly buffer: ArrayBuffer;
   readonly words: Int32Array;
   /** By word: which accesses are steps. */
   readonly steps: Uint8Array;
-  /** Number of its first word among those of all regions. */
+  /** The index of its first word, counted across all regions. */
   readonly base: number;
 }
 
@@ -43,7 +43,7 @@ export class Stepper implements Accesses {
   fault: string | undefined;
   /** Location, from 1, at which the running thread has begun to wait in this step; 0 for none. */
   waitsAt = 0;
-  /** Wakes those who wait at a location; returns how many. */
+  /** Wakes the threads that wait at a location; returns their number. */
   wake: (location: number) => number = () => 0;
   #words = 0;
   #log: Float64Array = new Float64Array(0);
@@ -52,7 +52,7 @@ export class Stepper implements Accesses {
   #length = 0;
   #spent = false;
   #paused = false;
-  /** Outside of any thread: accesses are made at once. */
+  /** True outside any thread, where accesses take effect immediately. */
   #free = true;
   #undoRegion: Region[] = [];
   #undoWord = new Int32Array(1 << 16);
@@ -87,8 +87,8 @@ export class Stepper implements Accesses {
   }
 
   /**
-   * Runs an operation to its next step. `length` entries of `log` at `at` are its past. Returns what it returned,
-   * or undefined when it has been stopped; {@link loggedLength} is then the length of its past.
+   * Runs an operation up to its next step. `length` entries of `log` at `at` are its earlier accesses. Returns the
+   * operation's result, or undefined if it was paused; {@link loggedLength} is then the new length of its log.
    */
   run(operation: () => number, log: Float64Array, at: number, length: number): number | undefined {
     this.#log = log;
@@ -117,12 +117,12 @@ export class Stepper implements Accesses {
     return this.#length;
   }
 
-  /** Where {@link undo} goes back to. */
+  /** A position that {@link undo} can roll back to. */
   get mark(): number {
     return this.#undone;
   }
 
-  /** Puts memory back to what it was at `mark`; the caller puts the hashes back. */
+  /** Restores memory to its state at `mark`; the caller restores the hashes. */
   undo(mark: number): void {
     while (this.#undone > mark) {
       const at = --this.#undone;
@@ -196,7 +196,7 @@ export class Stepper implements Accesses {
     this.hashHigh ^= mixHigh(place, old) ^ mixHigh(place, now);
   }
 
-  /** A past access is not made again: reads give the same, writes nothing. */
+  /** A logged access is not repeated: a read returns the logged value, and a write does nothing. */
   #remember(value: number): void {
     if (this.#free) return;
     if (this.#length >= LOG_LENGTH) this.fail(`an operation of more than ${LOG_LENGTH} accesses`);
@@ -220,7 +220,7 @@ export class Stepper implements Accesses {
     return old;
   }
 
-  /** Waiting and waking are steps that give a value and change who waits. */
+  /** Waiting and waking are steps that return a value and change the set of waiting threads. */
   #signal(array: Int32Array, index: number, happen: (location: number) => number): number {
     if (this.#cursor < this.#length) return this.#log[this.#logAt + this.#cursor++];
     const { region } = array.buffer as RegionBuffer;

@@ -3,37 +3,37 @@ import type { Mesh } from "../../index.ts";
 import { pause, until } from "../support/mesh.ts";
 import type { PostgresServer } from "../support/postgres-server.ts";
 
-/** What the agents that are told to find a conflict find. */
+/** The conflict that agents report on request. */
 export const CONFLICTING: { type: string; expected: number; received: number } = {
   type: "DATA_CONTRADICTION",
   expected: 1,
   received: 2,
 };
-/** Conflicts at once, and between two such bursts, ms: in half a minute fewer than there is room for. */
+/** Conflicts per burst, and the interval between bursts in ms: 30 s of bursts fit in the buffer. */
 const BURST = 5;
 const REST_MS = 15;
 
 export interface StoreKills {
-  /** Conflicts that the mesh said to have recorded. */
+  /** Conflicts that the mesh reported as recorded. */
   readonly recorded: number;
-  /** Of these, how many the store does not have in the end. */
+  /** Recorded conflicts that are missing from the store at the end. */
   readonly missing: number;
-  /** From when the server was started again until the mesh reached it, ms. */
+  /** Time from the server's restart until the mesh reconnected, ms. */
   readonly backMs: readonly number[];
-  /** Whatever else was wrong, in words. */
+  /** Descriptions of any other faults. */
   readonly faults: readonly string[];
 }
 
 interface Options {
   readonly kills: number;
   readonly random: () => number;
-  /** How long the server is away at least, ms. Default: until the mesh has noticed. */
+  /** Minimum duration of the server outage, ms. Default: until the mesh detects it. */
   readonly outageMs?: number;
-  /** Looks at the mesh that has noticed. */
+  /** Inspects the mesh once it has detected the outage. */
   readonly whileAway?: () => Promise<void>;
 }
 
-/** Has `agent` of the module `wary` find conflicts all the time while the store of its mesh is killed. */
+/** Makes `agent`, from the `wary` module, report conflicts continuously while the mesh's store is killed. */
 export async function killStore(
   mesh: Mesh,
   server: PostgresServer,

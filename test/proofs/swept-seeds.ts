@@ -1,8 +1,8 @@
-// Many seeds of the simulator, as `npm run simulate` runs them: by the command, on all cores.
+// Runs many simulator seeds as `npm run simulate` does: through the command, on all cores.
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
-/** What became of the seeds. */
+/** The results of the sweep. */
 export interface SweptSeeds {
   /** How many were run: all, unless one has failed. */
   readonly run: number;

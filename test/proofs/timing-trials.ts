@@ -7,23 +7,23 @@ import { HOURLY_LOAD } from "../../simulator/workload.ts";
 import { profile } from "../support/simulated.ts";
 
 const AGENTS = 600;
-/** One of ten keeps books and says nothing of its timing: of the others so many make a tenth of all. */
+/** One agent in ten is a bookkeeper and reports no timing, so this share of the others is a tenth of all agents. */
 const LIARS = 0.1112;
 const PAUSE_MS = 20_000;
 const OPERATIONS = 15;
 const traces = await loadTraceMix();
 
-/** What became of one attack. */
+/** The result of one attack. */
 export interface TimingTrial {
   /** Virtual time from the first lie to the lock, ms; undefined when there was none. */
   readonly lockedMs: number | undefined;
-  /** Share of the honest that were READY by T, of all that were selected, before the lies and during them. */
+  /** The share of selected honest agents that were READY by T, before and during the attack. */
   readonly before: number;
   readonly during: number;
   readonly liars: number;
 }
 
-/** Simulates ten quiet minutes; from the sixth on a tenth says that it takes `factor` times as long as it does. */
+/** Simulates ten quiet minutes. From the sixth, a tenth of the agents report `factor` times their real duration. */
 export async function attackTiming(seed: number, factor: number): Promise<TimingTrial> {
   let lockedMs: number | undefined;
   let liars = 0;
@@ -43,7 +43,7 @@ export async function attackTiming(seed: number, factor: number): Promise<Timing
       // A detection before the attack starts is a false positive, recorded as −Infinity.
       if (kind === "timing_attack") lockedMs ??= elapsedMs() - beganMs;
     });
-    // They have agreed, and still say what is so: the same agents are left out of both counts.
+    // The attackers are chosen but still report the truth, so that both counts exclude the same agents.
     inflict({ kind: "timing-attack", share: LIARS, factor: 1 });
     shares.push(await phase());
     beganMs = elapsedMs();
@@ -52,7 +52,7 @@ export async function attackTiming(seed: number, factor: number): Promise<Timing
     for (let agent = 0; agent < agents; agent++) if (misleads(agent)) liars++;
     shares.push(await phase());
   };
-  // Longer than it takes, so that its end is that of the use.
+  // Longer than needed, so that the run ends when the scenario does.
   const outcome = await simulate({
     ...shapeOf(AGENTS),
     seed,
@@ -80,7 +80,7 @@ async function operate(
   }
 }
 
-/** Half an hour in which much goes wrong and nobody lies: why it ended early, if it did. */
+/** Simulates half an hour with many faults and no lying agents. Returns why it ended early, if it did. */
 export async function honestHalfHour(seed: number, faults: string): Promise<string | undefined> {
   const { violation } = await simulate({
     ...shapeOf(AGENTS),

@@ -5,7 +5,7 @@ import { readMalformed } from "../support/malformed.ts";
 import { renewUnderLoad } from "../support/renewed-keys.ts";
 import { count, type Proof, type Row } from "./proof.ts";
 
-/** What may be in use more at the end of a reader's cases than after the first tenth, bytes: compiled code. */
+/** Allowed memory growth from the first tenth of a parser's cases to the end, in bytes, to cover compiled code. */
 const FLAT_BYTES = 16 * 1024 * 1024;
 
 export const forgeries: Proof = {
@@ -30,7 +30,7 @@ export const forgeries: Proof = {
   },
 };
 
-/** All of 30,000 identities, on one core, ms. */
+/** Time limit for renewing all 30,000 identities on one core, ms. */
 const RENEWED_MS = 10_000;
 
 export const renewals: Proof = {

@@ -1,5 +1,5 @@
-// Kills workers of a mesh under load by a seeded plan and counts every message; prints what it counted as JSON.
-// In a process of its own, for its memory is limited: one of the deaths is running out of it.
+// Kills a loaded mesh's workers by a seeded plan, counts every message, and prints the counts as JSON. It runs in a
+// separate process with a memory limit, because one kind of death is running out of memory.
 //
 //   node --max-old-space-size=96 test/proofs/worker-kills-run.mjs KILLS SEED BURST
 import { setTimeout as sleep } from "node:timers/promises";
@@ -9,7 +9,7 @@ import { padding } from "../agents/mortal-agent.mjs";
 const [kills, seed, burst = 8] = process.argv.slice(2).map(Number);
 const SECTORS = 4;
 const AGENTS = 8;
-/** Of a hundred deaths; a loop costs as long as the watchdog takes. */
+/** Percentages of all deaths. Each endless loop costs a full watchdog timeout. */
 const SHARES = { terminate: 56, exit: 18, throw: 18, memory: 4, loop: 4 };
 const WATCHDOG_MS = 500;
 const LIMIT_MS = 60_000;
@@ -22,7 +22,7 @@ function random() {
   return ((x ^ (x >>> 14)) >>> 0) / 2 ** 32;
 }
 
-/** The kinds in a seeded order, each with its share of the whole. */
+/** The kinds of death in a seeded order, each with its share of the total. */
 function planned() {
   const plan = [];
   for (const [kind, share] of Object.entries(SHARES))
@@ -119,7 +119,7 @@ async function kill(kind) {
     throw new Error(`${worker} did not die of ${kind}`);
 }
 
-/** Nothing is on its way or in custody, twice in a row, for the counts are of several threads. */
+/** Waits until no message is in transit or in custody. Checks twice in a row, because the counts span threads. */
 async function settled() {
   const endMs = performance.now() + LIMIT_MS;
   for (let still = 0; still < 2; await sleep(5)) {

@@ -3,21 +3,21 @@ import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
 export interface WorkerKills {
-  /** How many died of what. */
+  /** The number of deaths by cause. */
   readonly kills: Readonly<Record<string, number>>;
   /** Workers that main saw die. */
   readonly deaths: number;
   readonly told: number;
-  /** Messages that had their effect, once. */
+  /** Messages that took effect exactly once. */
   readonly got: number;
   readonly redelivered: number;
-  /** Whatever was lost, torn, out of order or twice, in words. */
+  /** Descriptions of lost, torn, reordered or duplicated messages. */
   readonly faults: readonly string[];
 }
 
 /**
- * Kills `kills` workers of a mesh under load by the plan of `seed`; `burst` is how many messages are sent at once, each
- * millisecond. Rejects when the run itself fails.
+ * Kills `kills` workers of a mesh under load, following the plan for `seed`. `burst` is the number of messages sent
+ * each millisecond. Rejects when the run itself fails.
  */
 export async function killWorkers(kills: number, seed: number, burst = 8): Promise<WorkerKills> {
   const file = fileURLToPath(new URL("./worker-kills-run.mjs", import.meta.url));
