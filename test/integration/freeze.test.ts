@@ -90,7 +90,7 @@ function hashOf(cut: Cut): string {
 }
 
 describe("freeze and thaw", () => {
-  test("under load, again and again: nothing is lost, nothing comes twice, order is kept", async () => {
+  test("repeatedly under load: nothing is lost or duplicated, and order is preserved", async () => {
     const random = randomOf(printedSeed());
     await using mesh = await startMesh("ledger");
     await drive(mesh, random);
@@ -183,7 +183,7 @@ describe("freeze and thaw", () => {
     expect(mesh.status().messages.expired).toBe(1);
   });
 
-  test("a turn that awaits the world goes on, and what it sends and its end wait", async () => {
+  test("a turn that awaits external work keeps running, but its sends and its completion are held", async () => {
     await using mesh = await startMesh("puppet");
     mesh.tell(3, {
       do: "tellLater",
@@ -207,7 +207,7 @@ describe("freeze and thaw", () => {
     expect(await call(mesh, 25, { do: "seen" })).toEqual(["sent"]);
   });
 
-  test("an operation that is out is in the cut, and goes on with the thaw", async () => {
+  test("an in-flight operation is in the snapshot, and resumes on thaw", async () => {
     await using mesh = await startMesh("puppet");
     const payload = { do: "dawdle", ms: 100, id: 1 };
     const result = mesh.scatterGather({ payload, at: "now" }, { timeoutMs: 20_000 });
@@ -224,7 +224,7 @@ describe("freeze and thaw", () => {
     expect({ ready, addressed }).toEqual({ ready: AGENTS, addressed: AGENTS });
   });
 
-  test("of a part: its agents get no turns, the others do, and operations go around it", async () => {
+  test("partial freeze: frozen agents get no turns, the others do, and operations bypass the frozen ones", async () => {
     await using mesh = await startMesh("puppet");
     const frozen = await mesh.freeze("sector-1/cluster-1");
     expect(frozen).toMatchObject({ scope: "sector-1/cluster-1", agents: 5, late: [] });
@@ -255,7 +255,7 @@ describe("freeze and thaw", () => {
   });
 
   test.each(["sector-1/cluster-1", "all"])(
-    "who does not answer while %s is frozen has not failed: no circuit opens",
+    "no reply while %s is frozen does not count as a failure: no circuit opens",
     async (scope) => {
       await using mesh = await startMesh("puppet", { breakers: { clusterFailures: 1 } });
       const payload = { do: "await", what: "the end", ms: 1500 };
@@ -273,7 +273,7 @@ describe("freeze and thaw", () => {
     },
   );
 
-  test("refuses what makes no sense, and says why", async () => {
+  test("rejects invalid requests, with the reason", async () => {
     await using mesh = await startMesh("puppet");
     await expect(mesh.thaw()).rejects.toThrow("thaw: nothing is frozen");
     expect(() => mesh.cut()).toThrow("only a frozen mesh");
@@ -297,7 +297,7 @@ describe("freeze and thaw", () => {
     expect(await call(mesh, 1, { do: "echo", value: 2 })).toBe(2);
   });
 
-  test("stays frozen, and says so, when its state cannot be preserved", async () => {
+  test("stays frozen, and reports it, when its state cannot be saved", async () => {
     await using mesh = await startMesh("puppet");
     const events: string[] = [];
     mesh.on("state", (state) => events.push(state));
@@ -355,7 +355,7 @@ describe("freeze and thaw", () => {
     await balance(mesh);
   });
 
-  test("a mesh without room to take in what is on its way holds it in its cut all the same", async () => {
+  test("a mesh with no capacity to accept in-flight messages still includes them in its snapshot", async () => {
     await using mesh = await startMesh("puppet", {
       custodyBytes: 1024 * 1024,
       mailbox: { maxMessages: 1_000_000, maxBytes: 2 ** 30 },

@@ -43,7 +43,7 @@ describe("a full lane", () => {
     await settled(mesh);
   });
 
-  test("lets a broadcast go when its deadline passes: its agents there are TRANSIT", async () => {
+  test("drops a broadcast when its deadline passes: the agents behind the lane are TRANSIT", async () => {
     await using mesh = await startMesh("puppet", { watchdogMs: 30_000 });
     await fillLane(mesh, 2500);
     const result = await mesh.broadcast({ do: "note", id: 1 }, { timeoutMs: 600 });
@@ -53,7 +53,7 @@ describe("a full lane", () => {
     expect(await call(mesh, TARGET, { do: "seen" })).toEqual([]);
   });
 
-  test("an ask that is refused after it has waited rejects at once", async () => {
+  test("an ask that is refused after waiting rejects immediately", async () => {
     await using mesh = await startMesh("puppet", {
       watchdogMs: 30_000,
       mailbox: { maxMessages: 30, overflow: ["reject", "block", "reject", "block"] },

@@ -17,7 +17,7 @@ function run(args: readonly string[]): string {
 
 const written = (name: string): string => readFileSync(join(ROOT, "docs", name), "utf8");
 
-test("docs/api.md is what the doc comments say", () => {
+test("docs/api.md matches the doc comments", () => {
   const now = run(["scripts/api-reference.mjs", "--print"]);
   assert.isTrue(now === written("api.md"), "docs/api.md is out of date: npm run api");
   for (const name of ["createMesh", "defineAgent", "MeshOptions", "CircuitEvent", "readCut"])
@@ -34,7 +34,7 @@ test("docs/cli.md matches the command table and lists every command of --help", 
   assert.deepEqual(names(now, /^### (.*)$/gm), known);
 });
 
-test("the prediction plots are what the predictor draws", () => {
+test("the prediction plots match the predictor's output", () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-30k-plots-"));
   try {
     run(["scripts/prediction-plots.mjs", folder]);

@@ -22,7 +22,7 @@ async function seenAt(mesh: Mesh, place: string): Promise<readonly Seen[]> {
   );
 }
 
-test("who is READY and kept from acting until the end is in TRANSIT, and acts when it is resumed", async () => {
+test("a READY agent that cannot act before the end is in TRANSIT, and acts on resume", async () => {
   await using mesh = await startEarly();
   const gathering = mesh.scatterGather(ACT, { select: PLACE });
   await until("all are READY", () => mesh.live.operations()[0]?.agents.ready === 10);
@@ -38,7 +38,7 @@ test("who is READY and kept from acting until the end is in TRANSIT, and acts wh
   }
 });
 
-test("who is READY by T acts though the window is over by then", async () => {
+test("an agent that is READY by T acts even if the window has closed by then", async () => {
   await using mesh = await startEarly();
   const result = await mesh.scatterGather(ACT, { select: PLACE, windowMs: 0 });
   expect(result.ready).toBeGreaterThan(0);

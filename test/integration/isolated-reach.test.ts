@@ -49,7 +49,7 @@ function start(
   });
 }
 
-describe.runIf(hasNamespaces)("in namespaces of its own", () => {
+describe.runIf(hasNamespaces)("an isolated agent in its own namespaces", () => {
   let mesh: Mesh;
   const ask = (message: object): Promise<unknown> => call(mesh, ONE, message);
   beforeAll(async () => {
@@ -58,7 +58,7 @@ describe.runIf(hasNamespaces)("in namespaces of its own", () => {
   });
   afterAll(() => mesh.stop());
 
-  test("it signals and slows down nobody but itself", async () => {
+  test("can signal and slow down only itself", async () => {
     const before = getPriority();
     expect(await ask({ do: "slow" })).toBe("done");
     expect(getPriority()).toBe(before);
@@ -70,7 +70,7 @@ describe.runIf(hasNamespaces)("in namespaces of its own", () => {
     expect(mesh.status().restarts.workers).toBe(0);
   });
 
-  test("it finds no socket of a program, and no network unless it may", async () => {
+  test("cannot reach other programs' sockets, nor the network unless allowed", async () => {
     const to = { host: "127.0.0.1", port: (servers[1].address() as AddressInfo).port };
     expect(await ask({ do: "connect", to: join(folder, "agents/sock") })).toBe("ECONNREFUSED");
     expect(await ask({ do: "connect", to })).toMatch(/ENETUNREACH|ECONNREFUSED/);
@@ -79,7 +79,7 @@ describe.runIf(hasNamespaces)("in namespaces of its own", () => {
     await online.stop();
   });
 
-  test("it reads its own folder, without the data folder and what only its owner may read", async () => {
+  test("can read its own directory, except the data directory and owner-only files", async () => {
     const read = (name: string): Promise<unknown> =>
       ask({ do: "read", path: join(folder, "agents", name) });
     expect(await read("table.txt")).toBe("for everybody");
@@ -107,7 +107,7 @@ async function saidWithout(agent: Partial<IsolatedAgentOptions>): Promise<string
   });
 }
 
-test("without namespaces it is not started, unless that is accepted and there is nothing to hide", async () => {
+test("without namespaces an isolated agent starts only if that is allowed and there is nothing to hide", async () => {
   const alone = { module: agentModule("hostile") };
   const among = { module, allowWithoutNamespaces: true };
   expect(await saidWithout(alone)).toMatch(/agent.isolation: expected a host that supports/);

@@ -42,8 +42,8 @@ afterAll(async () => {
   await rm(folder, { recursive: true });
 });
 
-describe("an agent in a process of its own", () => {
-  test("answers, keeps a state, tells and asks as itself, and is found by what it can do", async () => {
+describe("an agent in a separate process", () => {
+  test("replies, keeps state, tells and asks under its own identity, and is found by capability", async () => {
     expect(await call(mesh, hostile(1), { do: "count" })).toBe(1);
     expect(await call(mesh, hostile(1), { do: "count" })).toBe(2);
     expect(mesh.select("hostile")).toHaveLength(13);
@@ -57,7 +57,7 @@ describe("an agent in a process of its own", () => {
     await expect(call(mesh, hostile(1), { do: "fail" })).rejects.toThrow(/told to fail/);
   });
 
-  test("has no environment, no files but its own folder's, no processes and no threads", async () => {
+  test("has no environment, no files outside its directory, no child processes and no threads", async () => {
     expect(await call(mesh, hostile(2), { do: "env" })).toEqual({});
     const path = join(folder, "secret");
     const denied = "ERR_ACCESS_DENIED";
@@ -71,7 +71,7 @@ describe("an agent in a process of its own", () => {
     expect(await call(mesh, hostile(2), { do: "thread" })).toBe(denied);
   });
 
-  test("may log when its turn is over, but not send, and its process lives on", async () => {
+  test("can log but not send after its turn has ended, and its process keeps running", async () => {
     const life = await call(mesh, hostile(1), { do: "life" });
     await call(mesh, hostile(1), { do: "lateWork", to: PUPPET });
     const said = (): Promise<unknown> => call(mesh, hostile(1), { do: "late" });
@@ -96,7 +96,7 @@ describe("an agent in a process of its own", () => {
     ],
   ];
   test.each(worst)(
-    "that does its worst (%s) fails as any agent, and others are served",
+    "that misbehaves (%s) fails like any agent, and others are still served",
     async (verb, why) => {
       const number = 3 + worst.findIndex(([name]) => name === verb);
       await call(mesh, hostile(13), { do: "count" });
@@ -161,25 +161,28 @@ describe("an agent in a process of its own", () => {
 test.each([
   [false, 2],
   [true, 3],
-])("priority 3 is for those who are allowed it (critical: %s)", async (critical, priority) => {
-  await using one = await createMesh({
-    agent: {
-      module: agentModule("hostile"),
-      isolation: "process",
-      allowWithoutNamespaces: true,
-      critical,
-    },
-    topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2, spawnCapacity: 0 },
-    workers: 1,
-    log: "silent",
-  });
-  const question = { to: hostile(2), message: { do: "priority" }, options: { priority: 3 } };
-  expect(await call(one, hostile(1), { do: "ask", ...question })).toMatchObject({
-    value: priority,
-  });
-});
+])(
+  "priority 3 is limited to agents that are allowed to use it (critical: %s)",
+  async (critical, priority) => {
+    await using one = await createMesh({
+      agent: {
+        module: agentModule("hostile"),
+        isolation: "process",
+        allowWithoutNamespaces: true,
+        critical,
+      },
+      topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2, spawnCapacity: 0 },
+      workers: 1,
+      log: "silent",
+    });
+    const question = { to: hostile(2), message: { do: "priority" }, options: { priority: 3 } };
+    expect(await call(one, hostile(1), { do: "ask", ...question })).toMatchObject({
+      value: priority,
+    });
+  },
+);
 
-test("what a restarted agent still says in its old turn is not heard, and costs its neighbours nothing", async () => {
+test("output from a restarted agent's old turn is ignored, and does not affect its neighbours", async () => {
   await using one = await createMesh({
     agent: { module: agentModule("hostile"), isolation: "process", allowWithoutNamespaces: true },
     topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2, spawnCapacity: 0 },
@@ -199,7 +202,7 @@ test("what a restarted agent still says in its old turn is not heard, and costs 
   expect(await call(one, neighbour, { do: "count" })).toBe(2);
 });
 
-test("what is no isolation is refused by name", async () => {
+test("invalid isolation options are rejected by name", async () => {
   const options = {
     topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 },
     log: "silent",
@@ -210,7 +213,7 @@ test("what is no isolation is refused by name", async () => {
   );
 });
 
-test("a process that says what it must not before it is ready is reported, and started again", async () => {
+test("a process that violates the protocol before it is ready is reported and restarted", async () => {
   const module = [
     `data:text/javascript,import{writeSync}from"node:fs";`,
     "writeSync(3,new Uint8Array(4).fill(255));await new Promise(()=>setInterval(()=>{},1e4));",
@@ -227,14 +230,14 @@ test.each([
   ["export default {", /it cannot load its module: Unexpected end of input/],
   ["throw new Error('no key')", /it cannot load its module: no key/],
   ["export const init = 1", /it cannot load its module: its default export is not a behavior/],
-])("a process whose module cannot be loaded says why: %s", async (text, why) => {
+])("a process whose module cannot be loaded reports why: %s", async (text, why) => {
   const reach = { read: [], network: false, allowWithoutNamespaces: true, dataDir: undefined };
   const limits = { memoryMb: 128, turnMs: 1_000, frameBytes: 1_024, reach };
   const one = new IsolatedProcess(`data:text/javascript,${text}`, undefined, limits);
   await expect(one.ready()).rejects.toThrow(why);
 });
 
-test("a turn that is begun behind the last word of a process that has died fails, and does not hang", async () => {
+test("a turn started after a dead process's last message fails instead of hanging", async () => {
   // Past its host it says something when its turn is over: a frame of one byte, which is no saying.
   const module = [
     "data:text/javascript,import{writeSync}from'node:fs';",

@@ -16,7 +16,7 @@ describe("an open circuit", () => {
   });
   afterAll(() => mesh.stop());
 
-  test("keeps scatter, cascade and broadcast from its agents, who are listed as skipped", async () => {
+  test("blocks scatter, cascade and broadcast to its agents, which are listed as skipped", async () => {
     for (const result of [await mesh.scatterGather(NOTHING), await mesh.cascade(NOTHING)]) {
       expect(result).toMatchObject({ selected: 40, addressed: 35, ready: 35, skipped: 5 });
       const skipped = [...result.outcomes()].filter((outcome) => outcome.skipped);
@@ -34,7 +34,7 @@ describe("an open circuit", () => {
     expect(classes.selected).toBe(classes.addressed + classes.skipped);
   });
 
-  test("is told of by a forecast, and when nobody else is meant", async () => {
+  test("is reported by a forecast, and when no other agent is addressed", async () => {
     const forecast = await mesh.forecast({ payload: 1 });
     expect(forecast.selected).toBe(40);
     expect(forecast.scheduled + forecast.skipped).toBe(40);
@@ -47,7 +47,7 @@ describe("an open circuit", () => {
     );
   });
 
-  test("keeps samples, delegations and pipelines from them", async () => {
+  test("blocks samples, delegations and pipelines to its agents", async () => {
     const sampled = await mesh.ask({ select: SECTOR, sample: 100 }, { do: "about" });
     expect(sampled.asked).toBe(5);
     for (let i = 0; i < 10; i++) {
@@ -58,7 +58,7 @@ describe("an open circuit", () => {
     await expect(mesh.pipeline({ do: "about" }, [CLUSTER])).rejects.toThrow(/routed around/);
   });
 
-  test("gives a dead letter for each tell, which can be sent again once it is closed", async () => {
+  test("dead-letters each tell, which can be resent once the circuit is closed", async () => {
     const agent = `${CLUSTER}/agent-2`;
     mesh.tell(agent, { do: "note", id: 7 });
     const [letter] = mesh.deadLetters.list({ reason: "circuit-open" });
@@ -78,7 +78,7 @@ describe("an open circuit", () => {
   });
 });
 
-test("handlers that fail open their cluster's circuit; the mesh says why", async () => {
+test("failing handlers open their cluster's circuit; the mesh reports why", async () => {
   await using mesh = await startMesh("puppet");
   const events: CircuitEvent[] = [];
   mesh.on("circuit", (event) => events.push(event));
@@ -98,7 +98,7 @@ test("handlers that fail open their cluster's circuit; the mesh says why", async
   expect(crashes?.count).toBeGreaterThanOrEqual(6);
 });
 
-test("operations that hardly anybody in a cluster answers open its circuit", async () => {
+test("operations that almost no agent in a cluster answers open its circuit", async () => {
   await using mesh = await startMesh("puppet", { breakers: { clusterFailures: 1 } });
   // Measured as quick first: until then an agent may take as long as its class does.
   await mesh.scatterGather(NOTHING, { select: SECTOR });
@@ -127,7 +127,7 @@ describe("a question with one right answer", () => {
     return found as Incident;
   }
 
-  test("quarantines who contradicts a sample; an operator lets it go", async () => {
+  test("quarantines an agent that contradicts a sample; an operator releases it", async () => {
     await using mesh = await meshWithLiar();
     await mesh.ask({ select: SECTOR, oneTruth: true }, { do: "count" });
     expect(await quarantined(mesh)).toMatchObject({
@@ -140,13 +140,13 @@ describe("a question with one right answer", () => {
     expect(mesh.status().agents.quarantined).toBe(0);
   });
 
-  test("does so over the answers of a scatter", async () => {
+  test("also quarantines based on the replies to a scatter", async () => {
     await using mesh = await meshWithLiar();
     await mesh.scatterGather({ payload: { do: "count" }, at: "now" }, { oneTruth: true });
     expect((await quarantined(mesh)).subject).toBe(LIAR);
   });
 
-  test("is only one where that was said: opinions may differ", async () => {
+  test("must be declared as such: otherwise replies may differ", async () => {
     await using mesh = await meshWithLiar();
     await mesh.ask({ select: SECTOR }, { do: "count" });
     await mesh.scatterGather({ payload: { do: "count" }, at: "now" }, { answers: true });

@@ -16,7 +16,7 @@ function storm(seed: number, sabotage?: JournalSabotage): Promise<JournalStormOu
   return journalStorm({ seed, steps: STEPS, ...(sabotage !== undefined && { sabotage }) });
 }
 
-test(`${SEEDS} storms: nothing promised is lost, nothing acts twice, all in order`, async () => {
+test(`${SEEDS} storms: nothing acknowledged is lost, nothing takes effect twice, order is preserved`, async () => {
   // These by default; with JOURNAL_STORMS so many others.
   const first = process.env.JOURNAL_STORMS === undefined ? FIRST : printedSeed();
   const sums = {
@@ -37,7 +37,7 @@ test(`${SEEDS} storms: nothing promised is lost, nothing acts twice, all in orde
   process.stdout.write(`${JSON.stringify(sums)}\n`);
 }, 60_000);
 
-test("the same seed is the same storm", async () => {
+test("the same seed gives the same storm", async () => {
   expect(await storm(7)).toEqual(await storm(7));
 });
 
@@ -169,7 +169,7 @@ const MUTANTS: readonly Mutant[] = [
   },
 ];
 
-describe("a bug put in on purpose is found:", () => {
+describe("detects an injected bug:", () => {
   test.each(MUTANTS)("$name", async ({ found, sabotage }) => {
     let violation: string | undefined;
     for (let seed = 1; seed <= 30 && violation === undefined; seed++)

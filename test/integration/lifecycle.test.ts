@@ -55,7 +55,7 @@ describe("options", () => {
     ["seed", 1.5, "seed", "got 1.5"],
   ];
   test.each(wrong)(
-    "%s: %j is refused by name, value and what was expected",
+    "%s: %j is rejected with the name, the value and what was expected",
     async (key, value, field, sentence) => {
       const options = { ...SMALL, agent: agentModule("puppet"), [key]: value } as MeshOptions;
       const refused = createMesh(options);
@@ -67,13 +67,13 @@ describe("options", () => {
     },
   );
 
-  test("no options at all are refused like any other", async () => {
+  test("missing options are rejected like any invalid options", async () => {
     await expect(createMesh(undefined as unknown as MeshOptions)).rejects.toMatchObject({
       code: "MESH_INVALID_OPTION",
     });
   });
 
-  test("an agent module that cannot be had, or exports no behavior, is named", async () => {
+  test("an agent module that cannot be loaded, or exports no behavior, is named in the error", async () => {
     const none = createMesh({ ...SMALL, agent: "./no-such-agent.mjs" });
     await expect(none).rejects.toMatchObject({
       code: "MESH_AGENT_MODULE",
@@ -83,7 +83,7 @@ describe("options", () => {
     await expect(empty).rejects.toThrow(/to export a behavior by default/);
   });
 
-  test("an agent module in a package as npm init makes it is told how to be an ES module", () => {
+  test("an agent module in a default npm init package gets a hint on how to become an ES module", () => {
     const folder = mkdtempSync(join(tmpdir(), "mesh-common-"));
     try {
       writeFileSync(join(folder, "package.json"), '{ "type": "commonjs" }');
@@ -112,7 +112,7 @@ describe("options", () => {
     await expect(createMesh({ ...SMALL, agent })).rejects.toThrow(/not here/);
   });
 
-  test("what is in messages is logged only for who asks for it", async () => {
+  test("message contents are logged only on request", async () => {
     const folder = mkdtempSync(join(tmpdir(), "mesh-log-"));
     const [asked, usual] = [join(folder, "asked.log"), join(folder, "usual.log")];
     for (const logFile of [asked, usual]) {
@@ -173,7 +173,7 @@ describe("start", () => {
     await until("the stop", () => mesh.status().state === "stopped");
   });
 
-  test("several meshes live in one process and do not meet", async () => {
+  test("several meshes run independently in one process", async () => {
     await using first = await startMesh("puppet");
     await using second = await startMesh("puppet");
     first.tell(ONE, { do: "note", id: "first" });
@@ -186,7 +186,7 @@ describe("start", () => {
 });
 
 describe("stop", () => {
-  test("handles first what is in flight, on lanes and in backlogs too", async () => {
+  test("first handles in-flight messages, including those on lanes and in backlogs", async () => {
     const mesh = await startMesh("puppet");
     const states: MeshStatus["state"][] = [];
     mesh.on("state", (state) => states.push(state));
@@ -211,7 +211,7 @@ describe("stop", () => {
     expect(states).toEqual(["stopping", "stopped"]);
   });
 
-  test("handles first what waits for room at the sender", async () => {
+  test("first handles messages waiting for capacity at the sender", async () => {
     const mesh = await startMesh("puppet", { mailbox: { maxMessages: 5 } });
     mesh.tell(FAR, { do: "dawdle", ms: 1_500, id: "busy" });
     await until("its turn", async () => (await mesh.inspect(FAR)).current !== undefined);
@@ -224,7 +224,7 @@ describe("stop", () => {
     expect(mesh.status().messages.handled).toBe(7);
   });
 
-  test("takes nothing new, twice is once, and what waits is told", async () => {
+  test("accepts nothing new, is idempotent, and notifies waiting callers", async () => {
     const mesh = await startMesh("puppet");
     const first = mesh.stop();
     expect(mesh.stop()).toBe(first);
@@ -239,7 +239,7 @@ describe("stop", () => {
     expect(mesh.status().workers.map(({ state }) => state)).toEqual(["stopped", "stopped"]);
   });
 
-  test("inspect, restart and kill after the stop say so at once", async () => {
+  test("inspect, restart and kill fail immediately after the stop", async () => {
     const mesh = await startMesh("puppet");
     await mesh.stop();
     expect((await mesh.inspect(ONE)).state).toMatchObject({ unavailable: expect.any(String) });
@@ -247,7 +247,7 @@ describe("stop", () => {
     await expect(mesh.kill(ONE)).rejects.toMatchObject({ code: "MESH_STOPPED" });
   });
 
-  test("with an agent that hangs is bounded by its deadline and the grace", async () => {
+  test("with a hanging agent is bounded by its deadline and the grace period", async () => {
     const mesh = await startMesh("homely", { watchdogMs: 60_000 });
     mesh.tell(ONE, { do: "hang" });
     const asked = mesh.ask(ONE, { do: "seen" }, { timeoutMs: 60_000 });
@@ -261,7 +261,7 @@ describe("stop", () => {
     expect(mesh.status().state).toBe("stopped");
   });
 
-  test("with a turn that outlasts the deadline refuses what waits, and every letter is counted", async () => {
+  test("with a turn that outlasts the deadline rejects waiting messages, and counts every dead letter", async () => {
     const mesh = await startMesh("homely");
     const slow = mesh.ask(FAR, { do: "slow", ms: 60_000, id: 1 }, { timeoutMs: 60_000 });
     const ended = expect(slow).rejects.toMatchObject({ code: "MESH_AGENT_FAILED" });
@@ -277,7 +277,7 @@ describe("stop", () => {
     expect(mesh.status()).toMatchObject({ lost: 0, messages: { inFlight: 0, deadLettered: 1 } });
   });
 
-  test("runs the async stopped of every agent to its end", async () => {
+  test("runs every agent's async `stopped` to completion", async () => {
     const folder = mkdtempSync(join(tmpdir(), "mesh-30k-"));
     const stopHookFile = join(folder, "stop-hooks");
     try {
@@ -298,7 +298,7 @@ describe("stop", () => {
     expect(outside.status().state).toBe("stopped");
   });
 
-  test("a worker that is coming back while the mesh stops is no obstacle", async () => {
+  test("is not blocked by a worker that is restarting", async () => {
     const mesh = await startMesh("puppet");
     for (const ref of mesh.select("all")) mesh.tell(ref, { do: "note", id: 1 });
     await mesh.kill("worker-1");
@@ -312,7 +312,7 @@ describe("stop", () => {
 });
 
 describe("the process", () => {
-  test("ends by itself after the stop, and not before", () => {
+  test("exits on its own after the stop, and not before", () => {
     const body = `
       const mesh = await createMesh(options);
       await mesh.ask("sector-1/cluster-1/agent-1", { do: "serve" });
@@ -329,7 +329,7 @@ describe("the process", () => {
     });
   });
 
-  test("ends by itself after a start that failed", () => {
+  test("exits on its own after a failed start", () => {
     const body = `
       await createMesh({ ...options, signal: AbortSignal.timeout(1) }).catch((error) => console.log(error.name));
     `;
@@ -340,7 +340,7 @@ describe("the process", () => {
     expect({ out: run.stdout, status: run.status }).toEqual({ out: "TimeoutError\n", status: 0 });
   });
 
-  test("of a mesh that idles uses next to no processor time", async () => {
+  test("of an idle mesh uses almost no CPU time", async () => {
     // In a process of its own, whose processor time is its own.
     const body = `
       const mesh = await createMesh({ ...options, topology: { sectors: 100 } });

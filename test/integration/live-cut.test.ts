@@ -27,7 +27,7 @@ test("a concurrent freeze finds the mesh frozen and preserved, and it stays so",
   }
 });
 
-test("a thaw and another cut wait for it, and the mesh goes on", async () => {
+test("a thaw and a second snapshot wait for the running snapshot, and the mesh resumes", async () => {
   await using mesh = await startMesh("puppet");
   mesh.tell(3, { do: "block", ms: 200 });
   const cuts = [mesh.liveCut(), mesh.liveCut()];
@@ -37,7 +37,7 @@ test("a thaw and another cut wait for it, and the mesh goes on", async () => {
   expect(mesh.status().state).toBe("running");
 });
 
-test("there is none of a mesh that is being thawed", async () => {
+test("a mesh that is being thawed cannot be snapshotted", async () => {
   await using mesh = await startMesh("puppet");
   await mesh.freeze();
   const thawed = mesh.thaw();
@@ -48,7 +48,7 @@ test("there is none of a mesh that is being thawed", async () => {
   await thawed;
 });
 
-test("a freeze that looks at the place of its file first does not freeze a frozen mesh", async () => {
+test("a freeze that first checks its file path does not freeze an already frozen mesh", async () => {
   await using mesh = await startMesh("puppet");
   // All threads that look at files are busy.
   const busy = Array.from(

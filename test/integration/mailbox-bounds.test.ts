@@ -35,7 +35,7 @@ function seen(mesh: Mesh, address = TARGET): Promise<unknown> {
 const FIRST_TEN = Array.from({ length: BOUND }, (_, id) => id);
 
 describe("a full mailbox", () => {
-  test("block: the receipt waits and then says accepted; nothing is lost, in order", async () => {
+  test("block: the receipt waits and then reports accepted; nothing is lost or reordered", async () => {
     await using mesh = await start("block");
     await fill(mesh);
     const receipts = [100, 101, 102].map((id) => mesh.tell(TARGET, { do: "note", id }));
@@ -46,7 +46,7 @@ describe("a full mailbox", () => {
     expect(await seen(mesh)).toEqual(["busy", ...FIRST_TEN, 100, 101, 102]);
   });
 
-  test("reject: the sender is told at once, and the message is its own again", async () => {
+  test("reject: the sender is notified immediately, and keeps the message", async () => {
     await using mesh = await start("reject");
     await fill(mesh);
     const receipt = mesh.tell(TARGET, { do: "note", id: 100 });
@@ -61,7 +61,7 @@ describe("a full mailbox", () => {
     expect(mesh.status().messages.deadLettered).toBe(0);
   });
 
-  test("drop-newest: the sender is told, the message is a dead letter", async () => {
+  test("drop-newest: the sender is notified, and the message is dead-lettered", async () => {
     await using mesh = await start("drop-newest");
     await fill(mesh);
     const receipt = mesh.tell(TARGET, { do: "note", id: 100 });
@@ -87,7 +87,7 @@ describe("a full mailbox", () => {
     expect(mesh.status()).toMatchObject({ lost: 0, messages: { deadLettered: 3 } });
   });
 
-  test("drop-oldest: an ask that made room is refused to its asker", async () => {
+  test("drop-oldest: an evicted ask is rejected to its caller", async () => {
     await using mesh = await start("drop-oldest");
     mesh.tell(TARGET, { do: "dawdle", ms: 300, id: "busy" });
     await until("its turn", async () => (await mesh.inspect(TARGET)).current?.suspended === true);
@@ -161,8 +161,8 @@ describe("a full mailbox", () => {
   });
 });
 
-describe("what is held back", () => {
-  test("block holds the sender: its turn is not over until all its sends have found room", async () => {
+describe("backpressure", () => {
+  test("block holds the sender: its turn does not end until there is capacity for all its sends", async () => {
     await using mesh = await start("block");
     await fill(mesh, 600);
     for (const sender of [BESIDE, ACROSS]) {
@@ -191,7 +191,7 @@ describe("what is held back", () => {
     for (const sender of [BESIDE, ACROSS]) expect(await seen(mesh, sender)).toEqual(["next"]);
   });
 
-  test("awaiting each receipt sends no faster than the target takes", async () => {
+  test("awaiting each receipt limits the sender to the target's rate", async () => {
     await using mesh = await start("block");
     const statuses = await call(mesh, ACROSS, {
       do: "tellAwaited",
@@ -204,7 +204,7 @@ describe("what is held back", () => {
     expect(await seen(mesh)).toEqual(Array.from({ length: 500 }, (_, id) => id));
   });
 
-  test("an agent that sends itself more than its mailbox holds goes on", async () => {
+  test("an agent that sends itself more than its mailbox holds does not deadlock", async () => {
     await using mesh = await start("block");
     await call(mesh, TARGET, { do: "tellMany", to: TARGET, from: 0, count: 50 });
     await settled(mesh);
@@ -216,7 +216,7 @@ describe("what is held back", () => {
     ["two on one thread", [TARGET, BESIDE]],
     ["two on different threads", [TARGET, ACROSS]],
     ["a ring of three", [TARGET, ACROSS, BESIDE]],
-  ])("agents that fill each other's mailboxes go on: %s", async (_, ring) => {
+  ])("agents that fill each other's mailboxes do not deadlock: %s", async (_, ring) => {
     await using mesh = await start("block");
     // Every mailbox is full, and stays so, when its agent begins to send: none is done before the ring is closed.
     for (const [i, sender] of ring.entries()) {
@@ -232,7 +232,7 @@ describe("what is held back", () => {
     expect(mesh.status()).toMatchObject({ lost: 0, messages: { deadLettered: 0, expired: 0 } });
   });
 
-  test("what waits expires like what lies in a mailbox", async () => {
+  test("waiting messages expire like messages in a mailbox", async () => {
     await using mesh = await start("block");
     await fill(mesh);
     const receipt = mesh.tell(TARGET, { do: "note", id: 100 }, { ttlMs: 50 });
@@ -278,7 +278,7 @@ describe("urgent messages", () => {
     expect(mesh.status().lost).toBe(0);
   });
 
-  test("are never dropped by a bound", async () => {
+  test("are never dropped because of a limit", async () => {
     await using mesh = await start("drop-newest");
     await fill(mesh);
     for (let id = 100; id < 200; id++) {
@@ -319,7 +319,7 @@ describe("dead letters", () => {
     expect(mesh.status()).toMatchObject({ lost: 0, messages: { deadLettered: 5 } });
   });
 
-  test("can be sent again: what is accepted leaves the list", async () => {
+  test("can be resent: accepted ones leave the list", async () => {
     await using mesh = await startMesh("puppet");
     await call(mesh, TARGET, { do: "stop" });
     mesh.tell(TARGET, { do: "note", id: "again" });
@@ -333,7 +333,7 @@ describe("dead letters", () => {
     expect(mesh.deadLetters.summary().total.stopped).toBe(1);
   });
 
-  test("of a flood are all counted, and the last ones kept", async () => {
+  test("from a flood are all counted, and the latest are kept", async () => {
     await using mesh = await start("drop-newest");
     await fill(mesh, 1500);
     for (let id = 0; id < 20_000; id++) mesh.tell(TARGET, { do: "note", id });

@@ -8,7 +8,7 @@ const CASES = 3_000;
 /** One case takes microseconds; what is looked for is one that does not end. */
 const LONG_MS = 5_000;
 
-test("malformed frames, certificates, tokens, settings, requests and lines get a typed no, soon", async () => {
+test("malformed frames, certificates, tokens, settings, requests and lines promptly get a typed error", async () => {
   const counts = await readMalformed(CASES, seed);
   const faults = counts.filter(({ fault }) => fault !== undefined && !/^\d+ ms for/.test(fault));
   expect(faults, `seed ${seed}`).toEqual([]);

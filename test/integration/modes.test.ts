@@ -29,8 +29,8 @@ async function hasQuestions(mesh: Mesh): Promise<boolean> {
 const scatter = (mesh: Mesh, priority: 0 | 1 | 2 | 3, select = "all"): Promise<string> =>
   ended(mesh.scatterGather({ ...ECHO, priority }, { select }));
 
-describe("the mode of a mesh", () => {
-  test("follows its active agents when they have been few, or many, for five seconds", async () => {
+describe("the operating mode", () => {
+  test("follows the number of active agents once it has been low, or high, for five seconds", async () => {
     const mesh = await Guarded.of({});
     const { clock } = mesh.threads;
     for (const active of [8, 7, 7, 7, 7, 7, 7]) {
@@ -51,7 +51,7 @@ describe("the mode of a mesh", () => {
     ]);
   });
 
-  test("is kept when an operator has set it, until they let it go", async () => {
+  test("stays as an operator set it until the operator releases it", async () => {
     const mesh = await Guarded.of({});
     await mesh.guards.modes.set("DEGRADED_SEVERE");
     for (let i = 0; i < 10; i++) await mesh.pass(1_000);
@@ -75,7 +75,7 @@ describe("the mode of a mesh", () => {
 });
 
 describe("DEGRADED_LIGHT", () => {
-  test("background work is off: from outside, from agents, and probes but those of each 30 s", async () => {
+  test("background work is off: external, from agents, and probes except one every 30 s", async () => {
     const probed: number[] = [];
     const mesh = await Guarded.of({
       probe: (_state, ctx) => {
@@ -102,7 +102,7 @@ describe("DEGRADED_LIGHT", () => {
     expect(mesh.guards.modes.admits(1)).toBe(true);
   });
 
-  test("operations of priority 0 are refused, others go on", async () => {
+  test("operations of priority 0 are rejected, and others continue", async () => {
     await using mesh = await startMesh("puppet");
     await mesh.mode.set("DEGRADED_LIGHT");
     expect(await scatter(mesh, 0)).toBe("MESH_MODE");
@@ -113,7 +113,7 @@ describe("DEGRADED_LIGHT", () => {
     );
   });
 
-  test("timeouts that nobody chose are longer, in each mode more", async () => {
+  test("default timeouts are longer, increasingly so in each mode", async () => {
     const mesh = await Guarded.of({});
     const { modes } = mesh.guards;
     const timeouts = (["FULL", "DEGRADED_LIGHT", "DEGRADED_MODERATE", "EMERGENCY"] as const).map(
@@ -126,7 +126,7 @@ describe("DEGRADED_LIGHT", () => {
     expect(timeouts).toEqual([5_000, 10_000, 20_000, 40_000]);
   });
 
-  test("an operation that nobody gave a time has a longer one", async () => {
+  test("an operation without an explicit timeout gets a longer one", async () => {
     await using mesh = await startMesh("puppet");
     const givenMs = async (run: "scatterGather" | "cascade"): Promise<number> => {
       const operation = { payload: { do: "envelope" }, at: "now" } as const;
@@ -144,7 +144,7 @@ describe("DEGRADED_LIGHT", () => {
     ]);
   });
 
-  test("who has not answered a probe is asked again later", async () => {
+  test("an agent that has not answered a probe is probed again later", async () => {
     const askedAgainMs = async (mode: "FULL" | "DEGRADED_MODERATE"): Promise<number> => {
       let probes = 0;
       const mesh = await Guarded.of({
@@ -163,7 +163,7 @@ describe("DEGRADED_LIGHT", () => {
 });
 
 describe("DEGRADED_MODERATE", () => {
-  test("operations go to healthy sectors only; where none is, to all", async () => {
+  test("operations go to healthy sectors only, or to all if none is healthy", async () => {
     const mesh = await Guarded.of({});
     const { registry, routes } = mesh.threads.main.view;
     const routable = (): boolean[] => [0, 4].map((row) => routes.isRoutable(row));
@@ -184,7 +184,7 @@ describe("DEGRADED_MODERATE", () => {
     expect(routable()).toEqual([true, true]);
   });
 
-  test("a sector is as healthy with a reserve of vacant places as without", async () => {
+  test("vacant reserve slots do not affect a sector's health", async () => {
     const topology = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5, growth: 20 };
     await using mesh = await startMesh("puppet", { topology });
     mesh.tell(ONE, { do: "stop" });
@@ -196,7 +196,7 @@ describe("DEGRADED_MODERATE", () => {
     expect([...new Set(sectors)]).toEqual(["sector-2", "sector-3", "sector-4"]);
   });
 
-  test("no scatter reaches more than 1,000 agents; a cascade may, and a thousand may", async () => {
+  test("a scatter is limited to 1,000 agents; exactly 1,000 is allowed, and a cascade may exceed it", async () => {
     const topology = { sectors: 7, clustersPerSector: 11, agentsPerCluster: 13, spawnCapacity: 0 };
     await using mesh = await startMesh("puppet", { topology });
     await mesh.mode.set("DEGRADED_MODERATE");
@@ -212,7 +212,7 @@ describe("DEGRADED_MODERATE", () => {
     expect(await cascade("parallel")).toBe("MESH_MODE");
   });
 
-  test("what is not urgent waits, in order, until the mode improves; single messages do not", async () => {
+  test("non-urgent operations wait, in order, until the mode improves; single messages do not", async () => {
     await using mesh = await startMesh("puppet");
     await mesh.mode.set("DEGRADED_MODERATE");
     const done: number[] = [];
@@ -230,7 +230,7 @@ describe("DEGRADED_MODERATE", () => {
     expect(mesh.mode.status().queued).toBe(0);
   });
 
-  test("the queue is bounded, and is left by a signal or the end of the mesh", async () => {
+  test("the queue is bounded, and an abort signal or a mesh stop removes waiting operations", async () => {
     const mesh = await startMesh("puppet");
     await mesh.mode.set("DEGRADED_MODERATE");
     const gaveUp = new AbortController();
@@ -246,7 +246,7 @@ describe("DEGRADED_MODERATE", () => {
 });
 
 describe("DEGRADED_SEVERE", () => {
-  test("only critical operations go on; those on most of the mesh with a person's consent", async () => {
+  test("only critical operations run; those that address most of the mesh need a person's consent", async () => {
     const asked: ApprovalRequest[] = [];
     let consent = false;
     const approve = async (request: ApprovalRequest): Promise<boolean> => {
@@ -268,7 +268,7 @@ describe("DEGRADED_SEVERE", () => {
     expect(await call(mesh, ONE, { do: "count" })).toBe(0);
   });
 
-  test("without anybody else to ask, people are asked through the inbox", async () => {
+  test("without another way to ask, people are asked through the inbox", async () => {
     await using mesh = await startMesh("puppet");
     await mesh.mode.set("DEGRADED_SEVERE");
     const asked = async (
@@ -290,7 +290,7 @@ describe("DEGRADED_SEVERE", () => {
     await expect(denied).rejects.toMatchObject({ code: "MESH_APPROVAL" });
   });
 
-  test("who has given up is asked about no more, at whatever moment it was", async () => {
+  test("consent is no longer requested for a caller that has given up, whenever it did so", async () => {
     await using mesh = await startMesh("puppet");
     await mesh.mode.set("DEGRADED_SEVERE");
     const urgent = { ...ECHO, priority: 3 } as const;
@@ -311,7 +311,7 @@ describe("DEGRADED_SEVERE", () => {
     await vi.waitUntil(async () => (await states()) === "closed,closed", { timeout: 30_000 });
   });
 
-  test("when the mode changes, what waits for consent is looked at again", async () => {
+  test("operations waiting for consent are re-evaluated when the mode changes", async () => {
     await using mesh = await startMesh("puppet");
     await mesh.mode.set("DEGRADED_SEVERE");
     const waiting = mesh.cascade({ ...ECHO, priority: 3 });
@@ -326,7 +326,7 @@ describe("DEGRADED_SEVERE", () => {
     await vi.waitUntil(async () => !(await hasQuestions(mesh)), { timeout: 30_000 });
   });
 
-  test("a mesh that stops refuses who waits for consent, even where nobody heeds the signal", async () => {
+  test("a stopping mesh rejects operations waiting for consent, even if the signal is ignored", async () => {
     const approve = vi.fn(() => new Promise<boolean>(() => {}));
     const mesh = await startMesh("puppet", { operators: { approve } });
     await mesh.mode.set("DEGRADED_SEVERE");
@@ -364,7 +364,7 @@ describe("DEGRADED_SEVERE", () => {
 });
 
 describe("EMERGENCY", () => {
-  test("nothing begins by itself; people, critical messages and the state of the mesh are served", async () => {
+  test("nothing starts automatically; people, critical messages and mesh state requests are served", async () => {
     const approve = vi.fn(async () => true);
     await using mesh = await startMesh("puppet", { operators: { approve } });
     await mesh.mode.set("EMERGENCY");
@@ -378,7 +378,7 @@ describe("EMERGENCY", () => {
     expect((await mesh.inspect(ONE)).state).toHaveProperty("value");
   });
 
-  test("what is planned for later is called off: nobody has consented to it", async () => {
+  test("scheduled work is cancelled, because it has no consent", async () => {
     await using mesh = await startMesh("puppet");
     const planned = ended(mesh.scatterGather({ ...ECHO, at: "in 3s" }));
     await vi.waitUntil(() => mesh.live.operations().length === 1, { timeout: 30_000 });
@@ -387,7 +387,7 @@ describe("EMERGENCY", () => {
     expect(mesh.live.operations()).toEqual([]);
   });
 
-  test("the state is written to the data folder, and the mesh goes on", async () => {
+  test("the state is written to the data directory, and the mesh keeps running", async () => {
     const dataDir = await mkdtemp(join(tmpdir(), "mesh-modes-"));
     try {
       await using mesh = await startMesh("puppet", { dataDir });
@@ -414,7 +414,7 @@ describe("EMERGENCY", () => {
     }
   });
 
-  test("a mesh that stops at that very moment is preserved, and nobody is told otherwise", async () => {
+  test("a mesh that stops at that moment is still preserved, and no failure is reported", async () => {
     const dataDir = await mkdtemp(join(tmpdir(), "mesh-modes-"));
     try {
       const mesh = await startMesh("puppet", { dataDir });
@@ -434,7 +434,7 @@ describe("EMERGENCY", () => {
     }
   });
 
-  test("without a data folder it is said that the state was not preserved", async () => {
+  test("without a data directory the mesh reports that the state was not preserved", async () => {
     await using mesh = await startMesh("puppet");
     await mesh.mode.set("EMERGENCY");
     const said = (): boolean => mesh.incidents().some(({ error }) => /not preserved/.test(error));
@@ -462,14 +462,14 @@ describe("EMERGENCY", () => {
     ]);
   });
 
-  test("that nothing was given to preserve the state with is said", async () => {
+  test("reports that no way to preserve the state was configured", async () => {
     const mesh = await Guarded.of({});
     mesh.guards.modes.set("EMERGENCY");
     expect(mesh.incidents.at(-1)?.error).toMatch(/not preserved/);
   });
 });
 
-test("agents that have stopped themselves are no outage", async () => {
+test("agents that have stopped themselves do not count as an outage", async () => {
   const mesh = await Guarded.of({ receive: (_state, _message, ctx) => ctx.stop() });
   for (let agent = 0; agent < 6; agent++) mesh.tell(agent, "finish");
   for (let second = 0; second < 10; second++) {

@@ -56,7 +56,7 @@ describe("a question to a person", () => {
   const listed = async (node: Node, options = {}): Promise<string[]> =>
     (await node.inbox.list(options)).map(({ itemId }) => itemId);
 
-  test("is asked once, and answered where the agent is that has moved", async () => {
+  test("is asked once, and the answer reaches the agent after it has moved", async () => {
     void ask(a);
     await until("it is open", async () => (await listed(a)).length === 1);
     const moved = ask(b);
@@ -90,7 +90,7 @@ describe("a question to a person", () => {
     assert.isEmpty([...(await listed(a)), ...(await listed(b))]);
   });
 
-  test("that was decided while a node was away is decided there too, when it is back", async () => {
+  test("decided while a node was offline is also decided on that node when it returns", async () => {
     const waiting = ask(a);
     await until("it is open", async () => (await listed(a)).length === 1);
     nodes.alive.delete("a");

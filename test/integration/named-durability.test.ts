@@ -132,7 +132,7 @@ test("a dead letter can be replayed after its agent has lost its row", async () 
   await until("the transfer", async () => (await mesh.get("account", "b").read()).balance === 2500);
 });
 
-test("a first state that cannot be made again is saved by the first read", async () => {
+test("an initial state that cannot be recreated is saved by the first read", async () => {
   await using mesh = await startNamed({ workers: 1 });
   const id = await mesh.get("stamped", "a").read();
   await mesh.kill("worker-1");
@@ -202,7 +202,7 @@ test("a journal that has states keeps the rows that they were written for", asyn
   expect([third.topology.sectors, await third.get("counter", "a").read()]).toEqual([100, 3]);
 });
 
-test("while the store is down, active agents go on, callers get its error, and one-way calls wait", async () => {
+test("while the store is down, active agents keep working, callers get its error, and one-way calls wait", async () => {
   await using mesh = await startNamed();
   await mesh.get("brief", "stored").add(1);
   await unloaded(mesh, "brief:stored");
@@ -259,7 +259,7 @@ test("a sector's restart, a kill and a freeze keep an agent's state and schedule
   await until("the scheduled call", async () => (await agent.read()) === 11);
 });
 
-test("a scheduled call that kills its worker is not repeated without end", async () => {
+test("a scheduled call that kills its worker is not retried forever", async () => {
   await using mesh = await startNamed({ workers: 1 });
   await run(mesh, "deadly", (ctx) => ctx.schedule.after(0, "run", "() => process.exit(1)"));
   await until("two deaths", () => mesh.status().workers[0].restarts >= 2);

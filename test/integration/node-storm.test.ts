@@ -10,7 +10,7 @@ function storm(seed: number, sabotage?: NodeStormOptions["sabotage"]): Promise<N
   return nodeStorm({ seed, forMs: FOR_MS, ...(sabotage !== undefined && { sabotage }) });
 }
 
-test(`${SEEDS} storms: one holder of a sector in an epoch, nothing accepted is lost, all comes to rest`, async () => {
+test(`${SEEDS} storms: one holder per sector and epoch, nothing accepted is lost, and the mesh settles`, async () => {
   // These by default; with NODE_STORMS so many others.
   const first = process.env.NODE_STORMS === undefined ? 1 : printedSeed();
   const sums = { told: 0, takeovers: 0, kills: 0, cuts: 0, pauses: 0, workers: 0, resets: 0 };
@@ -29,11 +29,11 @@ test("storms in which nodes were permanently excluded, or ran another node's sec
     expect({ seed, violation: (await storm(seed)).violation }).toEqual({ seed });
 }, 60_000);
 
-test("the same seed is the same storm", async () => {
+test("the same seed gives the same storm", async () => {
   expect(await storm(5)).toEqual(await storm(5));
 }, 60_000);
 
-test("a node that lets go of what it sent is found", async () => {
+test("detects a node that discards the messages it has sent", async () => {
   const forgetful: NodeStormOptions["sabotage"] = ({ mainServices }) => {
     const { nodes } = mainServices;
     if (nodes === undefined) return;
@@ -46,7 +46,7 @@ test("a node that lets go of what it sent is found", async () => {
   expect((await storm(2, forgetful)).violation?.invariant).toMatch(/lost|settles/);
 }, 60_000);
 
-test("nodes that do not mind being given up are found", async () => {
+test("detects nodes that ignore being declared dead", async () => {
   const stubborn: NodeStormOptions["sabotage"] = ({ mainServices }) => {
     const { nodes } = mainServices;
     if (nodes !== undefined) nodes.giveUp = async () => [];

@@ -1,4 +1,4 @@
-// The package under Node's flags, module formats, fake timers and bundlers: each test is a program of its own.
+// The package under Node's flags, module formats, fake timers and bundlers: each test is a separate program.
 import { deepStrictEqual } from "node:assert";
 import { join } from "node:path";
 import { build } from "rolldown";

@@ -40,7 +40,7 @@ function command(args: Record<string, unknown>): Promise<unknown> {
 }
 
 describe("an operation with a T", () => {
-  test("is told path by path, the last to be READY first, with every hop's time", async () => {
+  test("is reported path by path, the last to be READY first, with every hop's time", async () => {
     const payload = { do: "workUnless", who: LATE, ms: 150 };
     const result = await mesh.cascade({ payload, at: "in 600ms" });
     const { operationId } = result;
@@ -78,7 +78,7 @@ describe("an operation with a T", () => {
     expectInOrder(await mesh.traces.operation("last", { limit: AGENTS }));
   });
 
-  test("names one agent's path, and those of a cluster alone", async () => {
+  test("shows one agent's path, or only the paths of one cluster", async () => {
     await mesh.scatterGather({ payload: { do: "work", ms: 0 }, at: "in 300ms" });
     const own = await mesh.traces.operation("last", { within: LATE });
     expect(own.paths.map(({ address }) => address)).toEqual([LATE]);
@@ -90,7 +90,7 @@ describe("an operation with a T", () => {
 });
 
 describe("an operation without a T", () => {
-  test("that is out tells who has not answered, first; when it has ended, that they never did", async () => {
+  test("lists unanswered agents first while in flight, and as never answered once it has ended", async () => {
     const payload = { do: "workUnless", who: LATE, ms: 20_000 };
     const ending = mesh.scatterGather({ payload, at: "now" }, { timeoutMs: 1_500 });
     await until("all others READY", () => mesh.live.operations()[0]?.agents.ready === AGENTS - 1);
@@ -108,7 +108,7 @@ describe("an operation without a T", () => {
     expectInOrder(trace);
   });
 
-  test("tells conflicts and failures as such, and of a broadcast the sectors' times alone", async () => {
+  test("reports conflicts and failures as such, and only sector times for a broadcast", async () => {
     const detail = { type: "DATA_CONTRADICTION" };
     const payload = { do: "conflictAt", who: [LATE], detail };
     await mesh.scatterGather({ payload, at: "now" }, { select: "sector-3" });
@@ -125,8 +125,8 @@ describe("an operation without a T", () => {
   });
 });
 
-describe("what is remembered", () => {
-  test("is bounded: the oldest of more than sixty is forgotten, and what never was is told as such", async () => {
+describe("trace history", () => {
+  test("is bounded: beyond sixty the oldest is dropped, and an unknown operation is reported as such", async () => {
     const ids: string[] = [];
     for (let i = 0; i < 61; i++) {
       const operation = { payload: { do: "work", ms: 0 }, at: "now" } as const;
@@ -143,7 +143,7 @@ describe("what is remembered", () => {
 });
 
 describe("the command", () => {
-  test("shows paths for people and the same as data; options of operations need one", async () => {
+  test("shows paths as text and as data; operation options require an operation", async () => {
     const operation = { payload: { do: "work", ms: 0 }, at: "in 300ms" };
     const { operationId } = await mesh.cascade(operation);
     const trace = meshCommandNamed(COMMANDS, "trace");

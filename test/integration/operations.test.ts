@@ -13,7 +13,7 @@ import {
   warm,
 } from "../support/punctual.ts";
 
-describe("at a time", () => {
+describe("operations with a T", () => {
   test("agents are READY before T, hold, and act once and not before it", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const arrivalMs = nowMs() + 2_000;
@@ -52,7 +52,7 @@ describe("at a time", () => {
     for (const { acted } of (await seenBy(mesh)).values()) expect(acted).toEqual([]);
   });
 
-  test("the plan of everyone is on the result, an agent is told its own part only", async () => {
+  test("the result has the whole plan, and each agent receives only its own part", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const operation: Operation = {
       payload: { do: "envelope" },
@@ -104,7 +104,7 @@ describe("at a time", () => {
     }
   });
 
-  test("who cannot be READY in time is skipped, with what it would need and what there was", async () => {
+  test("an agent that cannot be READY in time is skipped, with the time it needs and the time available", async () => {
     await using mesh = await start();
     await warm(mesh);
     const operation = { payload: { do: "work", ms: 0 }, at: "in 200ms" };
@@ -132,7 +132,7 @@ describe("at a time", () => {
     expect(result.quorum.achieved).toBe(true);
   });
 
-  test("who was never measured is tried, though its class is too slow; people are not", async () => {
+  test("an unmeasured agent is tried even if its class is too slow; people are not", async () => {
     await using mesh = await start({
       topology: { ...onlyFast(), classes: { CLASS_D_GPU: 3, CLASS_F_HUMAN: 1 } },
     });
@@ -144,7 +144,7 @@ describe("at a time", () => {
     expect(result).toMatchObject({ ready: AGENTS - people, skipped: people });
   });
 
-  test("when nobody can be READY in time, the error says how long the quorum needs", async () => {
+  test("when no agent can be READY in time, the error says how long the quorum needs", async () => {
     await using mesh = await start();
     await expect(
       mesh.scatterGather({ payload: { do: "work", ms: 0 }, at: nowMs() - 10 }),
@@ -154,7 +154,7 @@ describe("at a time", () => {
     });
   });
 
-  test("with a T that has long passed, or comes after the chosen end, nobody is sent to", async () => {
+  test("nothing is sent when T has long passed or comes after the chosen end", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const payload = { do: "work", ms: 0 };
     const past = mesh.scatterGather({ payload, at: nowMs() - 60_000 });
@@ -170,7 +170,7 @@ describe("at a time", () => {
     for (const { received } of (await seenBy(mesh)).values()) expect(received).toEqual([]);
   });
 
-  test("a chosen timeout ends it before the window does", async () => {
+  test("an explicit timeout ends the operation before the window does", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const result = await mesh.scatterGather(
       { payload: { do: "workUnless", who: SLOW, ms: 3_600_000 }, at: "in 300ms" },
@@ -179,7 +179,7 @@ describe("at a time", () => {
     expect(result).toMatchObject({ ready: AGENTS - 1, transit: 1 });
   });
 
-  test("the earliest quorum is chosen by what is known of the agents", async () => {
+  test("the earliest quorum is chosen from what is known about the agents", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const work = { payload: { do: "work", ms: 400 } };
     const before = await mesh.forecast(work);
@@ -193,7 +193,7 @@ describe("at a time", () => {
 });
 
 describe("outcomes", () => {
-  test("answers come back by agent", async () => {
+  test("replies are returned per agent", async () => {
     await using mesh = await start();
     const result = await mesh.scatterGather(
       { payload: { do: "work", ms: 0 }, at: "now" },
@@ -238,7 +238,7 @@ describe("outcomes", () => {
     expect(result).toMatchObject({ addressed: 10, ready: 0, failed: 10 });
   });
 
-  test("silence is TRANSIT, and the result does not wait for it longer than its time", async () => {
+  test("no reply is TRANSIT, and the result does not wait past the deadline", async () => {
     await using mesh = await start();
     const startedMs = performance.now();
     const result = await mesh.scatterGather(
@@ -250,7 +250,7 @@ describe("outcomes", () => {
     expect([...result.outcomes()].find(({ state }) => state === 0)?.address).toBe(SLOW);
   });
 
-  test("progress tells how it goes", async () => {
+  test("reports progress", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const seen: number[] = [];
     await mesh.scatterGather(
@@ -262,7 +262,7 @@ describe("outcomes", () => {
     expect([...seen]).toEqual([...seen].sort((a, b) => a - b));
   });
 
-  test("who fails to hear of progress is told so by the operation, which is done all the same", async () => {
+  test("an error in the progress callback is reported by the operation, which still completes", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const payload = { do: "work", ms: 0 };
     const onProgress = (): never => {
@@ -275,8 +275,8 @@ describe("outcomes", () => {
   });
 });
 
-describe("clocks elsewhere", () => {
-  test("T is told by the clock of the other side, as its probes have told it", async () => {
+describe("remote clocks", () => {
+  test("T is converted to the remote clock, as measured by its probes", async () => {
     await using mesh = await startMesh("elsewhere", { topology: onlyFast(), heartbeatMs: 50 });
     await pause(300);
     const result = await mesh.scatterGather({ payload: "when", at: "in 400ms" }, { answers: true });
@@ -289,8 +289,8 @@ describe("clocks elsewhere", () => {
   });
 });
 
-describe("fields that have effect", () => {
-  test("requiresCapabilities: who lacks one is not addressed, nobody at all is an error", async () => {
+describe("operation fields", () => {
+  test("requiresCapabilities: agents that lack one are not addressed, and no match is an error", async () => {
     await using mesh = await start();
     const payload = { do: "work", ms: 0 };
     const able = await mesh.scatterGather({
@@ -304,7 +304,7 @@ describe("fields that have effect", () => {
     ).rejects.toMatchObject({ code: "MESH_INVALID_OPTION", field: "requiresCapabilities" });
   });
 
-  test("requiresCapabilities: a broadcast goes by them as well", async () => {
+  test("requiresCapabilities: also applies to a broadcast", async () => {
     await using mesh = await start();
     const sent = async (name: string): Promise<number> =>
       (await mesh.broadcast({ do: "work", ms: 0 }, { requiresCapabilities: [name] })).addressed;
@@ -314,7 +314,7 @@ describe("fields that have effect", () => {
     await expect(sent("fly")).rejects.toMatchObject({ field: "requiresCapabilities" });
   });
 
-  test("ttlMs: what has not begun by then is not begun", async () => {
+  test("ttlMs: work that has not started by then does not start", async () => {
     await using mesh = await start({ topology: onlyFast() });
     mesh.tell(SLOW, { do: "block", ms: 300 });
     const operation = { payload: { do: "work", ms: 0 }, at: "now", ttlMs: 100 };
@@ -323,7 +323,7 @@ describe("fields that have effect", () => {
     expect((await seenBy(mesh)).get(SLOW)?.received).toEqual(["told"]);
   });
 
-  test("ttlMs: with a T after it nobody is sent to, as its forecast says", async () => {
+  test("ttlMs: nothing is sent when T is later, as the forecast says", async () => {
     await using mesh = await start({ topology: onlyFast() });
     const operation = { payload: { do: "work", ms: 0 }, at: "in 1h", ttlMs: 500 };
     const { skips, ...forecast } = await mesh.forecast(operation);
@@ -335,7 +335,7 @@ describe("fields that have effect", () => {
     });
   });
 
-  test("priority: a critical operation goes before what waits", async () => {
+  test("priority: a critical operation overtakes queued work", async () => {
     await using mesh = await start();
     const target = "sector-1/cluster-1/agent-1";
     mesh.tell(target, { do: "block", ms: 100 });
@@ -350,7 +350,7 @@ describe("fields that have effect", () => {
     expect(received).toEqual(["told", result.operationId, "told", "told", "told", "told", "told"]);
   });
 
-  test("observe and orient only look: their turns are not saved, those of the others are", async () => {
+  test("observe and orient are read-only: their turns are not saved, unlike those of the others", async () => {
     await using mesh = await start();
     // Half of the agents are away whenever the worker dies: on a slow machine long enough for another mode.
     await mesh.mode.set("FULL");
@@ -376,7 +376,7 @@ describe("fields that have effect", () => {
     ["payloadWeight", { payloadWeight: -1 }],
     ["priority", { priority: 7 }],
     ["trinaryExpectation", { trinaryExpectation: 2 }],
-  ])("%s: what makes no sense is refused by name", async (field, wrong) => {
+  ])("%s: an invalid value is rejected by name", async (field, wrong) => {
     await using mesh = await start();
     const operation = { payload: 1, at: "now", ...wrong } as Operation;
     await expect(mesh.scatterGather(operation)).rejects.toMatchObject({
@@ -385,7 +385,7 @@ describe("fields that have effect", () => {
     });
   });
 
-  test("a selection that is none, a quorum that is no share and a strategy that is none are refused", async () => {
+  test("an invalid selection, a quorum that is not a fraction and an unknown strategy are rejected", async () => {
     await using mesh = await start();
     const operation = { payload: 1 };
     for (const options of [{ select: "sector-9" }, { quorum: 2 }, { windowMs: -1 }])
@@ -398,7 +398,7 @@ describe("fields that have effect", () => {
   });
 });
 
-describe("many at once", () => {
+describe("concurrent operations", () => {
   test("200 scatter-gathers in flight: none lost, none mixed", async () => {
     await using mesh = await start();
     const runs = Array.from(

@@ -29,7 +29,7 @@ async function open(invitation: string): Promise<() => Promise<string>> {
 
 const use = async (invitation: string): Promise<string> => (await open(invitation))();
 
-test("to invite the first operator sets a mesh up, to invite another one gives rights", async () => {
+test("inviting the first operator counts as setup, and inviting another as granting rights", async () => {
   const invite = (name: string): object => ({ action: "invite", name, role: "admin" });
   const { status } = await world.run("operators", invite("alice"), { token: world.token });
   assert.equal(status, 200);
@@ -40,7 +40,7 @@ test("to invite the first operator sets a mesh up, to invite another one gives r
   assert.equal(world.acts.at(-1)?.kind, "grant");
 });
 
-test("who is removed has no invitation left, nor a page that is open already", async () => {
+test("removing an operator invalidates their invitation, even if its page is already open", async () => {
   const { logins } = world.authorizer;
   await world.enrol("mallory", "admin");
   const spare = logins.invite("mallory", "admin");
@@ -51,14 +51,14 @@ test("who is removed has no invitation left, nor a page that is open already", a
   assert.isUndefined(logins.operators.named("mallory"));
 });
 
-test("who is invited and has not come yet can be removed, once", async () => {
+test("an invitee who has not enrolled yet can be removed, once", async () => {
   const { logins } = world.authorizer;
   const invitation = logins.invite("bob", "admin");
   assert.deepEqual([logins.remove("bob"), logins.remove("bob")], [true, false]);
   assert.equal(await use(invitation), "CONSOLE_INVITATION");
 });
 
-test("nobody is invited by a name that the audit log gives to others, in a dry run either", async () => {
+test("names that the audit log reserves cannot be invited, even in a dry run", async () => {
   for (const name of ["token", "owner", "break-glass"])
     for (const dryRun of [true, false]) {
       const args = { action: "invite", name, dryRun };
@@ -67,7 +67,7 @@ test("nobody is invited by a name that the audit log gives to others, in a dry r
     }
 });
 
-test("another invitation corrects the role of the one before", async () => {
+test("a new invitation corrects the role of the previous one", async () => {
   const { logins } = world.authorizer;
   const wrong = logins.invite("bob", "admin");
   const page = await open(wrong);

@@ -46,7 +46,7 @@ function fileOf(content: string | Uint8Array, mode = 0o600): string {
   return path;
 }
 
-test("the root key lifts it; what does not open it is refused, counted and written down", async () => {
+test("the root key lifts the threat; a secret that does not unlock it is rejected, counted and logged", async () => {
   await seal();
   assert.match(await liftHere(), /^CONSOLE_STEP_UP: .* expected --root-secret FILE/);
   const wrong = [fileOf("correct horse batter"), fileOf(PASSPHRASE, 0o644), PASSPHRASE];
@@ -59,7 +59,7 @@ test("the root key lifts it; what does not open it is refused, counted and writt
   assert.notInclude(JSON.stringify(entries), PASSPHRASE);
 });
 
-test("a language model is not at the console, no matter which user started it", async () => {
+test("a language model does not count as being at the console, whichever user started it", async () => {
   await KeyStore.init(world.dataDir, SHAPE, {});
   Object.assign(world.fake.mesh, { trust: { status: () => ({ kept: true }) } });
   // Where it lies unless somebody says otherwise, as the documentation tells a model too.
@@ -70,7 +70,7 @@ test("a language model is not at the console, no matter which user started it", 
   assert.equal(await liftHere(args), "holder of the root key");
 });
 
-test("a root of one's own in the place of the mesh's lifts nothing", async () => {
+test("a root key substituted for the mesh's own lifts nothing", async () => {
   await seal();
   const other = join(world.dataDir, "other");
   await KeyStore.init(other, SHAPE, { MESH_KEYS_PASSPHRASE: "one of my own" });
@@ -78,7 +78,7 @@ test("a root of one's own in the place of the mesh's lifts nothing", async () =>
   assert.match(await liftHere({ rootSecret: fileOf("one of my own") }), /^CONSOLE_ROOT_KEY/);
 });
 
-test("another operator signs for it in the dashboard, and within 15 minutes it is lifted at the console", async () => {
+test("another operator co-signs in the dashboard, and the threat is lifted at the console within 15 minutes", async () => {
   const { key, cookie } = await world.enrol("grace", "admin");
   // To name her is not enough, nor is her session, nor her signature for something else.
   assert.match(await liftHere({ by: "grace" }), /^CONSOLE_STEP_UP: .* by grace in the dashboard/);
@@ -104,12 +104,12 @@ test("another operator signs for it in the dashboard, and within 15 minutes it i
   assert.equal(await liftHere(), "grace");
 });
 
-test("who is suspended is no other operator: the mesh is then lifted by its owner alone", async () => {
+test("a suspended operator does not count as another operator: the owner then lifts the threat alone", async () => {
   await world.enrol("mallory", "admin");
   assert.equal(await liftHere({ by: "ada" }), "ada");
 });
 
-test("nobody is let in or taken out while a threat holds the mesh, but for who is suspended", async () => {
+test("no operator is invited or removed while a threat holds the mesh, except to remove a suspended one", async () => {
   await world.enrol("grace", "admin");
   await world.enrol("mallory", "admin");
   world.hold();

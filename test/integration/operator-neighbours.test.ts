@@ -40,7 +40,7 @@ test("a cookie from another address ends its session, and its operator logs in a
   assert.deepEqual(told, ["login", "logout", "login"]);
 });
 
-test("what a session has begun ends with it, unanswered", async () => {
+test("a session's pending requests end with it, unanswered", async () => {
   const { cookie } = await world.enrol("alice", "admin");
   let begin = (): void => {};
   const begun = new Promise<void>((resolve) => {
@@ -59,7 +59,7 @@ test("what a session has begun ends with it, unanswered", async () => {
   assert.match(message, /was killed/);
 });
 
-test("who is removed while their signature is being checked is let in no more", async () => {
+test("an operator removed while their signature is being verified is not admitted", async () => {
   const { key, cookie } = await world.enrol("alice", "admin");
   const { logins } = world.authorizer;
   const visit = { party: { id: "localhost", origins: [world.origin] }, from: "127.0.0.1" };
@@ -70,7 +70,7 @@ test("who is removed while their signature is being checked is let in no more", 
   assert.equal((await world.run("status", {}, { cookie })).status, 401);
 });
 
-test("a session that is killed while a signature is being checked does nothing with it", async () => {
+test("a session killed while a signature is being verified does not act on the signature", async () => {
   const { key, cookie } = await world.enrol("alice", "admin");
   const { logins } = world.authorizer;
   const args = { target: "worker-1" };
@@ -85,7 +85,7 @@ test("a session that is killed while a signature is being checked does nothing w
   assert.match(String(await signed.catch(String)), /was killed/);
 });
 
-test("who fails without any credential keeps nobody else of their address out", async () => {
+test("failed requests without a credential do not lock out others at the same address", async () => {
   const { key } = await world.enrol("alice", "admin");
   const { passphrase, code } = await world.breakGlass();
   for (let tries = 0; tries < 30; tries++) {

@@ -20,13 +20,13 @@ describe("playbooks of a compromised operator", () => {
     });
 });
 
-test("three ordinary days, with all that goes wrong on them, freeze nothing", () => {
+test("three ordinary days, with their usual mishaps, freeze nothing", () => {
   const ordinary = watchDays(3, seed);
   expect(ordinary.acts).toBeGreaterThan(5_000);
   expect(ordinary.alarms).toEqual([]);
 });
 
-describe("out of service on a mesh of four sectors is not", () => {
+describe("counting places as out of service on a mesh of four sectors", () => {
   const topology = { sectors: 4, clustersPerSector: 4, agentsPerCluster: 10 };
   let made: FakeMesh;
   let watch: OperatorWatch;
@@ -39,7 +39,7 @@ describe("out of service on a mesh of four sectors is not", () => {
   const ruleOf = (command: string, args: NonNullable<Step["args"]>): string | undefined =>
     watch.act(stepAct(made.mesh, { afterMs: 0, who: ADA, command, args }), 0)?.rule;
 
-  test("whose circuit was closed by healing it, what it is in, or all", async () => {
+  test("excludes a place whose circuit was closed by healing it, its parent, or the whole mesh", async () => {
     for (const target of ["sector-1", "sector-2/cluster-1", "sector-3", "sector-4"]) {
       expect(ruleOf("circuits", { action: "trip", target })).toBeUndefined();
       await made.mesh.circuits.trip(target);
@@ -48,7 +48,7 @@ describe("out of service on a mesh of four sectors is not", () => {
     }
   });
 
-  test("who was thawed with all others", () => {
+  test("excludes a place that was thawed with all others", () => {
     for (const scope of ["sector-1", "sector-2", "sector-3", "sector-4"]) {
       expect(ruleOf("freeze", { scope })).toBeUndefined();
       made.status_ = { frozen: [{ scope, sinceMs: 1, agents: 40, late: [] }] };
@@ -57,7 +57,7 @@ describe("out of service on a mesh of four sectors is not", () => {
     }
   });
 
-  test("but who was frozen or is avoided is, however often somebody heals there", () => {
+  test("includes a frozen or avoided place, however often it is healed", () => {
     const rules = ["sector-1", "sector-2", "sector-3"].map((target) => {
       const rule = ruleOf("route", { action: "avoid", target });
       return rule ?? ruleOf("heal", { target });
@@ -65,7 +65,7 @@ describe("out of service on a mesh of four sectors is not", () => {
     expect(rules).toEqual([undefined, undefined, "removal"]);
   });
 
-  test("a place that it does not have", () => {
+  test("excludes a place that does not exist", () => {
     const places = ["sector-9", "sector-1/cluster-9", "sector-1/cluster-1/agent-99", "sector-0"];
     for (const target of ["sector-1", "sector-2", ...places])
       expect(ruleOf("circuits", { action: "trip", target })).toBeUndefined();
@@ -78,7 +78,7 @@ test.each([
   ["remove", "revoke", "revoke"],
   ["break-glass", "grant", "operate"],
   ["list", "look", "look"],
-])("operators %s is a %s of somebody afar, and a %s of the owner", (action, afar, here) => {
+])("operators %s is a %s for a remote operator, and a %s for the owner", (action, afar, here) => {
   const isNamed = action === "invite" || action === "remove";
   const args = { action, ...(isNamed && { name: "mallory" }) };
   const kindFor = (local: boolean): string =>

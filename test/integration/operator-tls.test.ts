@@ -76,7 +76,7 @@ function ask(url: URL, path: string, body?: object): Promise<Reply> {
   });
 }
 
-test("beyond this machine the first operator is invited over TLS 1.3, and nobody comes in otherwise", async () => {
+test("off loopback, the first operator is invited over TLS 1.3, and there is no other way in", async () => {
   const { typed } = consoleOf("docs/operators.md", "$ mesh-30k start --http 0.0.0.0:7300");
   const [, , ...words] = placed(typed[0], { "0.0.0.0:7300": "0.0.0.0:0" }).split(" ");
   const url = await start(...words);
@@ -116,7 +116,7 @@ test("beyond this machine the first operator is invited over TLS 1.3, and nobody
   assert.equal(plain, "refused");
 });
 
-test("where a login is required the token opens nothing, unless it is said what", async () => {
+test("when login is required, the token grants no access unless explicitly configured", async () => {
   writeFileSync(join(cwd, "token"), "t".repeat(43), { mode: 0o600 });
   const url = await start("--http", "127.0.0.1:0", "--require-login", "--http-token-file", "token");
   assert.match(
@@ -141,7 +141,7 @@ test("where a login is required the token opens nothing, unless it is said what"
   assert.include([403, 405], changes.status);
 });
 
-test("behind a proxy that speaks TLS the cookie is for TLS alone, and pages of its name are ours", async () => {
+test("behind a TLS proxy the cookie is TLS-only, and pages under the proxy's name count as same-origin", async () => {
   const authorizer = new Authorizer({ requireLogin: true });
   const address = { host: "0.0.0.0", port: 0 };
   const plan = { address, tokenFile: undefined, isNamed: true, name: "mesh.example.com" };
@@ -176,7 +176,7 @@ test("behind a proxy that speaks TLS the cookie is for TLS alone, and pages of i
   }
 });
 
-test("a key that others can read is refused, and a renewed pair is taken when it fits together", () => {
+test("a key that others can read is rejected, and a renewed pair is loaded once it matches", () => {
   const [cert, key] = [join(cwd, "chain.pem"), join(cwd, "key.pem")];
   const files = readTls(cert, key);
   assert.isUndefined(files.renewed());
@@ -197,7 +197,7 @@ test("a key that others can read is refused, and a renewed pair is taken when it
   );
 });
 
-test("a mesh whose list of operators was broken starts for nobody", () => {
+test("a mesh with a corrupt operator list does not start", () => {
   const dataDir = join(cwd, "data");
   const authorizer = new Authorizer({ dataDir });
   authorizer.logins.operators.enrol("alice", "admin", {
