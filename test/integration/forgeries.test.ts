@@ -7,7 +7,7 @@ const seed = printedSeed();
 const CASES = 10_000;
 
 test.each(FORGERIES)(
-  `of messages that are %s none is accepted, and no honest one refused`,
+  `for messages that are %s, none is accepted and no honest message is rejected`,
   (forgery) => {
     const { tried, accepted, honest, honestRefused, fault, reasons } = tryForgery(
       forgery,

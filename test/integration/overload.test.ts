@@ -45,7 +45,7 @@ async function flood(
   return [handled, expected];
 }
 
-test("what agents pass on to each other under a flood is handled, all of it", async () => {
+test("all messages that agents forward to each other under a flood are handled", async () => {
   const route = fc.array(fc.nat(AGENTS - 1), { minLength: 1, maxLength: 6 });
   const kinds = fc.array(fc.record({ route, length: fc.nat(8_000) }), {
     minLength: 1,

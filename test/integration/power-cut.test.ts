@@ -11,7 +11,7 @@ const why = await whyNoDisks();
 if (why !== undefined) process.stdout.write(`no power is cut: ${why}\n`);
 
 describe.each(durableSubjects)("$name", (subject) => {
-  test.skipIf(why !== undefined)("loses nothing that it acknowledged to a power cut", async () => {
+  test.skipIf(why !== undefined)("loses no acknowledged data in a power cut", async () => {
     const { acked, lost, faults } = await cutPower(subject, CUTS, randomOf(printedSeed()));
     expect({ lost, faults }).toEqual({ lost: 0, faults: [] });
     expect(acked).toBeGreaterThan(0);
@@ -19,7 +19,7 @@ describe.each(durableSubjects)("$name", (subject) => {
 });
 
 test.skipIf(why !== undefined)(
-  "the conflict log continues from cut to cut, on a disk that fills up and fails, and loses nothing",
+  "the conflict log loses nothing across repeated power cuts, on a disk that fills up and fails",
   async () => {
     const { acked, lost, faults } = await cutAgain(conflictLog, 3, randomOf(printedSeed()));
     expect({ lost, faults }).toEqual({ lost: 0, faults: [] });
@@ -28,7 +28,7 @@ test.skipIf(why !== undefined)(
 );
 
 test.skipIf(why !== undefined)(
-  "a cut loses what was acknowledged without being synced",
+  "a power cut loses data that was acknowledged without being synced",
   async () => {
     const { acked, lost } = await cutPower(hastyLog, CUTS, randomOf(printedSeed()));
     expect(acked).toBeGreaterThan(0);

@@ -30,14 +30,14 @@ function run(name: string, args: object = {}): Promise<unknown> {
 const gradeOf = ({ lines }: HealthReport, wanted: string): string | undefined =>
   lines.find(({ name }) => name === wanted)?.grade;
 
-test("a mesh that is well has nothing lost, tripped or unresolved", async () => {
+test("a healthy mesh has nothing lost, tripped or unresolved", async () => {
   const found = await health();
   for (const name of ["mesh", "breakers", "unresolved conflicts", "churn", "workers", "backups"])
     expect(gradeOf(found, name), name).toBe("ok");
   expect(await incident({ target: "sector-3" })).toMatchObject({ resolved: true });
 });
 
-test("a tripped breaker and a frozen part are found, and gone when they are taken back", async () => {
+test("a tripped breaker and a frozen part are reported, and cleared once undone", async () => {
   mesh.circuits.trip("sector-2/cluster-1");
   await mesh.freeze("sector-4/cluster-1");
   const found = await health();
@@ -50,7 +50,7 @@ test("a tripped breaker and a frozen part are found, and gone when they are take
   expect(gradeOf(await health(), "breakers")).toBe("ok");
 });
 
-test("a worker that was killed is told by the next check, and is no trouble", async () => {
+test("a killed worker is reported by the next check, but not as a problem", async () => {
   const back = new Promise((resolve) => mesh.on("workerBack", resolve));
   await mesh.kill("worker-2");
   await back;

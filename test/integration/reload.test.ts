@@ -62,7 +62,7 @@ describe("a module whose file has changed", () => {
     return Number(String(await call(mesh, agent, {})).split(" ")[1]);
   }
 
-  test("is changed over to on all threads, with every agent's state", async () => {
+  test("is reloaded on all threads, keeping every agent's state", async () => {
     const before = [await total(ONE), await total(LAST)];
     writeFileSync(file, counter("v2"));
     const [result] = await mesh.reload(undefined, FAST);
@@ -77,7 +77,7 @@ describe("a module whose file has changed", () => {
     assert.equal(await call(mesh, ONE, {}), `v2 ${before[0] + 2}`, "also after its worker's death");
   });
 
-  test("waits for a turn that is under way, which ends with the version that it began with", async () => {
+  test("waits for a running turn, which finishes on the version it started with", async () => {
     const before = await total(ONE);
     const under = call(mesh, ONE, { add: 5, waitMs: 150 });
     await pause(30);
@@ -99,7 +99,7 @@ describe("a module whose file has changed", () => {
     assert.equal(await call(mesh, ONE, {}), `v1 ${before}`);
   });
 
-  test("is refused when loading it would end the process, or fails behind its back", async () => {
+  test("is rejected when loading it would exit the process or fails asynchronously", async () => {
     const before = await total(ONE);
     const ends = [
       ["process.exit(3);", /exits while loading, with code 3/],
@@ -121,7 +121,7 @@ describe("a module whose file has changed", () => {
       'Promise.reject(new Error("nobody waits"));',
       /^worker-1: Error: nobody waits$/,
     ],
-  ])("is taken back when %s", async (_, fault, why) => {
+  ])("is rolled back when %s", async (_, fault, why) => {
     const before = [await total(ONE), await total(LAST)];
     writeFileSync(file, counter("v2", `if (message.add === 13) ${fault}`));
     const reloading = mesh.reload("counter.ts", { windowMs: 20_000 });
@@ -135,7 +135,7 @@ describe("a module whose file has changed", () => {
     assert.equal(await call(mesh, LAST, {}), `v1 ${before[1]}`);
   });
 
-  test("stays when an operator ends a worker meanwhile", async () => {
+  test("stays loaded when an operator kills a worker during the reload", async () => {
     writeFileSync(file, counter("v2"));
     const reloading = mesh.reload("counter.ts", { windowMs: 2000 });
     await until("the new version", async () => String(await call(mesh, ONE, {})).startsWith("v2"));
@@ -145,7 +145,7 @@ describe("a module whose file has changed", () => {
     assert.match(String(await call(mesh, ONE, {})), /^v2 /);
   });
 
-  test("is taken back when it cannot take a state over", async () => {
+  test("is rolled back when it cannot restore a state", async () => {
     const before = [await total(ONE), await total(LAST)];
     const thrown = 'total > 0 ? (() => { throw new Error("no such total"); })() : { total }';
     writeFileSync(file, counter("v2", "", thrown));
@@ -155,7 +155,7 @@ describe("a module whose file has changed", () => {
     assert.equal(await call(mesh, LAST, {}), `v1 ${before[1]}`);
   });
 
-  test("is taken back when its first turns fail, and also who failed has its state again", async () => {
+  test("is rolled back when its first turns fail, and the failed agents also get their states back", async () => {
     const before = [await total(ONE), await total(LAST)];
     writeFileSync(file, counter("v2", 'if (message.add === 13) throw new Error("unlucky");'));
     const reloading = mesh.reload("counter.ts", { windowMs: 20_000 });
@@ -179,7 +179,7 @@ describe("a module whose file has changed", () => {
     assert.match(String(await call(mesh, ONE, {})), /^v1 /, "whatever the file says by now");
   });
 
-  test("is taken back behind its open turns, and what went wrong or right in them is kept or not", async () => {
+  test("is rolled back after its open turns end, keeping successful changes and discarding failed ones", async () => {
     const two = "sector-2/cluster-2/agent-2";
     await call(mesh, two, { add: 2 });
     const before = [await total(ONE), await total(two), await total(LAST)];
@@ -209,7 +209,7 @@ describe("a module whose file has changed", () => {
     ["a worker", "setImmediate(() => process.exit(3));", false],
     ["an agent, on workers that have begun with it,", 'throw new Error("unlucky");', true],
   ])(
-    "is taken back for %s with the states of before when the old one cannot read its snapshots",
+    "is rolled back for %s with the earlier states when the old version cannot read its snapshots",
     async (_, fault, areReplaced) => {
       const other = "sector-2/cluster-1/agent-1";
       const before = [await total(ONE), await total(LAST)];
@@ -232,7 +232,7 @@ describe("a module whose file has changed", () => {
     },
   );
 
-  test("is taken back behind a turn that is open on a worker that has begun with it", async () => {
+  test("is rolled back after an open turn on a worker that started with the new version", async () => {
     writeFileSync(file, counter("v2", 'if (message.add === 13) throw new Error("unlucky");'));
     const reloading = mesh.reload("counter.ts", { windowMs: 20_000 });
     for (const agent of [ONE, LAST])
@@ -246,7 +246,7 @@ describe("a module whose file has changed", () => {
     assert.equal(await call(mesh, LAST, {}), `v1 ${before + 4}`);
   });
 
-  test("must be one of the mesh", async () => {
+  test("must be one of the mesh's modules", async () => {
     const error = await mesh.reload("other.ts").catch((failed: Error) => failed.message);
     assert.match(String(error), /module: expected one of counter\.ts, got "other\.ts"/);
   });
@@ -256,7 +256,7 @@ test.each([
   ["is half written", (file: string) => writeFileSync(file, "export default {")],
   ["is another version", (file: string) => writeFileSync(file, counter("v2"))],
   ["is gone", (file: string) => rmSync(file)],
-])("a worker begins with the first version while its file %s", async (_, change) => {
+])("a worker starts with the first version while its file %s", async (_, change) => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-first-"));
   const file = join(folder, "counter.ts");
   writeFileSync(file, counter("v1"));
@@ -273,7 +273,7 @@ test.each([
   }
 });
 
-test("an agent that is still beginning changes over before its first message", async () => {
+test("an agent that is still starting switches version before its first message", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-beginning-"));
   const [file, gate] = ["gated.mjs", "shut"].map((name) => join(folder, name));
   const gated = (version: string): string =>
@@ -314,7 +314,7 @@ test("a file that is watched is reloaded when it is written", async () => {
   }
 });
 
-test("timers that a version starts in `restore` take the place of those of the one before", async () => {
+test("timers that a version starts in `restore` replace those of the previous version", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-ticks-"));
   const file = join(folder, "ticks.mjs");
   const ticks = (version: string): string =>
@@ -344,7 +344,7 @@ test("timers that a version starts in `restore` take the place of those of the o
   }
 });
 
-test("a version that is never loaded to its end is given up", async () => {
+test("a version that never finishes loading is abandoned", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-endless-"));
   const file = join(folder, "endless.mjs");
   writeFileSync(file, "setInterval(() => {}, 1000); await new Promise(() => {});");
@@ -378,7 +378,7 @@ test("a worker that is just restarting switches version when its agents are read
   }
 });
 
-test("the folder of a module is not written to, and what the module imports is found", async () => {
+test("the module's directory is not written to, and the module's imports resolve", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-beside-"));
   const agents = join(folder, "agents");
   const dataDir = join(folder, "data");

@@ -39,7 +39,7 @@ async function whoAnswers(mesh: Mesh): Promise<number> {
 }
 
 describe("a mesh with a reserve", () => {
-  test("has nobody in it until agents are added, and they are told of as they become one", async () => {
+  test("has an empty reserve until agents are added, and reports them as they join", async () => {
     const mesh = await growing();
     expect(total(mesh)).toBe(40);
     expect(mesh.scale.status()).toMatchObject({ places: 80, agents: 40, vacant: 40, outside: 0 });
@@ -99,7 +99,7 @@ describe("a mesh with a reserve", () => {
     expect(mesh.stats().sectorsHealthy).toBe(4);
   });
 
-  test("leads nothing to them before they are stable and everything after, in its mode as it was", async () => {
+  test("routes nothing to new agents until they are stable, then everything, without changing mode", async () => {
     const mesh = await growing();
     const modes: unknown[] = [];
     mesh.on("mode", (event) => modes.push(event));
@@ -122,7 +122,7 @@ describe("a mesh with a reserve", () => {
     expect(modes).toEqual([]);
   });
 
-  test("holds those back that report conflicts as they come in, and lets in no more when they are many", async () => {
+  test("holds back new agents that report conflicts, and stops admitting when many do", async () => {
     const mesh = await growing({ heartbeatMs: 200 });
     const adding = mesh.scale.add(10, {
       onProgress: ({ phase, done }) => {
@@ -153,7 +153,7 @@ describe("a mesh with a reserve", () => {
     expect(await whoAnswers(mesh)).toBe(50);
   });
 
-  test("shrinks: who came last finishes what it has, and goes; its place can be filled again", async () => {
+  test("shrinks: the newest agents drain and stop, and their slots can be refilled", async () => {
     const mesh = await growing();
     await mesh.scale.add(5, { within: "sector-2" });
     const busy = "sector-2/cluster-3/agent-3";
@@ -182,7 +182,7 @@ describe("a mesh with a reserve", () => {
   });
 });
 
-test("a mesh without a reserve says how to start one with it", async () => {
+test("a mesh without a reserve explains how to start one with a reserve", async () => {
   const mesh = await growing({ topology: { ...GROWING, growth: 0 } });
   await expect(mesh.scale.add(1)).rejects.toThrow(/started without a reserve.*--growth N/);
   // What it gives up it can have again.
@@ -192,8 +192,8 @@ test("a mesh without a reserve says how to start one with it", async () => {
   expect(await whoAnswers(mesh)).toBe(40);
 });
 
-describe("those who were added", () => {
-  test("are there again after the death of their worker, also when it dies while they come in", async () => {
+describe("added agents", () => {
+  test("survive the death of their worker, even while they are joining", async () => {
     const mesh = await growing();
     const adding = mesh.scale.add(20, { stableBeats: 4 });
     await until("some are there", () => total(mesh) > 40);
@@ -214,7 +214,7 @@ describe("those who were added", () => {
     expect(total(mesh)).toBe(50);
   });
 
-  test("wait while the mesh is frozen, and are in the cut that another mesh starts from", async () => {
+  test("wait while the mesh is frozen, and are in the snapshot that another mesh starts from", async () => {
     const mesh = await growing();
     const adding = mesh.scale.add(10, { stableBeats: 3 });
     await until("the new ones are there", () => total(mesh) === 50);
@@ -236,7 +236,7 @@ describe("those who were added", () => {
     );
   });
 
-  test("outlive the process, as do places that were given up, where there is a data folder", async () => {
+  test("survive a process restart with a data directory, as do vacated slots", async () => {
     const dataDir = mkdtempSync(join(tmpdir(), "mesh-scale-"));
     folders.push(dataDir);
     const first = await growing({ dataDir });

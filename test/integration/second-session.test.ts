@@ -48,12 +48,12 @@ function alarms(): readonly (string | undefined)[] {
   return world.signs.map((sign) => watch.sign(sign, world.nowMs)?.rule).filter(Boolean);
 }
 
-test("a credential that is used elsewhere while its session is open is an alarm", async () => {
+test("a credential used elsewhere while its session is open raises an alarm", async () => {
   await login(ELSEWHERE);
   assert.deepEqual(alarms(), ["sessions"]);
 });
 
-test("who logs in again where they were, after a logout elsewhere, or with a new phone, is no threat", async () => {
+test("logging in again from the same place, after a logout elsewhere, or with a new phone is no threat", async () => {
   await login(DESK);
   await login(DESK);
   world.authorizer.logins.logout(world.authorizer.logins.sessions.list(world.nowMs)[0]);
@@ -62,7 +62,7 @@ test("who logs in again where they were, after a logout elsewhere, or with a new
   assert.deepEqual(alarms(), []);
 });
 
-test("break-glass is everybody's: two places are no threat", async () => {
+test("break-glass is shared: use from two places is no threat", async () => {
   const { passphrase, code } = await world.breakGlass();
   for (const from of [DESK, ELSEWHERE]) {
     await world.authorizer.logins.breakIn(passphrase, code(), visit(from));

@@ -41,7 +41,7 @@ function promote({ main, shards }: TwoThreads): void {
 }
 
 describe("a sector whose thread is gone", () => {
-  test("its backup tells at the end who was READY by what was committed: the operation ends in time", async () => {
+  test("its backup reports the READY agents from committed data at the end: the operation ends in time", async () => {
     const threads = await halfDone();
     const { main, shards, clock, settle, gather, ends } = threads;
     promote(threads);
@@ -53,7 +53,7 @@ describe("a sector whose thread is gone", () => {
     expect(gather.counts).toMatchObject({ ready: 7, conflict: 0, failed: 0 });
   });
 
-  test("a backup whose term is over says nothing", async () => {
+  test("a backup whose term has ended reports nothing", async () => {
     const threads = await halfDone();
     const { main, shards, clock, settle, gather, ends } = threads;
     promote(threads);
@@ -69,7 +69,7 @@ describe("a sector whose thread is gone", () => {
     expect(gather.counts).toMatchObject({ ready: 7 });
   });
 
-  test("without a backup main reads the same, a little later", async () => {
+  test("without a backup, main reads the same data a little later", async () => {
     const { main, shards, clock, settle, gather, ends } = await halfDone();
     clock.nowMs += TIMEOUT_MS + 300;
     settle([main, shards[1]]);
@@ -78,8 +78,8 @@ describe("a sector whose thread is gone", () => {
   });
 });
 
-describe("what another thread reads of a sector's progress", () => {
-  test("is what was committed, not what the open cycle has noted", () => {
+describe("a sector's progress as read by another thread", () => {
+  test("is the committed data, not what the open cycle has recorded", () => {
     const words = new Int32Array(progressWords(40));
     const progress = new SectorProgress(words, new Float64Array(words.buffer), 0, 40);
     progress.note(3, 1, 5);
@@ -91,7 +91,7 @@ describe("what another thread reads of a sector's progress", () => {
   });
 });
 
-test("a report of an earlier term does not undo what a later one has told", () => {
+test("a report from an earlier term does not overwrite one from a later term", () => {
   const share = new SectorShare(0, 4);
   share.addAll(4);
   const report = (term: number, done: number): void => {

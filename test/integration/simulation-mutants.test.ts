@@ -314,7 +314,7 @@ const MUTANTS: readonly Mutant[] = [
   },
 ];
 
-describe("is found:", () => {
+describe("the simulator detects:", () => {
   for (const { name, found, sabotage, faults, options } of MUTANTS) {
     test(name, async () => {
       for (let seed = 1; seed <= SEEDS; seed++) {

@@ -38,9 +38,9 @@ function notes(mesh: Mesh, agent: number): Promise<unknown> {
   return call(mesh, agent, { do: "seen" });
 }
 
-describe("a turn that has ended with sends that wait for room", () => {
+describe("a turn that has ended with sends waiting for capacity", () => {
   test.each([FULL_THERE, FULL_HERE])(
-    "has sent each once after a thaw elsewhere (to agent %i)",
+    "delivers each send once after a thaw in another mesh (to agent %i)",
     async (full) => {
       const folder = await mkdtemp(join(tmpdir(), "mesh-staged-"));
       folders.push(folder);
@@ -60,7 +60,7 @@ describe("a turn that has ended with sends that wait for room", () => {
     },
   );
 
-  test("has sent each once when its worker dies, and in their order", async () => {
+  test("delivers each send once, in order, when its worker dies", async () => {
     await using mesh = await startMesh("puppet", BOUNDS);
     await waitForRoom(mesh, FULL_THERE);
     const back = new Promise((resolve) => mesh.on("workerBack", resolve));
@@ -74,7 +74,7 @@ describe("a turn that has ended with sends that wait for room", () => {
     expect(mesh.status().lost).toBe(0);
   });
 
-  test("holds its agent up, though its message is done, and a stop waits for its sends", async () => {
+  test("blocks its agent although its message is done, and a stop waits for its sends", async () => {
     await using mesh = await startMesh("puppet", BOUNDS);
     await waitForRoom(mesh, FULL_THERE);
     const { handled, sent, accepted } = mesh.status().messages;

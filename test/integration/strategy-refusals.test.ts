@@ -40,8 +40,8 @@ async function tasksOf(agent: string): Promise<readonly unknown[]> {
   return ((await call(mesh, agent, { do: "state" })) as { tasks: readonly unknown[] }).tasks;
 }
 
-describe("a payload that came again, and was refused", () => {
-  test("by an open circuit is for people, and its source stays held until it has arrived", async () => {
+describe("a resent payload that was rejected", () => {
+  test("by an open circuit is escalated to people, and its source stays held until it arrives", async () => {
     await start();
     // What is inside goes on among itself; the mesh is outside.
     const neighbour = "sector-3/cluster-1/agent-2";
@@ -59,7 +59,7 @@ describe("a payload that came again, and was refused", () => {
     await until("A has it", async () => (await tasksOf(neighbour)).includes(PAYLOAD));
   });
 
-  test("by a full mailbox is for people", async () => {
+  test("by a full mailbox is escalated to people", async () => {
     const overflow = ["reject", "reject", "reject", "reject"] as const;
     await start({ mailbox: { maxMessages: 2, overflow } });
     await mesh.mode.set("EMERGENCY");
@@ -73,7 +73,7 @@ describe("a payload that came again, and was refused", () => {
   });
 });
 
-test("EMERGENCY refuses no agent what a person orders it to be given", async () => {
+test("EMERGENCY does not block a delivery to an agent that a person has ordered", async () => {
   await start();
   await mesh.mode.set("EMERGENCY");
   sendTorn();
@@ -85,7 +85,7 @@ test("EMERGENCY refuses no agent what a person orders it to be given", async () 
   expect(released.delivery).toBe("accepted");
 });
 
-test("a task that nobody may be given is for people", async () => {
+test("a task that no agent may be given is escalated to people", async () => {
   await start();
   await mesh.circuits.trip("orchestrator");
   mesh.tell(A, { do: "task", id: 7, not: A }, { priority: 3 });
@@ -95,7 +95,7 @@ test("a task that nobody may be given is for people", async () => {
 });
 
 describe("the source of a damaged payload", () => {
-  test("is held by each of its conflicts by itself", async () => {
+  test("is held separately by each of its conflicts", async () => {
     await start();
     sendTorn("00");
     await spoken();
@@ -107,7 +107,7 @@ describe("the source of a damaged payload", () => {
     ]);
   });
 
-  test("is avoided by people as long as they want, whatever its conflicts come to", async () => {
+  test("stays avoided as long as people choose, whatever the outcome of its conflicts", async () => {
     await start();
     mesh.route.avoid(B, { reason: "broken disk" });
     sendTorn();
@@ -120,7 +120,7 @@ describe("the source of a damaged payload", () => {
     expect(mesh.route.allow(B)).toBe(false);
   });
 
-  test.each(["a word", "approve", "deny"] as const)("is let go after %s", async (how) => {
+  test.each(["a word", "approve", "deny"] as const)("is released after %s", async (how) => {
     await start();
     sendTorn("00");
     const [{ record }] = await spoken();
@@ -131,7 +131,7 @@ describe("the source of a damaged payload", () => {
     await until("it is released", () => avoided().length === 0);
   });
 
-  test("is held again by a mesh that starts on the folder", async () => {
+  test("is held again by a mesh that starts on the same data directory", async () => {
     const dataDir = mkdtempSync(join(tmpdir(), "mesh-holds-"));
     try {
       await start({ dataDir });
@@ -150,7 +150,7 @@ describe("the source of a damaged payload", () => {
 });
 
 describe("the operating mode", () => {
-  test("EMERGENCY begins no strategy; what waited goes on in a better mode", async () => {
+  test("EMERGENCY starts no strategy; waiting ones resume in a better mode", async () => {
     await start();
     await mesh.mode.set("EMERGENCY");
     mesh.tell(A, { do: "task", id: 7, not: A }, { priority: 3 });
@@ -163,7 +163,7 @@ describe("the operating mode", () => {
     expect(resolution?.outcome).toMatch(/^done by sector-/);
   });
 
-  test("DEGRADED_SEVERE begins those of urgent conflicts only, and delegates nothing", async () => {
+  test("DEGRADED_SEVERE starts strategies for urgent conflicts only, and delegates nothing", async () => {
     await start();
     await mesh.mode.set("DEGRADED_SEVERE");
     mesh.tell(A, { do: "task", id: 7, not: A });
@@ -177,7 +177,7 @@ describe("the operating mode", () => {
   });
 });
 
-test("a task that a person has done while its conflict waited is given to nobody", async () => {
+test("a task that a person completed while its conflict waited is not reassigned", async () => {
   await start();
   await mesh.mode.set("EMERGENCY");
   mesh.tell(A, { do: "task", id: 7, not: A }, { priority: 3 });
@@ -193,7 +193,7 @@ test("a task that a person has done while its conflict waited is given to nobody
 });
 
 test.each([{}, { expected: 1 }, { received: 1 }])(
-  "a contradiction of which only %j is known is for people, and no agent is a witness",
+  "a contradiction of which only %j is known is escalated to people, with no agent as witness",
   async (values) => {
     await start();
     const detail = { type: "DATA_CONTRADICTION", ...values };
@@ -209,7 +209,7 @@ describe("a review", () => {
   const contradict = (type: string): void =>
     void mesh.tell(A, { do: "conflict", detail: { type, expected: 1, received: 2 } });
 
-  test("is asked for by itself of a conflict that has no strategy", async () => {
+  test("is requested automatically for a conflict that has no strategy", async () => {
     await start();
     contradict("SOMETHING_ELSE");
     const [{ state, record }] = await spoken();
@@ -229,7 +229,7 @@ describe("a review", () => {
     expect((await mesh.conflicts.get(record.conflictId))?.resolution?.by).toBe("anna");
   });
 
-  test("that is wanted once more is a question of its own; while one is open there is no second", async () => {
+  test("requested again is a new question; while one is open there is no second", async () => {
     await start();
     contradict("SOMETHING_ELSE");
     const [{ record }] = await spoken();

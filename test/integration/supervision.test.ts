@@ -59,7 +59,7 @@ describe("a restart", () => {
     },
   );
 
-  test("is an incident that names agent, error and decision, on all four ways to hear of it", async () => {
+  test("is an incident that names agent, error and decision, in all four reporting channels", async () => {
     await using mesh = await start();
     const heard: unknown[] = [];
     mesh.on("incident", (incident) => heard.push(incident));
@@ -80,7 +80,7 @@ describe("a restart", () => {
     expect((await mesh.inspect(TWO)).incidents).toEqual([]);
   });
 
-  test("by mesh.restart restarts an agent, a cluster or a sector, and says how many", async () => {
+  test("by mesh.restart restarts an agent, a cluster or a sector, and returns the count", async () => {
     await using mesh = await start();
     expect(await mesh.restart(TWO)).toEqual({ restarted: 1 });
     expect(await births(mesh)).toEqual([1, 2, 1, 1, 1]);
@@ -105,13 +105,13 @@ describe("a restart", () => {
     expect(await look(mesh, ONE)).toEqual({ born: 2, seen: [1] });
   });
 
-  test("by mesh.restart is over when an async init is", async () => {
+  test("by mesh.restart completes when an async init completes", async () => {
     await using mesh = await start({ agentOptions: { slow: [ONE] } });
     await mesh.restart(ONE);
     expect((await mesh.inspect(ONE)).impedance).toMatchObject({ operationalState: "active" });
   });
 
-  test("of a thousand in a row keeps count and memory of each message", async () => {
+  test("repeated over a thousand messages keeps an exact count and loses no message", async () => {
     await using mesh = await start();
     for (let id = 0; id < 500; id++) {
       mesh.tell(ONE, { do: "throw" });
@@ -124,7 +124,7 @@ describe("a restart", () => {
 });
 
 describe("mesh.kill of an agent", () => {
-  test("ends its incarnation as a failure, and its supervisor begins another", async () => {
+  test("ends its incarnation as a failure, and its supervisor starts a new one", async () => {
     await using mesh = await start();
     mesh.tell(ONE, { do: "note", id: 1 });
     await settled(mesh);
@@ -163,7 +163,7 @@ describe("death watch", () => {
   const backoff = { firstMs: 300, factor: 1, maxMs: 300, jitter: 0 };
 
   test.each([ELSEWHERE, "sector-1/cluster-1/agent-1"])(
-    "of an agent that waits for its restart says nothing, and hears of its end later: %s",
+    "is silent while an agent waits for its restart, and reports its later end: %s",
     async (watcher) => {
       await using mesh = await start({ supervision: { backoff } });
       await fail(mesh, ONE);
@@ -178,7 +178,7 @@ describe("death watch", () => {
     },
   );
 
-  test("from init holds for agents that have yet to begin", async () => {
+  test("set in init also covers agents that have not started yet", async () => {
     await using mesh = await start({ agentOptions: { watches: FIVE } });
     await settled(mesh);
     const watchers = [ONE, ELSEWHERE, "sector-1/cluster-1/agent-1"];
@@ -198,7 +198,7 @@ describe("restart intensity", () => {
     intensity: { maxRestarts: 3, withinMs: 60_000 },
   };
 
-  test("is counted per child: who crashes in a loop is quarantined, its siblings keep their state", async () => {
+  test("is counted per child: a crash-looping agent is quarantined, and its siblings keep their state", async () => {
     await using mesh = await start({ supervision: strict });
     for (const address of ALL) mesh.tell(address, { do: "note", id: 1 });
     for (let i = 0; i < 4; i++) await fail(mesh, ONE);
@@ -226,7 +226,7 @@ describe("restart intensity", () => {
     expect((await look(mesh, TWO)).born).toBe(4);
   });
 
-  test("a broadcast does not wait for the quarantined", async () => {
+  test("a broadcast does not wait for quarantined agents", async () => {
     await using mesh = await start({ supervision: { ...strict, intensity: { maxRestarts: 0 } } });
     await fail(mesh, ONE);
     const result = await mesh.broadcast({ do: "note", id: 1 }, { timeoutMs: 15_000 });
@@ -236,7 +236,7 @@ describe("restart intensity", () => {
     expect(mesh.status().lost).toBe(0);
   });
 
-  test("mesh.restart lets an agent out of quarantine with a clean record", async () => {
+  test("mesh.restart releases an agent from quarantine with a clean record", async () => {
     await using mesh = await start({ supervision: strict });
     for (let i = 0; i < 4; i++) await fail(mesh, ONE);
     await mesh.restart(ONE);
@@ -251,7 +251,7 @@ describe("restart intensity", () => {
 });
 
 describe("back-off", () => {
-  test("the first restart is at once, later ones wait longer each; the mailbox fills meanwhile", async () => {
+  test("the first restart is immediate, later ones wait longer each time; the mailbox fills meanwhile", async () => {
     const backoff = { firstMs: 120, factor: 2, maxMs: 10_000, jitter: 0 };
     await using mesh = await start({ supervision: { intensity: { maxRestarts: 10 }, backoff } });
     await fail(mesh, ONE);
@@ -292,7 +292,7 @@ describe("strategies", () => {
     expect(await births(mesh)).toEqual([1, 1, 2, 2, 2]);
   });
 
-  test("one-for-all with a delay keeps all siblings down until then, and every message", async () => {
+  test("one-for-all with a delay keeps all siblings down until it has passed, and keeps every message", async () => {
     const backoff = { firstMs: 100, factor: 1, maxMs: 100, jitter: 0 };
     await using mesh = await start({ supervision: { strategy: "one-for-all", backoff } });
     await fail(mesh, THREE);
@@ -301,7 +301,7 @@ describe("strategies", () => {
     for (const address of ALL) expect(await look(mesh, address)).toEqual({ born: 3, seen: [7] });
   });
 
-  test("siblings that cannot go on without a quarantined one are stopped", async () => {
+  test("siblings that depend on a quarantined agent are stopped", async () => {
     await using mesh = await start({
       supervision: { ...PATIENT, strategy: "rest-for-one", intensity: { maxRestarts: 0 } },
     });
@@ -314,7 +314,7 @@ describe("strategies", () => {
     expect(mesh.deadLetters.list({ target: FIVE })[0]?.reason).toBe("stopped");
   });
 
-  test("escalate: the coordinator restarts the whole cluster, and then gives it up", async () => {
+  test("escalate: the coordinator restarts the whole cluster, and then abandons it", async () => {
     await using mesh = await start({
       supervision: {
         ...PATIENT,
@@ -367,7 +367,7 @@ describe("restart types", () => {
     expect(mesh.status().agents).toMatchObject({ active: 38, offline: 2 });
   });
 
-  test("transient: who stopped itself is not brought back by a sibling's failure", async () => {
+  test("transient: an agent that stopped itself is not restarted by a sibling's failure", async () => {
     await using mesh = await start({ supervision: { ...PATIENT, strategy: "one-for-all" } });
     await call(mesh, ONE, { do: "stop" });
     await fail(mesh, TWO);
@@ -375,7 +375,7 @@ describe("restart types", () => {
     await expect(mesh.ask(ONE, { do: "look" })).rejects.toThrow(/it has stopped/);
   });
 
-  test("temporary: a failure is the end", async () => {
+  test("temporary: never restarts after a failure", async () => {
     await using mesh = await start({ restart: "temporary" });
     await fail(mesh, ONE);
     await expect(mesh.ask(ONE, { do: "look" })).rejects.toThrow(/it has stopped/);
@@ -393,7 +393,7 @@ describe("restart types", () => {
 });
 
 describe("init", () => {
-  test("that throws or rejects for ever quarantines its agent; the mesh comes up with all others", async () => {
+  test("that always throws or rejects quarantines its agent; the mesh starts with all the others", async () => {
     await using mesh = await start({
       agentOptions: { throws: [ONE], rejects: [TWO] },
       supervision: { ...PATIENT, intensity: { maxRestarts: 2, withinMs: 60_000 } },
@@ -411,7 +411,7 @@ describe("init", () => {
     expect(mesh.status()).toMatchObject({ agents: { active: 38 }, lost: 0 });
   });
 
-  test("that fails twice and then succeeds costs no message", async () => {
+  test("that fails twice and then succeeds loses no message", async () => {
     await using mesh = await start({ agentOptions: { throws: [ONE], rejects: [TWO], times: 2 } });
     for (const address of [ONE, TWO]) {
       mesh.tell(address, { do: "note", id: 1 });
@@ -419,7 +419,7 @@ describe("init", () => {
     }
   });
 
-  test("that never returns is named; its worker is given up after five attempts", async () => {
+  test("that never returns is named; its worker is abandoned after five attempts", async () => {
     const options = { agentOptions: { hangs: { [TWO]: 1 } }, watchdogMs: 60 };
     await expect(start(options)).rejects.toMatchObject({
       code: "MESH_WORKER",
@@ -429,7 +429,7 @@ describe("init", () => {
     });
   });
 
-  test("that never returns after a failure is that message's doing, which is poison in the end", async () => {
+  test("that never returns after a failure is blamed on that message, which is eventually marked as poison", async () => {
     const options = { agentOptions: { hangs: { [TWO]: 2 } }, watchdogMs: 200, maxDeliveries: 2 };
     await using mesh = await start(options);
     for (const address of ALL) mesh.tell(address, { do: "note", id: 1 });
@@ -444,7 +444,7 @@ describe("init", () => {
     expect(mesh.status()).toMatchObject({ lost: 0, restarts: { workers: 2 } });
   });
 
-  test("that takes its time holds its agent's messages, nobody else's", async () => {
+  test("that is slow delays only its own agent's messages", async () => {
     await using mesh = await start({ agentOptions: { slow: [ONE] } });
     const restarted = mesh.restart(ONE);
     // As urgent as the order, or it may overtake that: they would go by two lanes.
@@ -465,7 +465,7 @@ describe("a module that refuses", () => {
     ],
     ["one of its own", { why: "no licence", code: "MESH_LICENCE" }, "MESH_LICENCE", /^no licence$/],
   ])(
-    "with %s: createMesh rejects with it, and does not try again",
+    "with %s: createMesh rejects with that error, and does not retry",
     async (_name, refuses, code, message) => {
       const startMs = performance.now();
       const error = await start({ agentOptions: { refuses } }).then(

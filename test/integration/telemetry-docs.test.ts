@@ -29,7 +29,7 @@ function run(name: string): string {
   return done.stdout;
 }
 
-test("the example prints the spans of one trace, with the parents that are drawn", () => {
+test("the example prints the spans of one trace, with the parents shown in the docs", () => {
   // As the console's exporter prints them, from three threads.
   const spans = run("traces.js")
     .split(/^\{$/m)
@@ -59,7 +59,7 @@ test("the example prints the spans of one trace, with the parents that are drawn
     assert.include(above[name], parent === undefined ? undefined : byId.get(parent)?.name, name);
 });
 
-test("without an SDK nothing of OpenTelemetry is loaded, on main or in a worker", () => {
+test("without an SDK, OpenTelemetry is not loaded on main or in a worker", () => {
   writeFileSync(
     join(folder, "plain.js"),
     `import Module from "node:module";

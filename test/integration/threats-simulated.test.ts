@@ -90,7 +90,7 @@ test("a compromised operator: twelve playbooks at their own pace, each frozen wi
   });
 }, 60_000);
 
-test("rogue agents: one is found within a second, three with their cluster within two", async () => {
+test("rogue agents: one is detected within a second, three and their cluster within two", async () => {
   await quiet(600, async (mesh) => {
     const { mainServices, inflict, pause } = mesh;
     const { guards, ingress, dispatcher } = mainServices;
@@ -151,7 +151,7 @@ test("a sector with three compromised clusters is cut off within 5 s, and gets a
   await quiet(200, cutOff, places);
 }, 60_000);
 
-test("a flood is told within a second, and that it is over", async () => {
+test("a flood is reported within a second, and so is its end", async () => {
   await quiet(60, async (mesh) => {
     const { mainServices, inflict, pause } = mesh;
     const { threats } = mainServices.guards;
@@ -162,7 +162,7 @@ test("a flood is told within a second, and that it is over", async () => {
   });
 }, 60_000);
 
-test("a tenth lies about its timing: locked within 10 s, and the honest are READY by T as before", async () => {
+test("a tenth of the agents lie about timing: locked within 10 s, and honest ones stay READY by T", async () => {
   const { lockedMs, during, liars } = await attackTiming(seed, 0.1);
   expect(liars).toBeGreaterThan(0.06);
   expect(lockedMs).toBeGreaterThan(0);

@@ -51,7 +51,7 @@ describe("a compromised operator", () => {
   });
 
   for (const { name, rule, steps } of playbooksFor(PLACES))
-    test(`${name}: frozen within a second, and until a person lifts it`, async () => {
+    test(`${name}: frozen within a second, until a person lifts the threat`, async () => {
       // At night, whatever the time of the day is.
       if (rule === "hours") {
         const hour = new Date().getUTCHours();
@@ -86,7 +86,7 @@ describe("a compromised operator", () => {
       mesh.threats.enrol("ada", { origins: [ADA.origin, "http 10.0.0.8"] });
     });
 
-  test("one credential freezes the mesh once: people who thaw it are not kept from it", async () => {
+  test("one credential freezes the mesh only once, so it cannot stop people from thawing it", async () => {
     const script = (): Promise<unknown[]> =>
       Promise.all(
         Array.from({ length: 40 }, () =>
@@ -109,7 +109,7 @@ describe("a compromised operator", () => {
     await run(mesh, OWNER, "thaw");
   });
 
-  test("who is suspended does not lift it, under no name; with another operator's signature they do", async () => {
+  test("a suspended operator cannot lift the threat under any name, except with another operator's signature", async () => {
     const revoke = { who: OWNER, kind: "revoke", command: "keys", share: 1 } as const;
     const revokeAll = (): void => {
       for (let i = 0; i < 100; i++) mesh.threats.act({ ...revoke, target: `agent ${i}` });
@@ -205,7 +205,7 @@ describe("agents that attack", () => {
     expect(mesh.incidents().filter(({ decision }) => decision === "isolate").length).toBe(4);
   });
 
-  test("a tenth of the agents that report another timing together: weights are locked", async () => {
+  test("a tenth of the agents collude to report different timing: weights are locked", async () => {
     await begin("perjured", {
       heartbeatMs: 100,
       topology: { ...LIKE_THOSE, agentsPerCluster: 25 },
@@ -228,7 +228,7 @@ describe("agents that attack", () => {
     expect(mesh.threats.status().weightsLocked).toBe(false);
   });
 
-  test("a flood: told while it lasts, and that it is over", async () => {
+  test("a flood is reported while it lasts and when it ends", async () => {
     await begin("perjured");
     // A busy agent accepts as many as its mailbox holds, and of the rest the oldest is dropped.
     for (let i = 0; i < 20_000; i++) mesh.tell(i % 4, { takesMs: 2000 }, { priority: 0 });

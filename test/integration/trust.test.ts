@@ -47,7 +47,7 @@ function refused(mesh: Mesh): number {
 }
 
 describe("trust", () => {
-  test("off: nothing is signed, and status says nothing of it; the default is nodes", async () => {
+  test("off: nothing is signed, and status omits trust; the default is nodes", async () => {
     await using usual = await startMesh("puppet");
     expect(usual.status().trust?.level).toBe("nodes");
     await using mesh = await startMesh("puppet", { trust: "off" });
@@ -101,7 +101,7 @@ describe("trust", () => {
     expect(trust?.kept).toBe(false);
   });
 
-  test("a worker of which too much does not hold is replaced, and that is told", async () => {
+  test("a worker with too many verification failures is replaced, and this is reported", async () => {
     const mesh = await startMesh("puppet", { trust: "all" });
     const { worker: subject } = await mesh.inspect(NEAR);
     mesh.tell(NEAR, { do: "forge", times: 50 });
@@ -139,7 +139,7 @@ describe("trust", () => {
   });
 
   test.each(["nodes", "all"] as const)(
-    "%s: with keys in the data folder a revoked agent is heard no more, until its keys are renewed",
+    "%s: with keys in the data directory, a revoked agent is ignored until its keys are renewed",
     async (trust) => {
       const dataDir = join(root, `revoked-${trust}`);
       const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
@@ -243,7 +243,7 @@ describe("trust", () => {
     },
   );
 
-  test("what a revoked agent and its child said before, and nobody has handled yet, is not handled", async () => {
+  test("pending messages from a revoked agent and its child are not handled", async () => {
     const dataDir = join(root, "waiting");
     const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
     await KeyStore.init(dataDir, shape, process.env);
@@ -270,7 +270,7 @@ describe("trust", () => {
     expect(await call(mesh, FAR, { do: "seen" })).toEqual([2, 12]);
   });
 
-  test("an agent that another process revokes is heard no more, though nobody tells the mesh", async () => {
+  test("an agent revoked by another process is ignored, without the mesh being notified", async () => {
     const dataDir = join(root, "untold");
     const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
     const store = await KeyStore.init(dataDir, shape, process.env);
@@ -284,7 +284,7 @@ describe("trust", () => {
     await until("it is heard again", async () => (await state()) === "heard");
   });
 
-  test("what a revoked agent has spawned, and what that has, goes with it and comes back with it", async () => {
+  test("a revoked agent's descendants are revoked and reinstated with it", async () => {
     const dataDir = join(root, "children");
     const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
     await KeyStore.init(dataDir, shape, process.env);
@@ -315,7 +315,7 @@ describe("trust", () => {
     expect(await seen()).toEqual([3, 4]);
   });
 
-  test("keys that were made beside a running mesh are not used yet, and revoking by them fails", async () => {
+  test("keys created while the mesh runs are not used yet, and revoking with them fails", async () => {
     const dataDir = join(root, "beside");
     await using mesh = await startMesh("puppet", { dataDir });
     expect(await keys(mesh, { action: "init" })).toMatchObject({ agents: 40, unused: true });
@@ -327,7 +327,7 @@ describe("trust", () => {
     });
   });
 
-  test("all keys renewed under load: no message is lost, and new sessions are believed", async () => {
+  test("all keys renewed under load: no message is lost, and new sessions are trusted", async () => {
     const dataDir = join(root, "renewed");
     const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
     await KeyStore.init(dataDir, shape, process.env);
@@ -358,7 +358,7 @@ describe("trust", () => {
     expect(refused(mesh)).toBe(0);
   });
 
-  test("who goes on bringing forged tokens is a rogue agent, and three of them compromise their cluster", async () => {
+  test("an agent that keeps presenting forged tokens is rogue, and three of them compromise their cluster", async () => {
     const dataDir = join(root, "forged");
     const shape = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5 };
     await KeyStore.init(dataDir, shape, process.env);
@@ -385,7 +385,7 @@ describe("trust", () => {
     await until("they are held", () => mesh.agents({ state: "quarantined" }).length === 3);
   });
 
-  test("keys of a mesh of another size are refused, with both sizes", async () => {
+  test("keys for a mesh of a different size are rejected, with both sizes", async () => {
     const dataDir = join(root, "other");
     await KeyStore.init(
       dataDir,

@@ -43,7 +43,7 @@ function gaveBack({ by }: Record<string, unknown>): object {
   return (by as readonly { readonly data: object }[])[0].data;
 }
 
-test("a mesh that is started plainly grows by a thirtieth and shrinks, and undo takes either back", async () => {
+test("a mesh started with defaults grows by a thirtieth and shrinks, and undo reverts either", async () => {
   const told = await run(
     "",
     "status",
@@ -64,7 +64,7 @@ test("a mesh that is started plainly grows by a thirtieth and shrinks, and undo 
   assert.deepInclude(after.agents, { total: 60, active: 60 });
 });
 
-test("a data folder of a mesh without a reserve goes on without one, until it begins afresh", async () => {
+test("a data directory without a reserve stays without one until the mesh starts from scratch", async () => {
   const [one] = await run("--growth 0", COUNT);
   assert.deepInclude(one, { value: 1 });
   const [two, without] = await run("", COUNT, "scale");
@@ -77,7 +77,7 @@ test("a data folder of a mesh without a reserve goes on without one, until it be
   assert.deepInclude(fresh, { places: 72, vacant: 12 });
 });
 
-test("keys that are made between two starts are for the places that the mesh has", async () => {
+test("keys created between two starts cover the slots that the mesh has", async () => {
   await run("", COUNT);
   const keys = new Program(cwd, ["keys", "init", ...SIZE.split(" ")], "");
   assert.equal((await keys.ended).code, 0, keys.talk);
@@ -87,7 +87,7 @@ test("keys that are made between two starts are for the places that the mesh has
   assert.deepInclude(status.trust, { kept: true });
 });
 
-test("a mesh starts with keys that were made before it, for its agents alone", async () => {
+test("a mesh starts with keys created beforehand for its agents only", async () => {
   const keys = new Program(cwd, ["keys", "init", ...SIZE.split(" ")], "");
   assert.equal((await keys.ended).code, 0, keys.talk);
   const [scale, status] = await run("", "scale", "status");

@@ -68,7 +68,7 @@ function run(self: number, buffer: SharedArrayBuffer, step: SharedArrayBuffer): 
 }
 
 describe("the wait graph between threads", () => {
-  test("one of two who ask each other at once sees it, and an answered ask is never a circle", async () => {
+  test("one of two agents that ask each other at once detects it, and an answered ask is never a cycle", async () => {
     const buffer = new SharedArrayBuffer(waitGraphBytes(SIZE));
     // How far each of them is, and the edge of the ask that is to be answered.
     const step = new SharedArrayBuffer(12);

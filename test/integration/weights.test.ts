@@ -24,7 +24,7 @@ const BY_WEIGHT = `data:text/javascript,${encodeURIComponent(`
   };
 `)}`;
 
-test("of an agent that takes by weight one weight tells worker and main how long any other takes", async () => {
+test("for a weight-based agent, one measured weight lets worker and main predict any other", async () => {
   await using mesh = await createMesh({ ...SMALL, agent: BY_WEIGHT });
   const select = "sector-1/cluster-1/agent-1";
   const heavy = { payload: { words: 10_000 }, at: "in 2s" };
@@ -45,7 +45,7 @@ test("of an agent that takes by weight one weight tells worker and main how long
   assert.isAbove(light.expectedInWindow, 0.9);
 });
 
-test("an operation's payload is weighed by the agents that get it, and by main that forecasts", async () => {
+test("an operation's payload is weighed by the receiving agents, and by main for forecasts", async () => {
   await using mesh = await createMesh({ ...SMALL, agent: MODULE });
   const here = (globalThis as unknown as { readonly weighed: number[] }).weighed;
   await mesh.forecast({ payload: { words: 3 } });

@@ -15,7 +15,7 @@ async function until<T>(read: () => Promise<T>, isSo: (value: T) => boolean): Pr
   }
 }
 
-test("tells an agent's message, what it says it waits for, and what waits in its mailbox", async () => {
+test("shows an agent's current message, its declared wait, and its mailbox contents", async () => {
   await using mesh = await startMesh("puppet");
   assert.isUndefined((await mesh.why(FIRST)).current);
   mesh.tell(FIRST, { do: "await", what: "GPU memory allocation", ms: 20_000 });
@@ -38,7 +38,7 @@ test("tells an agent's message, what it says it waits for, and what waits in its
   assert.equal(after.queue.depth, 0);
 });
 
-test("what a turn said it waits for is forgotten with the turn", async () => {
+test("a turn's declared wait is cleared when the turn ends", async () => {
   await using mesh = await startMesh("puppet");
   mesh.tell(FIRST, { do: "await", what: "a moment", ms: 1 });
   mesh.tell(FIRST, { do: "noteSlowly", id: "after", ms: 20_000 });
@@ -69,7 +69,7 @@ test("names the agent it waits on, and the one that agent waits on", async () =>
   await mesh.restart(ELSEWHERE);
 });
 
-test("of a blocked worker it names whose turn holds it, with its stack", async () => {
+test("for a blocked worker, names the agent whose turn blocks it, with its stack", async () => {
   await using mesh = await startMesh("puppet", { watchdogMs: 60_000 });
   const spinning = call(mesh, FIRST, { do: "spin", ms: 4000 });
   const why = await until(
@@ -87,7 +87,7 @@ test("of a blocked worker it names whose turn holds it, with its stack", async (
   assert.isUndefined(after.blockedBy);
 });
 
-test("refuses what is no agent", async () => {
+test("rejects a target that is not an agent", async () => {
   await using mesh = await startMesh("puppet");
   await expect(mesh.why("sector-1")).rejects.toThrow(
     /no actor "sector-1": expected the address of an agent/,

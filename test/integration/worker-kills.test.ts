@@ -5,7 +5,7 @@ import { printedSeed } from "../support/mesh.ts";
 
 const KILLS = 100;
 
-test(`${KILLS} workers die under load, and every message has its effect once, whole and in order`, async () => {
+test(`${KILLS} workers die under load, and every message takes effect once, intact and in order`, async () => {
   const seed = printedSeed();
   const counted = await killWorkers(KILLS, seed, 3);
   expect(counted.faults).toEqual([]);

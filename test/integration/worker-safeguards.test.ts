@@ -58,7 +58,7 @@ test("messages that were open when another one ended the worker are not poison",
   ]);
 }, 90_000);
 
-test("many short turns that compute after an await are no hang", async () => {
+test("many short turns that compute after an await do not count as a hang", async () => {
   const topology = { sectors: 1, clustersPerSector: 40, agentsPerCluster: 30 };
   await using mesh = await startMesh("busy", { topology, workers: 1 });
   // Compiled, so that one cycle can begin all the turns.

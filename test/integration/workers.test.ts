@@ -112,7 +112,7 @@ describe("a worker that dies", () => {
     expectNothingLost(mesh);
   });
 
-  test("a message delivered again says so", async () => {
+  test("a redelivered message is marked as such", async () => {
     await using mesh = await start();
     const replaced = back(mesh);
     const survived = mesh.ask(VICTIM, { do: "exitOnce" }, { timeoutMs: 60_000 });
@@ -124,7 +124,7 @@ describe("a worker that dies", () => {
     expect(mesh.status().messages.redelivered).toBeGreaterThanOrEqual(1);
   });
 
-  test("who comes back says how many messages this takeover delivered again", async () => {
+  test("the replacement worker reports how many messages this takeover redelivered", async () => {
     await using mesh = await start();
     const told: number[] = [];
     mesh.on("workerBack", ({ redelivered }) => told.push(redelivered));
@@ -145,7 +145,7 @@ describe("a worker that dies", () => {
     await mesh.stop({ deadlineMs: 0 });
   });
 
-  test("who had stopped or was quarantined stays so, and can be restarted", async () => {
+  test("stopped and quarantined agents stay that way, and can be restarted", async () => {
     const supervision = { intensity: { maxRestarts: 0 } };
     await using mesh = await start({ supervision });
     await call(mesh, VICTIM, { do: "stop" });
@@ -176,7 +176,7 @@ describe("a worker that dies", () => {
     expectNothingLost(mesh);
   });
 
-  test("who watches a spawned child hears once that it was lost with its worker", async () => {
+  test("a watcher of a spawned child is notified once that the child was lost with its worker", async () => {
     await using mesh = await start();
     const child = (await call(mesh, VICTIM, { do: "spawn" })) as number;
     const ended = (await call(mesh, VICTIM, { do: "spawn" })) as number;
@@ -204,7 +204,7 @@ describe("a worker that dies", () => {
     expect(await signals(VICTIM)).toEqual([lost]);
   });
 
-  test("kills by order count against no message: a long turn outlives any number of them", async () => {
+  test("requested kills count against no message: a long turn survives any number of them", async () => {
     await using mesh = await start({ maxDeliveries: 2 });
     // Long enough to be seen under way on a machine that is busy with other tests.
     const asked = mesh.ask(VICTIM, { do: "wait", ms: 2_000 }, { timeoutMs: 60_000 });
@@ -277,7 +277,7 @@ describe("a worker that hangs", () => {
     await mesh.stop({ deadlineMs: 0 });
   });
 
-  test("a worker that only has much to do is left alone", async () => {
+  test("a worker that is merely busy is left alone", async () => {
     await using mesh = await start({ watchdogMs: 1500 });
     const endMs = performance.now() + 2500;
     const asks: Promise<unknown>[] = [];
