@@ -8,9 +8,9 @@ import { type ProgramName, testWith } from "../support/programs.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const LIMIT_MS = 60_000;
-/** Each contestant has a limit of its own. */
+/** Each contestant also has a separate time limit. */
 const ALL_LIMIT_MS = 600_000;
-/** Left out of the peers where it is not installed. */
+/** Omitted from the peers if it is not installed. */
 const OPTIONAL_PEER = "Erlang";
 
 interface Ended {
@@ -60,7 +60,7 @@ async function figuresOf(name: string): Promise<Figure[]> {
 
 for (const subject of BENCHES)
   testWith(...programsOf(subject.name))(
-    `${subject.name} proves its answer at a small size and prints each metric once`,
+    `${subject.name} verifies its result at a small size and prints each metric once`,
     async () => {
       const figures = await figuresOf(subject.name);
       expect(figures.map(({ metric }) => metric)).toEqual(Object.keys(subject.metrics));
@@ -90,7 +90,7 @@ for (const subject of BENCHES)
     LIMIT_MS,
   );
 
-test("a bench that does not exist is refused with the list of those that do", async () => {
+test("an unknown bench is rejected with a list of the available ones", async () => {
   const { status, stdout, stderr } = await bench("workload", "tell.nobody");
   expect(status).toBe(2);
   expect(stdout).toBe("");
@@ -98,7 +98,7 @@ test("a bench that does not exist is refused with the list of those that do", as
   for (const { name } of BENCHES) expect(stderr).toContain(`  ${name} `);
 });
 
-test("--runs that is no number, and an option that does not exist, are refused", async () => {
+test("a non-numeric --runs and an unknown option are rejected", async () => {
   const { status, stderr } = await bench("--runs", "many");
   expect(stderr).toContain("--runs must be a whole number: many");
   expect(status).toBe(2);

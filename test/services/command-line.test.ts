@@ -1,4 +1,4 @@
-// The command as people type it: the bin file, the built package, a real mesh, a process of its own.
+// The CLI end to end: the bin file, the built package and a real mesh in a separate process.
 import { mkdirSync, mkdtempSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -30,7 +30,7 @@ function begin(words: readonly string[], input?: string | "nothing"): Program {
   return program;
 }
 
-/** A mesh that nobody types to. */
+/** Starts a mesh that gets no interactive input. */
 async function beginMesh(...words: string[]): Promise<Program> {
   const mesh = begin(["start", ...SMALL, ...words], "nothing");
   await mesh.says(/mesh ready/);
@@ -41,7 +41,7 @@ function run(...words: string[]): Promise<Ended> {
   return begin(words, "").ended;
 }
 
-test("start --for --no-repl --json prints one document and ends with 0", async () => {
+test("start --for --no-repl --json prints one document and exits with 0", async () => {
   const { code, out } = await run("start", ...SMALL, "--for", "300ms", "--no-repl", "--json");
   assert.equal(code, 0);
   assert.lengthOf(out.trim().split("\n"), 1);
@@ -50,7 +50,7 @@ test("start --for --no-repl --json prints one document and ends with 0", async (
   assert.deepInclude(status, { workers: 1, lost: 0, mode: "FULL" });
 });
 
-/** A folder as `operations.md` and `deployment.md` have it, and where it lies here. */
+/** Creates the directory layout of `operations.md` and `deployment.md`, and returns its local paths. */
 function serviceFolder(): Places {
   const unit = join(cwd, "etc/systemd/system");
   const data = join(cwd, ".mesh-30k");
@@ -62,7 +62,7 @@ function serviceFolder(): Places {
     "/var/lib/mesh-30k/data": data,
     "/var/lib/mesh-30k": data,
     "/opt/mesh": cwd,
-    // Node is elsewhere on some machines.
+    // The path to Node differs between machines.
     "systemd-analyze verify": `sed -i 's#/usr/bin/node#${process.execPath}#' ${unit}/*; systemd-analyze verify`,
   };
   for (const name of ["mesh.yaml", "my-agent.js"]) {
@@ -73,7 +73,7 @@ function serviceFolder(): Places {
 }
 
 testWith("systemd-analyze")(
-  "others speak to a running service as the guide says; /dev/null does not end it, SIGTERM does",
+  "the guide's commands reach a running service; /dev/null does not stop it, SIGTERM does",
   async () => {
     const places = serviceFolder();
     const small = { MESH_CLUSTERS: "1", MESH_AGENTS: "1", MESH_HTTP: "127.0.0.1:0" };
@@ -90,7 +90,7 @@ testWith("systemd-analyze")(
     const said = await terminal.run(
       // Without the time and the operator.
       ...crontab.map((line) => line.replace(/^(?:[\d*/]+ +){5}(?:mesh +)?/, "")),
-      // At its end somebody is attached, who reads all that is typed.
+      // Ends with an attach, which consumes all further input.
       ...consoleOf("docs/deployment.md", "sudo cp").typed,
       "status",
     );
@@ -115,7 +115,7 @@ testWith("systemd-analyze")(
   },
 );
 
-test("a mesh that was killed leaves its folder to the next one", async () => {
+test("a new mesh can use the directory of a killed one", async () => {
   const mesh = await beginMesh();
   mesh.child.kill("SIGKILL");
   await mesh.ended;
@@ -125,7 +125,7 @@ test("a mesh that was killed leaves its folder to the next one", async () => {
   assert.equal((await run("start", ...SMALL, "--for", "10ms", "--no-repl")).code, 0);
 });
 
-test("a reader who has seen enough is no error", async () => {
+test("a reader that closes the pipe early causes no error", async () => {
   const help = begin(["help", "--json"], "");
   help.child.stdout?.destroy();
   const { code, talk } = await help.ended;
@@ -135,7 +135,7 @@ test("a reader who has seen enough is no error", async () => {
 
 const PUPPETS = ["--agent", fileURLToPath(new URL("../agents/puppet-agent.mjs", import.meta.url))];
 
-test("start --run has real agents cascade, answer and do tasks: a document each, and then an end", async () => {
+test("start --run runs a cascade, an ask and tasks on real agents, prints a document for each, and exits", async () => {
   const lines = [
     `cascade act '{"do":"readyNothing"}' --strategy wave --at now --count 3`,
     `scatter '{"do":"readyNothing"}' --at "in 1s" --select CLASS_A_EDGE`,
@@ -165,7 +165,7 @@ test("start --run has real agents cascade, answer and do tasks: a document each,
   assert.deepInclude(status, { command: "status", lost: 0 });
 });
 
-test("start --run ends with 1 when agents are in conflict instead of READY", async () => {
+test("start --run exits with 1 when agents report a conflict instead of READY", async () => {
   const line = `cascade '{"do":"conflict","detail":{"type":"HASH_MISMATCH"}}' --at now`;
   const { code, out } = await run("start", ...SMALL, ...PUPPETS, "--run", line, "--run", "version");
   assert.equal(code, 1);
@@ -174,7 +174,7 @@ test("start --run ends with 1 when agents are in conflict instead of READY", asy
   assert.match(out, /\nmesh-30k +\d/);
 });
 
-test("what is wrong is one sentence and a usage, never a stack", async () => {
+test("an error prints one message and the usage, never a stack trace", async () => {
   const { code, out, talk } = await run("start", "--agents", "ten");
   assert.equal(code, 2);
   assert.equal(out, "");
@@ -184,7 +184,7 @@ test("what is wrong is one sentence and a usage, never a stack", async () => {
   );
 });
 
-test("a copy runs beside a mesh whose HTTP address a variable names", async () => {
+test("a fork runs alongside a mesh whose HTTP address comes from an environment variable", async () => {
   vi.stubEnv("MESH_HTTP", `127.0.0.1:${await freePort()}`);
   try {
     await beginMesh("--no-repl");
@@ -196,7 +196,7 @@ test("a copy runs beside a mesh whose HTTP address a variable names", async () =
   }
 });
 
-test("a copy has the original's settings and its agents by class, or those of --config", async () => {
+test("a fork has the original's settings and per-class agents, or those of --config", async () => {
   const agent = { CLASS_A_EDGE: PUPPETS[1], default: { trace: {} } };
   const classes = { CLASS_A_EDGE: 1 };
   const json = ["--agent", JSON.stringify(agent), "--classes", JSON.stringify(classes)];
@@ -216,7 +216,7 @@ test("a copy has the original's settings and its agents by class, or those of --
   assert.match(other, /^error: payload is 100011 bytes/);
 });
 
-test("a copy that was killed is not stopped: the id of its process may be another's by now", async () => {
+test("a killed fork is not stopped, because its process id may have been reused", async () => {
   const stranger = begin(["start", ...SMALL, "--no-repl", "--no-http", "--data", "other"]);
   const data = join(cwd, ".mesh-30k", "forks", "fork-1");
   mkdirSync(data, { recursive: true });
@@ -227,7 +227,7 @@ test("a copy that was killed is not stopped: the id of its process may be anothe
   await stranger.says(/mesh ready/);
 });
 
-test("a mesh is frozen from another terminal, thawed, and copied beside itself", async () => {
+test("a mesh is frozen from another terminal, thawed, and forked", async () => {
   await beginMesh("--no-repl");
   const frozen = await run("freeze", "--json");
   const { file, preserved } = JSON.parse(frozen.out);
@@ -237,7 +237,7 @@ test("a mesh is frozen from another terminal, thawed, and copied beside itself",
   assert.equal(forked.code, 0, forked.talk);
   const { id, pid, data } = JSON.parse(forked.out);
   try {
-    // The copy runs while the original is frozen.
+    // The fork runs while the original is frozen.
     assert.equal(id, "fork-1");
     const copy = JSON.parse((await run("status", "--json", "--data", data)).out);
     assert.deepInclude(copy, { state: "running", workers: 2 });
@@ -252,7 +252,7 @@ test("a mesh is frozen from another terminal, thawed, and copied beside itself",
       gone = (await run("fork", "--stop", id)).code !== 0;
     }
     assert.equal(JSON.parse((await run("status", "--json")).out).state, "running");
-    // Of the mesh as it runs: it goes on, and its copy beside it.
+    // Fork the running mesh: it keeps running alongside the fork.
     const live = await run("fork", "--workers", "1");
     assert.match(
       live.out,
@@ -270,7 +270,7 @@ test("a mesh is frozen from another terminal, thawed, and copied beside itself",
     assert.equal(dry.code, 0, dry.talk);
     const missing = await run("fork", "nowhere.mesh");
     assert.match(missing.talk, /nowhere.mesh does not exist/);
-    // A file that is no frozen mesh: the copy says so, and the asker hears it.
+    // The file is not a frozen mesh: the fork reports this, and the error reaches the caller.
     const wrong = await run("fork", join(cwd, ".mesh-30k", "mesh.pid"));
     assert.match(wrong.talk, /the copy failed to start: .*this is not a frozen mesh/);
     assert.notInclude(readdirSync(join(cwd, ".mesh-30k", "forks")), "fork-3");
@@ -278,7 +278,7 @@ test("a mesh is frozen from another terminal, thawed, and copied beside itself",
     try {
       process.kill(pid, "SIGKILL");
     } catch {
-      // It has stopped, as it was told.
+      // It has stopped as requested.
     }
   }
 });

@@ -6,7 +6,7 @@ import { startNamed, unloaded } from "../support/named.ts";
 import { testWith } from "../support/programs.ts";
 
 testWith("chromium")(
-  "the search opens active and stored agents, whose keys stay text",
+  "the search opens active and stored agents, and renders their keys as text",
   async () => {
     const mesh = await startNamed({
       kinds: new URL("../agents/console-kinds.mjs", import.meta.url),

@@ -1,4 +1,4 @@
-// What the dashboard shows of commands that a mesh may have or not: the inbox, conflicts, quarantine, breakers, freeze.
+// Dashboard panels for optional commands: the inbox, conflicts, quarantine, breakers, freeze.
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe } from "vitest";
 import { openBrowser } from "../../bench/browser.ts";
@@ -18,7 +18,7 @@ let browser: Browser;
 let server: HttpServer;
 let fake: FakeMesh;
 let page: Page;
-/** What was asked of the commands below, besides lists. */
+/** Calls to the commands below, excluding list requests. */
 let asked: unknown[];
 let items: object[];
 
@@ -40,7 +40,7 @@ afterEach(async () => {
   await server.close();
 });
 
-/** A command with an action and an id, which lists without them. */
+/** A command that takes an action and an id, and returns a list when called without them. */
 function listing(
   name: string,
   actions: readonly [string, ...string[]],
@@ -115,10 +115,10 @@ async function reads(selector: string, pattern: RegExp): Promise<void> {
 }
 
 describe("the inbox", () => {
-  test("lists who waits, and decides on a yes, with a comment and a name", async () => {
+  test("lists pending requests, and records a confirmed decision with a comment and a name", async () => {
     await open(listing("inbox", ["approve", "deny", "comment"], () => ({ items })));
     await reads("#inbox-title", /Inbox \(1\)/);
-    // What people and agents write is text, whatever it looks like.
+    // Input from people and agents is rendered as text, even if it looks like markup.
     await reads("#inbox", /<b>Let it go\?<\/b>/);
     await page.click('#inbox button[data-action="approve"]');
     assert.deepEqual(asked, []);
@@ -142,7 +142,7 @@ describe("the inbox", () => {
   });
 });
 
-test("conflicts and what is held of them are listed, with what can be done about each", async () => {
+test("conflicts and their quarantined items are listed, each with its available actions", async () => {
   const record = { conflictId: "c-1", type: "HASH_MISMATCH", agent: "sector-1", priority: 4 };
   await open(
     listing("conflicts", ["show", "resolve"], () => ({ conflicts: [{ record, state: "review" }] })),
@@ -171,7 +171,7 @@ test("a freeze shows the affected agents, and runs only after confirmation", asy
   assert.deepEqual(asked, ["freeze"]);
 });
 
-test("thaw is offered while something is frozen, and freeze while not all is", async () => {
+test("thaw is offered while anything is frozen, and freeze while anything is not", async () => {
   await open();
   assert.isTrue(await page.locator("#freeze").isVisible());
   assert.isTrue(await page.locator("#thaw").isHidden());
@@ -193,13 +193,13 @@ describe("the newest operation", () => {
     agents: { selected: 24, ...counts },
   };
 
-  test("that too few sectors confirmed says so, in words", async () => {
+  test("explains when too few sectors confirmed", async () => {
     fake.live.past = [{ ...wave, end: "gate-failed" }];
     await open();
     await reads("#operation", /200ms, .* ago, too few sectors confirmed, no agent was asked/);
   });
 
-  test("counts as TRANSIT only who was sent to", async () => {
+  test("counts an agent as TRANSIT only if it was sent the message", async () => {
     const agents = { selected: 24, ...counts, planned: 14, sent: 4, ready: 5, failed: 1 };
     fake.live.past = [{ ...wave, end: "aborted", agents }];
     await open();
@@ -212,7 +212,7 @@ test("breakers colour the clusters that they cover", async () => {
   await page.click("#columns >> text=Breaker");
   await reads("#legend", /half-open/);
   await page.focus("#cells");
-  // Past the eight agents of sector 1 lies the cluster whose breaker is open.
+  // The cluster with the open breaker comes after the eight agents of sector 1.
   const words: string[] = [];
   await until("the open breaker", async () => {
     await page.keyboard.press("ArrowRight");
@@ -222,7 +222,7 @@ test("breakers colour the clusters that they cover", async () => {
   assert.match(words[0], /^sector-1\/cluster-1\/agent-\d · closed$/);
 });
 
-test("what a mesh has no command for is not offered", async () => {
+test("an action is not offered if the mesh has no command for it", async () => {
   const optional = ["inbox", "conflicts", "quarantine", "freeze", "thaw", "breakers", "circuits"];
   server = await HttpServer.open({
     address: { host: "127.0.0.1", port: 0 },

@@ -1,4 +1,4 @@
-// The dashboard as somebody sees it: a real mesh, a real browser. SHOTS=folder keeps pictures of what was seen.
+// The dashboard end to end, with a real mesh and a real browser. SHOTS=directory keeps screenshots.
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
@@ -28,7 +28,7 @@ const { SHOTS } = process.env;
 let mesh: Mesh;
 let server: MeshServer;
 let browser: Browser;
-/** What the page complained of, or asked of somebody else. */
+/** Page errors and third-party requests. */
 let troubles: string[] = [];
 const closers: (() => Promise<void>)[] = [];
 
@@ -60,7 +60,7 @@ async function open(options: BrowserContextOptions = DESK, url = server.url): Pr
   troubles = [];
   page.on("console", (message) => {
     const isTrouble = message.type() === "error" || message.type() === "warning";
-    // It is the tests that read pictures back.
+    // Only the tests read pixels back.
     if (isTrouble && !message.text().includes("readback")) troubles.push(message.text());
   });
   page.on("pageerror", (error) => troubles.push(error.message));
@@ -80,7 +80,7 @@ async function live(options?: BrowserContextOptions): Promise<Page> {
   return page;
 }
 
-/** How many colours the picture of the agents has. */
+/** The number of colours in the agent map. */
 function coloursOf(page: Page): Promise<number> {
   return see(
     page,
@@ -90,7 +90,7 @@ function coloursOf(page: Page): Promise<number> {
   );
 }
 
-/** A point of the picture, CSS pixels, at which there is an agent: the first that is not of the ground's colour. */
+/** The position of an agent on the map, in CSS pixels: the first point that differs from the background colour. */
 function somebody(page: Page): Promise<{ x: number; y: number }> {
   return see(
     page,
@@ -103,7 +103,7 @@ function somebody(page: Page): Promise<{ x: number; y: number }> {
   );
 }
 
-/** Runs a function's body in the page: text, for the browser's names are not those of Node. */
+/** Runs a function body in the page. It is a string because the browser's globals differ from Node's. */
 function see<T>(page: Page, body: string): Promise<T> {
   return page.evaluate<T>(`(() => { ${body} })()`);
 }
@@ -126,7 +126,7 @@ async function textOf(page: Page, selector: string): Promise<string> {
 }
 
 describe("the page", () => {
-  test("shows the mesh, keeps its token to itself, and asks nobody else for anything", async () => {
+  test("shows the mesh, does not expose its token, and makes no third-party requests", async () => {
     const page = await live({ ...DESK, colorScheme: "light" });
     assert.equal(page.url(), `${server.origin}/`);
     const status = await textOf(page, "#status");
@@ -136,20 +136,20 @@ describe("the page", () => {
     assert.match(await textOf(page, "#kpis"), /coordination success rate/);
     assert.match(await textOf(page, "#workers"), /worker-1/);
     await shoot(page, "light");
-    // Of this tab it is known, so that a reload does not ask for it.
+    // The tab remembers the token, so a reload does not ask for it.
     await page.reload();
     await page.waitForSelector('#link[data-state="live"]');
     assert.deepEqual(troubles, []);
   });
 
-  test("without the token says what it needs, and shows nothing", async () => {
+  test("without the token, says what is required and shows no data", async () => {
     const page = await open(DESK, `${server.origin}/`);
     await page.waitForSelector('[role="alert"]');
     assert.match(await textOf(page, '[role="alert"]'), /needs the token: open the URL/);
     assert.equal(await page.locator("#status").count(), 0);
   });
 
-  test("follows the system's theme, until a switch says otherwise, and remembers that", async () => {
+  test("follows the system theme until it is switched, and remembers the choice", async () => {
     const page = await live({ ...DESK, colorScheme: "dark" });
     const theme = (): Promise<string> =>
       see(page, "return document.documentElement.dataset.theme;");
@@ -165,7 +165,7 @@ describe("the page", () => {
     assert.equal(await theme(), "light");
   });
 
-  test("on a phone is one column that fits, with controls for fingers", async () => {
+  test("fits a phone in one column, with touch-sized controls", async () => {
     const page = await live(PHONE);
     const wide = await see<number>(page, "return document.documentElement.scrollWidth;");
     assert.isAtMost(wide, PHONE.viewport.width);
@@ -179,12 +179,12 @@ describe("the page", () => {
     assert.deepEqual(troubles, []);
   });
 
-  test("everything that can be done has a name and a place in the order of Tab", async () => {
+  test("every control has a name and is in the tab order", async () => {
     const page = await live();
     const seen: string[] = [];
     for (let i = 0; i < 20; i++) {
       await page.keyboard.press("Tab");
-      // Behind the last one lies the browser.
+      // After the last control, focus moves to the browser.
       if (await see(page, "return document.activeElement === document.body;")) break;
       const [name, outline] = await see<[string, string]>(
         page,
@@ -208,11 +208,11 @@ describe("the page", () => {
 });
 
 describe("the agents", () => {
-  test("are reached by keys, down to the panel of one, and back", async () => {
+  test("can be navigated by keyboard, down to an agent's panel and back", async () => {
     const page = await live();
     await page.focus("#cells");
     for (const key of ["ArrowRight", "ArrowRight", "ArrowDown"]) await page.keyboard.press(key);
-    // Who it is is said at once, how it is with the next picture.
+    // The agent's name is announced immediately, and its state with the next frame.
     const said = page.locator("#spoken", { hasText: " · " });
     await said.waitFor({ state: "attached", timeout: 20_000 });
     const spoken = (await said.textContent()) ?? "";
@@ -236,13 +236,13 @@ describe("the agents", () => {
     assert.isTrue(await page.locator("#tip").isHidden(), "its neighbours are covered");
   });
 
-  test("are zoomed by the wheel, around what is under it, and fitted again", async () => {
+  test("are zoomed around the pointer with the wheel, and fitted again", async () => {
     const page = await live();
     const box = (await page.locator("#cells").boundingBox()) ?? assert.fail();
     const [x, y] = [box.x + box.width / 2, box.y + box.height / 2];
     await page.mouse.move(x, y);
     const tip = async (): Promise<string> => (await page.locator("#tip").textContent()) ?? "";
-    // The middle may be a gap: go on until there is somebody.
+    // The centre may be a gap: move until the pointer is over an agent.
     for (let dx = 0; (await tip()) === "" && dx < 60; dx += 3) await page.mouse.move(x + dx, y);
     const who = (await tip()).split(" ")[0];
     assert.match(who, /^sector-\d+\/cluster-\d+\/agent-\d+$/);
@@ -256,7 +256,7 @@ describe("the agents", () => {
     await until("all are seen again", async () => (await coloursOf(page)) >= colours - 5);
   });
 
-  test("are coloured by what is chosen, with a legend of it", async () => {
+  test("are coloured by the selected column, with a legend", async () => {
     const page = await live();
     await page.focus('#columns [aria-checked="true"]');
     await page.keyboard.press("ArrowRight");
@@ -271,7 +271,7 @@ describe("the agents", () => {
     mesh.circuits.reset("sector-2");
   });
 
-  test("that are lost are seen to be lost", async () => {
+  test("are shown as lost when they are lost", async () => {
     const page = await live();
     await page.click("#columns >> text=State");
     await mesh.kill("worker-1");
@@ -281,7 +281,7 @@ describe("the agents", () => {
 });
 
 describe("a cascade", () => {
-  test("is foretold, run on a yes, drawn as it travels, and reported", async () => {
+  test("is forecast, run after confirmation, animated, and reported", async () => {
     const page = await live({ ...DESK, colorScheme: "dark" });
     await until("agents are known", async () => {
       const { scheduled } = await mesh.forecast({ payload: null });
@@ -309,7 +309,7 @@ describe("a cascade", () => {
     assert.deepEqual(troubles, []);
   });
 
-  test("does not move the picture of who prefers it to stay", async () => {
+  test("is not animated for users who prefer reduced motion", async () => {
     const page = await live({ ...DESK, reducedMotion: "reduce" });
     assert.isFalse(await page.isChecked("#follow"));
     const before = mesh.live.endedCount;
@@ -320,7 +320,7 @@ describe("a cascade", () => {
   });
 });
 
-test("an agent that is a person is answered by what is decided in the inbox of the page", async () => {
+test("a human agent answers with the decision made in the page's inbox", async () => {
   await using people = await createMesh({ ...SMALL, agent: { human: {} } });
   const served = await serveMesh(people);
   closers.push(() => served.close());
@@ -333,7 +333,7 @@ test("an agent that is a person is answered by what is decided in the inbox of t
   assert.deepInclude(readyValue(await answer), { approved: true, comment: "seen on site" });
 });
 
-test("a page that has lost the mesh says so, and finds it again", async () => {
+test("a page that loses its connection reports it, and reconnects", async () => {
   const page = await live();
   const { port } = new URL(server.origin);
   const { token } = server;

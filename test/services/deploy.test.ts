@@ -1,5 +1,5 @@
-// What lies in deploy/ and docs/mesh-30k.service, checked as far as it can be without the clusters that it is for: that
-// it is well-formed, that what it names is there, and that what it tells mesh-30k is something that mesh-30k takes.
+// Checks deploy/ and docs/mesh-30k.service as far as possible without the target clusters: the files are well-formed,
+// everything they refer to exists, and mesh-30k accepts the arguments and settings they pass.
 import { spawn, spawnSync } from "node:child_process";
 import {
   cpSync,
@@ -45,7 +45,7 @@ function yaml(path: string): Any[] {
   });
 }
 
-/** Variables that are no settings. */
+/** Environment variables that are not settings. */
 const OTHER_VARIABLES = [
   STORE_PASSWORD,
   "MESH_JOIN_PASSWORD",
@@ -99,7 +99,7 @@ describe("the image", () => {
     last.filter((one) => one.word === word).map(({ rest }) => rest);
   const ignored = read("deploy/Dockerfile.dockerignore").split("\n").filter(Boolean);
 
-  test("consists of instructions that Docker knows, each base image of a fixed line", () => {
+  test("uses only valid Docker instructions, and pins each base image to a release line", () => {
     const known =
       "FROM WORKDIR COPY RUN ENV USER VOLUME EXPOSE STOPSIGNAL HEALTHCHECK ENTRYPOINT CMD".split(
         " ",
@@ -115,7 +115,7 @@ describe("the image", () => {
     );
   });
 
-  test("copies what is there, and nothing of what the build does not see", () => {
+  test("copies only files that exist and are in the build context", () => {
     const stages = all.flatMap(({ word, rest }) =>
       word === "FROM" ? (/ AS (\w+)$/.exec(rest)?.[1] ?? []) : [],
     );
@@ -128,7 +128,7 @@ describe("the image", () => {
         .slice(0, -1);
       for (const source of sources) {
         const path = source.replace(/^\/(src|app)\//, "");
-        // Made by the steps before.
+        // Created by the earlier steps.
         if (path === "dist" || path.endsWith("node_modules")) continue;
         assert.isTrue(existsSync(join(ROOT, path)), source);
         if (path !== ".") assert.notInclude(ignored, path.split("/")[0], source);
@@ -145,7 +145,7 @@ describe("the image", () => {
       assert.notInclude(ignored, path);
   });
 
-  test("has every package that an option of mesh-30k needs, as it is tested here", () => {
+  test("has every package that a mesh-30k option needs, at the version tested here", () => {
     const { devDependencies, peerDependencies } = JSON.parse(read("package.json"));
     const added = all.flatMap(({ rest }) => [...rest.matchAll(/(@[\w-]+\/[\w-]+)@([\d.]+)/g)]);
     for (const [, name, version] of added) assert.equal(version, devDependencies[name], name);
@@ -157,7 +157,7 @@ describe("the image", () => {
     );
   });
 
-  test("an agent that is mounted anywhere finds mesh-30k", () => {
+  test("an agent mounted at any path can resolve mesh-30k", () => {
     const image = mkdtempSync(join(folder, "image-"));
     mkdirSync(join(image, "node_modules"));
     mkdirSync(join(image, "agents"));
@@ -169,7 +169,7 @@ describe("the image", () => {
     assert.equal(ran.status, 0, ran.stderr);
   });
 
-  test("runs mesh-30k, not as root, with settings that it has, and takes SIGTERM itself", () => {
+  test("runs mesh-30k as non-root with valid settings, and mesh-30k receives SIGTERM directly", () => {
     assert.deepEqual(of("USER"), ["1000:1000"]);
     assert.deepEqual(of("STOPSIGNAL"), ["SIGTERM"]);
     const [entry, command] = [of("ENTRYPOINT"), of("CMD")].map(([json]) => JSON.parse(json));
@@ -201,7 +201,7 @@ describe("the image", () => {
       serve: (answer: RequestListener): Server => createTlsServer(selfSigned("localhost"), answer),
     },
   ])(
-    "its health check tells a mesh that answers in $speaks from one that does not",
+    "its health check distinguishes a mesh that responds over $speaks from one that does not",
     async ({ env, serve }) => {
       const [, json] = /CMD (\[.*\])$/.exec(of("HEALTHCHECK")[0]) as unknown as string[];
       const [program, ...args] = JSON.parse(json) as string[];
@@ -230,7 +230,7 @@ describe("the image", () => {
   );
 });
 
-/** The variables as Compose would give them, with its `${A:-b}`, `${A:+b}` and `${A:?c}`. */
+/** The variables after Compose's interpolation of `${A:-b}`, `${A:+b}` and `${A:?c}`. */
 function environmentOf(given: Record<string, unknown>, joined: string): Record<string, string> {
   const file = join(folder, "any.pem");
   writeFileSync(file, "");
@@ -248,7 +248,7 @@ describe("the compose file", () => {
   const [compose] = yaml("deploy/compose.yaml");
   const services = Object.entries(compose.services as Record<string, Any>);
 
-  test("names what is there: services, volumes, files, and settings of mesh-30k", () => {
+  test("refers only to existing services, volumes, files and mesh-30k settings", () => {
     const { mesh } = compose.services;
     assert.isTrue(existsSync(join(ROOT, "deploy", mesh.build.context, mesh.build.dockerfile)));
     for (const [, node] of services.filter(([, { image }]) => image === mesh.image)) {
@@ -274,13 +274,13 @@ describe("the compose file", () => {
       for (const volume of volumes as string[]) {
         const [from] = volume.split(":");
         if (!from.startsWith(".")) assert.property(compose.volumes, from, name);
-        // Docker would make a folder that is not there, and root its owner.
+        // Docker would create a missing directory, owned by root.
         else assert.isTrue(existsSync(join(ROOT, "deploy", from)), from);
       }
     }
   });
 
-  testWith("openssl")("gets all that it asks for from what the guide types", async () => {
+  testWith("openssl")("gets everything it requires from the guide's commands", async () => {
     const cwd = mkdtempSync(join(folder, "typed-"));
     cpSync(join(ROOT, "deploy"), join(cwd, "deploy"), { recursive: true });
     mkdirSync(join(cwd, "deploy/certs"), { recursive: true });
@@ -309,17 +309,17 @@ describe("the compose file", () => {
     }
   });
 
-  test("has no password in it, shows nothing to other machines that has none, and pins every image", () => {
+  test("contains no password, exposes no unauthenticated service to other machines, and pins every image", () => {
     for (const [name, { environment = {}, image, ports = [] }] of services) {
       for (const [variable, value] of Object.entries(environment as Record<string, string>))
         if (/PASSWORD/.test(variable)) assert.match(value, /^\$\{\w+:\?/, `${name} ${variable}`);
       if (image !== "mesh-30k") assert.match(image, /:\d/, name);
-      // Only nats, which asks for a certificate, is open.
+      // Only nats, which requires a certificate, is exposed.
       for (const port of ports) if (name !== "nats") assert.match(port, /^127\.0\.0\.1:/);
     }
   });
 
-  test("its scripts are what a shell and the store can read", () => {
+  test("its scripts are valid for the shell and the store", () => {
     const checked = spawnSync("sh", ["-n", join(ROOT, "deploy/postgres-init.sh")], {
       encoding: "utf8",
     });
@@ -341,7 +341,7 @@ describe("the Kubernetes manifest", () => {
   const pod = spec.template.spec;
   const [container] = pod.containers;
 
-  test("its parts belong together", () => {
+  test("its resources are consistent with each other", () => {
     for (const one of documents) {
       assert.isString(one.apiVersion);
       if (one.kind !== "Namespace")
@@ -371,7 +371,7 @@ describe("the Kubernetes manifest", () => {
     assert.deepEqual([...new Set(Object.values(kind("Secret").stringData))], ["replace-me"]);
   });
 
-  test("tells mesh-30k what it takes, and asks it where it answers", () => {
+  test("passes valid settings to mesh-30k, and probes endpoints that it serves", () => {
     mustBeWords(container.args);
     mustBeVariables(container.env.map(({ name }: Any) => name));
     const file = join(folder, "mesh.yaml");
@@ -392,11 +392,11 @@ describe("the Kubernetes manifest", () => {
       assert.deepEqual(httpGet, { path, port: container.ports[0].name });
       assert.include(PATHS, httpGet.path);
     }
-    // It is killed only after it could finish its work.
+    // The pod is killed only after it has had time to finish its work.
     assert.isAbove(pod.terminationGracePeriodSeconds * 1000, settings.drain + 10_000);
   });
 
-  test("bounds what it may take and do", () => {
+  test("limits resources and privileges", () => {
     assert.isTrue(pod.securityContext.runAsNonRoot);
     assert.deepEqual(container.securityContext.capabilities.drop, ["ALL"]);
     assert.isFalse(container.securityContext.allowPrivilegeEscalation);
@@ -405,11 +405,11 @@ describe("the Kubernetes manifest", () => {
   });
 });
 
-describe("the unit of systemd", () => {
+describe("the systemd unit", () => {
   const test = testWith("systemd-analyze");
   const unit = read("docs/mesh-30k.service");
 
-  /** What `systemd-analyze verify` has to say about a unit, manual pages that are not there left out. */
+  /** The output of `systemd-analyze verify` for a unit, without warnings about missing manual pages. */
   function complaintsAbout(text: string): string {
     const file = join(folder, "mesh-30k.service");
     writeFileSync(file, text.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
@@ -418,7 +418,7 @@ describe("the unit of systemd", () => {
     return verified.stderr.replaceAll(/^.*man(?:ual)? page.*$/gm, "").trim();
   }
 
-  test("is taken by it, and tells mesh-30k what that has", () => {
+  test("is accepted by systemd, and passes valid settings to mesh-30k", () => {
     const [, words] = /^ExecStart=\S+ \S+runtime\/index\.js (.+)$/m.exec(
       unit,
     ) as unknown as string[];
@@ -429,7 +429,7 @@ describe("the unit of systemd", () => {
 
   for (const page of PAGES) {
     for (const { line, text } of blocksOf(page).filter(({ language }) => language === "ini")) {
-      test(`is taken with the lines of ${page}:${line} instead of its own`, () => {
+      test(`is accepted with the overrides from ${page}:${line}`, () => {
         const lines = text.split("\n").filter((one) => /^\w+=/.test(one));
         const keys = lines.map((one) => one.split("=")[0]);
         mustBeVariables(lines.flatMap((one) => /^Environment=(\w+)=/.exec(one)?.[1] ?? []));

@@ -1,11 +1,11 @@
-// The guide's own words: every snippet of docs/ and README runs, and prints what stands beside it.
+// Every snippet in docs/ and the README runs, and prints the output shown with it.
 //
 //   ```js, ```ts   a file when its first line is `// name.js`; otherwise it is only compiled
-//   `node name.js` prints:   the block that follows is what it prints, to the letter
+//   `node name.js` prints:   the next block is its exact output
 //   ```yaml        a file when its first line is `# name.yaml`
-//   ```sh          `$ mesh-30k …`, `mesh> …`, `$ node …` and `$ curl …` run; lines below are what they print,
-//                  but numbers may be others and … is anything
-//   ```console     what installs something, or needs servers: run by tests that take it by consoleOf(page, beginning)
+//   ```sh          `$ mesh-30k …`, `mesh> …`, `$ node …` and `$ curl …` run; the lines below are their output,
+//                  but numbers may differ and … matches anything
+//   ```console     installs something or needs servers: run by tests that load it with consoleOf(page, beginning)
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -31,7 +31,7 @@ const test = testWith("curl");
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 const BIN = join(ROOT, "runtime/index.js");
 const folder = mkdtempSync(join(tmpdir(), "mesh-30k-docs-"));
-/** What a page does not say itself. Flags win over variables, so what it says holds. */
+/** Defaults for settings that a page omits. Flags override variables, so the page's own settings apply. */
 const SMALL: Readonly<Record<string, string>> = {
   MESH_SECTORS: "3",
   MESH_CLUSTERS: "2",
@@ -42,12 +42,12 @@ const SMALL: Readonly<Record<string, string>> = {
   MESH_LOG: "silent",
 };
 /**
- * Commands that are processes of their own; all others are typed into the mesh that the page has started, or that ran
- * before it.
+ * Commands that run as separate processes. All others are typed into the mesh that the page started, or that was
+ * already running.
  */
 const ALONE =
   /^(start .*--(run|for)|diff|fork|restore|doctor|simulate|help|version|\S+ --help|(?!start ).* --data )/;
-/** Commands that may be typed again without changing what comes after them. */
+/** Commands that can be repeated without affecting later ones. */
 const AGAIN = /^(conflicts|health|incident|cascade|forecast|status)\b/;
 const isCode = ({ language }: Block): boolean => language === "js" || language === "ts";
 const placeOf = (page: string): string => join(folder, page.replaceAll(/[/.]/g, "-"));
@@ -75,14 +75,14 @@ async function run(
   return { code, out, said: out + talk };
 }
 
-/** Words as a shell reads them, quotes taken off. */
+/** Splits a line into words as a shell does, removing quotes. */
 function wordsOf(line: string): string[] {
   return [...line.matchAll(/(?:[^\s'"]|'[^']*'|"[^"]*")+/g)].map(([word]) =>
     word.replaceAll(/'([^']*)'|"([^"]*)"/g, "$1$2"),
   );
 }
 
-/** The REPL of a page's mesh, spoken to line by line. */
+/** Drives the REPL of a page's mesh, line by line. */
 class Repl {
   readonly #child: ChildProcessWithoutNullStreams;
   #out = "";
@@ -94,7 +94,7 @@ class Repl {
     this.#child.stderr.on("data", (chunk) => (this.#talk += chunk));
   }
 
-  /** All that is said between this line and the end of what it does. */
+  /** Types a line and returns all output until the command finishes. */
   async type(line: string): Promise<string> {
     this.#child.stdin.write(`${line}\nversion\n`);
     const end = /mesh-30k +[\d.]+\nnode .*\nplatform .*\n/;
@@ -142,14 +142,14 @@ function commandsOf(block: Block): Typed[] {
   return typed;
 }
 
-/** How a command is typed, and whether the page says that it goes wrong. */
+/** How a command is typed, and whether the page expects it to fail. */
 interface Expected {
   readonly inRepl: boolean;
   readonly fails: boolean;
   readonly place: string;
 }
 
-/** Runs the shell blocks of one page in their order. */
+/** Runs the shell blocks of one page in order. */
 class Session {
   readonly #cwd: string;
   #repl: Repl | undefined;
@@ -159,7 +159,7 @@ class Session {
     this.#cwd = cwd;
   }
 
-  /** What of a block is not as the page says, each with its line. */
+  /** Returns the differences between a block's output and the page, each with its line. */
   async play(page: string, block: Block): Promise<string[]> {
     const wrong: string[] = [];
     for (const { line, inRepl, at, shown } of commandsOf(block)) {
@@ -168,14 +168,14 @@ class Session {
       const look = () => this.#command(this.#current(line), { inRepl, fails, place });
       const missingIn = (said: string) => shown.filter((expected) => !shape(expected).test(said));
       let output = await look();
-      // Records are there when they are on disk, and a machine that is busy with other tests is late: looked at again.
+      // Records appear once they are on disk, which is slower on a machine busy with other tests, so retry.
       for (let again = 0; again < 40 && AGAIN.test(line) && missingIn(output).length > 0; again++) {
         await new Promise((resolve) => setTimeout(resolve, 100));
         output = await look();
       }
       this.#heard += output;
       const missing = missingIn(output);
-      // What goes wrong on purpose says so on the page.
+      // The page marks intentional failures.
       const failed = !fails && output.includes("error: ");
       if (missing.length > 0 || failed)
         wrong.push(`${place}\nprinted:\n${output}\nand not:\n${missing.join("\n")}`);
@@ -183,7 +183,7 @@ class Session {
     return wrong;
   }
 
-  /** Names that are regenerated in each run, as they are in this one. */
+  /** Replaces names that are regenerated in each run with their current values. */
   #current(line: string): string {
     return line
       .replaceAll(/([\w./-]+\/)\d{4}-\d\d-\d\dT[\d.-]+Z/g, (all, parent) => {
@@ -223,7 +223,7 @@ class Session {
     return this.#repl.type(!inRepl && own === "undo" ? "undo\nyes" : own);
   }
 
-  /** Asks the mesh of this page, wherever it listens, with the token that it has printed. */
+  /** Sends a request to this page's mesh at its actual address, with the token that it printed. */
   async #curl(line: string, place: string): Promise<string> {
     const [, origin = "", token = ""] = /(http:\/\/[\d.:]+)\/\?token=(\S+)/.exec(this.#heard) ?? [];
     const asked = line
@@ -244,7 +244,7 @@ class Session {
   }
 }
 
-/** Writes all files of all pages; what is TypeScript, or a part of a program, is compiled, all of it at once. */
+/** Writes the files of all pages, and compiles all TypeScript and program fragments in one pass. */
 async function writeAll(): Promise<void> {
   mkdirSync(join(folder, "node_modules"));
   symlinkSync(ROOT, join(folder, "node_modules/mesh-30k"), "dir");
@@ -274,10 +274,10 @@ async function writeAll(): Promise<void> {
   assert.equal(code, 0, said);
 }
 
-/** What parts of programs may take for given. */
+/** Declarations that program fragments may assume. */
 const FRAME = 'import type { Mesh } from "mesh-30k";\ndeclare const mesh: Mesh;\n';
 
-/** What the page says that its programs print: the block after "`node name.js` prints:". */
+/** The expected output of the page's programs: the block after "`node name.js` prints:". */
 function printed(page: string): Map<string, string> {
   const text = readFileSync(join(ROOT, page), "utf8");
   const said = text.matchAll(/`node ([\w-]+)\.[jt]s` prints:\n\n```\n([^`]*)```/g);
@@ -294,7 +294,7 @@ describe("docs", () => {
     const shell = blocksOf(page).filter(({ language }) => language === "sh");
     const programs = printed(page);
     if (shell.length > 0) {
-      test(`the commands of ${page} run, and print what it says`, async () => {
+      test(`the commands of ${page} run, and print the documented output`, async () => {
         const session = new Session(placeOf(page));
         try {
           const wrong: string[] = [];
@@ -306,10 +306,10 @@ describe("docs", () => {
       });
     }
     if (programs.size > 0) {
-      test(`the programs of ${page} print what it says`, async () => {
+      test(`the programs of ${page} print the documented output`, async () => {
         const runs = [...programs].map(async ([name, expected]) => {
           const { code, out, said } = await run([`${name}.js`], placeOf(page));
-          // A container may forbid what agents that are not trusted are kept in.
+          // A container may forbid the namespaces that sandbox untrusted agents.
           if (hasNoNamespaces && said.includes("agent.isolation: ")) return;
           assert.equal(code, 0, `${page}: ${name}\n${said}`);
           assert.equal(out, expected, `${page}: ${name}`);
@@ -319,7 +319,7 @@ describe("docs", () => {
     }
   }
 
-  test("every file and heading that a page points to is there, and is shipped with it", () => {
+  test("every file and heading that a page links to exists, and is shipped with the page", () => {
     const { files } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
     const wrong: string[] = [];
     for (const page of PAGES) {
@@ -340,7 +340,7 @@ describe("docs", () => {
 
 const headings = new Map<string, ReadonlySet<string>>();
 
-/** Names of the headings of a page, as they are in links; a name that was there before has a number. */
+/** The link anchors of a page's headings. A repeated anchor gets a number. */
 function headingsOf(page: string): ReadonlySet<string> {
   const known = headings.get(page);
   if (known !== undefined) return known;

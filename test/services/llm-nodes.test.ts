@@ -1,4 +1,4 @@
-// Language models behind the agents of several nodes: what they may cost, and when they wait, holds for the mesh.
+// LLM agents on several nodes: budgets and rate-limit waits apply mesh-wide.
 import { assert } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Answer } from "../../index.ts";
@@ -9,7 +9,7 @@ import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 
-/** Has two nodes with agents of a language model do something. */
+/** Runs a task on two nodes with LLM agents. */
 async function withNodes(
   llm: object,
   act: (nodes: readonly NodeProcess[], chat: ChatServer) => Promise<void>,
@@ -27,8 +27,8 @@ async function withNodes(
   }
 }
 
-test("two nodes spend one budget, all of it and no more", async () => {
-  // As in llm-agents.test.ts: what a call may use at most, and it uses 6.
+test("two nodes share one budget, and use it up without exceeding it", async () => {
+  // As in llm-agents.test.ts: the maximum that a call may use. It actually uses 6.
   const most = 11 + 4 + 32 + 8;
   await withNodes({ budget: { mesh: { tokens: most + 6 * 6 } } }, async (nodes, chat) => {
     const states: number[] = [];
@@ -46,7 +46,7 @@ test("two nodes spend one budget, all of it and no more", async () => {
   });
 }, 60_000);
 
-test("when one node is told that there are too many calls, the other waits as well", async () => {
+test("when one node is rate-limited, the other waits too", async () => {
   await withNodes({}, async ([node], chat) => {
     const addresses = [1, 2, 3, 4].map((sector) => `sector-${sector}/cluster-1/agent-1`);
     const hosts = await Promise.all(addresses.map((address) => node.do("hostOf", address)));

@@ -18,7 +18,7 @@ const blocks = (wanted: string): string[] =>
     .map(({ text }) => text);
 
 testWith("nats-server")(
-  "two nodes that are started as it says are one mesh, and `status` shows them as it does",
+  "two nodes started as documented form one mesh, and `status` prints the documented output",
   async () => {
     await using server = await NatsServer.start();
     const places = {
@@ -39,7 +39,7 @@ testWith("nats-server")(
     // Until both have their share of the sectors.
     const asking = setInterval(() => one.type("status"), 1_000);
     try {
-      // Either may have come first, and is the orchestrator.
+      // Either node may have started first and become the orchestrator.
       for (const line of shown.trim().split("\n"))
         await one.says(shape(line.replace(/(, orchestrator)? +│$/, "… │")));
     } finally {

@@ -20,7 +20,7 @@ const deployed = (name) => readFileSync(new URL(`../../deploy/${name}`, import.m
 
 let postgres: PostgresServer;
 let meshes = 0;
-/** As the role with the fewest privileges. */
+/** Connects as the least privileged role. */
 const storeOption = () => ({ url: postgres.url("postgres", "mesh_writer"), password: "w" });
 
 beforeAll(async () => {
@@ -81,7 +81,7 @@ describe("the PostgreSQL store", () => {
     expect(await recordsOf(later, low().name, high().name)).toEqual(["later", "earlier"]);
   });
 
-  test("sets agents aside for a cut or a fresh start, and deletes none", async () => {
+  test("archives agents for a snapshot or a fresh start, and deletes none", async () => {
     const store = await open("reset");
     await store.save([stored("a:1", 1, "in the cut")]);
     const dump = await store.dump();

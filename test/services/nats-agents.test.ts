@@ -1,4 +1,4 @@
-// Agents behind NATS, against a real nats-server and processes that speak its protocol: one in Python, one on a socket.
+// NATS agents, against a real nats-server and two clients of its protocol: one in Python, one on a raw socket.
 import { mkdtempSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -39,7 +39,7 @@ async function failure(promise: Promise<unknown>): Promise<string> {
   );
 }
 
-test("a process in Python without a package, started as the guide says, is forty agents", async () => {
+test("a dependency-free Python process, started as in the guide, serves forty agents", async () => {
   const cwd = mkdtempSync(join(tmpdir(), "mesh-python-"));
   const port = String(await freePort());
   const places = { "nats-server": `${natsProgram()} -a 127.0.0.1 -p ${port}`, "4222": port };
@@ -58,12 +58,12 @@ test("a process in Python without a package, started as the guide says, is forty
   await terminal.says(/CONFLICT {\s+"type": "DATA_CONTRADICTION"/);
   terminal.type(`broadcast '{"celsius": 37}'`, `inspect ${ONE}`);
   await terminal.says(/40 received, 40 acknowledged/);
-  // The way there is told by the stamps.
+  // The outbound latency comes from the timestamps.
   await terminal.says(/^restarts +0, .*\n.*\nlatency +(?!0ms)[\d.]+m?s$/m);
 });
 
 describe("a message", () => {
-  test("is a request at the subject of its agent, with one id for all attempts", async () => {
+  test("is a request on its agent's subject, with the same id for all attempts", async () => {
     const answers: unknown[] = [{ state: 0 }, { code: 503, text: "busy" }, undefined, "", 7];
     const raw = await RawNats.start(server.port, "raw.ask.>", () => answers.shift());
     await using mesh = await start("raw", { timeoutMs: 100 });
@@ -80,7 +80,7 @@ describe("a message", () => {
     raw.stop();
   });
 
-  test("that is refused, or answered at too great length, is a failure of its agent, not asked twice", async () => {
+  test("that is refused or gets an oversized answer is an agent failure, and is not retried", async () => {
     const raw = await RawNats.start(server.port, "no.ask.>", ({ json }) => {
       if (json.message === "no") return { code: 403, text: "not you" };
       return json.message === "broken" ? "{" : "x".repeat(2_000);
@@ -94,7 +94,7 @@ describe("a message", () => {
     raw.stop();
   });
 
-  test("without a deadline is given up after its attempts where somebody listens and says nothing", async () => {
+  test("without a deadline is abandoned after its attempts if a subscriber never replies", async () => {
     const raw = await RawNats.start(server.port, "mute.ask.>", () => undefined);
     await using mesh = await start("mute", { timeoutMs: 20, attempts: 3 });
     mesh.tell(ONE, "anybody?");
@@ -104,7 +104,7 @@ describe("a message", () => {
     raw.stop();
   });
 
-  test("is not sent while the process of its agent has not said that it is there", async () => {
+  test("is not sent until its agent's process has announced itself", async () => {
     const raw = await RawNats.start(server.port, "shy.ask.>", () => "1");
     await using mesh = await start("shy", { presenceMs: 300 });
     const [near, far] = [ONE, "sector-2/cluster-1/agent-1"];
@@ -120,14 +120,14 @@ describe("a message", () => {
   });
 });
 
-test("a server that dies is TRANSIT, quarantines nobody, and what was told arrives when it is back", async () => {
+test("a server crash gives TRANSIT and quarantines no agent, and tells are delivered when the server is back", async () => {
   const own = await NatsServer.start();
   try {
     await using mesh = await start("outage", { url: own.url, attempts: 1 });
     let raw = await RawNats.start(own.port, "outage.ask.>", () => "1");
     assert.equal((await mesh.broadcast("before")).ready, 40);
     raw.stop();
-    // Nobody listens any more.
+    // There is no subscriber any more.
     assert.equal((await mesh.ask(ONE, "no process", { timeoutMs: 100 })).state, 0);
     await own.kill();
     assert.equal((await mesh.ask(ONE, "no server", { timeoutMs: 100 })).state, 0);
@@ -146,7 +146,7 @@ test("a server that dies is TRANSIT, quarantines nobody, and what was told arriv
   }
 });
 
-test("a server that refuses the login is logged once, and `why` names it when the message's time is over", async () => {
+test("a rejected login is logged once, and `why` names it when the message expires", async () => {
   const own = await NatsServer.start(["--user", "ann", "--pass", "right"]);
   const logFile = join(own.folder, "mesh.log");
   try {
@@ -181,7 +181,7 @@ test.each([
   [{ url: "nats://a", token: { env: "NOT_SET" } }, "agent.nats.token: expected a variable that"],
   [{ url: "nats://a", tls: { pem: "x" } }, "agent.nats.tls: expected members among ca, cert, key"],
   [{ url: "nats://a", subject: "x" }, "agent.nats: expected members among url, prefix"],
-])("options that are wrong are named: %j", async (nats, sentence) => {
+])("invalid options are named in the error: %j", async (nats, sentence) => {
   const error = await failure(createMesh({ ...SMALL, agent: { nats: nats as never } }));
   assert.include(error, sentence);
 });

@@ -19,7 +19,7 @@ afterAll(async () => {
   await server?.stop();
 });
 
-test("a log forgets what lies before an entry, also before the first that the server ever had", async () => {
+test("a log is trimmed before a given entry, even one before the server's first entry", async () => {
   const texts = async (): Promise<string[]> =>
     (await bus.entries("short")).map(({ bytes }) => Buffer.from(bytes).toString());
   for (const [text, number] of [
@@ -33,12 +33,12 @@ test("a log forgets what lies before an entry, also before the first that the se
   }
 }, 30_000);
 
-test("who says what makes no sense is not listened to, and the next one is", async () => {
+test("a malformed message is ignored, and the next one is received", async () => {
   const heard: string[] = [];
   const other = await openNatsBus({ join: server.url }, "mesh", log);
   try {
     other.subscribe("said", (bytes) => heard.push(JSON.parse(Buffer.from(bytes).toString())));
-    // The server has heard of the subscription before it has made the next entry.
+    // The server has registered the subscription before it appends the next entry.
     await other.append("heard", Buffer.from("."), undefined);
     for (const text of ["{", '"sense"']) bus.publish("said", Buffer.from(text));
     await expect.poll(() => heard, { timeout: 20_000 }).toEqual(["sense"]);
@@ -47,7 +47,7 @@ test("who says what makes no sense is not listened to, and the next one is", asy
   }
 });
 
-test("a log whose end is lost while it is read is not waited for", async () => {
+test("a read does not hang when the end of the log is lost meanwhile", async () => {
   for (const text of ["one", "two"]) await bus.append("log", Buffer.from(text), undefined);
   const entries = await bus.entries("log");
   expect(entries.map(({ bytes }) => Buffer.from(bytes).toString())).toEqual(["one", "two"]);

@@ -21,14 +21,14 @@ async function refusal(act: Promise<unknown>): Promise<string> {
   );
 }
 
-/** A folder with an authority, a server's and a node's certificate. */
+/** Creates a directory with a CA, a server certificate and a node certificate. */
 async function made(name: string): Promise<TierCertificates> {
   const store = new TierCertificates(join(root, name), {});
   await store.init([SERVER, NODE]);
   return store;
 }
 
-describe("with a real nats-server that verifies", () => {
+describe("with a real nats-server that verifies client certificates", () => {
   let mine: TierCertificates;
   let foreign: TierCertificates;
   let server: TlsServer;
@@ -40,23 +40,23 @@ describe("with a real nats-server that verifies", () => {
   });
   afterAll(() => server?.[Symbol.asyncDispose]());
 
-  test("a node gets in by its certificate", async () => {
+  test("a node authenticates with its certificate", async () => {
     await pingServer(server.port, { own: file(mine, "node-1"), ca: file(mine, "ca") });
   });
 
-  test("nothing older than TLS 1.3 is spoken", async () => {
+  test("versions older than TLS 1.3 are refused", async () => {
     const shown = { own: file(mine, "node-1"), ca: file(mine, "ca"), newest: "TLSv1.2" } as const;
     assert.match(await refusal(pingServer(server.port, shown)), /handshake failure|alert|version/);
   });
 
-  test("nobody gets in without one, by a foreign one, or by one that vouches for itself", async () => {
+  test("a missing, foreign or self-signed certificate is rejected", async () => {
     const ca = file(mine, "ca");
     assert.notEqual(await refusal(pingServer(server.port, { ca })), "it got in");
     const own = file(foreign, "node-1");
     assert.notEqual(await refusal(pingServer(server.port, { own, ca })), "it got in");
   });
 
-  test("a node does not speak to a foreign server, nor to one under another name", async () => {
+  test("a node rejects a server with a foreign certificate or a different name", async () => {
     const own = file(mine, "node-1");
     const other = await refusal(pingServer(server.port, { own, ca: file(foreign, "ca") }));
     assert.match(other, /unable to verify|self-signed|signature/);
@@ -64,7 +64,7 @@ describe("with a real nats-server that verifies", () => {
     assert.match(await refusal(wrong), /does not match/);
   });
 
-  test("what is renewed and what was before both hold, and so through a change of the authority", async () => {
+  test("renewed and previous certificates are both valid, also across a CA rotation", async () => {
     const ca = file(mine, "ca");
     const old = join(root, "old-node.pem");
     copyFileSync(file(mine, "node-1"), old);
@@ -74,11 +74,11 @@ describe("with a real nats-server that verifies", () => {
     const before = join(root, "old-ca.pem");
     copyFileSync(ca, before);
     await mine.rotateAuthority();
-    // Handed out to the server first: it trusts both, and shows what both trust.
+    // The server gets the new files first: it trusts both CAs, and presents a certificate that both trust.
     await server.reload();
     await pingServer(server.port, { own: old, ca: before });
     await mine.rotate("all", undefined);
-    // A node that has the new one already, at a server that has not been told yet.
+    // A node that already has the new certificate, against a server that has not reloaded yet.
     await pingServer(server.port, { own: file(mine, "node-1"), ca });
     await server.reload();
     for (const own of [old, file(mine, "node-1")]) await pingServer(server.port, { own, ca });

@@ -1,4 +1,4 @@
-// Three NATS servers are one cluster; they are killed, one and all of them, and lose their disks.
+// A cluster of three NATS servers. One or all of them are killed and lose their disks.
 import { expect } from "vitest";
 import { killServers } from "../proofs/server-kills.ts";
 import { testWith } from "../support/programs.ts";
@@ -10,7 +10,7 @@ test.each([
   ["one of three servers that carry its frames dies with its disk", "one", "jetstream"],
   ["all three die with their disks", "all", "core"],
 ] as const)(
-  "a mesh carries on while %s, and nothing that it promised is lost",
+  "a mesh keeps running while %s, and loses nothing that it acknowledged",
   async (_, which, frames) => {
     const counted = await killServers(which, 1_000, frames);
     expect(counted).toMatchObject({ lost: 0, twice: 0, faults: [] });

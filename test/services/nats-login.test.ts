@@ -1,4 +1,4 @@
-// Nodes at a NATS server that asks who they are: by a password, in an option or in the URL, and by a `.creds` file.
+// Nodes on a NATS server that requires authentication: a password (in an option or the URL) or a `.creds` file.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -29,7 +29,7 @@ afterAll(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-/** Joins, writes a record, and tells how that went. */
+/** Joins, writes a record, and returns the outcome. */
 async function joined(options: NodeOptions): Promise<string> {
   try {
     const bus = await openNatsBus(options, "mesh", log);
@@ -46,7 +46,7 @@ function withLogin({ url }: NatsServer, login: string): string {
 }
 
 describe("a server with a password", () => {
-  test("lets in who has it in the options or in the URL", async () => {
+  test("accepts the password from the options or the URL", async () => {
     const { url } = guarded;
     assert.equal(await joined({ join: url, user: "ann", password: PASSWORD }), "joined");
     assert.equal(await joined({ join: withLogin(guarded, `ann:${PASSWORD}`) }), "joined");
@@ -54,7 +54,7 @@ describe("a server with a password", () => {
     assert.equal(await joined({ join: server, password: PASSWORD }), "joined");
   });
 
-  test("refuses others, and nobody prints what they tried", async () => {
+  test("rejects other clients, and their attempted passwords are never printed", async () => {
     const url = withLogin(guarded, "ann:wr0ng-one");
     const said = await joined({ join: url });
     assert.equal(said, `nodes.join: ${guarded.url}: Authorization Violation`);
@@ -67,7 +67,7 @@ describe("a server with a password", () => {
   });
 });
 
-test("who is refused for a while comes back when it is let in again, and says once why it was away", async () => {
+test("a temporarily rejected client reconnects once it is accepted again, and reports the reason once", async () => {
   const login = (password: string): string[] => ["--user", "ann", "--pass", password];
   const server = await NatsServer.start(login(PASSWORD));
   const said: string[] = [];
@@ -77,7 +77,7 @@ test("who is refused for a while comes back when it is let in again, and says on
   await server.kill();
   await server.start(login("another"));
   await until("it is refused", async () => said.length > 0);
-  // The client gives up after two refusals unless it is told otherwise.
+  // By default the client gives up after two rejections.
   await new Promise((resolve) => setTimeout(resolve, 1_500));
   await server.kill();
   await server.start();
@@ -87,7 +87,7 @@ test("who is refused for a while comes back when it is let in again, and says on
   await server.stop();
 }, 30_000);
 
-test("a credentials file is read at each connection, and an unreadable one does not end it", async () => {
+test("a credentials file is read on each connect, and an unreadable one does not close the connection", async () => {
   const path = join(root, "renewed.creds");
   const whole = readFileSync(credentials);
   writeFileSync(path, whole);
@@ -101,7 +101,7 @@ test("a credentials file is read at each connection, and an unreadable one does 
   await server.stop();
 }, 30_000);
 
-test("a server with an operator lets in who has a credentials file, and nobody else", async () => {
+test("a server in operator mode accepts only clients with a credentials file", async () => {
   assert.equal(await joined({ join: signed.url, credentials }), "joined");
   assert.match(await joined({ join: signed.url }), /Authorization Violation/);
 }, 20_000);

@@ -1,4 +1,4 @@
-// Nodes of one mesh that end under load and come back: their sectors go on elsewhere, with all that was promised, once.
+// Nodes exit under load and come back: other nodes take over their sectors, and apply every acknowledged message once.
 import { expect } from "vitest";
 import { killNodes } from "../proofs/node-kills.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
@@ -11,7 +11,7 @@ const KILLS = Number(process.env.NODE_KILLS ?? 2);
 const ENDINGS = ["lost", "missed", "stopped", "young"] as const;
 
 test.each(ENDINGS)(
-  `of what ${KILLS} nodes promised that are %s nothing is lost or done twice`,
+  `no acknowledged message is lost or applied twice when ${KILLS} nodes are %s`,
   async (ending) => {
     const random = randomOf(printedSeed());
     const counted = await killNodes({ kills: KILLS, ending, nodes: 2, leaseMs: 1_000, random });

@@ -1,4 +1,4 @@
-// Two nodes that are far from each other, and whose clocks are minutes apart.
+// Two nodes with high latency between them, and with clocks that differ by minutes.
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,9 +12,9 @@ import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 
-/** The clock of `far` is so much behind: by that of `near` all its deadlines and leases have long passed. */
+/** How far the clock of `far` lags. By the clock of `near`, all its deadlines and leases expired long ago. */
 const APART_MS = -300_000;
-/** From `far` to the server, ms. */
+/** Latency from `far` to the server, ms. */
 const WAY_MS = 40;
 
 const folder = mkdtempSync(join(tmpdir(), "mesh-nodes-apart-"));
@@ -22,7 +22,7 @@ let server: NatsServer;
 let cable: Cable;
 let near: NodeProcess;
 let far: NodeProcess;
-/** An agent of each. */
+/** One agent on each node. */
 const agents: Record<string, string> = {};
 
 beforeAll(async () => {
@@ -49,7 +49,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-test("the way to the other node and its clock are measured", async () => {
+test("the other node's latency and clock offset are measured", async () => {
   const { latencyMs, clockOffsetMs, clockBoundMs } = (await until("they are", async () => {
     const { nodes } = await near.do<MeshStatus>("status");
     return nodes?.nodes.find((node) => node.latencyMs !== undefined);
@@ -58,7 +58,7 @@ test("the way to the other node and its clock are measured", async () => {
   expect(Math.abs(clockOffsetMs - APART_MS)).toBeLessThanOrEqual(clockBoundMs + 1);
 });
 
-test("the way is part of the time that an agent there is expected to need", async () => {
+test("a remote agent's predicted time includes the network latency", async () => {
   const select = agents.far.replace(/\/agent-1$/, "");
   await until("it is", async () => {
     const { availableMs } = await near.do<Forecast>("forecast", { payload: {} }, { select });
@@ -66,13 +66,13 @@ test("the way is part of the time that an agent there is expected to need", asyn
   });
 });
 
-test("a forecast expects the agents of both nodes", async () => {
+test("a forecast includes the agents of both nodes", async () => {
   const forecast = await near.do<Forecast>("forecast", { payload: {}, at: "in 5s" });
   expect(forecast.expectedInWindow).toBeGreaterThan(38);
   expect(forecast.quorumProbability).toBeGreaterThan(0.9);
 });
 
-test("deadlines and T hold at the other clock, whichever node asks", async () => {
+test("deadlines and T are correct despite the clock offset, whichever node asks", async () => {
   expect((await count(far, agents.near, 1)).total).toBe(1);
   expect((await count(near, agents.far, 1)).total).toBe(1);
   for (const node of [near, far]) {

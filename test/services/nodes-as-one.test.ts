@@ -1,4 +1,4 @@
-// Several processes go on from the file of a frozen mesh, and are looked at and ordered as one.
+// Several processes resume from a frozen file, and are inspected and controlled as one mesh.
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -29,7 +29,7 @@ const FIRST = "sector-1/cluster-1/agent-1";
 const LAST = "sector-4/cluster-2/agent-5";
 
 const folder = mkdtempSync(join(tmpdir(), "mesh-as-one-"));
-/** What the agents of both nodes are, which a test changes. */
+/** The agent module of both nodes. One test modifies it. */
 const module = join(folder, "agent.mjs");
 let server: NatsServer;
 let a: NodeProcess;
@@ -47,8 +47,8 @@ function start(name: string, from: string): NodeProcess {
 }
 
 /**
- * A frozen mesh: what its agents were, what was on its way to them, a timer. With `nodes` it leaves its records at the
- * server, under the name that those have who go on from the file.
+ * Writes a frozen mesh with agent states, in-flight messages and a timer. With `nodes` it also leaves its records on
+ * the server, under the mesh name used by the nodes that resume from the file.
  */
 async function freeze(file: string, nodes?: MeshOptions["nodes"]): Promise<void> {
   const { createMesh } = (await import(BUILD)) as typeof import("../../index.ts");
@@ -68,7 +68,7 @@ async function freeze(file: string, nodes?: MeshOptions["nodes"]): Promise<void>
   });
   await mesh.ask(LAST, { add: 1_000 });
   await mesh.ask(FIRST, { inMs: 3_000, later: 10_000 });
-  // What comes after it waits, and is in the file.
+  // Later messages wait behind it, and end up in the file.
   mesh.tell(LAST, { late: LAST, lateMs: 300, add: 0 });
   for (let i = 0; i < 500; i++) for (const agent of [FIRST, LAST]) mesh.tell(agent, { add: 1 });
   const { preserved } = await mesh.freeze("all", { file });
@@ -92,8 +92,8 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-describe("nodes that begin from one file", () => {
-  test("share its sectors, and have each state, message and timer of it once", async () => {
+describe("nodes that start from one file", () => {
+  test("share its sectors, and restore each state, message and timer once", async () => {
     assert.deepEqual(await sectorsOf(a), { a: 2, b: 2 });
     await until("all messages are handled", async () => (await count(a, LAST)).total === 1_500);
     await until("the timer has come", async () => (await count(b, FIRST)).total === 10_500);
@@ -103,7 +103,7 @@ describe("nodes that begin from one file", () => {
     }
   });
 
-  test("do not take another mesh's place", async () => {
+  test("do not replace another mesh", async () => {
     const file = join(folder, "other.mesh");
     await freeze(file);
     const other = start("c", file);
@@ -117,7 +117,7 @@ describe("nodes that begin from one file", () => {
 });
 
 describe("any of the nodes", () => {
-  /** An agent of each. */
+  /** One agent on each node. */
   let atA: string;
   let atB: string;
   beforeAll(async () => {
@@ -140,7 +140,7 @@ describe("any of the nodes", () => {
     assert.isAbove(last.selected, 20);
   });
 
-  test("freezes all while another takes a cut, and they stay frozen", async () => {
+  test("freezes all nodes while another takes a snapshot, and they stay frozen", async () => {
     const stood = a.do<number>("liveCut");
     const stands = async (): Promise<boolean> =>
       (await b.do<MeshStatus>("status")).frozen !== undefined;
@@ -149,14 +149,14 @@ describe("any of the nodes", () => {
     assert.deepEqual(late, []);
     await stood;
     for (const node of [a, b]) assert.equal((await node.do<MeshStatus>("status")).state, "frozen");
-    // It has not frozen them, and has their cut all the same.
+    // This node did not freeze them, but still gets their snapshot.
     assert.equal(await a.do("liveCut"), 0);
     await a.do("thaw");
     for (const node of [a, b]) assert.equal((await node.do<MeshStatus>("status")).state, "running");
     assert.ok((await a.do<number>("liveCut")) > 0);
   });
 
-  test("follows a message from node to node, and tells what it led to", async () => {
+  test("traces a message across nodes, and reports what it caused", async () => {
     const other = atA.replace(/agent-\d/, "agent-3");
     await a.do("ask", atA, { path: [atB, other] });
     await until("it has arrived", async () => {
@@ -189,7 +189,7 @@ describe("any of the nodes", () => {
     }
   });
 
-  test("lists the tasks that were delegated at another, and gives them to somebody else", async () => {
+  test("lists tasks delegated on another node, and reassigns them", async () => {
     const cluster = atB.replace(/\/agent-\d/, "");
     // The first agent to get it does not finish it.
     const task = { onceIn: join(folder, "task"), lateMs: 60_000 };
@@ -205,12 +205,12 @@ describe("any of the nodes", () => {
     assert.deepInclude(tasks[0], { from: agent, to: finisher, state: 1 });
   });
 
-  test("hears of what happens at another", async () => {
+  test("receives another node's events", async () => {
     await a.do("kill", atB);
     await until("a hears of it", async () => (await a.do<string[]>("heard")).includes(`b: ${atB}`));
   });
 
-  test("reaches the children that agents of another have spawned", async () => {
+  test("reaches children spawned by another node's agents", async () => {
     const spawned = await a.do<Counted & { value: { address: string } }>("ask", atB, {
       spawn: true,
     });
@@ -222,7 +222,7 @@ describe("any of the nodes", () => {
     );
   });
 
-  test("reloads a module at all, and takes it back at all when it fails at one", async () => {
+  test("reloads a module on all nodes, and rolls all back when it fails on one", async () => {
     const source = readFileSync(module, "utf8");
     const versions = async (): Promise<unknown[]> =>
       Promise.all([atA, atB].map(async (agent) => ({ ...(await count(a, agent)) }).version));

@@ -11,7 +11,7 @@ const test = testWith("nats-server");
 const AGENTS = ["sector-1/cluster-1/agent-1", "sector-2/cluster-1/agent-1"];
 const topology = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 };
 
-test("nodes that start from a cut have each of its dead letters once", async () => {
+test("nodes that start from a snapshot restore each of its dead letters once", async () => {
   await using server = await NatsServer.start();
   const root = mkdtempSync(join(tmpdir(), "nodes-letters-"));
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));

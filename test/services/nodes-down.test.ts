@@ -1,4 +1,4 @@
-// A mesh whose nodes have all been down goes on with its states, whatever its server has lost meanwhile.
+// A mesh keeps its states after all its nodes were down, whatever its server lost meanwhile.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -45,13 +45,13 @@ async function stop(nodes: readonly NodeProcess[]): Promise<void> {
   await Promise.all(nodes.map(({ exited }) => exited));
 }
 
-/** Has an agent of each sector count so much; what they have counted by then. */
+/** Adds `add` to the counter of one agent in each sector, and returns their counts. */
 async function countAll(node: NodeProcess, add = 0): Promise<number[]> {
   const counted = await Promise.all(SECTORS.map((address) => count(node, address, add)));
   return counted.map(({ total }) => total);
 }
 
-describe("states are there again", () => {
+describe("states are restored", () => {
   test("after a crash of the only node and a server that has lost its data", async () => {
     const alone = { nodes: { join: server.url, name: "a", leaseMs: 1_200 } };
     const [a] = await start("a", alone);
@@ -75,7 +75,7 @@ describe("states are there again", () => {
     assert.deepEqual(await countAll(a), [5, 5, 5, 5]);
   }, 60_000);
 
-  test("after all nodes were stopped at once and the server has let go of what they left", async () => {
+  test("after all nodes were stopped at once and the server has expired their records", async () => {
     const nodes = await start("ab");
     await countAll(nodes[0], 7);
     await stop(nodes);
@@ -88,7 +88,7 @@ describe("states are there again", () => {
   }, 60_000);
 });
 
-test("what a node had accepted without the server counts, though others went on before it came back", async () => {
+test("messages that a node accepted without the server are applied, although others resumed before it returned", async () => {
   const [a, b] = await start("ab");
   const hosts = await Promise.all(SECTORS.map((address) => a.do("hostOf", address)));
   const agent = SECTORS[hosts.indexOf("b")];
@@ -104,7 +104,7 @@ test("what a node had accepted without the server counts, though others went on 
   await until("both count", async () => (await count(a, agent)).total === 13);
 }, 60_000);
 
-describe("who was added is there, and who was removed is not", () => {
+describe("added agents still exist, and removed agents do not", () => {
   const here = { expected: 1, leaseMs: 1_200 };
 
   async function agentsOf(node: NodeProcess): Promise<number> {
@@ -134,10 +134,10 @@ describe("who was added is there, and who was removed is not", () => {
   );
 });
 
-describe("at the server of another mesh", () => {
+describe("on another mesh's server", () => {
   const wider = { topology: { sectors: 4, clustersPerSector: 2, agentsPerCluster: 6 } };
 
-  test("a node of another size is refused while that runs, and finds nothing of it afterwards", async () => {
+  test("a node of a different size is rejected while that mesh runs, and sees none of its data afterwards", async () => {
     const alone = { nodes: { join: server.url, name: "a", leaseMs: 1_200 } };
     const [a] = await start("a", alone);
     await countAll(a, 2);
@@ -157,7 +157,7 @@ describe("at the server of another mesh", () => {
     assert.deepEqual(await countAll(next), [0, 0, 0, 0]);
   }, 60_000);
 
-  test("a node with another capacity for children joins", async () => {
+  test("a node with a different child capacity can join", async () => {
     const [a] = await start("a", { nodes: { join: server.url, name: "a", leaseMs: 1_200 } });
     await countAll(a, 2);
     const size = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5, growth: 20 };

@@ -1,4 +1,4 @@
-// Two nodes on a real server, one of which loses its lease while it handles durable messages; and a server that fails them.
+// Two nodes on a real server: one loses its lease while it handles durable messages, or the server fails.
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -68,7 +68,7 @@ test.each([
     const isFirstHere = (await one.do("hostOf", AGENTS[0])) === "one";
     const [payee, payer] = isFirstHere ? AGENTS : AGENTS.toReversed();
     const neighbour = payer.replace(/1$/, "2");
-    // The payer pays twice itself, and once by way of its neighbour on the same node; one payment is answered.
+    // The payer pays twice directly, and once through its neighbour on the same node. One payment is answered.
     const routes = [
       [payee, []],
       [payee, [[neighbour, []]]],
@@ -99,7 +99,7 @@ test.each([
   180_000,
 );
 
-test("after the server lost its last writes, a takeover finds the newest states and orders", async () => {
+test("after the server lost its last writes, a takeover finds the newest states and commands", async () => {
   const server = await startServer();
   const [one, two] = ["one", "two"].map((name) => startNode(name, server.url));
   await Promise.all([one.ready, two.ready]);
@@ -108,7 +108,7 @@ test("after the server lost its last writes, a takeover finds the newest states 
     await server.kill();
     change();
     await server.start();
-    // Orders are written only when the node has found the server again.
+    // Commands are written only once the node has reconnected to the server.
     await expect.poll(() => one.do("autoMode").then(() => true, String), PATIENT).toBe(true);
   };
   await restart(() => cpSync(store, synced, { recursive: true }));

@@ -1,4 +1,4 @@
-// Nodes whose frames go through a stream of JetStream, at a real server.
+// Nodes that send frames through a JetStream stream, on a real server.
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect } from "vitest";
@@ -20,7 +20,7 @@ const MESSAGES = 600;
 let server: NatsServer;
 let onlooker: NatsConnection;
 const nodes: Record<string, NodeProcess> = {};
-/** An agent of each node. */
+/** One agent on each node. */
 const agents: Record<string, string> = {};
 
 beforeAll(async () => {
@@ -53,7 +53,7 @@ function jetStream(): ReturnType<Kvm["js"]["jetstreamManager"]> {
   return new Kvm(onlooker).js.jetstreamManager();
 }
 
-/** Words that the stream has handed to a node; 0 while there is none. */
+/** The number of messages that the stream has delivered to a node, or 0 while it does not exist. */
 async function handedTo(name: string): Promise<number> {
   const consumer = await jetStream()
     .then(({ consumers }) => consumers.info(STREAM, name))
@@ -61,7 +61,7 @@ async function handedTo(name: string): Promise<number> {
   return consumer?.delivered.consumer_seq ?? 0;
 }
 
-/** Tells the agent of another node much at once, and sees that each message has had its effect, once. */
+/** Sends a burst of tells to another node's agent, and checks that each takes effect once. */
 async function tell(from: string, to: string): Promise<void> {
   const { total } = await count(nodes[to], agents[to]);
   const one = (): Promise<unknown> => nodes[from].do("tell", agents[to], { add: 1 });
@@ -73,22 +73,22 @@ async function tell(from: string, to: string): Promise<void> {
 }
 
 describe("frames through JetStream", () => {
-  test("carry messages there and their acknowledgements back", async () => {
+  test("carry messages and their acknowledgements", async () => {
     const before = await Promise.all(["a", "b"].map(handedTo));
     await tell("a", "b");
     expect(await handedTo("a")).toBeGreaterThan(before[0]);
     expect(await handedTo("b")).toBeGreaterThan(before[1]);
   });
 
-  test("are understood by a node that sends its own without, and the other way round", async () => {
+  test("interoperate in both directions with a node that does not use JetStream", async () => {
     await tell("a", "c");
     await tell("c", "a");
     expect(await handedTo("c")).toBe(0);
   });
 
-  test("are sent again without the stream while it is gone, more than a window of them", async () => {
+  test("are resent directly while the stream is gone, even more than a window of them", async () => {
     const { streams } = await jetStream();
-    // One that takes its subjects keeps the nodes from recreating it.
+    // Another stream that takes its subjects stops the nodes from recreating it.
     await until("another one is in its place", async () => {
       await streams.delete(STREAM).catch(() => {});
       return streams
@@ -106,14 +106,14 @@ describe("frames through JetStream", () => {
   test.each([
     ["it can be made", async () => void (await (await jetStream()).streams.delete("squatter"))],
     ["the server is back", () => server.kill().then(() => server.start())],
-  ])("go through a new one when %s", async (_, repair) => {
+  ])("go through a new stream when %s", async (_, repair) => {
     await repair();
     for (const name of ["a", "b"])
       await until(`the stream hands ${name} something`, async () => (await handedTo(name)) > 0);
     await tell("b", "a");
   });
 
-  test("wait at the server for a node whose connection is down", async () => {
+  test("are queued on the server for a disconnected node", async () => {
     const cable = await Cable.to(server.port);
     const open = (name: string, join: string) =>
       openNatsBus({ join, name, frames: "jetstream" }, "other", SILENT);
@@ -137,7 +137,7 @@ describe("frames through JetStream", () => {
     }
   });
 
-  test("are one of two ways, and no other is taken", async () => {
+  test("are one of two transports, and any other is rejected", async () => {
     const agent = new URL("../agents/node-agent.mjs", import.meta.url);
     const options = { join: server.url, secret: "s".repeat(32), frames: "kafka" as "core" };
     const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 };

@@ -1,4 +1,4 @@
-// What is longer on its way to another node than on the threads of one, much at once, and what spawned children say.
+// Messages that are larger between nodes than between threads, bursts, and messages from spawned children.
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Answer, MeshStatus } from "../../index.ts";
@@ -7,7 +7,7 @@ import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 
-/** With its keys a row is thirty times as long as by its shape. */
+/** A row encoded with its keys is thirty times as long as one encoded by shape. */
 const KEYS = Array.from({ length: 10 }, (_, i) => `a_rather_long_name_of_a_figure_${i}`);
 const rows = (count: number): object[] =>
   Array.from({ length: count }, () => Object.fromEntries(KEYS.map((key, i) => [key, i])));
@@ -34,7 +34,7 @@ afterAll(async () => {
   await server?.stop();
 });
 
-/** The agent answers the same so many times. */
+/** The agent answers with the value repeated `times` times. */
 function echo(value: unknown, times = 1): Promise<Answer> {
   return a.do<Answer>("ask", inB, { echo: value, times }, { timeoutMs: 8_000 });
 }
@@ -45,52 +45,52 @@ async function deaths(): Promise<number> {
 }
 
 describe("between two nodes", () => {
-  test("answers that are more together than the server takes at once all come", async () => {
+  test("all answers arrive, even if together they exceed the server's payload limit", async () => {
     const text = "x".repeat(3_000);
     const answers = await Promise.all(Array.from({ length: 900 }, () => echo(text)));
     expect(new Set(answers.map(({ state }) => state))).toEqual(new Set([1]));
   });
 
-  test("a message that only its keys make too long for a thread is handled, and answered", async () => {
+  test("a message that exceeds a thread's size limit only because of its keys is handled and answered", async () => {
     const table = rows(1_000);
     expect(await echo(table)).toMatchObject({ state: 1, value: [table] });
     expect(await deaths()).toBe(0);
   });
 
-  test("one that is too long for the server is refused, and so is such an answer", async () => {
+  test("a message or an answer that is too large for the server is rejected", async () => {
     await expect(echo(rows(4_000))).rejects.toThrow("could not be decoded");
     await expect(echo(rows(1)[0], 4_000)).rejects.toThrow("too long for another node");
     expect(await echo("still here")).toMatchObject({ state: 1, value: ["still here"] });
     expect(await deaths()).toBe(0);
   });
 
-  test("an operation that is too long for the server leaves the agents of the other in TRANSIT", async () => {
+  test("an operation that is too large for the server leaves the other node's agents in TRANSIT", async () => {
     const operation = { payload: { rows: rows(4_000) }, at: "now" };
     const { ready, transit } = await a.do<Record<string, number>>("scatter", operation, {
       timeoutMs: 2_000,
     });
     expect(ready).toBe(20);
-    // The one that has just answered so much may be gone around as slow.
+    // The agent that just sent the large answers may be routed around as slow.
     expect([19, 20]).toContain(transit);
     expect(await echo("still here")).toMatchObject({ state: 1 });
   });
 
-  test("a spawned child gets the answer of an agent of the other node", async () => {
+  test("a spawned child gets an answer from an agent on the other node", async () => {
     const answer = await a.do<Counted>("ask", inA, { spawn: true, child: { ask: inB } });
     expect(answer).toMatchObject({ state: 1, value: { address: inB } });
   });
 
-  test("a spawned child may have an agent of the other node do no more than its parent may", async () => {
+  test("a spawned child has no more permissions than its parent at an agent on the other node", async () => {
     const { total } = await count(b, inB);
     const told = { tell: inB, add: 1, asGuarded: true };
     await a.do("ask", inA, told);
     await a.do("ask", inA, { spawn: true, child: told });
-    // Behind both, which come by the same way.
+    // This ask arrives after both, because they take the same route.
     await a.do("ask", inA, { ask: inB });
     expect(await count(b, inB)).toMatchObject({ total });
   });
 
-  test("an answer whose shape finds no room in a node's table is a failure, and nothing else is lost", async () => {
+  test("an answer whose shape does not fit in a node's table is a failure, and nothing else is lost", async () => {
     // The table has room for 32.
     for (let i = 0; i < 40; i++) await a.do("ask", inA, { add: 0, [`other${i}`]: i });
     const answers = Array.from({ length: 20 }, (_, i) => echo(i));

@@ -1,4 +1,4 @@
-// An operator at one node looks into, and heals, what another one runs.
+// An operator on one node inspects and heals agents that run on another.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ const topology = { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5, classe
 let server: NatsServer;
 let a: NodeProcess;
 let b: NodeProcess;
-/** A sector of each. */
+/** One sector on each node. */
 const sectors: Record<string, string> = {};
 
 const agentOf = (node: string, n = 1): string => `${sectors[node]}/cluster-1/agent-${n}`;
@@ -27,7 +27,7 @@ const agentOf = (node: string, n = 1): string => `${sectors[node]}/cluster-1/age
 beforeAll(async () => {
   server = await NatsServer.start();
   [a, b] = ["a", "b"].map((name) => {
-    // The lease is so long that a paused node is not given up.
+    // The lease is long enough that a paused node is not declared dead.
     const nodes = { join: server.url, name, expected: 2, leaseMs: 60_000 };
     return new NodeProcess(name, server.url, {
       nodes,
@@ -46,7 +46,7 @@ afterAll(async () => {
   await server?.stop();
 });
 
-/** Has an agent end itself, and waits until its own node knows. */
+/** Makes an agent stop itself, and waits until its node has noticed. */
 async function stop(node: NodeProcess, address: string): Promise<void> {
   await node.do("ask", address, { stop: true });
   await until("it has stopped", async () => {
@@ -54,8 +54,8 @@ async function stop(node: NodeProcess, address: string): Promise<void> {
   });
 }
 
-describe("at another node", () => {
-  test("agents are of the class that they have there", async () => {
+describe("on another node", () => {
+  test("agents have the class that their node gives them", async () => {
     const classesAt = async (node: NodeProcess): Promise<string[]> => {
       const all = await node.do<AgentImpedance[]>("agents");
       return all.map(({ agentClass }) => agentClass);
@@ -65,7 +65,7 @@ describe("at another node", () => {
     expect(await classesAt(b)).toEqual(seen);
   });
 
-  test("inspect tells what an agent has handled, and who holds the roles there", async () => {
+  test("inspect shows what an agent has handled, and the role holders on that node", async () => {
     for (let i = 0; i < 3; i++) await count(b, agentOf("b"));
     const seen = await a.do<Inspection>("inspect", agentOf("b"));
     expect(seen).toMatchObject({ worker: "b/worker-1", handled: 3 });
@@ -74,7 +74,7 @@ describe("at another node", () => {
     await expect(a.do("roles", sectors.b)).rejects.toThrow(/MESH_OTHER_NODE.*run by node b/);
   });
 
-  test("why tells what an agent is at", async () => {
+  test("why shows what an agent is processing", async () => {
     const busy = agentOf("b", 2);
     await b.do("tell", busy, { late: busy, lateMs: 60_000, add: 0 });
     const why = await until("it is at it", async () => {
@@ -84,20 +84,20 @@ describe("at another node", () => {
     expect(why).toMatchObject({ worker: "b/worker-1", current: { suspended: true } });
   });
 
-  test("the runbook finds nothing wrong with a sector that is well", async () => {
+  test("the runbook finds no problem in a healthy sector", async () => {
     const walked = JSON.stringify(await a.do("command", "incident", { target: sectors.b }));
     expect(walked).toContain("b/worker-1 coordinates it");
     expect(walked).not.toMatch(/attention|critical/);
   });
 
-  test("a part that is thawed is not said to be frozen still", async () => {
+  test("a thawed part is no longer reported as frozen", async () => {
     const scope = `${sectors.b}/cluster-2`;
     await a.do("freeze", scope);
     await until("it is known here", async () => (await a.do<MeshStatus>("status")).frozen?.length);
     expect(await a.do("command", "thaw", { scope })).toMatchObject({ still: [] });
   });
 
-  test("heal restarts an agent, and resets its cluster's circuit", async () => {
+  test("heal restarts an agent, and resets its cluster's breaker", async () => {
     await stop(b, agentOf("b", 3));
     await a.do("trip", `${sectors.b}/cluster-1`);
     expect(await a.do("heal", sectors.b.toUpperCase())).toMatchObject({
@@ -112,8 +112,8 @@ describe("at another node", () => {
   });
 });
 
-describe("what one node finds of another's agents", () => {
-  test("opens their circuit where they run, and is closed for all by one reset", async () => {
+describe("what one node observes about another's agents", () => {
+  test("opens their breaker on their node, and one reset closes it mesh-wide", async () => {
     const machines = await a.do<AgentImpedance[]>("agents", { class: "CLASS_C_PERSISTENT" });
     const { clusterId } = machines.findLast(({ sectorId }) => sectorId === sectors.b) ?? {};
     const silent = `${clusterId}/agent-5`;
@@ -122,7 +122,7 @@ describe("what one node finds of another's agents", () => {
     const openAt = async (node: NodeProcess): Promise<string[]> =>
       (await node.do<CircuitStatus[]>("circuits")).map(({ target }) => target);
     await until("it is open at its node", async () => {
-      // Longer than twice what its class is believed to need.
+      // More than twice the predicted time for its class.
       const ask = () => a.do("ask", silent, {}, { timeoutMs: 1_500 }).catch(() => {});
       await Promise.all([ask(), ask()]);
       return (await b.do<HealResult>("heal", clusterId, { dryRun: true })).found > 0;
@@ -133,7 +133,7 @@ describe("what one node finds of another's agents", () => {
     expect(await openAt(b)).toEqual([]);
   });
 
-  test("a value that came from there is traced to its origin", async () => {
+  test("a value from the other node is traced to its origin", async () => {
     await b.do("tell", agentOf("b"), { doubtAt: agentOf("a") });
     const { resolution } = (await until("its strategy has run", async () =>
       (await a.do<RecordedConflict[]>("conflicts")).find(({ resolution }) => resolution),
@@ -141,7 +141,7 @@ describe("what one node finds of another's agents", () => {
     expect(resolution?.steps[0].found).toMatch(/received: outside, 2 messages away/);
   });
 
-  test("a backup says whose logs of conflicts are not in it", async () => {
+  test("a backup lists the nodes whose conflict logs it does not include", async () => {
     const to = mkdtempSync(join(tmpdir(), "mesh-operated-"));
     expect(await a.do("command", "backup", { to })).toMatchObject({ logsElsewhere: ["b"] });
     rmSync(to, { recursive: true });
@@ -149,14 +149,14 @@ describe("what one node finds of another's agents", () => {
 });
 
 describe("heal auto", () => {
-  test("says what is wrong at all nodes, and puts it right", async () => {
+  test("reports and repairs problems on all nodes", async () => {
     await Promise.all([stop(a, agentOf("a", 4)), stop(b, agentOf("b", 4))]);
     const { plan } = await a.do<HealResult>("heal", "auto", { dryRun: true });
     expect(plan.map(({ subject }) => subject)).toEqual([agentOf("a", 4), agentOf("b", 4)]);
     expect(await a.do("heal", "auto")).toMatchObject({ restarted: 2, healthy: true, failed: [] });
   });
 
-  test("is not healthy while a node does not answer, of which inspect and why say so", async () => {
+  test("is not healthy while a node is unresponsive, which inspect and why also report", async () => {
     b.signal("SIGSTOP");
     const [healed, seen, why] = await Promise.all([
       a.do<HealResult>("heal", "auto"),

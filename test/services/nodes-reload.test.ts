@@ -1,4 +1,4 @@
-// Modules of agents are reloaded on several nodes.
+// Reloading agent modules on several nodes.
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,7 +12,7 @@ import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 
-test("of two modules of one name only the one that is meant, also when a node leaves meanwhile", async () => {
+test("reloads only the intended one of two modules with the same name, even if a node leaves meanwhile", async () => {
   const folder = mkdtempSync(join(tmpdir(), "mesh-nodes-reload-"));
   const kinds = ["edge", "gpu"];
   const fileOf = (kind: string): string => join(folder, kind, "agent.mjs");
@@ -38,7 +38,7 @@ test("of two modules of one name only the one that is meant, also when a node le
   };
   const nodes = ["a", "b"].map((name) => new NodeProcess(name, server.url, options));
   const [a, b] = nodes;
-  /** Of all agents, from both nodes. */
+  /** The versions of all agents, as seen from both nodes. */
   const versions = async (): Promise<readonly unknown[]> => {
     const found = new Set<unknown>();
     for (let sector = 1; sector <= 4; sector++)

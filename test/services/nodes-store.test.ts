@@ -11,7 +11,7 @@ import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server", "postgresql");
 
-test("a conflict is resolved where it was recorded, whichever node is told to", async () => {
+test("a conflict is resolved on the node that recorded it, whichever node gets the request", async () => {
   const postgres = await PostgresServer.start({ durable: false });
   const server = await NatsServer.start();
   const root = mkdtempSync(join(tmpdir(), "mesh-nodes-store-"));

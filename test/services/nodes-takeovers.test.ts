@@ -1,4 +1,4 @@
-// Another node takes over agents that are in the middle of something.
+// Another node takes over agents that are busy.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -43,7 +43,7 @@ function start(name: string, more: object = {}): NodeProcess {
   return node;
 }
 
-/** The first sector that `node` knows to be at the node of this name. */
+/** The first sector that `node` sees on the named node. */
 function sectorOf(node: NodeProcess, name: string): Promise<string> {
   return until(`a sector of ${name}`, async () => {
     for (const each of SECTORS) if ((await node.do("hostOf", each)) === name) return each;
@@ -51,14 +51,17 @@ function sectorOf(node: NodeProcess, name: string): Promise<string> {
   });
 }
 
-test("a node that leaves or comes costs nothing that agents are at, however long it takes them", async () => {
+test("a node that leaves or joins loses no work in progress, however long it takes", async () => {
   const [a, b] = [start("a"), start("b")];
   await Promise.all([a.ready, b.ready]);
   const agents = SECTORS.map((sector) => `${sector}/cluster-1/agent-1`);
-  /** Longer than a node waits for its agents before it gives them up, and at last than another takes to come, too. */
+  /**
+   * Longer than a node waits for its agents before handing them over, and eventually longer than another node takes to
+   * join.
+   */
   let lateMs = 5_000;
   const late = (agent: string): object => ({ late: agent, lateMs, add: 1 });
-  /** Which each of these agents does once: its result says that all were READY. */
+  /** Runs an operation. Each selected agent acts once, and the result reports all as READY. */
   const operate = async (select: string): Promise<Pick<Counted, "state">> => {
     const operation = { payload: late("all"), at: "now", verb: "decide" };
     const options = { select, timeoutMs: 50_000 };
@@ -87,14 +90,14 @@ test("a node that leaves or comes costs nothing that agents are at, however long
     await until(`${agent} has done both`, async () => (await count(a, agent)).total === 2);
 });
 
-test("a node that dies while it takes a cut does not leave the others standing", async () => {
+test("a node that dies during a snapshot does not leave the others paused", async () => {
   const [a, b] = [start("a"), start("b")];
   await Promise.all([a.ready, b.ready]);
   const hosts = await Promise.all(SECTORS.map((sector) => b.do("hostOf", sector)));
   const busy = `${SECTORS[hosts.indexOf("b")]}/cluster-1/agent-1`;
   await b.do("tell", busy, { blockMs: 2_000 });
   await until("it is at it", async () => (await b.do<Inspection>("inspect", busy)).current);
-  // It waits for that agent, and is not there any more when it stands.
+  // The node waits for that agent, and is gone by the time the agent pauses.
   a.do("liveCut");
   await until("the mesh is to stand", async () => (await a.do<MeshStatus>("status")).frozen);
   await a.kill();
@@ -102,14 +105,14 @@ test("a node that dies while it takes a cut does not leave the others standing",
   for (const sector of SECTORS) await count(b, `${sector}/cluster-1/agent-2`);
 });
 
-test("what a node has promised that has no sector is finished when it is lost with its disk", async () => {
+test("messages acknowledged by a node without sectors are completed when it is lost with its disk", async () => {
   const one = { topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }, workers: 1 };
   const agent = "sector-1/cluster-1/agent-1";
   const a = start("a", { ...one, nodes: { join: server.url, name: "a", leaseMs: 60_000 } });
   await a.ready;
   const b = start("b", one);
   await b.ready;
-  // Nothing of it gets there: the link of a paused node is full after 64 frames.
+  // None of this arrives: the link to a paused node is full after 64 frames.
   a.signal("SIGSTOP");
   for (let i = 0; i < 100; i++)
     assert.equal(await b.do("tell", agent, { add: 1 }, { durable: true }), "accepted");
@@ -119,7 +122,7 @@ test("what a node has promised that has no sector is finished when it is lost wi
   await until("all is done", async () => (await count(a, agent)).total === 100);
 });
 
-test("what a node has handed over is not lost when it is restarted and gets it back", async () => {
+test("what a node handed over is not lost when it restarts and gets it back", async () => {
   let a = start("a");
   const b = start("b");
   await Promise.all([a.ready, b.ready]);
@@ -136,14 +139,14 @@ test("what a node has handed over is not lost when it is restarted and gets it b
   await until("it has done both", async () => (await count(a, agent)).total === 11);
 });
 
-test("what a node has handed over is not lost when it dies while the other one holds that for a third", async () => {
+test("what a node handed over is not lost when it dies while the other node holds it for a third", async () => {
   const topology = { sectors: 6, clustersPerSector: 1, agentsPerCluster: 1 };
   const small = { topology, workers: 1 };
   const [a, b] = [start("a", small), start("b", small)];
   await Promise.all([a.ready, b.ready]);
   const agents = Array.from({ length: 6 }, (_, i) => `sector-${i + 1}/cluster-1/agent-1`);
   const hosts = await Promise.all(agents.map((agent) => a.do("hostOf", agent)));
-  // The one that b gives up when a third comes.
+  // The sector that b gives up when a third node joins.
   const agent = agents[hosts.lastIndexOf("b")];
   const heldAt = async (node: NodeProcess): Promise<number | undefined> =>
     (await node.do<MeshStatus>("status")).nodes?.held;
@@ -165,13 +168,13 @@ test("what a node has handed over is not lost when it dies while the other one h
 });
 
 test.each(["stop", "kill"] as const)(
-  "what an open turn has sent durably is sent once when its node ends by %s",
+  "an open turn's durable sends are sent once when its node is ended by %s",
   async (end) => {
     const [a, b] = [start("a"), start("b")];
     await Promise.all([a.ready, b.ready]);
     const worker = `${await sectorOf(a, "b")}/cluster-1/agent-1`;
     const bank = `${await sectorOf(a, "a")}/cluster-1/agent-2`;
-    // Another shape of message first: the tables of the two nodes differ from here on.
+    // Send a different message shape first, so that the two nodes' shape tables differ from here on.
     await b.do("tell", worker, { of: 1, another: 2, shape: 3 }, { durable: true });
     const work = { pay: bank, onceIn: join(folder, "begun"), lateMs: 60_000, add: 1 };
     await a.do("tell", worker, work, { durable: true });
@@ -182,7 +185,7 @@ test.each(["stop", "kill"] as const)(
   },
 );
 
-test("an operation goes on when the node is stopped that has begun it", async () => {
+test("an operation continues when the node that started it is stopped", async () => {
   const [a, b] = [start("a"), start("b")];
   await Promise.all([a.ready, b.ready]);
   const ended = a.do("cascade", { payload: { add: 1 }, at: "in 5s", verb: "act" }).catch(String);
@@ -197,7 +200,7 @@ test("an operation goes on when the node is stopped that has begun it", async ()
 });
 
 test.each(["before", "after"])(
-  "a node that is being stopped loses no states, though the server ends just then and is back %s it is gone",
+  "a stopping node loses no states when the server goes down just then and returns %s the node has exited",
   async (back) => {
     const [a, b] = [start("a"), start("b")];
     await Promise.all([a.ready, b.ready]);
@@ -207,7 +210,7 @@ test.each(["before", "after"])(
     );
     const promised = agents.map((agent) => a.do("tell", agent, { add: 5 }, { durable: true }));
     await Promise.all(promised);
-    // One sector is left at once; the other one has something to finish, in which the server ends.
+    // One sector is released immediately. The other has work to finish, during which the server goes down.
     await a.do("tell", agents[0], { late: agents[0], lateMs: 1_000, add: 1 });
     const isAtIt = async (): Promise<boolean> =>
       (await b.do<Inspection>("inspect", agents[0])).current?.suspended === true;
@@ -284,7 +287,7 @@ test("a sector isolated for a threat stays isolated on its next node, until a pe
     const isOpen = circuits.some(({ target, state }) => target === cluster && state === "OPEN");
     return isOpen && isolated.every((agent) => found.includes(agent));
   };
-  // One after the other: most have to tell the truth.
+  // One at a time, because a majority must be honest.
   for (const liar of isolated) {
     await a.do("ask", liar, { lie: true });
     await until(`${liar} is found out`, async () => {
@@ -347,14 +350,14 @@ test("a separately frozen sector stays frozen on its next node, until it is thaw
   assert.isUndefined((await c.do<MeshStatus>("status")).frozen);
 }, 90_000);
 
-test("what nodes begin with from a file outlives them: states, durable messages, isolation", async () => {
+test("data loaded from a file outlives the nodes that loaded it: states, durable messages, isolation", async () => {
   const agent = "sector-4/cluster-2/agent-5";
   const file = join(folder, "frozen.mesh");
   const before = [start("a"), start("b")];
   await Promise.all(before.map(({ ready }) => ready));
   const [a] = before;
   await count(a, agent, 1_000);
-  // What comes after it waits, here and where the file is gone on from.
+  // Later messages wait behind it, both here and in the mesh that resumes from the file.
   await a.do("tell", agent, { late: agent, lateMs: 3_000, add: 100 }, { durable: true });
   for (let i = 0; i < 20; i++) await a.do("tell", agent, { add: 1 }, { durable: true });
   await a.do("freeze", "all", { file });

@@ -1,4 +1,4 @@
-// Nodes over a real nats-server that asks each for a certificate: deploy/nats.conf, with the certificates of `certs`.
+// Nodes on a real nats-server that requires client certificates: deploy/nats.conf, with certificates from `certs`.
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createConnection, createServer } from "node:net";
@@ -70,7 +70,7 @@ test("a node with a certificate of the mesh joins; one without, or with a foreig
       },
       (error) => String(error.message),
     );
-  // At once: a server that hangs up is a silence to its client, which waits for its time to pass.
+  // In parallel: when a server hangs up, its client sees no response and waits for the timeout.
   const [without, of, at] = await Promise.all([
     refused("b", { ca }),
     refused("c", { ca, ...pem(foreign) }),
@@ -83,7 +83,7 @@ test("a node with a certificate of the mesh joins; one without, or with a foreig
   await mesh.stop();
 }, 60_000);
 
-test("the command line joins with a certificate, and sends its frames through JetStream when told so", async () => {
+test("the command line joins with a certificate, and sends frames through JetStream if configured", async () => {
   const person = new Person({ cwd: root, createMesh, env: { MESH_JOIN_SECRET: "s".repeat(32) } });
   const [caFile, file] = [join(own, "ca.pem"), join(own, "node-1.pem")];
   const url = `tls://localhost:${server.port}`;
@@ -99,7 +99,7 @@ test("the command line joins with a certificate, and sends its frames through Je
   assert.equal(config.storage, "memory");
 });
 
-test("a connection reconnects with TLS, and tells a server without it nothing", async () => {
+test("a connection reconnects with TLS, and sends nothing to a server without TLS", async () => {
   const seen = { isPlain: false, plainConnections: 0, text: "" };
   const sockets = [];
   const proxy = createServer((near) => {

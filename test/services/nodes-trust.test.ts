@@ -1,4 +1,4 @@
-// Somebody else at the NATS server of a mesh: hears all, says what they like, and writes into its buckets.
+// An intruder on the mesh's NATS server, which reads all traffic, publishes anything and writes to the mesh's buckets.
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, assert, beforeAll, describe } from "vitest";
@@ -27,7 +27,7 @@ let a: NodeProcess;
 let b: NodeProcess;
 const all = new Set<NodeProcess>();
 const heard: Heard[] = [];
-/** Agents of a and of b. */
+/** Agents on a and on b. */
 let inA = "";
 let inB = "";
 
@@ -75,15 +75,15 @@ async function tellB(count: number): Promise<void> {
   await Promise.all(Array.from({ length: count }, () => a.do("ask", inA, { tell: inB, add: 1 })));
 }
 
-/** With one bit of each that is another. */
+/** A captured message with one bit flipped. */
 function bent({ subject, bytes }: Heard, place: number): Heard {
   const copy = new Uint8Array(bytes);
   copy[(place * 7_919) % copy.length] ^= 1 << (place & 7);
   return { subject, bytes: copy };
 }
 
-describe("two nodes and somebody else at their server", () => {
-  test("have one root, and refuse nothing that the other says", async () => {
+describe("two nodes and an intruder on their server", () => {
+  test("share one root, and reject none of each other's messages", async () => {
     await tellB(100);
     await until("all arrived", async () => (await total(b, inB)) === 100);
     const [one, two] = await Promise.all([a, b].map((node) => node.do<MeshStatus>("status")));
@@ -93,7 +93,7 @@ describe("two nodes and somebody else at their server", () => {
       assert.deepEqual([...new Set(Object.values(await refusals(node)))], [0]);
   });
 
-  test("prove to an outsider what an agent of the other has said", async () => {
+  test("prove to an outsider what an agent on the other node sent", async () => {
     const evidence = b.do("evidence", inB);
     await a.do("ask", inA, { tell: inB, add: 0 });
     const { trust } = await a.do<MeshStatus>("status");
@@ -104,7 +104,7 @@ describe("two nodes and somebody else at their server", () => {
     assert.include(proven, { kind: "tell", sender: (Number(sector) - 1) * 15 });
   });
 
-  test("take nothing of what is replayed, altered, forged or sent elsewhere, and go on meanwhile", async () => {
+  test("reject replayed, altered, forged and redirected messages, and keep running", async () => {
     const words = heard.slice();
     assert.isAbove(words.length, 10);
     const before = await refusals(b);
@@ -129,11 +129,11 @@ describe("two nodes and somebody else at their server", () => {
     const incidents = await b.do<Incident[]>("incidents");
     const told = incidents.filter(({ subject }) => subject === "nodes").map(({ error }) => error);
     assert.isTrue(told.some((error) => /sent: replay, (link|rows)\./.test(error)));
-    // One of each reason, however many there were.
+    // One report per reason, however many messages there were.
     assert.isBelow(told.length, 8);
   });
 
-  test("keep their sectors when somebody writes into the bucket of the leases", async () => {
+  test("keep their sectors when the intruder writes to the lease bucket", async () => {
     const bucket = await new Kvm(stranger).open("mesh");
     const holders = async (): Promise<unknown[]> =>
       Promise.all([a, b].flatMap((node) => [node.do("hostOf", inA), node.do("hostOf", inB)]));
@@ -164,7 +164,7 @@ describe("two nodes and somebody else at their server", () => {
   });
 });
 
-test("agents of one node hear each other from thread to thread, also in sectors that came to it later", async () => {
+test("agents on one node accept each other's messages across threads, also in sectors that it acquired later", async () => {
   const nodes = { join: server.url, name: "alone", mesh: "alone", expected: 1, leaseMs: 1_200 };
   const node = start("alone", { nodes });
   await node.ready;
@@ -180,9 +180,9 @@ test("agents of one node hear each other from thread to thread, also in sectors 
   await node.kill();
 });
 
-test("who is revoked at one node is heard at no other from then on, until it has new keys", async () => {
+test("an agent revoked on one node is rejected on all others until it has new keys", async () => {
   await using nodes = await RevokedNodes.open(server.url);
-  // Within a second, on a machine that is not slower than that for other reasons.
+  // Within a second, unless the machine is slower than that for other reasons.
   assert.isBelow((await nodes.revoke()).forMs, 10_000);
   const before = await nodes.heard();
   const refused = await nodes.refused();
@@ -200,7 +200,7 @@ describe("joining", () => {
       (error: Error) => error.message,
     );
 
-  test("with another secret, or without trust, is refused, and says what to do", async () => {
+  test("with a different secret or without trust is rejected, and the error says what to do", async () => {
     const nodes = { join: server.url, name: "c", leaseMs: 1_200 };
     const other = start("c", { nodes: { ...nodes, secret: "what nodes of other meshes share" } });
     const silent = start("d", { nodes: { ...nodes, name: "d" }, trust: "off" });

@@ -1,4 +1,4 @@
-// Several processes run one mesh over a real NATS server, on this machine; they are killed and stopped for real.
+// Several local processes run one mesh over a real NATS server. They are really killed and stopped.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -29,14 +29,14 @@ import { testWith } from "../support/programs.ts";
 
 const test = testWith("nats-server");
 
-/** An agent of the node a, and one of b, once they have shared the sectors. */
+/** One agent on node a and one on b, once the sectors are distributed. */
 let inA = "sector-1/cluster-1/agent-1";
 let inB = "sector-4/cluster-2/agent-5";
 
 const BUILD = new URL("../../dist/index.js", import.meta.url).href;
 
 let server: NatsServer;
-/** By which b reaches the server. */
+/** The connection from b to the server. */
 let cable: Cable;
 let a: NodeProcess;
 let b: NodeProcess;
@@ -65,7 +65,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-/** An agent that `node` runs at this moment: on a machine that is slow sectors may have changed hands. */
+/** An agent that `node` currently runs. On a slow machine, sectors may have moved. */
 async function agentOf(name: string): Promise<string> {
   return until<string>(`a sector of ${name}`, async () => {
     for (let sector = 1; sector <= 4; sector++)
@@ -88,10 +88,10 @@ describe("two nodes", () => {
     );
   });
 
-  test("pass on what agents tell and ask each other, all of it", async () => {
+  test("forward all tells and asks between their agents", async () => {
     await Promise.all(Array.from({ length: 300 }, () => a.do("ask", inA, { tell: inB, add: 1 })));
     await until("all arrived", async () => (await count(b, inB)).total === 300);
-    // The sender has them in custody until it hears that they are done.
+    // The sender keeps them in custody until they are acknowledged as done.
     await until(
       "nothing is held",
       async () => (await a.do<MeshStatus>("status")).messages.inFlight === 0,
@@ -113,7 +113,7 @@ describe("two nodes", () => {
   test("broadcast and cascade as one mesh", async () => {
     const all = await b.do<BroadcastResult>("broadcast", { add: 0 });
     assert.equal(all.ready, all.addressed);
-    // One whose latency has leapt, as on a machine that is slow for a moment, is gone around for a while.
+    // An agent whose latency spiked, as on a briefly slow machine, is routed around for a while.
     assert.isAtLeast(all.ready, 30);
     const operation = { payload: { add: 0 }, at: "in 1s" };
     const cascade = await a.do<CascadeResult>("cascade", operation, { strategy: "wave" });
@@ -123,7 +123,7 @@ describe("two nodes", () => {
     assert.deepEqual([scatter.ready, scatter.acting.count], [scatter.addressed, scatter.addressed]);
   });
 
-  test("see and order each other's agents", async () => {
+  test("inspect and control each other's agents", async () => {
     const seen = await a.do<{ worker: string; state: { value: string } }>("inspect", inB);
     assert.match(seen.worker, /^b\/worker-\d$/);
     assert.match(seen.state.value, /total: 300/);
@@ -133,7 +133,7 @@ describe("two nodes", () => {
       const { agents, sectors } = await a.do<MeshStatus>("status");
       return agents.active === 40 && sectors.healthy === 4;
     });
-    // Traffic goes around who was slow for a moment, as on a busy machine, for half a minute.
+    // An agent that was briefly slow, as on a busy machine, is routed around for half a minute.
     const best = (): Promise<string[]> => a.do("best", "count", 40);
     await until("b's may be chosen, too", async () => (await best()).length > 30);
   });
@@ -163,7 +163,7 @@ describe("two nodes", () => {
     });
   });
 
-  test("have their dead letters in one list, and send each again where it is", async () => {
+  test("list their dead letters together, and replay each on the node that holds it", async () => {
     // A stopped agent's messages are dead letters of the node that has it.
     await a.do("ask", inB, { stop: true }).catch(() => {});
     await a.do("tell", inB, { add: 5 });
@@ -200,7 +200,7 @@ describe("two nodes", () => {
     );
   });
 
-  test("have one inbox: who is asked at one node decides what waits at another", async () => {
+  test("share one inbox: a request pending on one node can be decided on another", async () => {
     const { itemId } = await b.do<InboxItem>("openQuestion", { kind: "drill", text: "Go on?" });
     const decided = b.do<InboxItem>("decision", itemId);
     const waiting = await a.do<InboxItem[]>("questions");
@@ -226,14 +226,17 @@ describe("two nodes", () => {
     await a.do("autoMode");
   });
 
-  test("keep traffic from what is open, frozen or avoided at any of them", async () => {
+  test("block traffic to targets that any node has tripped, frozen or routed around", async () => {
     const [sector] = inB.split("/");
-    /** Until both reach agents of that sector, or neither; of others some are gone around on a slow machine. */
+    /**
+     * Waits until both nodes reach agents of that sector, or neither does. On a slow machine, some agents of other
+     * sectors are routed around.
+     */
     const reached = async (isReached: boolean): Promise<void> => {
       await until(`${sector} is ${isReached ? "" : "not "}reached`, async () => {
         const counts = [a, b].map(async (node) => {
           const none = { addressed: 0 };
-          // Who is frozen and not known to be does not answer, and need not be waited for.
+          // An agent that is not yet known to be frozen does not answer, so there is no need to wait for it.
           const told = node.do<BroadcastResult>("broadcast", { add: 0 }, { timeoutMs: 500 });
           return (await told.catch(() => none)).addressed;
         });
@@ -246,14 +249,14 @@ describe("two nodes", () => {
       sector,
     );
     await reached(false);
-    // What was killed before may have opened some, too.
+    // The earlier kills may have opened some breakers too.
     await until("all are closed", async () => {
       const circuits = await a.do<CircuitStatus[]>("circuits");
       for (const { target } of circuits) await a.do("resetCircuit", target);
       return circuits.length === 0;
     });
     await reached(true);
-    // The circuit of the mesh is the orchestrator's, whichever node gets the request.
+    // The orchestrator owns the mesh-wide breaker, whichever node gets the request.
     const { nodes } = await a.do<MeshStatus>("status");
     const other = nodes?.nodes.find(({ here }) => here)?.orchestrator === true ? b : a;
     await other.do("trip", "orchestrator");
@@ -293,7 +296,7 @@ describe("two nodes", () => {
       Array.from({ length: 200 }, () => a.do("ask", inA, { tell: inB, add: 1 }, patient)),
     );
     await a.do("hostOf", inA);
-    // Some of it is done, some on its way between the nodes, some not begun.
+    // Some messages are handled, some in flight between the nodes, and some not started.
     const frozen = await b.do<FreezeResult>("freeze", "all", { file });
     assert.deepEqual([frozen.agents, frozen.late.length, frozen.file], [40, 0, file]);
     for (const node of [a, b]) assert.equal((await node.do<MeshStatus>("status")).state, "frozen");
@@ -302,7 +305,7 @@ describe("two nodes", () => {
     await told;
     await until("all arrived", async () => (await count(a, inB)).total === before[1] + 200);
 
-    // Of the build, as the nodes are.
+    // Import from the build, as the nodes do.
     const { createMesh, readCut } = (await import(BUILD)) as typeof import("../../index.ts");
     const agent = new URL("../agents/node-agent.mjs", import.meta.url);
     const mesh = await createMesh({ agent, from: await readCut(file), workers: 1, log: "silent" });
@@ -311,7 +314,7 @@ describe("two nodes", () => {
         const answer = await mesh.ask(address, { add: 0 });
         return answer.state === 1 && (answer.value as { total: number }).total;
       };
-      // Each message once, though every node had its own part of them.
+      // Each message arrives once, although every node held a part of them.
       await until("all arrived there, too", async () => (await total(inB)) === before[1] + 200);
       assert.equal(await total(inA), before[0]);
       assert.equal(mesh.status().lost, 0);
@@ -321,7 +324,7 @@ describe("two nodes", () => {
     }
   });
 
-  test("carry on alone without the server, and catch up when it is back with nothing", async () => {
+  test("keep running without the server, and catch up when it returns empty", async () => {
     const before = await count(b, inB);
     await server.kill(true);
     await until(
@@ -345,13 +348,13 @@ describe("a node that is lost", () => {
   let before: Record<string, number>;
   let begun: LiveOperation;
 
-  test("is replaced within its lease, with the states of its agents and what it had not finished", async () => {
+  test("is replaced within its lease, with its agents' states and unfinished work", async () => {
     lost = await agentOf("b");
     await until("the server has b's journal again", async () => {
       return (await b.do<MeshStatus>("status")).nodes?.copied;
     });
     before = await a.do("totals");
-    // What is to be carried on: one of a's agents is late, all others have done it when b dies.
+    // The work to take over: one of a's agents is late, and all others have finished when b dies.
     const payload = { add: 1, late: await agentOf("a"), lateMs: 4_500 };
     b.do("scatter", { payload, at: "now" }, { timeoutMs: 30_000 });
     await until("b's agents have done it", async () => {
@@ -359,7 +362,7 @@ describe("a node that is lost", () => {
       return begun?.agents.ready > 0 && begun.agents.sent === 0;
     });
     const { total } = await count(b, lost, 7);
-    // Its state is in the journal with it, and that is at the server.
+    // The state is journaled with the message, and the journal is on the server.
     await a.do("tell", lost, { add: 1 }, { durable: true });
     await until("it is handled", async () => (await count(b, lost)).total === total + 1);
     await b.do("flushed");
@@ -378,7 +381,7 @@ describe("a node that is lost", () => {
     assert.deepEqual([unaccounted, messages.deadLettered], [0, 0]);
   });
 
-  test("had begun an operation that ends all the same, and is done once by each agent", async () => {
+  test("has its operation completed anyway, once by each agent", async () => {
     const { selected } = begun.agents;
     const ended = await until("a tells how it ended", async () => {
       const operations = await a.do<RecordedOperation[]>("history");
@@ -393,7 +396,7 @@ describe("a node that is lost", () => {
     assert.isAtLeast(done.filter((times) => times === 1).length, selected - 1);
   });
 
-  test("has its share again when it comes back, and states go where their agents go", async () => {
+  test("gets its share back when it returns, and states move with their agents", async () => {
     b = start("b");
     await b.ready;
     await until("half of the sectors are b's", async () => (await sectorsOf(a)).b === 2);
@@ -401,7 +404,7 @@ describe("a node that is lost", () => {
     assert.equal((await count(a, lost)).total, expected);
   });
 
-  test("that only slept learns that its sectors are another's, and says so", async () => {
+  test("but was only paused detects that its sectors were taken over, and reports it", async () => {
     const address = await agentOf("b");
     const [sector] = address.split("/");
     b.signal("SIGSTOP");
@@ -420,22 +423,22 @@ describe("a node that is lost", () => {
     });
   });
 
-  test("that was cut off is reconciled: what it promised counts, what contradicts is a conflict", async () => {
+  test("to a partition is reconciled: its acknowledged messages apply, and contradictions become conflicts", async () => {
     const address = await agentOf("b");
     const { total } = await count(a, address);
-    // What both know before, so that the rest is what each did alone.
+    // A shared baseline, so that the rest is what each node did alone.
     await a.do("tell", address, { add: 1 }, { durable: true });
     await until("it is handled", async () => (await count(b, address)).total === total + 1);
     await b.do("flushed");
     cable.cut();
     await until("a has all", async () => (await sectorsOf(a)).a === 4);
     await count(a, address, 10);
-    // What b had not yet said to be done comes once more, and may come after.
+    // Messages that b had not yet acknowledged as done are redelivered, possibly later.
     await until("a goes on from there", async () => (await count(a, address)).total === total + 11);
     assert.equal(await b.do("tell", address, { add: 100 }, { durable: true }), "accepted");
     assert.equal((await count(b, address, 1_000)).total, total + 1_101);
     cable.reconnect();
-    // A machine that was slow for longer than a lease has conflicts of its own.
+    // A machine that stalled for longer than a lease produces additional conflicts.
     await until("the conflict is recorded", async () => {
       const conflicts = await Promise.all(
         [a, b].map((node) => node.do<RecordedConflict[]>("conflicts")),
@@ -451,7 +454,7 @@ describe("a node that is lost", () => {
     await until("the sectors are shared again", async () => (await sectorsOf(b)).b === 2);
   });
 
-  test("that leaves gracefully hands everything to the other first", async () => {
+  test("by a graceful leave first hands everything to the other node", async () => {
     const address = await agentOf("b");
     const { total } = await count(a, address);
     await count(a, address, 11);
@@ -465,7 +468,7 @@ describe("a node that is lost", () => {
     );
     assert.equal(JSON.stringify(out), "[]");
     assert.equal(ready, addressed);
-    // An agent whose latency has leapt, as on a machine that is slow for a moment, is gone around for a while.
+    // An agent whose latency spiked, as on a briefly slow machine, is routed around for a while.
     assert.isAtLeast(ready, 30);
     assert.deepEqual(await sectorsOf(a), { a: 4 });
     assert.equal((await a.do<MeshStatus>("status")).lost, 0);
@@ -473,7 +476,7 @@ describe("a node that is lost", () => {
 });
 
 describe("joining", () => {
-  test("under the name of a node that is alive is refused", async () => {
+  test("under the name of a live node is rejected", async () => {
     const twin = start("a", "twin");
     const failed = await twin.ready.then(
       () => "ready",
@@ -485,10 +488,10 @@ describe("joining", () => {
 });
 
 describe("the orchestrator", () => {
-  test("is succeeded when it dies, and its successor goes on from what was ordered", async () => {
+  test("is replaced when it dies, and its successor keeps the effects of earlier commands", async () => {
     const c = start("c");
     await c.ready;
-    // It was alone, so the role is its own.
+    // It was the only node, so it holds the role.
     const leads = async (node: NodeProcess, name: string): Promise<boolean> => {
       const { nodes } = await node.do<MeshStatus>("status");
       return nodes?.nodes.some((one) => one.name === name && one.orchestrator) === true;

@@ -1,5 +1,4 @@
-// Logging in as somebody does it: a real browser, an authenticator that the browser simulates. SHOTS=folder keeps
-// pictures of what was seen.
+// Login end to end, with a real browser and its virtual authenticator. SHOTS=directory keeps screenshots.
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -57,7 +56,7 @@ beforeEach(async () => {
     freeze: did("freeze"),
     thaw: did("thaw"),
   }) as unknown as Mesh;
-  // While a threat holds a mesh nobody is invited.
+  // No invitations are issued while a threat holds the mesh.
   await mesh.threats.lift("threat-1", { by: "ada" });
   server = await HttpServer.open({
     address: { host: "127.0.0.1", port: 0 },
@@ -84,7 +83,7 @@ async function open(url: string, options: BrowserContextOptions = DESK): Promise
   await page.goto(url);
 }
 
-/** A security key with a reader for fingers, or without one. */
+/** Adds a security key, with or without a fingerprint reader. */
 async function plugIn(verifies = true): Promise<string> {
   const { authenticatorId: id } = await wire.send("WebAuthn.addVirtualAuthenticator", {
     options: {
@@ -130,7 +129,7 @@ async function enrol(): Promise<void> {
   await reads("#account", /^alice$/);
 }
 
-test("the first operator enrols from the dashboard, signs for what destroys, signs out and in again", async () => {
+test("the first operator enrols from the dashboard, signs a destructive action, and signs out and in again", async () => {
   await enrol();
   await page.waitForSelector('#link[data-state="live"]');
   assert.equal(new URL(page.url()).hostname, "localhost");
@@ -165,7 +164,7 @@ test("the first operator enrols from the dashboard, signs for what destroys, sig
   assert.include(seen, "alice session-end done");
 });
 
-test("an authenticator that does not verify its user gets nobody in, and enrols nobody", async () => {
+test("an authenticator without user verification can neither log in nor enrol", async () => {
   await enrol();
   await page.click("#account");
   await page.click("#dialog-confirm");
@@ -186,7 +185,7 @@ test("an authenticator that does not verify its user gets nobody in, and enrols 
   assert.isUndefined(authorizer.logins.operators.named("mallory"));
 });
 
-test("the URL that was printed is read-only from then on, and a killed session sees nothing more", async () => {
+test("the printed URL becomes read-only, and a killed session gets no more data", async () => {
   await enrol();
   await page.waitForSelector('#link[data-state="live"]');
   authorizer.logins.sessions.kill("alice", authorizer.nowMs());
@@ -198,7 +197,7 @@ test("the URL that was printed is read-only from then on, and a killed session s
   for (const id of ["#cascade", "#freeze"]) assert.isTrue(await page.locator(id).isHidden(), id);
 });
 
-test("break-glass looks and freezes, in the dark, on a phone", async () => {
+test("break-glass can view and freeze, in dark mode on a phone", async () => {
   const { passphrase } = await authorizer.logins.breakGlass.set("break-glass");
   await enrol();
   await page.context().close();

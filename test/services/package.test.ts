@@ -20,14 +20,14 @@ import { consoleOf } from "../support/snippets.ts";
 import { Terminal } from "../support/terminal.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-/** What packing must neither copy nor touch: other tests run on this tree's build meanwhile. */
+/** Paths that packing must neither copy nor modify, because other tests use this tree's build concurrently. */
 const LEFT_BEHIND: ReadonlySet<string> = new Set([".git", ".mesh-30k", "dist", "node_modules"]);
 
 const folder = mkdtempSync(join(realpathSync(tmpdir()), "mesh-30k-package-"));
-/** Where the guide has it on a small machine. */
+/** The install path that the guide uses for a small machine. */
 const project = join(folder, "opt/mesh");
 
-/** Runs a command to its end and gives its stdout; fails with all it said when it fails. */
+/** Runs a command and returns its stdout. If it fails, the error includes all its output. */
 function run(command: string, args: readonly string[], cwd: string): string {
   const done = spawnSync(command, args, { cwd, encoding: "utf8", timeout: 120_000 });
   const said = `${done.error ?? ""}${done.stdout}${done.stderr}`;
@@ -47,14 +47,14 @@ beforeAll(async () => {
   const { typed } = consoleOf("docs/deployment.md", "sudo apt-get install");
   const inProject = consoleOf("docs/first-mesh.md", "npm init").typed.join(" && ");
   assert.include(typed.at(-1), inProject, "the same words wherever it is installed");
-  // What traces take is installed with it: one run of npm is enough.
+  // Install the tracing packages at the same time, so that npm runs only once.
   const [traces] = consoleOf("docs/dashboard.md", "npm install").typed;
   const quick = "--prefer-offline --no-audit --no-fund";
   const places = {
     "/opt/mesh": project,
     "npm install mesh-30k": `${traces} ${quick} ${join(folder, tarball)}`,
   };
-  // npm finds its own settings and packages at home.
+  // npm finds its settings and packages in the home directory.
   await using terminal = new Terminal(folder, places, {
     HOME: homedir(),
     ...machineCertificates(),
@@ -89,7 +89,7 @@ await mesh.stop();
 console.log(answers.reduce((sum, answer) => sum + answer.value, 0));
 `;
 
-/** Serves a mesh, and fetches the page and all that it asks for. */
+/** Serves a mesh, and fetches the page and all its resources. */
 const SERVER = `
 import { createMesh, serveMesh } from "mesh-30k";
 const mesh = await createMesh({
@@ -116,7 +116,7 @@ await mesh.stop();
 console.log(JSON.stringify({ files: [...seen], agents: status.agents.active }));
 `;
 
-/** Holds only when the types infer: a wrong message, and an answer taken for READY unseen, are errors. */
+/** Compiles only if inference works: a wrong message and an answer used without a READY check must be errors. */
 const TYPED_USER = `
 import { type Answer, createMesh, defineAgent, type Mesh, ready } from "mesh-30k";
 import { createTopology } from "mesh-30k/coordination";
@@ -143,13 +143,13 @@ export { behavior };
 `;
 
 describe("the package, installed in an empty project", () => {
-  test("its public door runs a mesh", () => {
+  test("its public entry point runs a mesh", () => {
     writeFileSync(join(project, "agent.js"), AGENT);
     writeFileSync(join(project, "user.js"), USER);
     assert.equal(run(process.execPath, ["user.js"], project).trim(), "40");
   });
 
-  test("it serves a mesh, with the dashboard and all that the page asks for", () => {
+  test("it serves a mesh, with the dashboard and all its resources", () => {
     writeFileSync(join(project, "agent.js"), AGENT);
     writeFileSync(join(project, "server.js"), SERVER);
     const { files, agents } = JSON.parse(run(process.execPath, ["server.js"], project));
@@ -163,7 +163,7 @@ describe("the package, installed in an empty project", () => {
     ]);
   });
 
-  test("its types hold under a strict compiler", () => {
+  test("its types compile in strict mode", () => {
     writeFileSync(join(project, "user.ts"), TYPED_USER);
     const options = ["--strict", "--noEmit", "--module", "nodenext", "--target", "es2023"];
     const libraries = ["--lib", "es2024,esnext.disposable", "--types", "node"];
@@ -200,7 +200,7 @@ describe("the package, installed in an empty project", () => {
     assert.equal(status.lost, 0);
   });
 
-  test("it leaves the MCP library to those who want it, and tells them how to install it", () => {
+  test("it does not install the optional MCP library, and explains how to install it", () => {
     assert.isFalse(existsSync(join(project, "node_modules/@modelcontextprotocol")));
     const mcp = spawnSync("npx", ["--no-install", "mesh-30k", "mcp"], {
       cwd: project,
@@ -209,7 +209,7 @@ describe("the package, installed in an empty project", () => {
     assert.match(mcp.stderr, /not installed: npm install @modelcontextprotocol\/sdk@/);
   });
 
-  test("it ships its license and its change log, and no tests of its own", () => {
+  test("it ships its license and changelog, but not its own tests", () => {
     const installed = join(project, "node_modules/mesh-30k");
     const files = readdirSync(installed, { recursive: true, encoding: "utf8" });
     assert.includeMembers(files, ["LICENSE", "README.md", "CHANGELOG.md", "dist/index.d.ts"]);

@@ -39,7 +39,7 @@ afterAll(async () => {
 });
 
 let made = 0;
-/** A database of its own. */
+/** Creates a separate database. */
 function database(): string {
   const name = `mesh_${++made}`;
   server.sql(`CREATE DATABASE ${name}`);
@@ -51,7 +51,7 @@ function planOf(name: string, node = "node-a", more: object = {}): StorePlan {
   return plan as StorePlan;
 }
 
-/** The log of a node; with a folder it has an anchor. */
+/** Opens a node's log. With a directory, the log has an anchor. */
 function open(name: string, node?: string, dataDir?: string): Promise<PostgresLog> {
   return PostgresLog.open({ store: planOf(name, node), dataDir });
 }
@@ -65,7 +65,7 @@ async function rejection(act: Promise<unknown>): Promise<Error & { code?: string
   throw new Error("it did not reject");
 }
 
-/** Ten conflicts, five of them resolved, in a database of their own; `dataDir` has the anchor. */
+/** Writes ten conflicts, five of them resolved, to a separate database. The anchor is in `dataDir`. */
 async function written(): Promise<{ readonly name: string; readonly dataDir: string }> {
   const name = database();
   const dataDir = join(root, name);
@@ -93,7 +93,7 @@ async function verifyLater(
 
 conflictLogContract("a log in PostgreSQL", () => open(database()));
 
-test("PostgreSQL gives the same answers as SQLite to the same questions, over random records", async () => {
+test("PostgreSQL and SQLite give the same query results for random records", async () => {
   const seed = printedSeed();
   const name = database();
   let runs = 0;
@@ -153,13 +153,13 @@ test("PostgreSQL gives the same answers as SQLite to the same questions, over ra
   );
 });
 
-/** What came of it, in both engines alike: a head, or that it was refused. */
+/** The outcome in a form common to both engines: a head or a rejection. */
 function outcome(act: Promise<unknown>): Promise<unknown> {
   return act.catch(() => "refused");
 }
 
 describe("a log in PostgreSQL", () => {
-  test("refuses changes, removals and entries that do not follow, to the owner of the server as well", async () => {
+  test("rejects updates, deletes and out-of-sequence entries, even from the server's owner", async () => {
     const { name, dataDir } = await written();
     const columns = "(node, seq, hash, body, kind)";
     for (const statement of [
@@ -183,9 +183,9 @@ describe("a log in PostgreSQL", () => {
     assert.isTrue((await verifyLater(name, dataDir)).ok);
   });
 
-  test("needs of the role that writes no more than to read and to append", async () => {
+  test("requires only read and append privileges for the writing role", async () => {
     const name = database();
-    // What a deployment's owner runs, as it lies there.
+    // The unmodified script that a deployment's owner runs.
     const sql = readFileSync(new URL("../../deploy/postgres-tables.sql", import.meta.url), "utf8");
     assert.equal(
       sql,
@@ -236,7 +236,7 @@ describe("a log in PostgreSQL", () => {
     assert.match(refused.message, /expected a role that may read and append in mesh_30k/);
   });
 
-  test("verify finds what the owner of the database did behind the back of its triggers", async () => {
+  test("verify detects changes that the database owner made by bypassing the triggers", async () => {
     for (const statement of [
       "UPDATE mesh_30k.log SET body = replace(body, 'DATA', 'data') WHERE seq = 4",
       "UPDATE mesh_30k.log SET hash = repeat('f', 64) WHERE seq = 4",
@@ -255,7 +255,7 @@ describe("a log in PostgreSQL", () => {
     }
   });
 
-  test("a chain that somebody else wrote whole is found by its node, and elsewhere by the signer", async () => {
+  test("a fully forged chain is detected by its node, and elsewhere by its signer", async () => {
     const { name, dataDir } = await written();
     const { signer } = await verifyLater(name, dataDir);
     const forged = database();
@@ -279,7 +279,7 @@ describe("a log in PostgreSQL", () => {
     assert.match((await verifyLater(forged)).fault ?? "", /is not signed/);
   });
 
-  test("a file of its name that a crash has left empty is written again", async () => {
+  test("its name file is rewritten if a crash left it empty", async () => {
     const name = database();
     const dataDir = join(root, name);
     mkdirSync(dataDir);
@@ -301,7 +301,7 @@ describe("a log in PostgreSQL", () => {
     assert.match(error.message, /expected the 15 entries .* got 12/);
   });
 
-  test("an entry that the database refuses for what it says is told from trouble, and others follow", async () => {
+  test("an entry rejected for its content is distinguished from an outage, and later entries are written", async () => {
     const log = await open(database());
     const note = { atMs: 1, act: "opened", by: "mesh", text: "?" } as const;
     for (const itemId of ["a\0b", randomBytes(10_000).toString("base64")]) {
@@ -314,7 +314,7 @@ describe("a log in PostgreSQL", () => {
     await log.close();
   });
 
-  test("an append whose answer was lost is not made twice, by who goes on or who comes after", async () => {
+  test("an append whose response was lost is not duplicated, by the same writer or its successor", async () => {
     const name = database();
     const first = await open(name);
     const group = [conflict(1), conflict(2)];
@@ -329,7 +329,7 @@ describe("a log in PostgreSQL", () => {
 });
 
 describe("nodes that share a store", () => {
-  test("begin at once, each of them, and find one set of tables", async () => {
+  test("can start concurrently, and share one set of tables", async () => {
     const name = database();
     const logs = await Promise.all([1, 2, 3, 4].map((n) => open(name, `node-${n}`)));
     const made = server.sql("SELECT count(*) FROM mesh_30k.migrations", name);
@@ -338,7 +338,7 @@ describe("nodes that share a store", () => {
     await (await open(name, "node-1")).close();
   });
 
-  test("write at once, each its own chain, and read what all of them wrote", async () => {
+  test("write concurrently to separate chains, and read each other's entries", async () => {
     const name = database();
     const [a, b] = await Promise.all([open(name, "a"), open(name, "b")]);
     const writing = async (log: PostgresLog, from: number): Promise<void> => {
@@ -365,7 +365,7 @@ describe("nodes that share a store", () => {
     await Promise.all([a.close(), b.close()]);
   });
 
-  test("of two under one name the second is told", async () => {
+  test("the second of two nodes with the same name gets an error", async () => {
     const name = database();
     const first = await open(name, "twin");
     const error = await rejection(open(name, "twin"));
@@ -375,7 +375,7 @@ describe("nodes that share a store", () => {
     await first.close();
   });
 
-  test("what somebody else wrote under a node's name is not taken for its own", async () => {
+  test("a node does not mistake entries that another wrote under its name for its own", async () => {
     const name = database();
     const log = await open(name, "twin");
     const { hash } = await log.append([conflict(1)], 0);
@@ -385,14 +385,14 @@ describe("nodes that share a store", () => {
        SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'mesh-30k twin'`,
       name,
     );
-    // The first of them may find out that the connection was lost.
+    // The first attempt may only discover that the connection was lost.
     await rejection(log.append([conflict(2)], 1));
     const error = await rejection(log.append([conflict(2)], 1));
     assert.equal(error.code, "MESH_CONFLICTS_CUT");
     await log.close();
   });
 
-  test("a session that would not wait for the disk is told to", async () => {
+  test("synchronous commit is turned on for a session that has it off", async () => {
     const name = database();
     server.sql(`ALTER DATABASE ${name} SET synchronous_commit = off`);
     const link = new PostgresConnections(planOf(name), "node-a");
@@ -401,7 +401,7 @@ describe("nodes that share a store", () => {
     await link.close();
   });
 
-  test("tables that a newer program made are left alone", async () => {
+  test("tables created by a newer version are not modified", async () => {
     const { name } = await written();
     server.sql("INSERT INTO mesh_30k.migrations (version) VALUES (99)", name);
     const error = await rejection(open(name));
@@ -410,7 +410,7 @@ describe("nodes that share a store", () => {
   });
 });
 
-describe("a store that cannot be had", () => {
+describe("an unavailable store", () => {
   for (const [url, expected] of [
     ["mysql://u:secret1@h/d", /store: expected postgres:.*starts with mysql:/],
     ["not an address", /store: expected postgres:.*got "not an address"/],
@@ -418,7 +418,7 @@ describe("a store that cannot be had", () => {
     ["postgres:///d", /it has no host/],
     ["postgres://u:sec:ret1@h:port/d", /store: expected postgres:.*h:port/],
   ] as const) {
-    test(`${url} is no address of one`, () => {
+    test(`${url} is not a valid store URL`, () => {
       try {
         readStore(url, {});
       } catch (error) {
@@ -430,7 +430,7 @@ describe("a store that cannot be had", () => {
     });
   }
 
-  test("a name or a number that it cannot have is told with its field", () => {
+  test("an invalid name or number is reported with its field", () => {
     const url = "postgres://h/d";
     assert.throws(() => readStore({ url, node: "a b" }, {}), /store\.node: expected .*, got "a b"/);
     assert.throws(
@@ -468,7 +468,7 @@ describe("a store that cannot be had", () => {
     });
   }
 
-  test("without the package that speaks to it, the error says what to install", async () => {
+  test("without the driver package, the error says what to install", async () => {
     const hidden = Module as unknown as { _load(name: string, ...more: unknown[]): unknown };
     const load = hidden._load;
     hidden._load = function (name, ...more) {

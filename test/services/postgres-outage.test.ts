@@ -1,4 +1,4 @@
-// A mesh whose store is killed under it: what it said that is recorded is there when the store is.
+// The store is killed under a running mesh. Everything reported as recorded is there when the store returns.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ import { testWith } from "../support/programs.ts";
 
 const test = testWith("postgresql");
 
-/** Kills; `STORE_KILLS=50` for more than continuous integration has time for. */
+/** The number of kills. Set `STORE_KILLS=50` for a longer run than CI has time for. */
 const KILLS = Number(process.env.STORE_KILLS ?? 2);
 const AGENT = "sector-1/cluster-1/agent-1";
 
@@ -41,7 +41,7 @@ function startWith(node: string): Promise<Mesh> {
   });
 }
 
-test(`over ${KILLS} kills of PostgreSQL nothing recorded is lost, and the mesh says how its store is`, async () => {
+test(`over ${KILLS} kills of PostgreSQL nothing recorded is lost, and the mesh reports the store's health`, async () => {
   const seed = printedSeed();
   const mesh = await startWith("alone");
   const store = () => mesh.status().store;
@@ -68,7 +68,7 @@ test(`over ${KILLS} kills of PostgreSQL nothing recorded is lost, and the mesh s
   await mesh.stop();
 }, 120_000);
 
-test("two meshes share it: each resolves its own conflicts, both list all, each comes back", async () => {
+test("two meshes share a store: each resolves its own conflicts, both list all, and each comes back", async () => {
   const [a, b] = await Promise.all([startWith("a"), startWith("b")]);
   const heard = async (mesh: Mesh, by: Mesh): Promise<string> => {
     const known = new Promise<string>((resolve) =>
@@ -83,12 +83,12 @@ test("two meshes share it: each resolves its own conflicts, both list all, each 
   const ofB = await heard(b, a);
   assert.equal((await b.conflicts.get(ofA))?.elsewhere, "a");
   assert.isUndefined((await b.conflicts.get(ofB))?.elsewhere);
-  // Its agents are asked where it was recorded; an operator's word holds wherever it is said.
+  // Agents are asked only in the mesh that recorded the conflict. An operator's decision is valid from either mesh.
   const refused = await b.conflicts.resolve(ofA).catch((error) => error);
   assert.equal(refused.code, "MESH_OTHER_NODE");
   await b.conflicts.resolve(ofA, { outcome: "looked at by hand" });
   assert.equal((await a.conflicts.get(ofA))?.state, "resolved");
-  // How operations went is told of both, too, and by a mesh that began after them.
+  // Operation results of both meshes are reported too, even by a mesh that started later.
   const [{ operationId }] = await Promise.all([
     a.scatterGather({ payload: { do: "state" } }),
     b.broadcast({ do: "state" }),
@@ -102,7 +102,7 @@ test("two meshes share it: each resolves its own conflicts, both list all, each 
   const [ofOther] = told.filter(({ elsewhere }) => elsewhere === "a");
   assert.deepInclude(ofOther, { operationId, end: "reported", selected: 3, ready: 3 });
   assert.isTrue((await a.conflicts.verify()).ok);
-  // And what people did to them.
+  // So are operator actions.
   for (const [mesh, who] of [
     [a, "alice"],
     [b, "bob"],
@@ -129,7 +129,7 @@ test("two meshes share it: each resolves its own conflicts, both list all, each 
   await again.stop();
 }, 60_000);
 
-test("the store is read where no mesh runs", async () => {
+test("the store can be read without a running mesh", async () => {
   const env = { MESH_STORE: server.url(), MESH_STORE_PASSWORD: OWNER_PASSWORD };
   const read = async (...words: string[]): Promise<Record<string, unknown>> => {
     const person = new Person({ cwd: root, env });
@@ -149,7 +149,7 @@ test("the store is read where no mesh runs", async () => {
   assert.lengthOf(conflicts as unknown[], 3);
 }, 30_000);
 
-test("start says which store it could not have, never its password, and does not start", async () => {
+test("start fails and names the unavailable store, but never its password", async () => {
   const url = server.url().replace("mesh_owner", "mesh_owner:wrong-one");
   const person = new Person({ cwd: root, createMesh });
   const size = "--sectors 1 --clusters 1 --agents 3 --workers 1 --no-repl --log silent".split(" ");
@@ -159,7 +159,7 @@ test("start says which store it could not have, never its password, and does not
   assert.notInclude(person.talk + person.out, "wrong-one");
 });
 
-test("a store that asks for certificates lets in who has one of its authority, and nobody else", async () => {
+test("a store that requires certificates accepts only those issued by its CA", async () => {
   const certs = async (name: string): Promise<string> => {
     const store = new TierCertificates(join(root, name), {});
     const [days, hosts] = [30, ["localhost", "127.0.0.1"]];

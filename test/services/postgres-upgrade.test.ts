@@ -24,7 +24,7 @@ function open(user: string, password: string): Promise<PostgresLog> {
   return PostgresLog.open({ store: store as StorePlan, dataDir: undefined });
 }
 
-test("are upgraded by their owner, with all that they have; who may only write is told so", async () => {
+test("are upgraded by their owner with all entries kept; a writer role gets an error that explains this", async () => {
   server.sql(schemaSql(), DATABASE);
   const before = await open("mesh_writer", "w");
   await before.append([conflict(1), conflict(2)]);
