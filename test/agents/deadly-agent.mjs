@@ -1,4 +1,4 @@
-// Agents that take their whole worker down, or hang it. What they have noted survives.
+// Agents that crash or hang their whole worker. Their recorded state survives.
 import { defineAgent, ready } from "../../dist/index.js";
 
 function hang() {

@@ -1,13 +1,13 @@
-// Agents that keep books over every message in a state that outlives the process.
+// Agents that record every message in a state that outlives the process.
 //
 //   { from, id, to?, each? }  a counted message: `id` counts from 0 for each `from`. With `to`, the agent sends
-//                             counted, durable messages on, as many as `each` says, to that agent.
-//   { do: "operation", to? }  notes the operation by its id, and when it acts that it did. With `to`, the agent sends a
-//                             counted, durable message to that agent in either turn.
-//   { do: "books" }           answers with the books
+//                             `each` counted, durable messages to that agent.
+//   { do: "operation", to? }  records the operation by id, and again when it acts. With `to`, the agent sends a
+//                             counted, durable message to that agent in both turns.
+//   { do: "books" }           answers with the records
 import { defineAgent, ready } from "../../dist/index.js";
 
-/** Notes a counted message: what came out of order, left a gap, or came twice. */
+/** Records a counted message, and any reordering, gap or duplicate. */
 function note(books, { from, id }) {
   const next = books.next[from] ?? 0;
   if (id < next) books.twice++;
@@ -40,14 +40,14 @@ export default defineAgent({
     if (message.do === "books") return ready(books);
     if (message.do === "operation") {
       const { id } = ctx.envelope.operation;
-      // In a process that is to die, every other agent does not come to an end.
+      // In a process that will be killed, every second agent never finishes.
       if (process.env.DURABLE_SLOW === "1" && ctx.self % 2 === 0) return ctx.timers.sleep(60_000);
       books.operations[id] = (books.operations[id] ?? 0) + 1;
       if (message.to !== undefined) forward(books, message, ctx);
       return ready();
     }
     if (message.to !== undefined) forward(books, message, ctx);
-    // Every third agent takes its time over a message, and sends on all the while: the process may die in the middle.
+    // Every third agent is slow and keeps sending during its turn, so the process may die mid-turn.
     if (ctx.self % 3 !== 2) return note(books, message);
     return slowly(books, message, ctx);
   },

@@ -1,14 +1,14 @@
-// Agents that fail in every way a supervisor must deal with: the verb says how. What they remember is lost
-// at a restart, `born` counts the incarnations of each agent on its thread.
+// Agents that fail in every way that a supervisor must handle; the verb selects how. Their state is lost on restart.
+// `born` counts each agent's incarnations on its thread.
 import { defineAgent, MeshError, ready } from "../../dist/index.js";
 
 const births = new Map();
 let plan = {};
 
 /**
- * `{ throws, rejects, slow }`: addresses whose init does so; `times`: how often before it is well;
- * `watches`: the agent that each one watches from its init; `hangs`: which init never returns, and at which start;
- * `refuses`: why, and with which code, the module cannot be used.
+ * `{ throws, rejects, slow }`: addresses whose init behaves that way; `times`: how often before it succeeds; `watches`:
+ * the agent that each one watches from its init; `hangs`: which init never returns, and at which start; `refuses`: the
+ * reason and error code with which the module refuses to load.
  */
 export function configure(options) {
   plan = options ?? {};

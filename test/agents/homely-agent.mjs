@@ -31,7 +31,7 @@ export default defineAgent({
         return ready(message.count);
       }
       case "aside":
-        // Its turn is over at once; what it started goes on, and reports by a message to itself.
+        // The turn ends immediately; the work it started continues, and reports back with a message to the agent.
         pause(message.ms).then(() => ctx.tell(ctx.self, { do: "note", id: message.id }));
         return ready();
       case "note":

@@ -19,7 +19,7 @@ const attempt = (task) => {
   }
 };
 
-/** Another one in each process. */
+/** Different in each process. */
 const life = Math.random();
 let late = "nothing yet";
 let goOn;
@@ -71,7 +71,7 @@ const verbs = {
     raw(Buffer.from([0xff, 0xff, 0xff, 0x7f, 1, 2, 3]));
     await new Promise(() => {});
   },
-  // [{}, {}, {}, …]: a hundred times as long when it is decoded.
+  // [{}, {}, {}, …]: a hundred times larger once decoded.
   bloat: async () => {
     const bytes = Buffer.alloc(8 << 20, 0x80);
     bytes.writeUInt32LE(bytes.length - 4);
@@ -87,7 +87,7 @@ const verbs = {
     }
     await new Promise(() => {});
   },
-  // { kind: "tell", turn: 999999, to: 0, message: 1 }, as msgpack: in a turn that is nobody's.
+  // { kind: "tell", turn: 999999, to: 0, message: 1 } as msgpack, for a turn that does not exist.
   forge: async () => {
     raw(frame("\x84\xa4kind\xa4tell\xa4turn\xce\x00\x0f\x42\x3f\xa2to\x00\xa7message\x01"));
     await new Promise(() => {});

@@ -1,4 +1,4 @@
-// The same with a state that is kept.
+// The hostile agent with a persistent state.
 import hostile from "./hostile-agent.mjs";
 
 export default {

@@ -1,10 +1,10 @@
-// Agents that keep books over every message, in a state that survives the death of their worker.
+// Agents that record every message in a state that survives the death of their worker.
 //
 //   { from, id }          a counted message: `id` counts from 0 for each pair of sender and target
-//   { do: "drive", … }    a driver: sends counted messages to its targets; `on` and on until told to halt
+//   { do: "drive", … }    a driver: sends counted messages to its targets; with `on`, until told to halt
 import { defineAgent, ready } from "../../dist/index.js";
 
-/** Notes a counted message: what came out of order, left a gap, or came twice. */
+/** Records a counted message, and any reordering, gap or duplicate. */
 function note(books, from, id) {
   const next = books.next[from] ?? 0;
   if (id < next) books.twice++;
@@ -42,7 +42,7 @@ export default defineAgent({
   restore: (books) => books,
   receive(books, message, ctx) {
     if (message.id !== undefined) {
-      // Every other agent takes its time over a message: it may die in the middle.
+      // Every second agent is slow, so it may die mid-turn.
       if (ctx.self % 2 === 0) return note(books, message.from, message.id);
       return ctx.timers.sleep(0).then(() => note(books, message.from, message.id));
     }

@@ -1,5 +1,5 @@
-// An agent that keeps books of what it was told, passes each message on to a partner on another worker, and dies
-// when it is told to. See worker-kills.ts.
+// An agent that records its messages, forwards each to a partner on another worker, and dies on request. See
+// worker-kills.ts.
 import { defineAgent, ready } from "../../dist/index.js";
 
 const FAULTS = 20;
@@ -13,7 +13,7 @@ function fault(state, sentence) {
   if (state.faults.length < FAULTS) state.faults.push(sentence);
 }
 
-/** In order, each once, none missing, none torn. */
+/** Checks that messages arrive in order, exactly once and intact. */
 function note(state, from, { number, pad }) {
   const last = state.last[from] ?? 0;
   if (number !== last + 1) fault(state, `from ${from}: ${number} after ${last}`);

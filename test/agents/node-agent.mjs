@@ -1,4 +1,4 @@
-// Counts what it is told; says what it has counted, and where.
+// Counts its messages, and reports the count and where it runs.
 import { writeFileSync } from "node:fs";
 
 /** Creates the file; true if no process had created it before. */

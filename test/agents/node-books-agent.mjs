@@ -1,4 +1,4 @@
-// Keeps a book of each stream of messages: which numbers have come, as ranges, and how many came twice.
+// Records each message stream: the numbers received, as ranges, and the number of duplicates.
 export default {
   init: () => ({ streams: {}, twice: [] }),
   receive(state, { stream, id }) {
@@ -16,7 +16,7 @@ export default {
   restore: (state) => state,
 };
 
-/** Puts a number before the range at `at`, or into it; ranges that meet become one. */
+/** Adds a number before or into the range at `at`, merging adjacent ranges. */
 function add(ranges, at, id) {
   if (at < ranges.length && ranges[at][1] === id) ranges[at][1]++;
   else if (at < ranges.length && ranges[at][0] === id + 1) ranges[at][0]--;

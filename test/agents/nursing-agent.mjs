@@ -12,7 +12,7 @@ const verbs = {
   every: (_state, { ms, id }, ctx) => {
     ctx.timers.every(ms, { do: "note", id });
   },
-  /** Starts a timer and has a child, and has not ended when the mesh is frozen. */
+  /** Starts a timer and a child, and is still running when the mesh is frozen. */
   begin: async (state, { ms }, ctx) => {
     ctx.timers.once(ms, { do: "note", id: "begun" });
     state.children.push(ctx.spawn(child));
@@ -56,7 +56,7 @@ const secret = defineAgent({ ...common });
 export default defineAgent({
   ...common,
   restore(state, ctx) {
-    // Who starts its timers itself does so elsewhere too, and has no others.
+    // An agent that starts its own timers does so again after a move, and gets no others.
     if (state.seen.includes("on my own")) ctx.timers.every(10, { do: "note", id: "mine" });
     return state;
   },

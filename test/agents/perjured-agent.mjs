@@ -1,4 +1,4 @@
-// An agent that lies when it is told to: in what it answers, and in what it says of its own timing.
+// An agent that lies on request, both in its answers and in its reported timing.
 import { defineAgent, ready } from "../../dist/index.js";
 
 export default defineAgent({

@@ -1,9 +1,9 @@
-// An agent for operations: it notes what it received and when it acted, and works as long as it is told.
+// An agent for operations: it records what it received and when it acted, and works for the requested time.
 import { conflict, defineAgent, ready } from "../../dist/index.js";
 
-/** What has been begun on this thread: tasks, and agents' first tries. */
+/** What has started on this thread: tasks, and agents' first attempts. */
 const begun = new Set();
-/** By task: tells who has begun it that somebody else has, too. */
+/** By task: notifies the agent that started it when a second agent starts it too. */
 const joined = new Map();
 
 const works = {
@@ -17,12 +17,12 @@ const works = {
     if (ctx.address === who) await ctx.timers.sleep(ms);
     return ready();
   },
-  /** One agent is slow, another one cannot do it, all others are fast. */
+  /** One agent is slow, another fails, and all others are fast. */
   workBeside: (state, { torn, ...message }, ctx) =>
     ctx.address === torn
       ? conflict({ type: "DATA_CONTRADICTION" })
       : works.workUnless(state, message, ctx),
-  /** Works on whatever its deadline. */
+  /** Keeps working past its deadline. */
   dawdle: async (_state, { ms }) => {
     await new Promise((resolve) => setTimeout(resolve, ms));
     return ready();
@@ -44,7 +44,7 @@ const works = {
     await ctx.timers.sleep(ms);
     return ready(ctx.address);
   },
-  /** One agent is slow; the others answer, and what they do when they are asked once more is said too. */
+  /** One agent is slow. The others answer, and the message also specifies what they do when asked again. */
   answerOnce: async (state, { who, ms, then }, ctx) => {
     if (ctx.address === who) await ctx.timers.sleep(ms);
     const times = state.received.filter((id) => id === ctx.envelope.operation.id).length;
@@ -58,7 +58,7 @@ const works = {
   fail: () => {
     throw new Error("told to fail");
   },
-  /** Some fail, each the first time. */
+  /** The listed agents each fail on their first attempt. */
   failOnceAt: (_state, { who }, ctx) => {
     if (!who.includes(ctx.address) || begun.has(ctx.address)) return ready();
     begun.add(ctx.address);

@@ -21,7 +21,7 @@ function spinFor(ms) {
   for (const endMs = performance.now() + ms; performance.now() < endMs; );
 }
 
-/** How an ask ended, as a value that can travel. */
+/** The outcome of an ask, as a serializable value. */
 function outcome(promise) {
   return promise.then(
     (answer) => answer,
@@ -31,7 +31,7 @@ function outcome(promise) {
 
 const verbs = {
   echo: (_state, { value }) => ready(value),
-  /** The same value, its members in an order of this agent's own. */
+  /** Returns the same value with its keys in an agent-specific order. */
   reorder: (_state, { value }, ctx) => {
     const members = Object.entries(value);
     return ready(Object.fromEntries(/[13]$/.test(ctx.address) ? members.reverse() : members));
@@ -58,7 +58,7 @@ const verbs = {
   },
   seen: (state) => ready(state.seen),
   count: (state) => ready(state.seen.length),
-  /** Spoils the next signatures of its thread, as code in hostile hands could. */
+  /** Corrupts its thread's next signatures, as compromised code could. */
   forge: (_state, { times }) => {
     const { sign } = crypto;
     let left = times;
@@ -69,23 +69,23 @@ const verbs = {
     };
     syncBuiltinESMExports();
   },
-  /** Says what it waits for, and waits. */
+  /** Reports what it is waiting for, and waits. */
   await: async (_state, { what, ms }, ctx) => {
     ctx.waitsFor(what);
     await ctx.timers.sleep(ms);
     return ready();
   },
-  /** Does not yield for so long. */
+  /** Blocks the thread for `ms`. */
   spin: (_state, { ms }) => {
     spinFor(ms);
     return ready();
   },
-  /** Gives the very object of its state. */
+  /** Returns its state object itself, not a copy. */
   own: (state) => {
     state.own ??= { list: [1, 2, 3] };
     return ready(state.own);
   },
-  /** Keeps the message, changes it, and gives back what it then is. */
+  /** Keeps the message, mutates it, and returns the result. */
   spoil: (state, message) => {
     state.kept = message;
     message.value.spoiled = true;
@@ -99,7 +99,7 @@ const verbs = {
     await ctx.timers.sleep(ms);
     return ready("slept");
   },
-  /** Waits without minding the deadline. */
+  /** Waits, ignoring the deadline. */
   dawdle: async (state, { ms, id }) => {
     await new Promise((resolve) => setTimeout(resolve, ms));
     state.seen.push(id);
@@ -122,7 +122,7 @@ const verbs = {
   tell: (_state, { to, message, options }, ctx) => {
     ctx.tell(to, message, options);
   },
-  /** Tells the first what it is told, and the second all notes. */
+  /** Sends the given message to the first agent, and all its notes to the second. */
   tellBoth: (_state, { first, message, second, ids }, ctx) => {
     ctx.tell(first, message);
     for (const id of ids) ctx.tell(second, { do: "note", id });
@@ -225,7 +225,7 @@ const verbs = {
     state.probed = probed;
   },
   random: (_state, { count }, ctx) => ready(Array.from({ length: count }, () => ctx.random.next())),
-  /** Lets its turn end and asks on its own account; the answer is noted. */
+  /** Ends its turn, then asks outside any turn and records the answer. */
   askAside: (state, { to, message }, ctx) => {
     outcome(ctx.ask(to, message)).then((answer) => state.seen.push(answer));
   },

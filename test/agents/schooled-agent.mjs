@@ -1,6 +1,6 @@
-// An agent that works from a context which it has loaded: its first incarnation only, for what that was loaded from is
-// gone by then. What it has noted is its own. `{ taught, lesson, throws, slow, forgets, refuses }`: lists of addresses
-// or their beginnings.
+// An agent that works from a loaded context. Only its first incarnation can load it, because the source is gone
+// afterwards. Its notes are its own state. `{ taught, lesson, throws, slow, forgets, refuses }`: lists of addresses or
+// address prefixes.
 import { defineAgent, ready } from "../../dist/index.js";
 
 const births = new Map();
@@ -33,7 +33,7 @@ export default defineAgent({
   receive(state, message, ctx) {
     switch (message.do) {
       case "note":
-        // With what it knew when it noted.
+        // Also record the context that it had at the time.
         state.seen.push([message.id, state.context?.version ?? null]);
         return ready();
       case "look":

@@ -1,5 +1,5 @@
-// Agents whose `init` waits for as long as a shared word says 1, and ends its worker while it says 2: a worker that
-// takes its time to be back, or does not come.
+// Agents whose `init` waits while a shared word is 1, and ends its worker while the word is 2. This simulates a worker
+// that restarts slowly or not at all.
 import { defineAgent, ready } from "../../dist/index.js";
 
 let late;
@@ -16,7 +16,7 @@ export default defineAgent({
   },
   receive(_state, message, ctx) {
     if (ctx.address !== message.but) return ready();
-    // Never, but for the end of its incarnation.
+    // Settles only when its incarnation ends.
     return new Promise((_resolve, reject) => {
       ctx.signal.addEventListener("abort", () => reject(ctx.signal.reason));
     });

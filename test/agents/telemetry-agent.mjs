@@ -1,5 +1,5 @@
-// An agent that passes messages on, and says which span it sees. With `agentOptions: { workers }`, a counter in shared
-// memory, so many workers register an SDK, the spans of which they give away when asked.
+// An agent that forwards messages and reports the span that it sees. With `agentOptions: { workers }`, a counter in
+// shared memory, that many workers register an SDK and return its spans on request.
 
 import { context, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";

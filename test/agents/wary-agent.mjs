@@ -1,4 +1,4 @@
-// An agent that finds conflicts where it is told to, and takes part in resolving them.
+// An agent that reports conflicts on request, and takes part in resolving them.
 import { createHash } from "node:crypto";
 import { conflict, defineAgent, ready } from "../../dist/index.js";
 
@@ -16,14 +16,14 @@ export default defineAgent({
         return ready({ ...envelope, sender: undefined, causation: envelope.causationId });
       case "state":
         return ready(state);
-      // Passes a message on, `hops` times, and then keeps where it has the value from.
+      // Forwards a message `hops` times, then records the value's provenance.
       case "pass": {
         const [next, ...rest] = message.path;
         if (next !== undefined) ctx.tell(next, { ...message, path: rest });
         else state.from[message.value] = [...(state.from[message.value] ?? []), envelope.messageId];
         return;
       }
-      // Contradicts: holds one value, gets another, and says from which messages it has each.
+      // Reports a contradiction between a held value and a received one, with the source messages of each.
       case "contradict": {
         const [next, ...rest] = message.path;
         if (next !== undefined) {

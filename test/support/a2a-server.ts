@@ -17,7 +17,7 @@ import {
   ServerCallContext,
 } from "@a2a-js/sdk/server";
 
-/** What a task goes through: each state for so long, and what is said with it. */
+/** One step of a task: its state, its duration and its message. */
 export interface Step {
   readonly state: TaskState;
   readonly text?: string;
@@ -30,7 +30,7 @@ export interface A2aServer extends AsyncDisposable {
   /** Messages that it was sent, oldest first. */
   readonly messages: readonly Message[];
   readonly headers: readonly IncomingHttpHeaders[];
-  /** Times that its card was fetched. */
+  /** How many times its agent card was fetched. */
   cards(): number;
   /** Statuses for its next failures, each used once, with the retry delay in seconds. */
   readonly trouble: { readonly status: number; readonly retryAfter?: string }[];
@@ -85,7 +85,7 @@ function taskOf(id: string, contextId: string, step: Step): Task {
   return { id, contextId, status, artifacts, history: [], metadata: undefined };
 }
 
-/** Starts it on a free port; a message goes through what `stepsOf` says of it. */
+/** Starts the server on a free port; `stepsOf` gives the steps for each message. */
 export async function startA2aServer(
   stepsOf: (message: Message) => readonly Step[],
 ): Promise<A2aServer> {

@@ -1,4 +1,4 @@
-// A small log of numbers, the yardstick of the power cuts: `safe` syncs before it acknowledges, `hasty` does not.
+// A small log of numbers, the control for the power-cut tests: `safe` syncs before it acknowledges, `hasty` does not.
 //
 //   node test/support/append-log-run.mjs safe|hasty FOLDER
 import { closeSync, fdatasyncSync, fsyncSync, openSync, writeSync } from "node:fs";

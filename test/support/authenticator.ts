@@ -3,7 +3,7 @@ import { createHash, generateKeyPairSync, type KeyObject, randomBytes, sign } fr
 
 /** Fields that a test can make the authenticator falsify. */
 export interface Lies {
-  /** Origin of the page that asked. */
+  /** Origin of the requesting page. */
   readonly origin?: string;
   /** Relying party that it signs for. */
   readonly rpId?: string;
@@ -12,11 +12,11 @@ export interface Lies {
   readonly challenge?: string;
 }
 
-/** What proves the make of an authenticator: a certificate of its maker, and the key that it is for. */
+/** Proof of an authenticator's model: a vendor certificate, and the key that it certifies. */
 export interface Attestation {
   /** 32 hexadecimal digits, as in its certificate. */
   readonly aaguid: string;
-  /** DER; undefined: it signs for itself. */
+  /** DER; undefined for self-attestation. */
   readonly certificate?: Uint8Array;
   readonly key?: KeyObject;
 }
@@ -82,7 +82,7 @@ export class SoftwareAuthenticator {
     };
   }
 
-  /** Format and statement of its attestation. */
+  /** The attestation format and statement. */
   #statement(signed: Buffer): readonly Buffer[] {
     if (this.#attestation === undefined)
       return [text("none"), text("attStmt"), Buffer.from([0xa0])];

@@ -1,4 +1,4 @@
-// One of several threads that race for the same budgets: takes and gives back as fast as it can.
+// One of several threads that race for the same budgets, reserving and releasing as fast as possible.
 import { parentPort, workerData } from "node:worker_threads";
 import { BudgetTree } from "../../dist/adapters/llm/llm-budget.js";
 
@@ -20,7 +20,7 @@ for (let i = 0; i < rounds; i++) {
   else refused++;
   while (out.length > 8 || ("refusal" in reserved && out.length > 0)) {
     const { call, most: held } = out.shift();
-    // Mostly less than it might have cost, and often nothing.
+    // Usually less than the reserved cost, and often zero.
     const share = Math.max(0, next() * 1.5 - 0.5);
     const actual = {
       nanoUsd: Math.floor(held.nanoUsd * share),

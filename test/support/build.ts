@@ -13,8 +13,8 @@ export default function setup(): void {
   });
   if (build.status === 0) return;
   const report = `${build.error ?? ""}${build.stdout}${build.stderr}`;
-  // Type errors are the business of `npm run typecheck`: what was written is as new as its source, so a
-  // half-done change in one folder does not stop the tests of another.
+  // Type errors are left to `npm run typecheck`. The output is up to date, so a half-done change in one directory does
+  // not block the tests of another.
   if (build.status === EMITTED_WITH_ERRORS) {
     process.stderr.write(`type errors in the build before the tests:\n${report}\n`);
     return;

@@ -14,7 +14,7 @@ export class Cable {
     this.#server = createServer((near) => this.#join(near));
   }
 
-  /** To that port of this machine, each way taking `delayMs`. */
+  /** Connects to a local port, with a delay of `delayMs` in each direction. */
   static async to(port: number, delayMs = 0): Promise<Cable> {
     const cable = new Cable(port, delayMs);
     await new Promise<void>((resolve) => cable.#server.listen(0, "127.0.0.1", resolve));

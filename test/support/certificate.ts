@@ -1,7 +1,7 @@
 // A self-signed X.509 certificate for TLS tests, encoded manually and valid for one day.
 import { generateKeyPairSync, randomBytes, sign } from "node:crypto";
 
-/** PEM of both. */
+/** A key and its certificate, as PEM. */
 export interface Certified {
   readonly cert: string;
   readonly key: string;

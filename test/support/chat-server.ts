@@ -1,5 +1,5 @@
-// An OpenAI-compatible chat endpoint on this machine. It streams as fast as a hosted model did when it was measured
-// (examples/traces/llm.csv.gz: time to the first token, and of the whole answer), a token a word.
+// A local OpenAI-compatible chat endpoint. It streams one word per token at the measured speed of a hosted model
+// (examples/traces/llm.csv.gz: time to the first token, and total time).
 import { readFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -25,7 +25,7 @@ export function measuredRequests(model: string): readonly Measured[] {
   });
 }
 
-/** A request as the endpoint had it. */
+/** A request as the endpoint received it. */
 export interface ChatCall {
   readonly atMs: number;
   readonly promptTokens: number;
@@ -39,13 +39,13 @@ export interface ChatServer extends AsyncDisposable {
   readonly calls: readonly ChatCall[];
   /** Tokens of prompts and answers that it has worked through, even if the client had disconnected. */
   readonly billed: () => number;
-  /** How many answers are on their way. */
+  /** The number of responses in progress. */
   readonly running: () => number;
   /** Answers instead of the model until it returns false. */
   intercept: ((response: ServerResponse, call: ChatCall) => boolean) | undefined;
 }
 
-/** Starts it; `speed` is how many times as fast as measured it is. */
+/** Starts the server; `speed` is a multiple of the measured speed. */
 export async function startChatServer(speed = 1): Promise<ChatServer> {
   const measured = measuredRequests("anyscale_70b");
   const calls: ChatCall[] = [];

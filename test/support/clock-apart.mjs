@@ -1,4 +1,4 @@
-// Loaded ahead of all else, into every thread: the clocks of this process are CLOCK_APART_MS ahead of the machine's.
+// Preloaded into every thread: sets this process's clocks CLOCK_APART_MS ahead of the machine's.
 import { performance } from "node:perf_hooks";
 
 const apartMs = Number(process.env.CLOCK_APART_MS);

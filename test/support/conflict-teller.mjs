@@ -1,5 +1,5 @@
-// A process that is to be killed: it brings conflicts about without end, and prints each id once it is told that the
-// conflict is recorded. Not through a stream, which would hold lines back that a kill then takes along.
+// A process for tests to kill. It causes conflicts endlessly, and prints each id once the conflict is acknowledged as
+// recorded. It bypasses streams, because a kill would lose their buffered lines.
 import { writeSync } from "node:fs";
 import { createMesh } from "../../dist/index.js";
 
@@ -17,7 +17,7 @@ for (;;) {
   await new Promise((resolve) => setTimeout(resolve, 1));
 }
 
-/** Until the pipe has room: its reader may be slower than the log. */
+/** Retries until the pipe has capacity: its reader may be slower than the log. */
 function say(line) {
   for (;;) {
     try {

@@ -1,4 +1,4 @@
-// What the tests of starting from a cut share: a cut made by hand, of the small mesh.
+// A constructed snapshot of the small mesh, for the tests that start from a mesh snapshot.
 
 import { CUT_VERSION, type Cut, type CutMessage, type CutSnapshot } from "../../api/mesh/cut.ts";
 import { createTopology } from "../../coordination/topology.ts";
@@ -7,7 +7,7 @@ import { SMALL } from "./mesh.ts";
 
 const codec = new PayloadCodec();
 
-/** A value as a mesh would have encoded it, its keys with it. */
+/** A value as a mesh would encode it, including its keys. */
 export function encoded(value: unknown): Uint8Array {
   const length = codec.encode(value);
   return codec.bytes.slice(0, length);
@@ -38,7 +38,7 @@ export function messageTo(
   };
 }
 
-/** A whole cut of the small mesh that holds these and has handled `handled` messages before. */
+/** A complete snapshot of the small mesh with these contents, after `handled` messages. */
 export function cutOf(
   snapshots: readonly CutSnapshot[],
   messages: readonly CutMessage[],

@@ -6,12 +6,12 @@ import { controlOf } from "../../dist/mailbox/lanes.js";
 const { control, turns, thread, rounds, seed } = workerData;
 const mine = controlOf(control, thread);
 const other = controlOf(control, 1 - thread);
-// Waiting for a ring does not keep the loop alive.
+// Waiting on a doorbell does not keep the event loop alive.
 const alive = setInterval(() => {}, 1 << 30);
 let x = (seed + thread) | 1;
 let slept = 0;
 
-/** Shifts the two threads against each other, so that each meets the other at another step. */
+/** Shifts the two threads' timing, so that they interleave at varying steps. */
 function dawdle() {
   x ^= x << 13;
   x ^= x >>> 17;
@@ -27,7 +27,7 @@ for (let round = 1; round <= rounds; round++) {
   while (Atomics.load(turns, 1 - thread) < round) {
     lieDown(mine);
     dawdle();
-    // The last look.
+    // The final check.
     if (Atomics.load(turns, 1 - thread) >= round) {
       standUp(mine);
       break;

@@ -1,6 +1,6 @@
-// A process with a mesh over a data folder, under a load of durable messages, until it is killed. It says on stdout,
-// a JSON value a line: first the books of all agents when nothing that it found was left to do, then each message
-// of which it was told that it is on disk. Quiet, it says only the latter.
+// A process that runs a mesh on a data directory under a load of durable messages until it is killed. It prints one
+// JSON value a line: first all agents' records, once the recovered work is done, then each message acknowledged as
+// durable. In quiet mode it prints only the latter.
 import { writeSync } from "node:fs";
 import { createMesh } from "../../dist/index.js";
 

@@ -6,7 +6,7 @@ import { conflict, resolved } from "./conflict-log-contract.ts";
 /** Entries to be appended at once. */
 export type Group = (newId: () => string, known: number, run: number) => readonly Append[];
 
-/** Groups of entries: conflicts of few agents and moments, words on them, questions; text of any kind. */
+/** Groups of entries: conflicts among a few agents and times, their resolutions, and questions, with arbitrary text. */
 export function groups(): fc.Arbitrary<Group> {
   const text = fc.oneof(
     fc.string({ unit: "binary" }),
@@ -39,7 +39,7 @@ export function groups(): fc.Arbitrary<Group> {
     let last = known;
     return members.map(([kind, what, more]): Append => {
       if (kind === "conflict" || kind === "again") {
-        // "again": an id that may be there already, with data, which the whole group is then refused for.
+        // "again": data under an id that may already exist, in which case the whole group is rejected.
         const conflictId =
           kind === "conflict" ? newId() : `${run}-${1 + ((what as number) % (known + 1))}`;
         if (kind === "conflict") last++;
@@ -58,7 +58,7 @@ export function groups(): fc.Arbitrary<Group> {
   });
 }
 
-/** Questions that fit some of them. */
+/** Filters that match some of the entries. */
 export function filters(): fc.Arbitrary<Parameters<ConflictLog["list"]>[0]> {
   return fc.record(
     {

@@ -1,4 +1,4 @@
-// What a cascade over a fake mesh comes to.
+// The result of a cascade on a fake mesh.
 import type { CascadeResult } from "../../api/mesh/operation-api.ts";
 
 /** An operation that all agents were READY for, 10 ms slower each time. */

@@ -1,4 +1,4 @@
-// What a fake mesh answers to `heal` unless a test says otherwise: there was nothing to heal.
+// A fake mesh's default result for `heal`: nothing to heal.
 import type { HealResult } from "../../api/mesh/heal-api.ts";
 
 export function nothingHealed(target: string, dryRun: boolean): HealResult {

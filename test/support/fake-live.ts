@@ -21,7 +21,7 @@ export class FakeLive implements Live {
   out: readonly LiveOperation[] = [];
   past: readonly EndedOperation[] = [];
   arrivalErrorsMs: readonly number[] = [];
-  /** What differs from an idle group, by its place from 0. */
+  /** Overrides for an idle group's load, by zero-based index. */
   load: (group: number) => Partial<GroupLoad> = () => ({});
   readonly #topology: Topology;
 
@@ -38,7 +38,7 @@ export class FakeLive implements Live {
     return this.out;
   }
 
-  /** All agents take part in all that is out. */
+  /** Every agent takes part in every pending operation. */
   operationsOf(): AgentOperations {
     return { count: this.out.length, newest: this.out };
   }
@@ -51,7 +51,7 @@ export class FakeLive implements Live {
     return this.past.length;
   }
 
-  /** All active and idle, with as many messages waiting as the group's place from 0, but for what a test has set. */
+  /** By default all agents are active and idle, and a group's queue length is its zero-based index. */
   loads(level: GroupLevel): readonly GroupLoad[] {
     const { sectors, clusters, agentsPerSector, agentsPerCluster } = this.#topology;
     const isCluster = level === "cluster";

@@ -61,12 +61,12 @@ export class FakeMesh {
     message,
   ) => ({ state: 1, value: { echo: message } });
   letters: DeadLetter[] = [];
-  /** What differs from an operation that all agents were READY for, by the number of the operation from 0. */
+  /** Overrides for an operation that all agents were READY for, by zero-based operation number. */
   outcome: (nth: number) => Partial<CascadeResult> | Promise<Partial<CascadeResult>> = () => ({});
   broadcasted: Partial<BroadcastResult> = {};
   forecasted: Partial<Forecast> = {};
   groups: AskGroups["groups"] = [];
-  /** What differs from a mesh in which nothing is wrong. */
+  /** Overrides for the result of healing a healthy mesh. */
   healed: Partial<HealResult> = {};
   reloaded: Partial<ReloadResult> = {};
   delegated: Partial<DelegationResult> = {};
@@ -92,12 +92,12 @@ export class FakeMesh {
   constructor(options?: MeshOptions) {
     this.options = options;
     const size = options?.topology ?? { sectors: 3, clustersPerSector: 2, agentsPerCluster: 4 };
-    // It has an agent in every place.
+    // Every position has an agent.
     this.topology = createTopology({ ...size, growth: 0 });
     this.live = new FakeLive(this.topology);
   }
 
-  /** As what `createMesh` gives. */
+  /** The fake, typed as the result of `createMesh`. */
   get mesh(): Mesh {
     return this as unknown as Mesh;
   }
@@ -345,7 +345,7 @@ export class FakeMesh {
     };
   }
 
-  /** Of 200 operations, of which one missed its quorum. */
+  /** KPIs for 200 operations, one of which missed its quorum. */
   kpis(): Kpis {
     const book = new KpiStats();
     for (let i = 0; i < 200; i++)
@@ -393,7 +393,7 @@ export class FakeMesh {
   }
 
   #called(name: string, ...args: readonly unknown[]): void {
-    // Signals and callbacks are not the console's words.
+    // Signals and callbacks are not console arguments.
     const words = args.map((arg) =>
       JSON.stringify(arg, (key, value) => (key === "signal" ? undefined : value)),
     );

@@ -1,4 +1,4 @@
-// Circuits and modes of a mesh without agents, for tests of the console.
+// Fake circuit breakers and modes, for tests of the console.
 
 import type { CircuitStatus, Circuits } from "../../api/mesh/circuit-api.ts";
 import type { ModeStatus, Modes } from "../../api/mesh/mode-api.ts";
@@ -62,7 +62,7 @@ export function fakeModes(): Modes {
   return { status, set: become, auto: () => become("FULL") };
 }
 
-/** One that is open: a name too bold was suspended. Watches nobody. */
+/** One open threat, for which an offending identity was suspended. Monitors nothing. */
 export function fakeThreats(): Threats {
   const found: Threat = {
     id: "threat-1",

@@ -7,7 +7,7 @@ import { randomOf } from "./mesh.ts";
 import { OverCapable } from "./over-capable.ts";
 import { captured, NOW_MS, replay, TrustLanes } from "./trust-lanes.ts";
 
-/** Ways of attack; a row of the proof each. */
+/** The kinds of attack, one row of the proof each. */
 export const FORGERIES = [
   "forged",
   "bit-flipped",
@@ -18,7 +18,7 @@ export const FORGERIES = [
 ] as const;
 export type Forgery = (typeof FORGERIES)[number];
 
-/** What became of one way of attack. */
+/** The result of one kind of attack. */
 export interface ForgeryCount {
   readonly forgery: Forgery;
   readonly tried: number;
@@ -32,16 +32,16 @@ export interface ForgeryCount {
 }
 
 const HOUR_MS = 3_600_000;
-/** A mesh is used for so many cases; its clock goes on by {@link STEP_MS} in each. */
+/** Cases per mesh. Each case advances the mesh's clock by {@link STEP_MS}. */
 const CASES_A_MESH = 50_000;
-/** Longer than a failed verification holds a lane up. */
+/** Longer than a failed verification blocks a lane. */
 const STEP_MS = 20;
 const EXPIRED_AT_ONCE = 200;
 
 type Pieces = readonly Uint8Array[];
 type Pick = (most: number) => number;
 
-/** Tries one way of attack `count` times; the same for the same seed. */
+/** Tries one kind of attack `count` times, deterministically for a seed. */
 export function tryForgery(
   forgery: Forgery,
   count: number,
@@ -88,7 +88,7 @@ export class Tally {
   }
 }
 
-/** One mesh of two threads, what is sent on it, and what is done to that. */
+/** A two-thread mesh, its traffic, and the attacks on that traffic. */
 class Attack {
   readonly #pick: Pick;
   readonly #tally: Tally;
@@ -120,7 +120,7 @@ class Attack {
     }
   }
 
-  /** An honest batch that is delivered, and one that nobody has seen. */
+  /** Creates one honest batch that is delivered, and one that is withheld. */
   #refresh(): void {
     const first = this.#send();
     const { frames, refused } = this.#lanes.drain();
@@ -150,7 +150,7 @@ class Attack {
     return { payloads, pieces: captured(ring, wordAt(ring, from), payloads.length) };
   }
 
-  /** Puts a batch on the lane as it is, and looks what comes out. */
+  /** Puts a batch on the lane unchanged, and checks what is delivered. */
   #bring(pieces: Pieces, urgent: boolean): void {
     replay(this.#lanes.out(urgent).ring, pieces);
     this.#look(urgent);
@@ -162,13 +162,13 @@ class Attack {
     this.#forget(urgent);
   }
 
-  /** What a refusal has left on the lane, such as frames whose lengths are no lengths, is given up. */
+  /** Discards what a rejection left on the lane, such as frames with invalid lengths. */
   #forget(urgent: boolean): void {
     const { ring } = this.#lanes.in(urgent);
     if (!ring.empty) ring.release(ring.tail);
   }
 
-  /** One bit is another; not of the length of a frame, by which the ring is read, for that is no forgery. */
+  /** Flips one bit. Frame lengths are excluded: the ring is parsed by them, so changing one is not a forgery. */
   #flipped(): Pieces {
     const bent = copyOf(this.#unseen);
     const piece = bent[this.#pick(bent.length)];
@@ -176,7 +176,7 @@ class Attack {
     return bent;
   }
 
-  /** Signed when it still held, and brought when its session has ended. */
+  /** Batches signed during a valid session and delivered after it has expired. */
   #expire(count: number): void {
     const late: Pieces[] = [];
     for (let i = 0; i < count; i++) {
@@ -193,7 +193,7 @@ class Attack {
     this.#refresh();
   }
 
-  /** For another lane of the same reader, or for another mesh. */
+  /** Redirects a batch to another lane of the same reader, or to another mesh. */
   #retarget(): void {
     if (this.#pick(2) === 0) {
       this.#bring(this.#unseen, true);
@@ -239,7 +239,7 @@ class Attack {
       lanes.sender.signer = lanes.signer;
     }
     this.#look(false);
-    // What a foreign office has posted stands where the lane's own sessions do.
+    // A foreign issuer's sessions are stored in the same place as the lane's own.
     if (who !== "another's row") lanes.signer.renew(lanes.sessionIssuer.open(1, 1, lanes.nowMs));
   }
 }

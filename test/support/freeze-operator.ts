@@ -1,6 +1,6 @@
-// Main's side of a freeze as an explorer sees it, beside the worker of `custody-protocol.ts`, which obeys with the real
-// `FreezeBarrier`. The order of its steps is that of `persistence/freeze/freezer.ts`: the order, the wait for FROZEN, two
-// cycles and QUIET, the cut, and the thaw. The cut is read twice: a frozen mesh does not change.
+// Explorer model of main's side of a freeze. It runs alongside the worker of `custody-protocol.ts`, which uses the real
+// `FreezeBarrier`. The steps follow `persistence/freeze/freezer.ts`: the command, the wait for FROZEN, two cycles and
+// QUIET, the snapshot, and the thaw. The snapshot is read twice, because a frozen mesh must not change.
 import type { Operation, Role } from "../proofs/explorer.ts";
 import type { Module } from "../proofs/stepped-code.ts";
 import type { Stepper } from "../proofs/stepper.ts";
@@ -13,17 +13,17 @@ export interface FreezeParts {
   /** Where the operator waits for its timer. */
   readonly heard: Int32Array;
   readonly messages: number;
-  /** Numbers of messages and of those they became, by what the frame at a word says. */
+  /** The number of the original message behind the frame at this word. */
   originAt(words: Int32Array, frame: number): number;
 }
 
 const NUMBER_OF_FREEZE = 1;
-/** Word of `heard` that nobody changes. */
+/** A word of `heard` that is never changed. */
 const TIMER = 1;
-/** Word of `heard` that says that the freeze is over. */
+/** The word of `heard` that signals the end of the freeze. */
 export const THAWED = 2;
 
-/** What a cut holds: the messages whose effect is in the snapshot, and those that wait, as bits. */
+/** A mesh snapshot's contents as bit sets: the messages that have taken effect, and those still queued. */
 function cutOf({ code, control, custody, stepper, originAt }: FreezeParts): {
   done: number;
   waiting: number;
@@ -77,7 +77,7 @@ export function freezeOperator(parts: FreezeParts): Role {
       if ((done | waiting) !== all)
         stepper.fail(`the cut has ${(done | waiting).toString(2)} of ${all.toString(2)}`);
       Object.assign(me, { done, waiting });
-      // A step, so that others may go on if they do.
+      // An extra step, so that other threads get a chance to run.
       atomics.load(control, code.CONTROL_FROZEN);
       return 4;
     };

@@ -1,4 +1,4 @@
-// Freezes and thaws a mesh over and over into one file, and prints when each freeze that is told of was taken.
+// Repeatedly freezes a mesh into one file and thaws it, and prints the time of each acknowledged freeze.
 //
 //   node test/support/freeze-run.mjs FOLDER
 import { writeSync } from "node:fs";

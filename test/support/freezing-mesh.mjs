@@ -1,5 +1,5 @@
-// A mesh under load that is frozen and thawed on and on, until somebody kills its process. Each line tells when the
-// state was taken that is surely in the file by then.
+// A mesh under load that is repeatedly frozen and thawed until its process is killed. Each line gives the time of a
+// snapshot that is guaranteed to be in the file.
 //
 //     node freezing-mesh.mjs FILE
 import { createMesh } from "../../dist/index.js";
@@ -7,7 +7,7 @@ import { createMesh } from "../../dist/index.js";
 const [, , file] = process.argv;
 const mesh = await createMesh({
   agent: new URL("../agents/ledger-agent.mjs", import.meta.url),
-  // Many rows, so that the file is long and takes its time to write.
+  // Many rows, so that the file is large and slow to write.
   topology: { sectors: 4, clustersPerSector: 2, agentsPerCluster: 5, spawnCapacity: 100_000 },
   workers: 2,
   log: "silent",

@@ -1,4 +1,4 @@
-// Two threads with the safeguards of a mesh, under a clock of their own.
+// Two threads with a mesh's safeguards, on a test clock.
 
 import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
@@ -16,14 +16,14 @@ import { type TwoThreads, twoThreads } from "./two-threads.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Four clusters, usually of two agents, in two sectors, and what main has heard and said of them. */
+/** Four clusters, usually of two agents, in two sectors, with a record of main's events and decisions. */
 export class Guarded {
   readonly incidents: Incident[] = [];
   readonly circuits: CircuitEvent[] = [];
   readonly modes: ModeEvent[] = [];
   /** Reasons of the dead letters, in order. */
   readonly letters: string[] = [];
-  /** A guard had the mesh frozen. */
+  /** True once a safeguard has frozen the mesh. */
   isFrozen = false;
   readonly listeners: MeshListeners = new MeshListeners();
   threads!: TwoThreads;
@@ -76,7 +76,7 @@ export class Guarded {
     return it;
   }
 
-  /** Lets time pass, with a look of the safeguards at its end, and what follows from it. */
+  /** Advances the clock, then runs the safeguards' check and its effects. */
   async pass(ms: number): Promise<void> {
     const { clock, settle } = this.threads;
     clock.nowMs += ms;
@@ -97,7 +97,7 @@ export class Guarded {
     return status;
   }
 
-  /** What became of an ask from outside: a value, `transit`, or the sentence of its error. */
+  /** The result of an external ask: a value, `transit`, or its error message. */
   async ask(
     agent: number,
     message: unknown,
@@ -117,7 +117,7 @@ export class Guarded {
     return answer;
   }
 
-  /** What happened to an agent or above it, as `CLASS decision`, an exclamation mark where it was escalated. */
+  /** The incidents of an agent or its ancestors, as `CLASS decision`, with an exclamation mark if escalated. */
   story(subject: string): string[] {
     return this.incidents
       .filter((incident) => incident.subject === subject)

@@ -6,16 +6,16 @@ import { assert, test } from "vitest";
 import type { FakeMesh } from "./fake-mesh.ts";
 import { Person } from "./person.ts";
 
-/** What a command line came to. */
+/** The result of a command line. */
 export interface Said {
   readonly code: number;
   readonly out: string;
   readonly talk: string;
-  /** Calls of the mesh since it was started. */
+  /** Calls made to the mesh since it started. */
   readonly calls: readonly string[];
 }
 
-/** A mesh of 24 agents in a folder of its own; `open` it before a test and `close` it after. */
+/** A mesh of 24 agents in a dedicated directory; `open` it before a test and `close` it after. */
 export class Host {
   #cwd = "";
   #person!: Person;
@@ -38,7 +38,7 @@ export class Host {
     return this.#person.mesh;
   }
 
-  /** Somebody else in the same folder. */
+  /** Another user in the same directory. */
   guest(terminal = false): Person {
     return new Person({ cwd: this.#cwd, terminal });
   }
@@ -57,7 +57,7 @@ export class Host {
     return JSON.parse(out);
   }
 
-  /** Tests that these words are refused, with the right usage, before the mesh is asked for anything. */
+  /** Tests that these arguments are rejected, with the right usage text, before any call to the mesh. */
   refuses(cases: readonly (readonly [argv: string[], why: RegExp])[]): void {
     for (const [argv, why] of cases) {
       test(`mesh-30k ${argv.join(" ")} is refused`, async () => {

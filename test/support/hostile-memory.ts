@@ -3,14 +3,14 @@ import { Worker } from "node:worker_threads";
 import { pause } from "./mesh.ts";
 import { TrustLanes } from "./trust-lanes.ts";
 
-/** On a busy machine it takes a while until both threads have met; then it goes on for this long at most. */
+/** On a busy machine the two threads may take a while to overlap, so the run continues for up to this many rounds. */
 const MOST_ROUNDS = 50_000;
-/** Longer than failed batches hold the lane up, ms of the lanes' own clock. */
+/** Longer than failed batches block the lane, in ms of the lanes' clock. */
 const STEP_MS = 400;
 const HALF_HOUR_MS = 1_800_000;
 /**
- * Flips bits between the words of the ring's indices and its end, as fast as it can, while word 0 says so: from when a
- * batch was signed until it was taken. It says in word 1 that it flips, in word 2 how often it has.
+ * Flips bits between the ring's index words and its end as fast as possible while word 0 is set: from a batch's signing
+ * until it is consumed. Word 1 signals that it is flipping, and word 2 counts the flips.
  */
 const VANDAL = `
   const { workerData } = require("node:worker_threads");
@@ -31,16 +31,16 @@ const VANDAL = `
 const [PHASE, SEEN, FLIPS] = [0, 1, 2];
 const FRAMES_A_ROUND = 12;
 
-/** What became of the frames. */
+/** The frame counts of a run. */
 export interface HostileCount {
   readonly sent: number;
-  /** As they were sent. */
+  /** Frames delivered unaltered. */
   readonly delivered: number;
   /** Batches that were refused. */
   readonly refused: number;
   /** Bits that were flipped meanwhile, modulo 2^32. */
   readonly flips: number;
-  /** The first that was delivered as another than it was sent; undefined when none was. */
+  /** The first frame that was delivered altered; undefined if there was none. */
   readonly altered: string | undefined;
 }
 
@@ -57,7 +57,7 @@ export async function rewriteDuringVerification(
   const data = { memory: buffer, from: byteOffset + 96 * 4, to: byteOffset + 96 * 4 + 8_192, stop };
   const vandal = new Worker(VANDAL, { eval: true, workerData: data });
   const flips = (): number => Atomics.load(words, FLIPS) >>> 0;
-  // What stands there before it is signed is signed as it stands: that is not what is looked at here.
+  // Changes made before signing are signed with the frame, which is not what this tests.
   const turn = (phase: 0 | 1): void => {
     Atomics.store(words, PHASE, phase);
     while (Atomics.load(words, SEEN) !== phase);
@@ -84,7 +84,7 @@ export async function rewriteDuringVerification(
       turn(1);
       const { frames: came, refused: reasons } = lanes.drain();
       turn(0);
-      // What comes is a beginning of what was sent, word for word; the rest was destroyed.
+      // The delivered frames must be an exact prefix of those sent; the rest were destroyed.
       for (const [place, frame] of came.entries()) {
         if (frame === payloads[place]) continue;
         const altered = `${frame}, sent as ${payloads[place]}`;
@@ -92,7 +92,7 @@ export async function rewriteDuringVerification(
       }
       delivered += came.length;
       refused += reasons.length;
-      // A ring whose lengths were overwritten is given up for what it holds.
+      // If a ring's lengths were overwritten, discard its contents.
       if (!ring.empty) ring.release(ring.tail);
     }
     return { sent, delivered, refused, flips: flips(), altered: undefined };

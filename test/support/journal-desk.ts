@@ -1,5 +1,5 @@
-// A journal's writer without its thread, over files in memory, with rings that a test fills by hand; and a model of
-// what a reader must find.
+// A journal writer without its thread, on in-memory files, with rings that a test fills directly. Also a model of what
+// a reader must recover.
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { writeHeader } from "../../mailbox/header.ts";
 import {
@@ -30,7 +30,7 @@ export const MESH: string = JSON.stringify({
   moduleOf: "",
 });
 
-/** What counts, in a form that can be compared. */
+/** The recovered data, in a comparable form. */
 export interface Found {
   /** By agent, the first byte and the length of its state. */
   readonly states: Record<number, string>;
@@ -112,7 +112,7 @@ export class JournalHarness {
     writeDead(ring, ring.tryClaim(DEAD_BYTES), { origin, sequence, code: 4, atMs: 7 });
   }
 
-  /** By main, for the sector that begins with this agent. */
+  /** Written by main, for the sector that begins with this agent. */
   brought(agent: number, names: readonly number[]): void {
     const length = ENTRY_BYTES + names.length * 8;
     const word = this.#entry(0, length, EntryKind.BROUGHT, names.length / 2, agent);
@@ -161,7 +161,7 @@ export class JournalHarness {
     return this.#rings[thread].head === this.#rings[thread].tail;
   }
 
-  /** Has the writer do all there is to do. */
+  /** Runs the writer until it has no work left. */
   pump(): void {
     while (this.writer.pump());
   }

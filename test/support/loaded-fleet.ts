@@ -8,21 +8,21 @@ import { NodeProcess } from "./mesh-node.ts";
 /** Sector counts of the mesh in `node-process.mjs` and of the full-size mesh. */
 const SECTORS = 4;
 const FULL_SIZE = { topology: { sectors: 100 }, heartbeatMs: 5_000 };
-/** Agents that messages go to. */
+/** The number of target agents. */
 const TARGETS = 8;
 const ANSWER_MS = 2_000;
-/** For an agent that is on its way to another node, ms. */
+/** How long to wait for an agent that is moving to another node, ms. */
 const PATIENCE_MS = 15_000;
-/** Between two askings of an agent that may not be there yet, ms. */
+/** Interval between asks to an agent that may not be available yet, ms. */
 const AGAIN_MS = 50;
 
-/** What became of all that was promised. */
+/** The outcome for all acknowledged messages. */
 export interface Kept {
   /** Messages that a node had accepted. */
   readonly promised: number;
   readonly lost: number;
   readonly twice: number;
-  /** Whatever was wrong, in words. */
+  /** Descriptions of any faults. */
   readonly faults: readonly string[];
 }
 
@@ -34,26 +34,26 @@ interface Books {
 interface FleetOptions {
   /** NATS servers, separated by commas. */
   readonly join: string;
-  /** Has the data folder of each node. */
+  /** Contains each node's data directory. */
   readonly folder: string;
   readonly nodes: number;
   readonly leaseMs: number;
-  /** Between a message that was accepted and the next of its stream, ms. Default 0. */
+  /** Delay between an accepted message and the next in its stream, ms. Default 0. */
   readonly restMs?: number;
   readonly frames?: FrameTransport | undefined;
   /** 30,000 agents, not 40. */
   readonly isFullSize?: boolean;
 }
 
-/** Nodes of one mesh, of which each tells all `targets` one durable message after the other. */
+/** Nodes of one mesh, each of which sends durable messages to all `targets`, one at a time. */
 export class LoadedFleet {
   readonly #options: FleetOptions;
   readonly nodes: Map<string, NodeProcess> = new Map();
   /** Agents that messages go to, spread evenly over the sectors. */
   readonly targets: readonly string[];
-  /** With them, an agent of every other sector. */
+  /** The targets, plus one agent from each remaining sector. */
   readonly witnesses: readonly string[];
-  /** By stream, the numbers that were promised. */
+  /** By stream: the acknowledged message numbers. */
   readonly #promised = new Map<string, number[]>();
   readonly #faults: string[] = [];
   #lives = 0;
@@ -109,7 +109,7 @@ export class LoadedFleet {
     return [...this.nodes.values()][0];
   }
 
-  /** Resolves when all nodes are there, and all sectors run. */
+  /** Resolves when all nodes have joined and all sectors are running. */
   async whole(): Promise<void> {
     await until("all nodes are there, and all sectors run", async () => {
       const { nodes: seen } = await this.any.do<MeshStatus>("status");
@@ -117,12 +117,12 @@ export class LoadedFleet {
     });
   }
 
-  /** Names of the nodes that have these agents; null while a sector is on its way from one to another. */
+  /** The names of the nodes that run these agents; null while a sector is moving between nodes. */
   hosts(agents: readonly string[]): Promise<(string | null)[]> {
     return Promise.all(agents.map((address) => this.any.do<string | null>("hostOf", address)));
   }
 
-  /** What an agent has in its books, as a node sees it; undefined when it does not answer. */
+  /** An agent's records, read through a node; undefined when the agent does not answer. */
   async answers(
     address: string,
     node: NodeProcess = this.any,
@@ -133,7 +133,7 @@ export class LoadedFleet {
     return answer?.state === 1 ? answer.value : undefined;
   }
 
-  /** Resolves when these agents have answered a question of now, which waits behind all that they were told. */
+  /** Resolves when these agents have answered a new ask, which queues behind all their earlier messages. */
   async answered(agents: readonly string[]): Promise<void> {
     const answers = async (address: string): Promise<unknown> =>
       (await this.answers(address, this.any, PATIENCE_MS)) ?? pause(AGAIN_MS);
@@ -144,11 +144,11 @@ export class LoadedFleet {
     await Promise.all([...this.nodes.values()].map((node) => node.kill()));
   }
 
-  /** Ends the load, and finds out what has become of it. */
+  /** Stops the load, and audits its messages. */
   async account(): Promise<Kept> {
     await Promise.all([...this.nodes.values()].map((node) => node.do("rest")));
     let found = await this.#audit();
-    // What is on its way arrives; what is lost does not.
+    // Wait for messages in transit; lost ones will never arrive.
     for (let looks = 0; looks < 20 && found.lost.length > 0; looks++) {
       await pause(250);
       found = await this.#audit();

@@ -1,7 +1,7 @@
 // Runs the longest test files first, so that no core sits idle waiting for one at the end.
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
-/** Those of more than twenty seconds, the longest first; all others as the runner has them, by their size. */
+/** Files that take over twenty seconds, longest first. The rest keep the runner's order, by size. */
 const LONGEST: readonly string[] = [
   "test/integration/worker-kills.test.ts",
   "test/services/nodes-takeovers.test.ts",

@@ -39,18 +39,20 @@ import { seal, unseal } from "../../trust/keys/sealed-file.ts";
 import { cutOf, messageTo, snapshotOf } from "./cut.ts";
 import { bentBytes, bentText, bentValue, type Pick } from "./mutation.ts";
 
-/** One reader of input. */
+/** One input parser. */
 export interface Target {
   readonly name: string;
-  /** Cases of a thousand. */
+  /** Its share of the cases, per thousand. */
   readonly share: number;
-  /** Makes a case; the same for the same picks. */
+  /** Makes a case, deterministically for the same picks. */
   make(pick: Pick): unknown;
   /** Adds this case to the corpus, because it reached new code. */
   keep?(given: never): void;
-  /** Anything at all, for the properties of fast-check. */
+  /** Arbitrary input, for the fast-check properties. */
   readonly anything: fc.Arbitrary<unknown>;
-  /** Reads it. What it throws must be {@link isRefusal}; true or a promise of true when it was taken. */
+  /**
+   * Parses the input. Any error must satisfy {@link isRefusal}. Returns or resolves to true if the input was accepted.
+   */
   read(given: never): boolean | Promise<boolean>;
   /** Whether an error is a deliberate rejection rather than a bug. */
   isRefusal(error: unknown): boolean;
@@ -218,7 +220,7 @@ function memoryTargets(): readonly Target[] {
         codec.decode(words, bytes, 0, place(given));
         return true;
       },
-      // Of msgpackr; where it is called, it makes a dead letter of the message.
+      // Errors from msgpackr; its caller dead-letters the message.
       (error) => error instanceof Error,
     ),
     ofBytes(
@@ -368,7 +370,7 @@ function httpTargets(): readonly Target[] {
         fc.string({ unit: "binary" }),
       ),
       read: (given: Record<string, unknown>) => {
-        // As Node has them: text or nothing.
+        // As in Node: each value is a string or undefined.
         const texts = Object.entries(given ?? {}).filter(([, value]) => typeof value === "string");
         const sent = Object.fromEntries(texts) as Record<string, string>;
         const token = tokenOf(sent, new URLSearchParams());
@@ -379,7 +381,7 @@ function httpTargets(): readonly Target[] {
   ];
 }
 
-/** All readers; `close` takes away the folder that some of them read from. */
+/** All parsers; `close` removes the directory that some of them read from. */
 export function malformedTargets(): { readonly targets: readonly Target[]; close(): void } {
   const folder = mkdtempSync(join(tmpdir(), "mesh-malformed-"));
   const targets = [

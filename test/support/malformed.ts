@@ -7,31 +7,31 @@ import { malformedTargets, type Target } from "./malformed-targets.ts";
 import { randomOf } from "./mesh.ts";
 import { ReachedCode } from "./reached-code.ts";
 
-/** What became of the cases of one reader. */
+/** The results for one parser. */
 export interface MalformedCount {
   readonly name: string;
   readonly cases: number;
   /** Mutated cases that were still valid. */
   readonly taken: number;
-  /** Longest of all cases, the shortest of three tries where the first was long, ms. */
+  /** The longest case, ms. A slow case counts as the shortest of three tries. */
   readonly longestMs: number;
-  /** What came of a case that was neither taken nor refused; undefined when nothing did. */
+  /** The outcome of a case that was neither accepted nor rejected; undefined if there was none. */
   readonly fault: string | undefined;
-  /** Growth of what is in use after collection, from the first tenth on, bytes; 0 where there were few cases. */
+  /** Memory growth after garbage collection since the first tenth of the cases, bytes; 0 if there were few cases. */
   readonly grownBytes: number;
 }
 
-/** A case that takes longer is tried again: on a busy machine the first may have waited for others. */
+/** A slower case is retried, because on a busy machine the first try may have waited for other processes. */
 const LONG_MS = 50;
-/** With fewer, what grows is the code that is compiled. */
+/** With fewer cases, compiled code dominates memory growth. */
 const CASES_THAT_TELL = 2_000;
-/** Of the cases, the first twentieth, but no more than so many, are watched for code that none had reached before. */
+/** The first twentieth of the cases, up to a limit, are checked for new code coverage. */
 const WATCHED = 20;
 const MOST_WATCHED = 1_000;
-/** Of the cases, those of fast-check's properties: a twentieth. */
+/** One case in twenty comes from the fast-check properties. */
 const PROPERTIES = 20;
 
-/** Reads about `count` cases in all, shared out among the readers; the same for the same seed. */
+/** Runs about `count` cases in total, divided among the parsers, deterministically for a seed. */
 export async function readMalformed(
   count: number,
   seed: number,

@@ -1,4 +1,4 @@
-/** What a client of MCP says first. */
+/** An MCP client's `initialize` request. */
 export const INITIALIZE = {
   jsonrpc: "2.0",
   id: 1,

@@ -1,4 +1,4 @@
-// Files of a journal in memory, which remember what a disk would: what is written, what is synced, and what fails.
+// In-memory journal files that model a disk: what is written, what is synced, and what fails.
 import type { JournalFile, JournalFiles } from "../../persistence/journal/journal-files.ts";
 
 interface Entry {
@@ -7,7 +7,7 @@ interface Entry {
   synced: Uint8Array;
 }
 
-/** What the journal asked for, in its order. */
+/** The journal's file operations, in order. */
 export type JournalStep =
   | { readonly do: "create" | "remove" | "sync" | "close"; readonly name: string }
   | { readonly do: "append"; readonly name: string; readonly bytes: Uint8Array }
