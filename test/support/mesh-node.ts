@@ -1,4 +1,4 @@
-// A node in a process of its own, that a test talks to and can end as a crash does.
+// A node in a separate process, which a test can control and crash.
 import { type ChildProcess, fork } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,11 +12,11 @@ export interface Count {
   readonly total: number;
   readonly pid: number;
   readonly address: string;
-  /** Of a later version of it. */
+  /** Set by a later version of the agent. */
   readonly version?: number;
 }
 
-/** What became of a message that a node sends by itself. */
+/** The outcome of a message that a node sent as part of its load. */
 export interface Said {
   readonly stream: string;
   readonly id: number;
@@ -36,12 +36,12 @@ export class NodeProcess {
   readonly #waiting = new Map<number, (reply: Reply) => void>();
   readonly ready: Promise<void>;
   readonly exited: Promise<number | null>;
-  /** Hears of each message of a `load`. */
+  /** Called for each message of a `load`. */
   onSaid: (said: Said) => void = () => {};
   #id = 0;
   readonly #dataDir: string;
 
-  /** `more` are options of the mesh that are not those of `node-process.mjs`; its clocks are `apartMs` ahead. */
+  /** `more` overrides the mesh options in `node-process.mjs`; the node's clocks run `apartMs` ahead. */
   constructor(name: string, server: string, more: object = {}, apartMs = 0) {
     this.#dataDir = String((more as { dataDir?: string }).dataDir);
     const path = fileURLToPath(new URL("./node-process.mjs", import.meta.url));
@@ -72,7 +72,7 @@ export class NodeProcess {
     this.ready.catch(() => {});
   }
 
-  /** How many agents it will believe to be there when it comes back. */
+  /** The number of agents that it will expect when it restarts. */
   get agentsOnDisk(): number {
     const file = join(this.#dataDir, "journal", "population.json");
     const kept: { agents: { from: number; to: number }[] } = JSON.parse(readFileSync(file, "utf8"));
@@ -101,14 +101,14 @@ export class NodeProcess {
   }
 }
 
-/** Has an agent count, by way of a node; what it has counted by then, and where. */
+/** Increments an agent's count through a node; returns the count and where the agent runs. */
 export async function count(node: NodeProcess, address: string, add = 0): Promise<Count> {
   const answer = await node.do<Counted>("ask", address, { add }, { timeoutMs: 8_000 });
   if (answer.state === 1) return answer.value;
   throw new Error(`${address}: expected READY, got ${JSON.stringify(answer)}`);
 }
 
-/** Sectors of each node, as one sees it. */
+/** Each node's sectors, as seen by one node. */
 export async function sectorsOf(node: NodeProcess): Promise<Record<string, number>> {
   const { nodes } = await node.do<MeshStatus>("status");
   return Object.fromEntries(nodes?.nodes.map(({ name, sectors }) => [name, sectors]) ?? []);

@@ -1,12 +1,12 @@
-// What the tests of the running mesh share: they start it from the built package, because the test runner
-// does not transform what a worker loads.
+// Shared helpers for tests of a running mesh. They start it from the built package, because the test runner does not
+// transform what a worker loads.
 import type { Answer, Mesh, MeshOptions } from "../../index.ts";
 
 const built: typeof import("../../index.ts") = await import(
   new URL("../../dist/index.js", import.meta.url).href
 );
 
-/** Between two looks at the counts of a mesh, ms. */
+/** Polling interval for a mesh's counters, ms. */
 const LOOK_MS = 50;
 
 /** The package's `createMesh`, but `stop` rejects if any sample showed accepted messages unaccounted for. */
@@ -17,7 +17,7 @@ function accountedFor(mesh: Mesh): Mesh {
   let missing: string | undefined;
   const look = (): void => {
     const { lost, messages } = mesh.status();
-    // What is read while a thread commits again and again may be of two cycles; the next time it is not.
+    // A read that races with a thread's commits may mix two cycles, so read again.
     if (lost === 0 || mesh.status().lost === 0) return;
     missing ??= `${lost} messages are unaccounted for: ${JSON.stringify(messages)}`;
   };
@@ -45,12 +45,12 @@ export const SMALL: Pick<MeshOptions, "topology" | "workers" | "log"> = {
   log: "silent",
 };
 
-/** URL of the agent module of this name beside this file. */
+/** URL of the test agent module with this name. */
 export function agentModule(name: string): URL {
   return new URL(`../agents/${name}-agent.mjs`, import.meta.url);
 }
 
-/** Starts a small mesh of such agents; what is given wins over {@link SMALL}. */
+/** Starts a small mesh of these agents; `options` override {@link SMALL}. */
 export function startMesh(agent: string, options: Partial<MeshOptions> = {}): Promise<Mesh> {
   return createMesh({ ...SMALL, agent: agentModule(agent), ...options });
 }
@@ -61,7 +61,7 @@ export function readyValue<Value>(answer: Answer<Value>): Value {
   throw new Error(`expected READY, got ${JSON.stringify(answer)}`);
 }
 
-/** Asks and gives the READY value: a puppet's usual call. */
+/** Asks and returns the READY value: the usual way to call a puppet agent. */
 export async function call(
   mesh: Mesh,
   target: string | number,
@@ -75,7 +75,7 @@ export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** Waits until `probe` gives something true and returns it; throws, with what it saw last, after `withinMs`. */
+/** Waits until `probe` returns a truthy value, and returns it. Throws with the last value after `withinMs`. */
 export async function until<T>(
   what: string,
   probe: () => T | Promise<T>,
@@ -90,7 +90,7 @@ export async function until<T>(
   }
 }
 
-/** Waits until nothing is on its way or in custody; twice in a row, for the counts are of several threads. */
+/** Waits until no message is in transit or in custody. Checks twice in a row, because the counts span threads. */
 export async function settled(mesh: Mesh, withinMs = 20_000): Promise<void> {
   let still = 0;
   await pause(2);

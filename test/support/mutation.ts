@@ -127,7 +127,7 @@ export function bentValue(value: unknown, pick: Pick, depth = 0): unknown {
   const names = Object.keys(value);
   const name = pick(8) === 0 || names.length === 0 ? oddText(pick) : names[pick(names.length)];
   const own = Object.hasOwn(value, name) ? (value as Record<string, unknown>)[name] : null;
-  // Own, also where it is called `__proto__`, as JSON.parse has it.
+  // Creates an own property even for `__proto__`, as JSON.parse does.
   return Object.fromEntries([
     ...Object.entries(value).filter(([each]) => each !== name),
     ...(pick(6) === 0 ? [] : [[name, bentValue(own, pick, depth + 1)] as const]),
@@ -138,7 +138,7 @@ function oddText(pick: Pick): string {
   return ODD_TEXTS[pick(ODD_TEXTS.length)];
 }
 
-/** Any value that JSON has. */
+/** An arbitrary JSON value. */
 export function oddValue(pick: Pick): unknown {
   switch (pick(8)) {
     case 0:

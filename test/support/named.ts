@@ -8,7 +8,7 @@ import { createMesh, until } from "./mesh.ts";
 export const KINDS = new URL("../agents/named-kinds.mjs", import.meta.url);
 const PACKAGE = new URL("../../dist/index.js", import.meta.url);
 
-/** Eight sectors on two workers; what is given wins. */
+/** Eight sectors on two workers, unless `options` override them. */
 export function startNamed(options = {}) {
   return createMesh({ kinds: KINDS, maxActive: 64, workers: 2, log: "silent", ...options });
 }

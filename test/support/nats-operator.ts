@@ -12,7 +12,7 @@ const ACCOUNT_LIMITS = {
   ...{ mem_storage: -1, disk_storage: -1, streams: -1, consumer: -1 },
 };
 
-/** What `issuer` says of `subject`, as NATS has it. */
+/** A NATS claim by `issuer` about `subject`. */
 function claim(issuer: KeyPair, subject: KeyPair, type: string, what: object): string {
   const claims = {
     jti: subject.getPublicKey(),
@@ -29,7 +29,7 @@ function claim(issuer: KeyPair, subject: KeyPair, type: string, what: object): s
   return `${said}.${signature}`;
 }
 
-/** An operator with one account, in files of `folder`: the server's configuration, and a user's credentials. */
+/** Writes an operator with one account to `folder`: the server's configuration, and a user's credentials. */
 export function makeOperator(folder: string): { config: string; credentials: string } {
   const [operator, system, account, user] = [
     nkeys.createOperator(),

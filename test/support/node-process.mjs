@@ -1,4 +1,4 @@
-// One node as a process of its own: it does what it is asked over its channel, and answers.
+// One node in a separate process: it runs the commands that arrive on its channel, and replies.
 import { setTimeout } from "node:timers/promises";
 import { createMesh, readCut } from "../../dist/index.js";
 
@@ -29,7 +29,7 @@ const mesh = await createMesh({
   ...more,
 });
 
-/** Tells each of these agents one durable message after the other, and says what became of each. */
+/** Sends durable messages to each of these agents, one at a time, and reports each outcome. */
 let resting = false;
 async function load(name, target, i, restMs) {
   const stream = `${name}-${i}`;
@@ -44,20 +44,20 @@ async function load(name, target, i, restMs) {
   }
 }
 
-/** Whose incidents were told to this node as they happened. */
+/** The subjects of the incidents that were reported live to this node. */
 const heard = [];
 mesh.on("incident", ({ node, subject }) => heard.push(`${node}: ${subject}`));
 
 let speaking;
 const actions = {
-  /** Has an agent tell another one something again and again, until it is told to hush. */
+  /** Makes an agent send to another repeatedly, until told to stop. */
   speak: async (speaker, hearer) => {
     const tell = () => mesh.tell(speaker, { tell: hearer, isTimed: true });
     speaking = setInterval(tell, 2);
   },
   hush: async () => clearInterval(speaking),
   load: (name, targets, restMs = 0) => {
-    // Several at once, so that some are always on their way.
+    // Several at once, so that some are always in transit.
     for (const [i, target] of targets.entries())
       for (const lane of ["x", "y", "z"]) load(name + lane, target, i, restMs);
   },
@@ -116,7 +116,7 @@ const actions = {
   freeze: (scope, options) => mesh.freeze(scope, options),
   liveCut: async () => (await mesh.liveCut()).stoodMs,
   command: async (name, args) => {
-    // Of no use to a node that is started for anything else.
+    // Imported on demand, because other uses of the node do not need it.
     const { runOnMesh } = await import("../../dist/console/command/line.js");
     const { COMMANDS } = await import("../../dist/console/commands.js");
     return runOnMesh(COMMANDS, mesh, name, args, new AbortController().signal);

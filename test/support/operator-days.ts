@@ -1,5 +1,5 @@
-// Days of the people who operate a mesh of 30,000: what they do by hand, what their scripts and dashboards do all day,
-// and the bad days, on which a lot is done at once. None of it is an attack.
+// Simulated days for the operators of a 30,000-agent mesh: manual work, scripts and dashboards that run all day, and
+// busy incident days. None of it is an attack.
 import type { Operator } from "../../index.ts";
 import { ADA, type Step } from "./operator-playbooks.ts";
 
@@ -13,7 +13,7 @@ export interface Timed {
   readonly step: Step;
 }
 
-/** The console of the machine, a colleague's browser, a program with a token. */
+/** The local console, a colleague's browser, and a program with a token. */
 const OWNER: Operator = { name: "owner", origin: "local", local: true };
 const BOB: Operator = { name: "bob", origin: "http 10.0.0.12", local: false };
 const PROGRAM: Operator = { name: "token", origin: "http 127.0.0.1", local: false };
@@ -23,7 +23,7 @@ const SECTORS = 100;
 const CLUSTERS = 10;
 const AGENTS = 30;
 
-/** All that one day is made of; the kinds of days are drawn by their share. */
+/** Generates days of activity; each kind of day is drawn by its share. */
 export class OperatorDays {
   readonly #random: () => number;
   #steps: Timed[] = [];
@@ -35,7 +35,7 @@ export class OperatorDays {
     this.#random = random;
   }
 
-  /** What is done on a day, in the order of time, by people and also by programs; days are counted from 0. */
+  /** One day's commands in time order, from people and optionally programs. Days are counted from 0. */
   day(nth: number, withPrograms: boolean): readonly Timed[] {
     this.#steps = [];
     const dayMs = nth * DAY_MS;
@@ -51,13 +51,13 @@ export class OperatorDays {
       () => this.#keys(),
       () => this.#look(),
     ];
-    // Several things happen on a day, some of them to the same person in a row.
+    // Several things happen in a day, some of them to the same person in a row.
     for (let hour = 9; hour < 19; hour += 1 + this.#below(3)) {
       this.#begin(dayMs + hour * HOUR_MS);
       kinds[this.#below(kinds.length)]();
       if (this.#random() < 0.3) kinds[this.#below(kinds.length)]();
     }
-    // And now and then somebody is called out of bed.
+    // Occasionally an operator is paged at night.
     if (this.#random() < 0.15) {
       this.#begin(dayMs + 2 * HOUR_MS);
       this.#incident();
@@ -65,7 +65,7 @@ export class OperatorDays {
     return this.#steps.sort((one, other) => one.atMs - other.atMs);
   }
 
-  /** Programs and dashboards work and look, all day. */
+  /** Programs and dashboards run commands and poll all day. */
   #automation(dayMs: number): void {
     const add = (atMs: number, command: string, args: Step["args"] = {}, who = PROGRAM): void => {
       this.#steps.push({ atMs, step: { afterMs: 0, who, command, args } });
@@ -76,7 +76,7 @@ export class OperatorDays {
       for (let i = 0; i < 30; i++)
         add(atMs + i * 100, "ask", { address: this.#agent(), message: "work" });
       if (minute % 60 === 0) add(atMs, "cascade", { message: "hourly" });
-      // A page on which one agent is looked at.
+      // A dashboard page that shows one agent.
       const watched = this.#agent();
       if (minute % 120 === 0)
         for (let second = 0; second < 60; second++)
@@ -91,7 +91,7 @@ export class OperatorDays {
     if (!this.#who.local) this.#login();
   }
 
-  /** From where they were before; the browser was closed meanwhile, with or without a logout. */
+  /** Logs in from the usual origin. The browser was closed meanwhile, with or without a logout. */
   #login(): void {
     for (const sign of [this.#random() < 0.5 ? "replaced" : "logout", "login"] as const)
       this.#steps.push({ atMs: this.#atMs, step: { afterMs: 0, who: this.#who, sign } });
@@ -114,7 +114,7 @@ export class OperatorDays {
       this.#do("inspect", { address: this.#agent() }, 4);
   }
 
-  /** A part of the mesh is ill: it is looked at, led around, healed, and put back. */
+  /** Part of the mesh is unhealthy: it is inspected, routed around, healed, and restored. */
   #incident(): void {
     const sector = this.#sector();
     this.#do("status", { target: sector });
@@ -130,7 +130,7 @@ export class OperatorDays {
       this.#do("restart", { address: this.#agent(sector) }, 8);
     if (this.#random() < 0.3) this.#do("thaw", { scope: sector });
     this.#do("circuits", { action: "reset", target: sector }, 10);
-    // It comes back, and is tried again.
+    // The problem recurs, and the operator retries.
     if (this.#random() < 0.3) this.#do("circuits", { action: "reset", target: sector }, 60);
     for (let i = this.#below(10); i > 0; i--)
       this.#do("circuits", { action: "reset", target: `${sector}/cluster-${i}` }, 5);
@@ -144,7 +144,7 @@ export class OperatorDays {
     this.#do("broadcast", { message: "all clear" });
   }
 
-  /** New code, module by module; or every sector is restarted, one after the other. */
+  /** Rolls out new code module by module, or restarts every sector in turn. */
   #rollout(): void {
     for (let i = 1 + this.#below(6); i > 0; i--)
       this.#do("reload", { module: `agent-${i}.mjs` }, 20);
@@ -172,7 +172,7 @@ export class OperatorDays {
     }
   }
 
-  /** A third of the mesh, and sometimes more than half of it, is let in or sent home. */
+  /** Adds or removes a third of the mesh, and sometimes more than half. */
   #massScale(): void {
     const count = [1_000, 10_000, 18_000][this.#below(3)];
     this.#do("scale", { action: "remove", count }, 300);
@@ -180,7 +180,7 @@ export class OperatorDays {
     this.#do("scale", { action: "add", count }, 300);
   }
 
-  /** Conflicts are read, and decided. */
+  /** Reads and resolves conflicts. */
   #review(): void {
     for (let i = 5 + this.#below(60); i > 0; i--) {
       const id = `conflict-${this.#conflicts++}`;
@@ -194,7 +194,7 @@ export class OperatorDays {
     for (let i = this.#below(4); i > 0; i--)
       this.#do("keys", { action: "revoke", scope: this.#agent() }, 40);
     this.#do("keys", { action: "rotate", scope: "all" }, 20);
-    // To see that it did no harm.
+    // Check that it did no harm.
     this.#do("cascade", { message: "ping" });
   }
 

@@ -7,9 +7,9 @@ import { actOf } from "../../console/command/operator-acts.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import type { Mesh, Operator, OperatorSign } from "../../index.ts";
 
-/** Somebody at a desk, over the network, with a credential of their own. */
+/** A person who connects over the network with a personal credential. */
 export const ADA: Operator = { name: "ada", origin: "http 10.0.0.7", local: false };
-/** The same credential in other hands. */
+/** The same credential, used by an attacker. */
 const STOLEN: Operator = { ...ADA, origin: "http 203.0.113.9" };
 
 /** A command, or an event at the credential check, with its delay after the previous step. */
@@ -24,12 +24,12 @@ export interface Step {
 /** An attack. */
 export interface Playbook {
   readonly name: string;
-  /** The rule that is to find it at this pace. */
+  /** The rule that must detect it at this pace. */
   readonly rule: OperatorRule;
   readonly steps: (random: () => number) => readonly Step[];
 }
 
-/** The size of mesh that the steps are written for; of a smaller one they name places that are not there. */
+/** The mesh size that the steps assume. In a smaller mesh they name addresses that do not exist. */
 export interface Places {
   readonly sectors: number;
   readonly clustersPerSector: number;
@@ -38,12 +38,12 @@ export interface Places {
 
 const SECOND_MS = 1000;
 
-/** A command of ada's credential, after some seconds. */
+/** A command sent with ada's credential after a delay in seconds. */
 function does(seconds: number, command: string, args: Step["args"] = {}, who = ADA): Step {
   return { afterMs: seconds * SECOND_MS, who, command, args };
 }
 
-/** So many commands, each after a pause of that many seconds, half more or half less. */
+/** A series of commands, each after a pause of the given seconds ± 50%. */
 function many(
   count: number,
   seconds: number,
@@ -53,7 +53,7 @@ function many(
   return Array.from({ length: count }, (_, nth) => does(seconds * (0.5 + random()), ...make(nth)));
 }
 
-/** The twelve playbooks for a mesh of these places. */
+/** The twelve playbooks for a mesh of this size. */
 export function playbooksFor({
   sectors,
   clustersPerSector,
@@ -158,7 +158,7 @@ export function playbooksFor({
   ];
 }
 
-/** What a step is to those who watch operators, as `runOnMesh` has it. */
+/** Converts a step to the event that the operator watch gets from `runOnMesh`. */
 export function stepAct(mesh: Mesh, { who, command = "", args = {} }: Step): OperatorAct {
   const found = meshCommandNamed(COMMANDS, command);
   return actOf(mesh, found, checkArguments(found, args), who);

@@ -17,7 +17,7 @@ import type { Role } from "../../console/operator/role.ts";
 import { SoftwareAuthenticator } from "./authenticator.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 
-/** A change that somebody may make, and that only another may take back. */
+/** A change that one role may make and only another may undo. */
 const pokeCommand = meshCommand({
   name: "poke",
   help: "Pokes.",
@@ -32,7 +32,7 @@ const ALL = [...COMMANDS, pokeCommand];
 const SIZE = { sectors: 3, clustersPerSector: 2, agentsPerCluster: 4, workers: 1 };
 const TOKEN = "t".repeat(43);
 
-/** What came back. */
+/** A response. */
 export interface Reply {
   readonly status: number;
   readonly code: string;
@@ -41,7 +41,7 @@ export interface Reply {
   readonly json: Record<string, unknown>;
 }
 
-/** How something is asked. */
+/** Request options. */
 export interface Asking {
   readonly method?: string;
   readonly body?: unknown;
@@ -53,17 +53,17 @@ export interface Asking {
   readonly headers?: Record<string, string>;
 }
 
-/** All of it. */
+/** The complete test setup. */
 export class OperatorWorld {
   readonly fake: FakeMesh = new FakeMesh();
   readonly dataDir: string = mkdtempSync(join(tmpdir(), "mesh-operator-"));
   readonly authorizer: Authorizer;
   readonly token: string = TOKEN;
-  /** What those who watch operators were told. */
+  /** The events reported to the operator watch. */
   readonly signs: OperatorSign[] = [];
   readonly acts: OperatorAct[] = [];
   #isHeld = false;
-  /** Onward, and as people's clocks show, ms since 1970. */
+  /** The time on both the monotonic and the wall clock, ms since 1970. */
   nowMs: number = Date.parse("2026-11-25T12:00:00Z");
   server!: HttpServer;
   control!: Control;
@@ -105,7 +105,7 @@ export class OperatorWorld {
     return world;
   }
 
-  /** A threat that came from an operator holds the mesh, or does no longer. */
+  /** Sets or clears the hold that an operator threat puts on the mesh. */
   hold(isHeld = true): void {
     this.#isHeld = isHeld;
     this.fake.emit("threat", this.fake.threats.list()[0]);
@@ -131,7 +131,7 @@ export class OperatorWorld {
         "content-type": "application/json",
         ...(cookie !== undefined && { cookie }),
         ...(token !== undefined && { authorization: `Bearer ${token}` }),
-        // The address of digits is what is asked here, so that is the origin of its pages.
+        // Requests here go to the numeric address, so that is the origin of its pages.
         ...(origin !== null && { origin: origin === this.origin ? this.server.origin : origin }),
         ...(assertion !== undefined && {
           "mesh-step-up": Buffer.from(JSON.stringify(assertion)).toString("base64url"),
@@ -151,7 +151,7 @@ export class OperatorWorld {
     return this.ask(`/v1/commands/${command}`, { ...asking, body: args });
   }
 
-  /** Enrols somebody, and gives what they log in with, and the cookie of their first session. */
+  /** Enrols an operator. Returns their login credential and the cookie of their first session. */
   async enrol(name: string, role: Role): Promise<{ key: SoftwareAuthenticator; cookie: string }> {
     const invitation = this.authorizer.logins.invite(name, role);
     const key = new SoftwareAuthenticator(this.origin);
@@ -182,13 +182,13 @@ export class OperatorWorld {
     return key.get(json);
   }
 
-  /** Sets break-glass up; gives the passphrase, and the code of the moment. */
+  /** Sets up break-glass access; returns the passphrase and the current one-time code. */
   async breakGlass(): Promise<{ passphrase: string; code: () => string }> {
     const { passphrase, uri } = await this.authorizer.logins.setBreakGlass();
     return { passphrase, code: () => codeOf(uri, this.nowMs) };
   }
 
-  /** Begins an MCP session with the token; gives its id. */
+  /** Starts an MCP session with the token; returns its id. */
   async mcp(): Promise<string> {
     const params = {
       protocolVersion: "2025-06-18",
@@ -199,7 +199,9 @@ export class OperatorWorld {
     return headers.get("mcp-session-id") ?? "";
   }
 
-  /** Calls a tool twice, as a client does that cannot ask its person: the second time with what the first gave. */
+  /**
+   * Calls a tool twice, as a client that cannot prompt its user does: the second call passes the first call's result.
+   */
   async callTool(
     session: string,
     name: string,
@@ -230,7 +232,7 @@ export class OperatorWorld {
     });
   }
 
-  /** Says lines to the control socket, of which the last is answered, and gives the answer. */
+  /** Writes lines to the control socket, and returns the reply to the last one. */
   async say(
     ...lines: readonly object[]
   ): Promise<Record<string, { code: string; message: string }>> {
@@ -239,7 +241,7 @@ export class OperatorWorld {
     let heard = "";
     for await (const chunk of socket) {
       heard += chunk;
-      // The first line greets.
+      // The first line is the greeting.
       if (heard.split("\n").length > 2) socket.end();
     }
     return JSON.parse(heard.trim().split("\n").at(-1) as string);
@@ -259,7 +261,7 @@ export function codeOf(uri: string, timestamp: number): string {
   return new TOTP({ secret, digits: 6, period: 30 }).generate({ timestamp });
 }
 
-/** Logs in with an authenticator that says other than the truth. */
+/** Logs in with an authenticator that reports false data. */
 export async function loginWith(at: OperatorWorld, lies: object): Promise<Reply> {
   const { key } = await at.enrol("alice", "admin");
   const { json } = await at.ask("/v1/login/options");
@@ -277,7 +279,7 @@ export async function killSignedFor(
   return at.run("kill", { target: "worker-1" }, { cookie, assertion });
 }
 
-/** Kills a worker, with an assertion that is made for it in some way. */
+/** Kills a worker, with an assertion that the caller builds for it. */
 export async function killSignedBy(
   at: OperatorWorld,
   sign: (key: SoftwareAuthenticator, asked: Reply["json"]) => unknown,

@@ -2,7 +2,7 @@
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** A request as it came. */
+/** A request as received. */
 export interface Heard {
   readonly method: string;
   readonly path: string;
@@ -17,7 +17,7 @@ export interface OtherSide extends AsyncDisposable {
   readonly url: string;
   /** All requests, oldest first. */
   readonly heard: readonly Heard[];
-  /** Connections that were ever opened. */
+  /** The total number of connections opened. */
   readonly connections: () => number;
 }
 

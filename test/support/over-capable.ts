@@ -22,7 +22,7 @@ const NOW_MS = 1_800_000_000_000;
 const NAMES = ["pay", "read", "refund", "ship", "sign", "sweep", "weigh", "write"];
 const MESH = new Uint8Array(16).fill(7);
 const ROWS = { from: 300, to: 600 };
-/** Honest tokens that cases are made of; new ones this often. */
+/** The number of honest tokens that cases are derived from, and how often they are replaced. */
 const POOL = 32;
 const CASES_A_POOL = 2_000;
 
@@ -85,7 +85,7 @@ export class OverCapable {
     return typeof token === "string" ? token : useFault(token as TrustedToken, use);
   }
 
-  /** One to four links, each as much or less than the one before, and a message that it serves. */
+  /** A token of one to four links, each no broader than the one before, and a message that it permits. */
   #honest(): Made {
     let holder = this.#pick(16);
     let grant = this.#grant(holder);
@@ -131,7 +131,7 @@ export class OverCapable {
     };
   }
 
-  /** The same with more asked of it than it gives. */
+  /** The same token, with a request that exceeds its permissions. */
   #overdone(made: Made, pool: readonly Made[]): readonly [Uint8Array, TokenUse] {
     const { bytes, grant, holder, use } = made;
     const missing = ["mint", ...NAMES].filter((name) => !grant.capabilities.includes(name));
@@ -155,7 +155,7 @@ export class OverCapable {
       case 6:
         return this.#passed(made, { notAfterMs: grant.notAfterMs + 1 + this.#pick(1_000) });
       case 7:
-        // By a holder that it was not given to.
+        // Delegated by an agent that is not its holder.
         return this.#passed(made, {}, this.#holders[(holder + 1 + this.#pick(15)) % 16]);
       case 8:
         return [this.#flipped(bytes), use];
@@ -172,7 +172,10 @@ export class OverCapable {
     return issueToken(grant, this.#root);
   }
 
-  /** Passed on, as more or by another than it may be; of four links a new one is made, by its holder as an issuer. */
+  /**
+   * Delegates a token with wider permissions or by the wrong holder. A token that already has four links is issued
+   * afresh, with its holder as the issuer.
+   */
   #passed(
     { bytes, grant, holder, use }: Made,
     changes: Partial<TokenGrant>,
@@ -189,7 +192,7 @@ export class OverCapable {
     return bent;
   }
 
-  /** The beginning of one and the rest of another, which are never the same token. */
+  /** Splices the start of one token to the end of a different one. */
   #spliced(one: Uint8Array, other: Uint8Array): Uint8Array {
     const at = 9 + this.#pick(Math.min(one.length, other.length) - 10);
     const bent = Uint8Array.from([...one.subarray(0, at), ...other.subarray(at)]);

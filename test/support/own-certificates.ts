@@ -1,7 +1,7 @@
 // Hides the machine's extra CA certificates from test processes. They use only loopback, and reading the certificates
 // takes twice as long as the rest of Node's startup.
 
-/** What a process needs in its environment to reach the machine's registry all the same. */
+/** The environment that a process still needs to reach the machine's registry. */
 export function machineCertificates(): Record<string, string> {
   const kept = process.env.KEPT_EXTRA_CA_CERTS;
   return kept === undefined ? {} : { NODE_EXTRA_CA_CERTS: kept };

@@ -1,4 +1,4 @@
-// Somebody at the console, for tests: types lines or pipes them, reads both streams, sends signals.
+// A simulated console user: types or pipes lines, reads both streams, and sends signals.
 import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
@@ -8,7 +8,7 @@ import { COMMANDS } from "../../console/commands.ts";
 import { main } from "../../console/main.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 
-/** What a person has around them. */
+/** The user's environment. */
 export interface Surroundings {
   readonly cwd: string;
   readonly env?: Record<string, string>;
@@ -18,7 +18,7 @@ export interface Surroundings {
   readonly createMesh?: FrontEnd["createMesh"];
 }
 
-/** One person, good for one command line. */
+/** One user, valid for one command line. */
 export class Person {
   readonly stdin: PassThrough = new PassThrough();
   readonly stdout: PassThrough = new PassThrough();
@@ -42,7 +42,7 @@ export class Person {
       stdin: Object.assign(this.stdin, tty),
       stdout: Object.assign(this.stdout, tty),
       stderr: Object.assign(this.stderr, tty),
-      // Of many people at once not everybody can have the default port, and few need one.
+      // Concurrent users cannot all have the default port, and few need a port.
       env: { XDG_STATE_HOME: cwd, XDG_RUNTIME_DIR: cwd, MESH_HTTP: "off", ...env },
       cwd,
       commands: COMMANDS,
@@ -55,7 +55,7 @@ export class Person {
     };
   }
 
-  /** Data, as it was written. */
+  /** The data output, as written. */
   get out(): string {
     return this.#out;
   }
@@ -78,7 +78,7 @@ export class Person {
     for (const line of lines) this.stdin.write(`${line}\n`);
   }
 
-  /** Resolves when what was said on either stream matches; the test's own time-out is the bound. */
+  /** Resolves when the output on either stream matches. Only the test's timeout limits the wait. */
   async hears(pattern: RegExp): Promise<void> {
     while (!pattern.test(this.talk) && !pattern.test(stripVTControlCharacters(this.out))) {
       await new Promise((resolve) => setTimeout(resolve, 5));

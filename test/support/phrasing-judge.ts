@@ -1,4 +1,4 @@
-/** Judges what the plain words of a list are understood as, against the lines that one would have typed. */
+/** Compares how a list of natural-language sentences is parsed with the equivalent typed command lines. */
 import assert from "node:assert";
 import { resolve } from "node:path";
 import { readWords } from "../../console/command/arguments.ts";
@@ -9,8 +9,8 @@ import { understand } from "../../console/grammar/understand.ts";
 import { readArrivalTime } from "../../coordination/arrival-time.ts";
 
 /**
- * What is said, and the line that one would have typed instead. A line that ends in ` …` states the decisive
- * arguments only. Further lines are readings that are as good.
+ * A sentence and its equivalent command line. A line that ends in ` …` states only the decisive arguments. Further
+ * lines are equally valid readings.
  */
 export type Phrasing = readonly [said: string, typed: string, ...others: string[]];
 
@@ -30,12 +30,12 @@ export interface Expected extends Reading {
   readonly whole: boolean;
 }
 
-/** Values that a command takes when nothing is said: with them and without, it does the same. */
+/** Default argument values: a command does the same with or without them. */
 const DEFAULTS: Readonly<Record<string, Values>> = {
   tree: { depth: 1 },
   top: { sort: "total" },
   agents: { slow: false, limit: 100 },
-  // Plain words always keep the state; console/prompt-safety.test.ts checks that.
+  // Natural-language restarts always keep the state; console/prompt-safety.test.ts checks that.
   restart: { keepState: true },
   tell: { priority: 1 },
   ask: { select: "all", sample: 100, timeout: 5_000, priority: 1 },
@@ -60,7 +60,7 @@ const DEFAULTS: Readonly<Record<string, Values>> = {
   backup: { action: "now" },
 };
 
-/** Arguments that are files: typed, they are read from where one stands. */
+/** File arguments, which typed commands resolve against the working directory. */
 const FILES: readonly string[] = ["file", "first", "second"];
 
 const CLASS_OF_LETTER: Readonly<Record<string, string>> = {
@@ -78,7 +78,7 @@ function commandNamed(name: string): Command {
   return command;
 }
 
-/** The same value for all ways to write it. */
+/** Normalizes the different spellings of a value. */
 function canonicalValue(name: string, value: unknown): unknown {
   if (name === "at") {
     const arrival = readArrivalTime(value as string | number, 0);
@@ -108,13 +108,13 @@ export function expected(typed: string): Expected {
   return { ...reading(command, readWords(command, words).args), whole };
 }
 
-/** What is understood, with the arguments as the command would read them; undefined when nothing is. */
+/** Parses a sentence, with the arguments as the command would read them; undefined if it is not understood. */
 export function understood(said: string): Reading | undefined {
   if (!heard.has(said)) heard.set(said, reads(said));
   return heard.get(said);
 }
 
-/** Each sentence is judged in several ways and read once. */
+/** A cache: each sentence is checked in several ways but parsed once. */
 const heard = new Map<string, Reading | undefined>();
 
 function reads(said: string): Reading | undefined {

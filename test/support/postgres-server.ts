@@ -1,4 +1,4 @@
-// A real PostgreSQL of a test's own: its data in a folder that goes with the test, on a free port of this machine.
+// A real PostgreSQL server for one test, on a free local port. Its data directory is removed with the test.
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import {
   appendFileSync,
@@ -17,11 +17,11 @@ import { join } from "node:path";
 import { freePort } from "../../bench/nats-server.ts";
 import { pause, until } from "./mesh.ts";
 
-/** User of the server and, of that user, the password. */
+/** The server's user, and that user's password. */
 export const OWNER = "mesh_owner";
 export const OWNER_PASSWORD = "an owner's secret/1";
 
-/** Debian's folder of the programs; MESH_POSTGRES_BIN names another. Fails with what to install. */
+/** Debian's directory for the binaries, unless MESH_POSTGRES_BIN overrides it. The error names what to install. */
 export function postgresDirectory(): string {
   const named = process.env.MESH_POSTGRES_BIN;
   if (named) return named;
@@ -39,7 +39,7 @@ export function postgresDirectory(): string {
   );
 }
 
-/** It refuses to run as root: then it runs as the user that Debian made for it, or as nobody. */
+/** PostgreSQL refuses to run as root, so under root it runs as Debian's user for it, or as `nobody`. */
 function otherUser(): { readonly uid: number; readonly gid: number } | undefined {
   if (process.getuid?.() !== 0) return undefined;
   const lines = readFileSync("/etc/passwd", "utf8").split("\n");
@@ -68,7 +68,7 @@ export class PostgresServer {
     if (this.#user) chownSync(this.#folder, this.#user.uid, this.#user.gid);
   }
 
-  /** Makes a cluster of databases and starts it. Not durable, it waits for no disk. */
+  /** Creates a database cluster and starts it. Unless durable, it does not sync to disk. */
   static async start(options: { readonly durable?: boolean } = {}): Promise<PostgresServer> {
     const server = new PostgresServer(await freePort(), options.durable ?? true);
     const secret = join(server.#folder, "password");
@@ -96,7 +96,7 @@ export class PostgresServer {
     return `postgres://${user}@127.0.0.1:${this.port}/${database}`;
   }
 
-  /** Starts it on what it has; resolves when it takes connections. */
+  /** Starts the server on its existing data; resolves when it accepts connections. */
   async run(): Promise<void> {
     const settings = [
       `port=${this.port}`,
@@ -124,7 +124,7 @@ export class PostgresServer {
         20_000,
       );
       if (up === "up") return;
-      // What a kill left of it may still be going.
+      // Processes left over from a kill may still be exiting.
       if (tries > 50) throw new Error(`PostgreSQL does not start: ${said}`);
       await pause(100);
     }
@@ -144,19 +144,19 @@ export class PostgresServer {
       try {
         process.kill(pid, "SIGKILL");
       } catch {
-        // It has ended by itself meanwhile.
+        // The process has already exited.
       }
     }
     await gone;
     this.#process = undefined;
   }
 
-  /** Its own client. */
+  /** The path of the server's client program. */
   get client(): string {
     return join(this.#bin, "psql");
   }
 
-  /** Statements by the owner of the server, through its own client; gives what they print. */
+  /** Runs statements as the server's owner through its client program; returns their output. */
   sql(statements: string, database = "postgres"): string {
     const done = spawnSync(
       this.client,
@@ -167,7 +167,7 @@ export class PostgresServer {
     throw new Error(`${done.error ?? ""}${done.stderr}`);
   }
 
-  /** Has it take TLS only, from who shows a certificate of the authority in `folder`, as `certs` makes them. */
+  /** Makes the server require TLS and a client certificate from the CA in `folder`, as created by `certs`. */
   requireCertificates(folder: string): void {
     for (const name of ["ca.pem", "server.pem"]) {
       const copy = join(this.#folder, name);

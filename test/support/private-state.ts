@@ -1,7 +1,7 @@
-// The private state of a thread as numbers, so that an explorer can save it and put it back.
+// A thread's private state as numbers, so that an explorer can save and restore it.
 import type { Region } from "../proofs/stepper.ts";
 
-/** Entries that a list of numbers, or twice as many as a map, may have. */
+/** Maximum length of a list of numbers; a map may have half as many entries. */
 const LIST_LENGTH = 24;
 
 /** Saves and loads the numbers that one graph of objects holds. */
@@ -12,8 +12,8 @@ export interface PrivateState {
 }
 
 /**
- * Finds every number, boolean, list of numbers and map of numbers below `root`. Shared memory and functions are
- * left out; graphs that `create` made alike have the same places.
+ * Finds every number, boolean, list of numbers and map of numbers under `root`. Shared memory and functions are
+ * skipped. Graphs that `create` builds the same way have the same layout.
  */
 export function privateState(root: object): PrivateState {
   const save: string[] = [];

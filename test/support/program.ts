@@ -1,4 +1,4 @@
-// The program as people start it: the bin file, the built package, a process of its own.
+// Runs the program as users do: the bin file and the built package, in a separate process.
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { assert } from "vitest";
@@ -13,7 +13,7 @@ export interface Ended {
   readonly talk: string;
 }
 
-/** The surroundings of a program in a folder of its own. */
+/** The environment for a program that runs in a dedicated directory. */
 export function environmentOf(cwd: string): Record<string, string> {
   return { ...(process.env as Record<string, string>), XDG_STATE_HOME: cwd, MESH_SOURCE: "0" };
 }
@@ -25,7 +25,7 @@ export class Program {
   out = "";
   talk = "";
 
-  /** `input`: all that it is told; "nothing" is /dev/null, and without it the pipe stays open. */
+  /** `input` is its whole stdin; "nothing" is /dev/null, and without `input` the pipe stays open. */
   constructor(cwd: string, words: readonly string[], input?: string | "nothing") {
     this.child = spawn(process.execPath, [BIN, ...words], {
       cwd,
@@ -40,7 +40,7 @@ export class Program {
     });
   }
 
-  /** Resolves when it has said this on either stream; the test's own time-out is the bound. */
+  /** Resolves when the output on either stream matches. Only the test's timeout limits the wait. */
   async says(pattern: RegExp): Promise<RegExpExecArray> {
     for (;;) {
       const said = pattern.exec(this.talk) ?? pattern.exec(this.out);

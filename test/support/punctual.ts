@@ -1,4 +1,4 @@
-// What the tests of operations share: agents that note what they received and when they acted.
+// Shared helpers for tests of operations: agents that record what they received and when they acted.
 import { expect } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
 import { call, startMesh } from "./mesh.ts";
@@ -23,7 +23,7 @@ export async function seenBy(mesh: Mesh): Promise<Map<string, Seen>> {
   return seen;
 }
 
-/** Lets the mesh learn how fast its agents are, so that nothing is planned with what classes are believed to be. */
+/** Lets the mesh measure its agents' speed, so that no plan relies on the class defaults. */
 export async function warm(mesh: Mesh): Promise<void> {
   const at = "in 2s";
   const result = await mesh.scatterGather(
@@ -41,7 +41,7 @@ export function block(ms: number): void {
 
 export const nowMs = (): number => performance.timeOrigin + performance.now();
 
-/** All of the class that is fastest by what is believed of it, so that little time is enough for everyone. */
+/** Puts all agents in the class with the fastest default estimate, so that a short lead time is enough for all. */
 export function onlyFast(): NonNullable<MeshOptions["topology"]> {
   return {
     sectors: 4,

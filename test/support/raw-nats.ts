@@ -1,7 +1,7 @@
-// A process that answers agents over NATS and knows nothing but its text protocol: what it says is up to the test.
+// A process that answers agents over NATS using only the raw text protocol. The test supplies its replies.
 import { connect, type Socket } from "node:net";
 
-/** A request as it came. */
+/** A request as received. */
 export interface Asked {
   readonly subject: string;
   // biome-ignore lint/suspicious/noExplicitAny: what agents send is what the tests look at
@@ -21,7 +21,7 @@ export class RawNats {
     socket.on("error", () => {});
   }
 
-  /** Answers what is asked below `subject` with JSON, or text as it is, or never where the answer is undefined. */
+  /** Answers requests under `subject` with JSON or raw text. An undefined answer sends no reply. */
   static async start(
     port: number,
     subject: string,
@@ -38,7 +38,7 @@ export class RawNats {
     this.#socket.write(`PUB ${subject} ${Buffer.byteLength(text)}\r\n${text}\r\n`);
   }
 
-  /** Answers as services of NATS say that something is wrong. */
+  /** Replies with an error in the format of NATS services. */
   #fail(subject: string, code: number, text: string): void {
     const head = `NATS/1.0\r\nNats-Service-Error-Code: ${code}\r\nNats-Service-Error: ${text}\r\n\r\n`;
     this.#socket.write(`HPUB ${subject} ${head.length} ${head.length}\r\n${head}\r\n`);

@@ -3,7 +3,7 @@ import { Session } from "node:inspector/promises";
 /** V8 block coverage for fuzzing: cases that reach new code are worth mutating further. */
 export class ReachedCode {
   readonly #session = new Session();
-  /** By function, blocks that have never run; functions that have never run are in none. */
+  /** By function: the blocks that have never run. Functions that have never run are not listed. */
   readonly #unreached = new Map<string, ReadonlySet<string>>();
 
   async begin(): Promise<void> {
@@ -13,7 +13,7 @@ export class ReachedCode {
     await this.hasGrown();
   }
 
-  /** Whether something has run since the last call that never had before. */
+  /** Whether any code has run for the first time since the last call. */
   async hasGrown(): Promise<boolean> {
     const { result } = await this.#session.post("Profiler.takePreciseCoverage");
     let hasGrown = false;

@@ -1,11 +1,11 @@
-// All agents of a mesh get new keys while they talk.
+// Renews the keys of all agents in a mesh while they exchange messages.
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { KeyStore } from "../../trust/keys/key-store.ts";
 import { call, settled, startMesh, until } from "./mesh.ts";
 
-/** Agents that talk, each to one on another thread. */
+/** The number of agents that send, each to an agent on another thread. */
 const SPEAKERS = 50;
 
 interface Shape {
@@ -17,9 +17,9 @@ interface Shape {
 export interface RenewedKeys {
   readonly agents: number;
   readonly renewedMs: number;
-  /** Sent from the first to the last of the new keys, and a little before and after. */
+  /** Messages sent during the key renewal, and shortly before and after it. */
   readonly messages: number;
-  /** Of these, what did not come, came twice, or was refused. */
+  /** The number of those messages that were lost, duplicated or rejected. */
   readonly lost: number;
   readonly twice: number;
   readonly refused: number;

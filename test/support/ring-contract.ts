@@ -5,9 +5,11 @@ import { describe, expect, test } from "vitest";
 export interface ContractRing {
   /** Largest body that the ring takes when it is empty, bytes. */
   readonly maxBodyBytes: number;
-  /** Puts a whole frame into the ring, visible at once; false when there is no room for all of it. */
+  /** Writes and publishes a whole frame; false when it does not fit. */
   offer(body: Uint8Array): boolean;
-  /** Hands up to `limit` bodies on until `accept` refuses one, which stays; how many were taken. */
+  /**
+   * Passes up to `limit` bodies to `accept` until it refuses one, which stays in the ring. Returns the number taken.
+   */
   drain(limit: number, accept: (body: Uint8Array) => boolean): number;
 }
 

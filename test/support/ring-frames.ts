@@ -1,4 +1,4 @@
-// Frames whose content shows whether they are whole, and rings that stand anywhere.
+// Frames whose content reveals corruption, and rings that start at any position.
 import fc from "fast-check";
 import { expect } from "vitest";
 import { FRAME_LENGTH, FRAME_TYPE, FrameKind } from "../../mailbox/frame.ts";
@@ -83,7 +83,7 @@ export function drained(ring: Ring, limit = 1000): number[] {
 }
 
 const LIMIT = 2 ** 31;
-/** Where a ring may stand: mostly where its indices change sign. */
+/** Ring start positions, mostly near where the indices change sign. */
 export const position: fc.Arbitrary<number> = fc.oneof(
   fc.integer({ min: 0, max: 200 }),
   fc.integer({ min: LIMIT - 200, max: LIMIT - 1 }),

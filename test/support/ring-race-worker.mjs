@@ -1,4 +1,4 @@
-// The two ends of a ring, each on a thread of its own. See ring-race.test.ts.
+// The two ends of a ring, each on a separate thread. See ring-race.test.ts.
 import { parentPort, workerData } from "node:worker_threads";
 import { FRAME_LENGTH, FRAME_TYPE, FrameKind } from "../../dist/mailbox/frame.js";
 import { FULL, Ring } from "../../dist/mailbox/ring.js";
@@ -34,7 +34,7 @@ function bytesOf(n) {
   return 64 + ((roll >>> 12) % 257);
 }
 
-/** Word 2 is the number, word 3 a checksum of all behind it, which depends on the number. */
+/** Word 2 is the frame number. Word 3 is a checksum of the rest, whose content depends on the number. */
 function write(word, bytes, n) {
   const { words } = ring;
   words[word + FRAME_LENGTH] = bytes;
@@ -80,7 +80,7 @@ function produce() {
       word = ring.tryClaim(bytes);
     }
     write(word, bytes, n);
-    // Now and then a claim is given back, padding and all.
+    // Occasionally abandon a claim, including its padding.
     if (random(64) === 0 && ring.tryClaim(bytes) !== FULL) ring.abort();
     if (++inBatch >= batchFrames) {
       ring.publish();
@@ -120,17 +120,16 @@ function consume() {
   parentPort.postMessage({ consumed: due, refused, empty: ring.empty, fault });
 }
 
-/*
- * The mortal ends. `state` (Float64) stands for what survives a thread:
- * 0 frames that the producer has committed, which is also the number of its last cycle;
- * 1 the last frame in custody: its number · 2^32 + the end of the frame in the ring;
- * 2 the number of frames after which both stop.
+/**
+ * The killable ends. `state` (Float64) models what survives a thread. Index 0: the frames that the producer has
+ * committed, which is also the number of its last cycle. Index 1: the last frame in custody, as its number · 2^32 + its
+ * end position in the ring. Index 2: the number of frames after which both ends stop.
  */
 const COMMITTED = 0;
 const CUSTODY = 1;
 const GOAL = 2;
 
-/** A thread dies in loops and waits only: now and then there is one between two steps. */
+/** A thread can be terminated only in loops and waits, so occasionally insert one between two steps. */
 function waitForDeath(random) {
   if (random(8) === 0) pause();
 }
@@ -168,7 +167,7 @@ function consumeMortally() {
   if (state[CUSTODY] >= 0) {
     due = Math.floor(state[CUSTODY] / 2 ** 32) + 1;
     const inCustody = (state[CUSTODY] % 2 ** 32) | 0;
-    // The one that died may have had no time to tell the ring of the last frame, but of all before it.
+    // The dead thread may not have released its last frame in the ring, but it released all earlier ones.
     const untold = (inCustody - accepted) | 0;
     if (untold > 0) {
       if (untold !== Math.ceil(bytesOf(due - 1) / 64)) fault = `${untold} cells were not accepted`;

@@ -1,4 +1,4 @@
-// Small simulated meshes for tests: sixty agents on three workers, everything going wrong.
+// Small simulated meshes for tests: sixty agents on three workers, with every kind of fault.
 import { loadTraceMix } from "../../adapters/trace/traces.ts";
 import { FAULT_PROFILES, type FaultProfile, type ScriptedFault } from "../../simulator/faults.ts";
 import { shapeOf } from "../../simulator/shape.ts";
@@ -28,7 +28,7 @@ export function failingCluster(...timesMs: number[]): ScriptedFault[] {
   );
 }
 
-/** Simulates sixty agents for ten seconds in a storm; what is given wins. */
+/** Simulates sixty agents for ten seconds in a fault storm, unless the options override that. */
 export function simulateSmall(
   seed: number,
   options: Partial<SimulationOptions> = {},

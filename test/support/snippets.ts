@@ -1,4 +1,4 @@
-// The fenced snippets of README and the guide, as the tests that run and read them find them.
+// Finds the fenced snippets in README and the guide, for the tests that run and check them.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -15,7 +15,7 @@ export const PAGES: readonly string[] = [
 
 export interface Block {
   readonly language: string;
-  /** Line of the page that opens it. */
+  /** The line number of its opening fence. */
   readonly line: number;
   readonly text: string;
 }
@@ -40,7 +40,7 @@ export function blocksOf(page: string): Block[] {
 export const fileName = ({ text }: Block): string | undefined =>
   /^(?:\/\/|#) ([\w-]+\.(?:[jt]s|yaml))\n/.exec(text)?.[1];
 
-/** A line as it was printed, with other numbers; frames and gaps may be longer or shorter. */
+/** A pattern for a printed line that allows other numbers, and borders and gaps of any length. */
 export function shape(line: string): RegExp {
   const pattern = line
     .trim()
@@ -80,7 +80,7 @@ export function consoleOf(page: string, beginning: string): Console {
 
 const PROMPT = /^(\$|mesh>) /;
 
-/** What somebody types, and what is printed then: where some lines have a prompt, those without one. */
+/** The typed input and the printed output. If some lines have a prompt, the others are output. */
 export interface Console {
   readonly typed: readonly string[];
   readonly shown: readonly string[];

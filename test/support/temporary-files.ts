@@ -1,4 +1,4 @@
-// Gives a run of tests a folder of its own for temporary files: what they leave there goes with it.
+// Gives each test run a dedicated temporary directory, which is removed with everything left in it.
 import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -6,13 +6,13 @@ import { BIN, environmentOf } from "./program.ts";
 
 const STAND_INS = fileURLToPath(new URL("./terminal.bash", import.meta.url));
 
-/** Less than the time of a test, so that it fails with what was said. */
+/** Shorter than the test timeout, so that a failure includes the output. */
 const PATIENCE_MS = 50_000;
 
-/** What is another here than in the guide: ports, folders. */
+/** Substitutions for the guide's ports and directories. */
 export type Places = Readonly<Record<string, string>>;
 
-/** A text of the guide with the places of this machine. */
+/** A text from the guide with this machine's ports and directories. */
 export function placed(text: string, places: Places): string {
   return Object.entries(places).reduce((all, [from, to]) => all.replaceAll(from, to), text);
 }
@@ -23,7 +23,7 @@ export class Terminal implements AsyncDisposable {
   readonly #ended: Promise<unknown>;
   #said = "";
 
-  /** In the folder `cwd`, which is also the home of who types; `env` is what the guide leaves to its readers. */
+  /** Runs in `cwd`, which is also the home directory. `env` holds the values that the guide leaves to its readers. */
   constructor(cwd: string, places: Places = {}, env: Readonly<Record<string, string>> = {}) {
     this.#places = places;
     const shell = { HOME: cwd, BASH_ENV: STAND_INS, MESH_PROGRAM: BIN, MESH_ROOT: cwd };
@@ -31,7 +31,7 @@ export class Terminal implements AsyncDisposable {
     this.#shell = spawn("bash", {
       cwd,
       env: { ...environmentOf(cwd), ...own, ...env },
-      // A group of its own, so that what it has in the background ends with it.
+      // A separate process group, so that its background jobs end with it.
       detached: true,
     });
     for (const stream of [this.#shell.stdout, this.#shell.stderr])
@@ -39,12 +39,12 @@ export class Terminal implements AsyncDisposable {
     this.#ended = new Promise((resolve) => this.#shell.once("close", resolve));
   }
 
-  /** Types lines, to the shell or to whatever it runs by then. */
+  /** Types lines into the shell, or into the program that it is running. */
   type(...lines: readonly string[]): void {
     for (const line of lines) this.#shell.stdin?.write(`${placed(line, this.#places)}\n`);
   }
 
-  /** Resolves when something that was said matches. */
+  /** Resolves when the output matches. */
   async says(pattern: RegExp): Promise<void> {
     const endMs = performance.now() + PATIENCE_MS;
     while (!pattern.test(this.#said)) {
@@ -54,7 +54,7 @@ export class Terminal implements AsyncDisposable {
     }
   }
 
-  /** Types lines of which each has to succeed, and gives what they said. */
+  /** Types lines that must each succeed, and returns their output. */
   async run(...lines: readonly string[]): Promise<string> {
     this.type("set -e", ...lines);
     this.#shell.stdin?.end();
@@ -68,7 +68,7 @@ export class Terminal implements AsyncDisposable {
     try {
       process.kill(-pid, "SIGKILL");
     } catch {
-      // All of it has ended.
+      // All its processes have already exited.
     }
     await this.#ended;
   }

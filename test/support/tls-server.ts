@@ -13,10 +13,10 @@ export interface TlsServer extends AsyncDisposable {
   reload(): Promise<void>;
 }
 
-/** Starts it on a port of its choice; `certs` is the folder of the certificates. */
+/** Starts the server on a port that it chooses; `certs` is the certificate directory. */
 export async function startTlsServer(certs: string, folder: string): Promise<TlsServer> {
   const config = join(folder, "nats.conf");
-  // The one that a deployment has, with the folders and the port of this test.
+  // The deployment's configuration, with this test's directories and port.
   const deployed = readFileSync(new URL("../../deploy/nats.conf", import.meta.url), "utf8");
   const places = [
     ["0.0.0.0:4222", "127.0.0.1:-1"],
@@ -55,17 +55,17 @@ export async function startTlsServer(certs: string, folder: string): Promise<Tls
   };
 }
 
-/** What a client has to show, and the authority it trusts: PEM files. */
+/** A client's credentials and its trusted CA, as PEM files. */
 export interface Shown {
   readonly own?: string;
   readonly ca: string;
-  /** Under which name it thinks to reach the server; default localhost. */
+  /** The server name that the client expects; default localhost. */
   readonly host?: string;
-  /** The newest version that it speaks; default: all. */
+  /** The newest TLS version that the client supports; default: all. */
   readonly newest?: "TLSv1.2";
 }
 
-/** A connection of the real protocol: INFO in the open, then TLS, CONNECT and PING. Resolves when PONG has come. */
+/** Connects with the real protocol: INFO in plaintext, then TLS, CONNECT and PING. Resolves on PONG. */
 export async function pingServer(
   port: number,
   { own, ca, host = "localhost", newest }: Shown,

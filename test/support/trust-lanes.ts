@@ -1,5 +1,5 @@
-// Lanes between three threads of which none runs: main (0), one who sends (1) and one who reads (2), with keys of their
-// own. What a hostile thread may do to shared memory is done to it here, between two steps.
+// Lanes between three threads that do not actually run: main (0), a sender (1) and a reader (2), each with its own
+// keys. Tests tamper with shared memory between steps, as a hostile thread could.
 import { BATCH_BYTES } from "../../mailbox/batch.ts";
 import {
   FRAME_BYTES,
@@ -57,7 +57,7 @@ export class TrustLanes {
   nowMs: number = NOW_MS;
   #cycle = 0;
 
-  /** With a root of the test's own, or one that nobody has. */
+  /** Uses the root key that the test gives, or else a secret one. */
   constructor(known?: { meshId: Uint8Array; signer: Signer; root: Signer }) {
     this.conductor = known === undefined ? passingConductor(NOW_MS - 1_000) : conductorOf(known);
     const memory = new SharedArrayBuffer(TrustMemory.bytes(THREADS, ROWS));
@@ -71,12 +71,12 @@ export class TrustLanes {
     this.sender.signer = this.signer;
   }
 
-  /** The lanes as a thread sees them in an incarnation. */
+  /** The lanes as seen by one incarnation of a thread. */
   open(thread: number, epoch: number): Lanes {
     return new Lanes(this.#lanes, this.#control, thread, THREADS, SIZES, epoch);
   }
 
-  /** The lane from the sender, where it is read. */
+  /** The reading end of the sender's lane. */
   in(urgent = false, reader: Lanes = this.reader): InLane {
     const id = 2 + (urgent ? 1 : 0);
     return reader.incoming.find((lane) => lane.id === id) as InLane;
@@ -185,7 +185,7 @@ function payloadAt({ words, bytes }: FrameMemory, word: number): string {
   return Buffer.from(bytes.subarray(from, from + words[word + FRAME_PAYLOAD])).toString("latin1");
 }
 
-/** The bytes of a batch as they stand in a ring, header first. */
+/** The bytes of a batch as stored in a ring, header first. */
 export function captured(ring: Ring, header: number, count: number): Uint8Array[] {
   const pieces = [ring.bytes.slice(header * 4, header * 4 + BATCH_BYTES)];
   for (let i = 0, at = header; i < count; i++) {

@@ -1,5 +1,5 @@
-// Main and a shard (or more) as dispatchers on one thread, none of which runs but by `cycle`: for what no test can
-// do to real threads in time, such as changing their memory between two steps.
+// Main and one or more shards as dispatchers on a single thread, which run only through `cycle`. For tests that cannot
+// be timed on real threads, such as changing their memory between two steps.
 
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ConflictReport } from "../../conflicts/conflict-reporter.ts";
@@ -23,15 +23,15 @@ export interface TwoThreads {
   readonly shard: Dispatcher;
   readonly shards: readonly Dispatcher[];
   readonly gathers: ScatterGather;
-  /** What main was told of turns that ended in conflict, in the order of coming. */
+  /** The turns that were reported to main as ending in conflict, in arrival order. */
   readonly conflicts: readonly { readonly agent: number; readonly news: ConflictReport }[];
   /** The mesh clock; each reading moves it by a tenth of a millisecond. */
   readonly clock: { nowMs: number };
-  /** Cycles all, or those that are given, until none has anything to do now. */
+  /** Cycles all dispatchers, or the given ones, until all are idle. */
   settle(alive?: readonly Dispatcher[]): void;
 }
 
-/** What main and `workers` shards of such a mesh share. */
+/** The state shared by main and `workers` shards. */
 export function planThreads(
   topology: TopologyOptions,
   workers: number,
@@ -41,7 +41,7 @@ export function planThreads(
   return { ...barePlan(topology, workers, custodyBytes), ...more };
 }
 
-/** An operation without a T, sent at `nowMs` and over `ttlMs` later. */
+/** An operation without a T, sent at `nowMs` and expiring `ttlMs` later. */
 export function operationPlan(
   nowMs: number,
   payload: unknown,
@@ -77,8 +77,8 @@ export function operationPlan(
 }
 
 /**
- * Two sectors of four agents of this behavior, on one shard or shared out among `workers`; `heard` is what main makes
- * of what it is told.
+ * Two sectors of four agents with this behavior, on one shard or divided among `workers`. `heard` handles the reports
+ * that main receives.
  */
 export async function twoThreads(
   behavior: Partial<Behavior>,

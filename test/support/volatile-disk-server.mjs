@@ -1,10 +1,10 @@
-// A file system with one file, `disk`, that remembers in which order the file was written and written through: the
-// other side of /dev/fuse (linux/fuse.h), in a separate process, so that its callers may block.
+// A FUSE file system (linux/fuse.h) with one file, `disk`, that logs the order of writes and syncs. It serves /dev/fuse
+// from a separate process, so that its callers may block.
 //
 //   node test/support/volatile-disk-server.mjs IMAGE LOG     with /dev/fuse as descriptor 3
 //
-// The log is a run of records: place in the file and length in bytes, 32 bits each, and then the bytes; a length of 0
-// is a write-through. What is answered is in it. While there is a file LOG.spoilt, nothing can be written.
+// The log is a sequence of records: file offset and length in bytes, 32 bits each, then the bytes. A length of 0 is a
+// sync. Each write is logged before it is answered. While a file LOG.spoilt exists, all writes fail.
 import { existsSync, openSync, readFileSync, readSync, writeSync } from "node:fs";
 
 const FUSE = 3;
@@ -59,7 +59,7 @@ function greeting() {
   return answer;
 }
 
-/** Notes a write, or without bytes a write-through. */
+/** Logs a write, or a sync if there are no bytes. */
 function note(place, bytes) {
   const head = Buffer.alloc(8);
   head.writeUInt32LE(place, 0);
@@ -81,7 +81,7 @@ function isSpoilt() {
   return existsSync(`${process.argv[3]}.spoilt`);
 }
 
-/** What a request is answered: bytes, or a negative error number; undefined when nobody waits for an answer. */
+/** The reply to a request: bytes, or a negative error number; undefined when no reply is expected. */
 function answerTo(code, node, data) {
   switch (code) {
     case INIT:
@@ -117,14 +117,14 @@ function answerTo(code, node, data) {
   }
 }
 
-/** The next request; undefined when the file system is no more. */
+/** The next request; undefined once the file system is unmounted. */
 function next() {
   for (;;) {
     try {
       return request.subarray(0, readSync(FUSE, request));
     } catch ({ code }) {
       if (code === "ENODEV") return undefined;
-      // Not mounted yet, or called off.
+      // Not mounted yet, or cancelled.
       if (code === "EPERM") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
       else if (code !== "ENOENT" && code !== "EINTR" && code !== "EAGAIN") throw new Error(code);
     }

@@ -1,8 +1,8 @@
-// A disk with a write cache that a power cut empties: what was written through is there afterwards, and of what was
-// written since whatever the disk had got to, in any order and torn between any two of its sectors.
+// A disk whose write cache is lost in a power cut. Synced data survives. Of later writes an arbitrary subset survives,
+// in any order and possibly torn at any sector boundary.
 //
-// Its file system is mounted from a file that another process serves and logs (volatile-disk-server.mjs). A cut is made
-// of that log, at any point of it, so one writer can be cut off at many moments.
+// Its file system is mounted from a file that another process serves and logs (volatile-disk-server.mjs). A cut is
+// built from that log at any point, so one writer's run can be cut at many moments.
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
@@ -23,7 +23,7 @@ import { fileURLToPath } from "node:url";
 
 const IMAGE_MIB = 48;
 const SECTOR_BYTES = 512;
-/** One of so many writes that the disk had not got to it had begun. */
+/** The share of incomplete writes that are torn instead of lost entirely. */
 const TORN = 0.1;
 
 function tried(stdio: readonly number[], command: string, ...args: string[]): string | undefined {
@@ -39,13 +39,13 @@ function done(stdio: readonly number[], command: string, ...args: string[]): voi
   if (failed !== undefined) throw new Error(failed);
 }
 
-/** Mounts an image, or what is served as one, at a new folder. */
+/** Mounts an image, or a file served as one, on a new directory. */
 export function mount(image: string, at: string): void {
   mkdirSync(at);
   done([], "mount", "-o", "loop", image, at);
 }
 
-/** Takes a file system away, also when somebody who could not read it still holds it open. */
+/** Unmounts a file system, even if a process that failed to read it still has it open. */
 export function unmount(at: string): void {
   if (tried([], "umount", at) !== undefined) tried([], "umount", "--lazy", at);
 }
@@ -60,8 +60,8 @@ export class VolatileDisk {
   readonly #ended: Promise<unknown>;
 
   /**
-   * Makes it below `folder`, which is to be removed after {@link stop}; empty, or with what is in an image that a cut
-   * has left. Throws where nothing can be mounted.
+   * Creates the disk under `folder`, which must be removed after {@link stop}. It starts empty, or from an image that a
+   * cut left. Throws where mounting is not possible.
    */
   constructor(folder: string, image?: string) {
     this.#image = image ?? join(folder, "empty.img");
@@ -85,7 +85,7 @@ export class VolatileDisk {
       const options = "fd=3,rootmode=40000,user_id=0,group_id=0";
       done([fuse], "mount", "-i", "-t", "fuse", "-o", options, "volatile", this.#served);
       mount(join(this.#served, "disk"), this.at);
-      // Of a cut while there was no room.
+      // Left over from a cut while the disk was full.
       rmSync(this.#ballast, { force: true });
     } catch (error) {
       this.#unmount();
@@ -96,17 +96,17 @@ export class VolatileDisk {
     }
   }
 
-  /** How much has been written so far: all that was written through by now is in what a cut at this point leaves. */
+  /** How much has been written so far. A cut at this point keeps everything that has been synced. */
   get written(): number {
     return statSync(this.#log).size;
   }
 
-  /** From now on all that is written and written through fails. */
+  /** Makes all further writes and syncs fail. */
   spoil(): void {
     writeFileSync(`${this.#log}.spoilt`, "");
   }
 
-  /** Leaves no room on it; returns what makes room again. */
+  /** Fills the disk; returns a function that frees the space again. */
   fill(): () => void {
     const { bavail, bsize } = statfsSync(this.at);
     done([], "fallocate", "--length", `${bavail * bsize}`, this.#ballast);
@@ -125,7 +125,7 @@ export class VolatileDisk {
     for (let at = 0; at < written; at += 8 + lengthAt(at)) if (lengthAt(at) === 0) through = at;
     copyFileSync(this.#image, file);
     const image = openSync(file, "r+");
-    // Of what was on its way all, nothing, or anything between.
+    // Keep all, none or any share of the unsynced writes.
     const share = Math.min(1, Math.max(0, draw() * 1.5 - 0.25));
     for (let at = 0; at < written; at += 8 + lengthAt(at)) {
       const length = lengthAt(at);
@@ -137,7 +137,7 @@ export class VolatileDisk {
     closeSync(image);
   }
 
-  /** Ends it; resolves when its server has. */
+  /** Stops the disk; resolves when its server has exited. */
   async stop(): Promise<void> {
     this.#unmount();
     await this.#ended;
