@@ -1,5 +1,5 @@
-// Measures what a mesh costs by its size, in the simulator, and writes it into docs/performance.md and docs/scale.svg.
-// Needs the build, and a machine that does nothing else, or the processor times are not fair. Prints each answer as JSON.
+// Measures a mesh's cost by size in the simulator, and writes the results to docs/performance.md and docs/scale.svg.
+// Needs the build and an otherwise idle machine, or the CPU times are skewed. Prints each result as JSON.
 //   node scripts/scale-page.mjs
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";

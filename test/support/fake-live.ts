@@ -12,7 +12,7 @@ import type {
 import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
 import type { Topology } from "../../coordination/topology.ts";
 
-/** What a test may set of `mesh.live`. */
+/** A configurable fake of `mesh.live`. */
 export class FakeLive implements Live {
   /** The bytes of all columns. */
   bytes: Uint8Array = new Uint8Array(0);

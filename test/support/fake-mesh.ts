@@ -50,7 +50,7 @@ import { fakeCircuits, fakeModes, fakeThreats } from "./fake-safeguards.ts";
 
 type Row = ReturnType<Mesh["agents"]>[number];
 
-/** What a test may set of a fake mesh, and what it did. */
+/** A configurable fake mesh that records its calls. */
 export class FakeMesh {
   readonly topology: Topology;
   readonly options: MeshOptions | undefined;

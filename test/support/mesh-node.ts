@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Answer, MeshStatus } from "../../index.ts";
 
-/** What an agent of `node-agent.mjs` answers. */
+/** A reply from an agent of `node-agent.mjs`. */
 export type Counted = Answer<Count>;
 
 export interface Count {

@@ -5,7 +5,7 @@ import { createMesh, readCut } from "../../dist/index.js";
 const [name, join, words = "{}"] = process.argv.slice(2);
 /** `from` is the file of a frozen mesh, in which these `threats` were open. */
 const { from, threats, ...more } = JSON.parse(words);
-// Otherwise it would be that of the user who runs the tests.
+// Otherwise the node would use the join secret of the user who runs the tests.
 process.env.MESH_JOIN_SECRET = "what the nodes of the tests all share";
 async function readFrozen() {
   const cut = await readCut(from);

@@ -97,7 +97,7 @@ export class OperatorDays {
       this.#steps.push({ atMs: this.#atMs, step: { afterMs: 0, who: this.#who, sign } });
   }
 
-  /** A command, and then a pause of about so many seconds. */
+  /** Runs a command, then pauses for roughly the given number of seconds. */
   #do(command: string, args: Step["args"] = {}, pauseS = 15): void {
     this.#steps.push({ atMs: this.#atMs, step: { afterMs: 0, who: this.#who, command, args } });
     this.#atMs += pauseS * 1000 * (0.3 + 1.4 * this.#random());

@@ -26,7 +26,7 @@ const ROWS = { from: 300, to: 600 };
 const POOL = 32;
 const CASES_A_POOL = 2_000;
 
-/** A token, and what it was made of. */
+/** A token, and the values that it was built from. */
 interface Made {
   readonly bytes: Uint8Array;
   readonly grant: TokenGrant;

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { assert } from "vitest";
 
-/** What `node` is given to run mesh-30k. */
+/** The script that `node` runs to start mesh-30k. */
 export const BIN: string = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));
 
 /** How it ended. */

@@ -35,7 +35,7 @@ export const ROWS = 20;
 const PLACEMENT = Uint8Array.from({ length: ROWS }, (_, row) => (row === 0 ? 0 : row < 10 ? 1 : 2));
 const SIZES = { urgentBytes: 16_384, bulkBytes: 65_536 };
 
-/** What came out of a guarded lane. */
+/** The output of a guarded lane. */
 export interface Delivered {
   readonly frames: string[];
   readonly refused: string[];
