@@ -1,21 +1,21 @@
-# Read by each shell of test/support/terminal.ts: what stands in for programs that are installed elsewhere, or would change the machine.
+# Sourced by each shell of test/support/terminal.ts: stubs for programs that are not installed or would change the machine.
 mesh-30k() { node "$MESH_PROGRAM" "$@"; }
-# For package.test.ts npx is real; it takes longer than what it starts.
+# Only package.test.ts uses the real npx, which takes longer than the program it starts.
 npx() {
   [[ $1 == --prefix ]] && shift 2
   "$@"
 }
-# Whether apt has each package that is to be installed, whatever is installed here; without lists it knows none at all.
+# Checks that apt has each requested package, installed or not. Skipped when apt has no package lists.
 apt-get() {
   [[ -z $(apt-cache madison bash 2>/dev/null) ]] ||
     command apt-get -o Dir::State::status=/dev/null --print-uris download "${@:3}"
 }
-# A home for somebody new, and nobody new.
+# Creates the home directory, but no user.
 useradd() {
   while (($#)) && [[ $1 != --home-dir ]]; do shift; done
   mkdir -p "$2"
 }
-# Everybody is who runs the test.
+# Runs the command as the user who runs the test.
 sudo() {
   while [[ $1 == -* ]]; do
     [[ $1 == -u ]] && shift
@@ -23,9 +23,9 @@ sudo() {
   done
   "$@"
 }
-# No test has an engine: what it would be told is printed.
+# Tests have no container engine, so print the command instead.
 docker() { echo "docker $*"; }
 mail() { echo "mail $*"; }
-# Units are enabled in a system of the test's own, which nothing boots; its log is empty.
+# Units are enabled under a test root that is never booted, so its journal is empty.
 systemctl() { command systemctl --root="$MESH_ROOT" enable "${@: -1}"; }
 journalctl() { command journalctl --no-pager -n 0 "${@:1:2}"; }
