@@ -1,4 +1,4 @@
-// A mesh published over A2A, as clients find it: the library's own client, versions 1.0 and 0.3, and another mesh.
+// A mesh published over A2A, as seen by the library's own client, by versions 1.0 and 0.3, and by another mesh.
 import { type Message, Role, type Task, TaskState } from "@a2a-js/sdk";
 import {
   type Client,
@@ -24,7 +24,7 @@ let headers: Record<string, string>;
 
 beforeAll(async () => {
   mesh = await createMesh({
-    // The second cluster of each sector are people.
+    // The second cluster of each sector consists of people.
     topology: {
       sectors: 2,
       clustersPerSector: 2,
@@ -275,7 +275,7 @@ test("a task needs the delegate permission, is audited, and is not created witho
 
 describe("a mesh that uses another mesh as an agent", () => {
   test("trusts the card until it learns otherwise, and gets replies and conflicts unchanged", async () => {
-    // Who did not look when the card says would come too late.
+    // A client that ignored the card's polling interval would be too late.
     const patient = { backoffMs: 60_000, maxBackoffMs: 60_000 };
     const a2a = { url: server.origin, headers, ...patient };
     await using near = await createMesh({

@@ -1,5 +1,5 @@
-// A worker with nothing to do sleeps, but the event loop of its thread does not: what agents started there
-// (requests, servers, timers, promises) goes on.
+// An idle worker sleeps, but its event loop does not: what agents started there (requests, servers, timers, promises)
+// keeps running.
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -83,7 +83,7 @@ test("an agent's http server keeps answering, asleep or busy, until the agent is
     expect(await get()).toBe(`served by ${OTHER}`);
     await pause(30);
   }
-  // Under a load of messages on the same worker the server still gets its turn.
+  // The server still responds while the same worker is under message load.
   let busy = true;
   const load = (async () => {
     while (busy)

@@ -1,4 +1,4 @@
-// What agents have besides states and messages goes with them: timers, children, death watches.
+// A snapshot carries more than states and messages: also timers, children and death watches.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,7 +20,7 @@ function seen(mesh: Mesh, agent: number): Promise<string[]> {
   return call(mesh, agent, { do: "seen" }) as Promise<string[]>;
 }
 
-/** Freezes, stops and starts elsewhere from the file. */
+/** Freezes and stops the mesh, then starts a new one from the file. */
 async function elsewhere(mesh: Mesh, workers: number, awayMs = 0): Promise<[Mesh, Cut]> {
   const path = await file();
   await mesh.freeze("all", { file: path });
@@ -42,7 +42,7 @@ describe("restoring a mesh from a file", () => {
     expect(belongings.filter(({ kind }) => kind === "timer")).toHaveLength(3);
     const left = belongings.flatMap((each) => (each.kind === "timer" ? [each.leftMs] : []));
     expect(Math.max(...left.filter((ms) => ms < 10_000))).toBeGreaterThan(0);
-    // By the clock of the world it would have been due a while ago.
+    // By the wall clock it would have been due a while ago.
     await until(
       "ticks",
       async () => (await seen(mesh, 33)).filter((id) => id === "tick").length > 3,
@@ -53,7 +53,8 @@ describe("restoring a mesh from a file", () => {
 
   test.each([1, 3])("children answer at their addresses, with %i workers", async (workers) => {
     const first = await startMesh("nursing");
-    // On the second worker: with one, or three, its child lives on another thread than its place is given out by.
+    // On the second worker: with one or three workers, its child runs on a different thread from the one that allocates
+    // its slot.
     const child = (await call(first, 35, { do: "spawn" })) as number;
     const grandchild = (await call(first, child, { do: "spawn" })) as number;
     const sibling = (await call(first, 35, { do: "spawn" })) as number;
@@ -66,7 +67,7 @@ describe("restoring a mesh from a file", () => {
     expect(await call(mesh, 35, { do: "children" })).toEqual([child, sibling]);
     expect(await seen(mesh, grandchild)).toEqual(["kept"]);
     await until("its timer", async () => (await seen(mesh, sibling)).length === 1);
-    // The places of those who live are not given out again.
+    // The slots of live children are not reused.
     const others = new Set<number>();
     for (let i = 0; i < 5; i++) others.add((await call(mesh, 35, { do: "spawn" })) as number);
     for (const known of [child, grandchild, sibling]) expect(others.has(known)).toBe(false);
@@ -74,7 +75,7 @@ describe("restoring a mesh from a file", () => {
     await until("its watcher hears", async () => (await seen(mesh, 2)).length === 1);
     expect(await seen(mesh, 2)).toEqual(["terminated stopped"]);
     await settled(mesh);
-    // With its parent a grandchild has ended.
+    // A grandchild has ended with its parent.
     await expect(mesh.ask(grandchild, { do: "seen" })).rejects.toThrow(/stopped/);
     expect(mesh.status().lost).toBe(0);
   });
@@ -141,7 +142,7 @@ test("a worker killed while frozen is replaced with its timers and children inta
   await mesh.thaw();
   expect(await seen(mesh, child)).toEqual(["kept"]);
   await until("the timer", async () => (await seen(mesh, 3)).length === 1);
-  // In their own process they are not kept twice.
+  // In the original process they are not duplicated.
   await mesh.freeze();
   expect(mesh.cut().belongings.map(({ kind }) => kind)).toEqual(["child"]);
   await mesh.thaw();

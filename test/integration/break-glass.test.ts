@@ -1,4 +1,4 @@
-// Secrets of break-glass that were exchanged or taken away open nothing any more, and keep nobody in.
+// Replaced or cleared break-glass secrets no longer grant access, and their sessions end.
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import { BreakGlass, type BreakGlassSecrets } from "../../console/operator/break-glass.ts";
@@ -20,7 +20,7 @@ test("secrets set or cleared while old secrets are being verified stay set or cl
   const old = await breakGlass.set("old");
   const check = ({ passphrase, uri }: BreakGlassSecrets): Promise<unknown> =>
     breakGlass.check(passphrase, codeOf(uri, world.nowMs), world.nowMs);
-  // Both take a tenth of a second: whichever is done first, the new ones are good.
+  // Both take 100 ms: whichever finishes first, the new secrets are valid.
   const [next] = await Promise.all([breakGlass.set("next"), check(old)]);
   assert.isUndefined(await check(next));
   world.nowMs += 60_000;

@@ -1,4 +1,4 @@
-// The budgets of language models, while threads race for them: no node ever holds more than its limit.
+// Threads race for language model budgets: no node ever holds more than its limit.
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { assert, test } from "vitest";
@@ -14,7 +14,7 @@ const LIMITS = {
   cluster: { tokens: 4_000 },
 };
 
-/** All that there is, as where there is one process. */
+/** Grants the whole budget, as in a single process. */
 function fill(budget: BudgetTree): void {
   for (let purse = 0; purse < budget.purses; purse++) budget.put(purse, budget.limitOf(purse) ?? 0);
 }

@@ -1,4 +1,4 @@
-// What was done about failures and threats when a mesh was frozen is in force where it goes on.
+// Responses to failures and threats that were active at the freeze stay in force in the restored mesh.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Cut, Mesh, Threat } from "../../index.ts";
 import { Guarded } from "../support/guarded.ts";

@@ -1,4 +1,4 @@
-// Operations that are out when the mesh is frozen are gone on with elsewhere, and each agent acts once.
+// Operations in flight at a freeze continue in the restored mesh, and each agent acts once.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -31,7 +31,7 @@ function seen(mesh: Mesh): Promise<Seen[]> {
   ) as Promise<Seen[]>;
 }
 
-/** Waits until so many are READY and others are not; freezes, stops, and starts elsewhere. */
+/** Waits until the given number are READY and others are not; then freezes, stops, and starts a new mesh. */
 async function elsewhere(
   mesh: Mesh,
   workers: number,
@@ -59,7 +59,7 @@ describe("a cascade frozen halfway", () => {
     const first = await startMesh("punctual");
     const operation = { payload: { do: "work", ms: 0 }, at: "in 900ms" } as const;
     const result = first.cascade(operation, { strategy: "wave" });
-    // The waiting caller is told that it will not come.
+    // The waiting caller is told that no result will come.
     const rejected = expect(result).rejects.toThrow(/stopp/);
     const [mesh, cut] = await elsewhere(
       first,
@@ -75,7 +75,7 @@ describe("a cascade frozen halfway", () => {
     expect(before).toBeGreaterThan(0);
     const { end, agents, arrivalMs = 0 } = await ended(mesh);
     expect(end).toBe("reported");
-    // T is as much later as the mesh stood: it was away for 300 ms and more.
+    // T is delayed by the length of the pause, which was at least 300 ms.
     expect(arrivalMs).toBeGreaterThan(gather.arrivalMs + 300);
     const all = await seen(mesh);
     const acted = all.filter((agent) => agent.acted.length === 1);
@@ -84,7 +84,7 @@ describe("a cascade frozen halfway", () => {
     expect(agents.ready).toBe(AGENTS - agents.skipped);
     expect(agents.ready).toBeGreaterThan(before);
     for (const { acted: times } of acted) expect(times[0].atMs).toBeGreaterThanOrEqual(arrivalMs);
-    // Nobody that had received it, and committed that, has received it again.
+    // No agent that had committed its receipt has received it again.
     expect(Math.max(...all.map(({ received }) => received.length))).toBe(1);
     await settled(mesh);
     expect(mesh.status().lost).toBe(0);
@@ -101,7 +101,7 @@ test("an operation without a T: finished agents are not asked again, unfinished 
     first,
     2,
     0,
-    // Three sectors have ended, and one waits for its last agent.
+    // Three sectors have finished, and one waits for its last agent.
     ({ agents }) => agents.ready >= 30 && first.status().messages.inFlight === 1,
   );
   await using _ = mesh;

@@ -181,7 +181,7 @@ describe("cascades", () => {
     expect(await result.people).toMatchObject({ ready: people.length, transit: 0 });
     const without = await mesh.cascade({ payload, at: "now" }, { strategy: "priority-first" });
     expect(without.people).toBeUndefined();
-    // They are heard though nobody else can be READY in time, and not asked where there is nobody else.
+    // People are asked even if no other agent can be READY in time, but not if there are no other agents.
     const quick = { strategy: "priority-first", timeoutMs: 100, peopleTimeoutMs: 30_000 } as const;
     const alone = await mesh.cascade({ payload: { do: "work", ms: 0 }, at: "in 2s" }, quick);
     expect(alone).toMatchObject({ status: "PARTIAL", addressed: 0 });

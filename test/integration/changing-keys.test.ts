@@ -1,4 +1,4 @@
-// States and messages whose keys are data, such as ids of requests: no two of them have the same shape.
+// States and messages whose keys are data, such as request ids: no two have the same shape.
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";

@@ -1,4 +1,4 @@
-// Much may change while a cascade goes from class to class: each goes by how things stand when its turn comes.
+// Much can change while a cascade moves from class to class: each class uses the conditions at the time it starts.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,13 +11,13 @@ const FIRST = "CLASS_C_PERSISTENT";
 const SECOND = "CLASS_A_EDGE";
 const topology = { ...onlyFast(), classes: { [SECOND]: 1, [FIRST]: 1 } };
 
-/** A cascade whose first class is at work by now, and its second still to come. */
+/** A cascade whose first class is running and whose second is pending. */
 function cascade(mesh: Mesh, options: Partial<Operation> = {}): Promise<CascadeResult> {
   const payload = { do: "work", ms: 100 };
   return mesh.cascade({ payload, at: "now", ...options }, { strategy: "priority-first" });
 }
 
-/** The same, and the operating mode has the second class wait. */
+/** The same, but the operating mode makes the second class wait. */
 async function betweenClasses(options: Partial<MeshOptions> = {}) {
   const mesh = await start({ topology, ...options });
   const running = cascade(mesh, { verb: "act" });

@@ -7,7 +7,7 @@ import { afterAll, assert, test } from "vitest";
 import { SqliteLog } from "../../conflicts/store/sqlite-log.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
 
-/** Kills; `CONFLICT_KILLS=100` for more than continuous integration has time for. */
+/** Number of kills; set `CONFLICT_KILLS=100` for more than CI has time for. */
 const KILLS = Number(process.env.CONFLICT_KILLS ?? 10);
 /** Latest moment of a kill after the first conflict is recorded, ms. */
 const LATEST_MS = 150;

@@ -1,4 +1,4 @@
-// The sample console conversation, all four turns, with a mesh that is in the state that it is about.
+// The sample console conversation, all four turns, against a mesh in the state that it describes.
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -38,7 +38,7 @@ beforeAll(async () => {
   for (const agent of [1, 2, 3])
     mesh.tell(`sector-7/cluster-2/agent-${agent}`, { do: "fail", text: "CONTEXT_DIVERGENCE: x" });
   await until("three in quarantine", () => mesh.status().agents.quarantined === 3);
-  // While the GPUs were not to be had, the Pis were given the work, one task each.
+  // While the GPUs were unavailable, the Pis were given the work, one task each.
   mesh.route.avoid("sector-3/cluster-1");
   for (const agent of STUCK) {
     mesh.route.avoid(STUCK[STUCK.length - 1 - STUCK.indexOf(agent)]);
@@ -52,7 +52,7 @@ beforeAll(async () => {
 });
 afterAll(() => mesh.stop({ deadlineMs: 0 }));
 
-/** What a person says to the mesh, and what is printed. */
+/** Sends a person's lines to the mesh and returns the output. */
 async function said(...lines: string[]): Promise<string> {
   const person = new Person({ cwd: mkdtempSync(join(tmpdir(), "mesh-conversation-")) });
   person.type(...lines);
@@ -126,7 +126,7 @@ describe("the sample conversation from the specification", () => {
     ]);
     await settled(mesh);
     for (const agent of STUCK) {
-      // What waited behind the task is done, and what was done before it is not forgotten.
+      // The messages queued behind the task are done, and earlier work is not lost.
       expect(await mesh.ask(agent, { report: 0 })).toEqual({
         state: 1,
         value: { reports: 7, inferences: 0 },

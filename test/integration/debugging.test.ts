@@ -1,4 +1,4 @@
-// Errors keep their details, stray errors harm nobody, `cleanup` runs, and an abort reaches the agent.
+// Errors keep their details, stray errors do no harm, `cleanup` runs, and an abort reaches the agent.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// Work for one of many: delegation, samples, pipelines.
+// Work assigned to one of many agents: delegation, samples, pipelines.
 import { describe, expect, test } from "vitest";
 import { pause } from "../support/mesh.ts";
 import { block, onlyFast, start, warm } from "../support/punctual.ts";
@@ -148,7 +148,7 @@ describe("delegation, samples, pipelines", () => {
     const stages = ["sector-1/cluster-1/agent-1", "sector-4/cluster-1/agent-1"];
     const message = { do: "work", ms: 50, value: { do: "work", ms: 0 } };
     const passing = mesh.pipeline(message, stages, { timeoutMs: 2000 });
-    // The first answers meanwhile, and is heard when nothing is left.
+    // The first stage replies meanwhile, and its reply is read when no time is left.
     await pause(10);
     block(2100);
     const { answer, stages: done } = await passing;
@@ -176,7 +176,7 @@ test("delegation latency is learned: the next task goes to the faster agent", as
     .map((ref) => mesh.address(ref))
     .slice(0, 4);
   const fast = `${to}/agent-5`;
-  // Several times each: a single delay may be the busy machine's.
+  // Several times each: a single delay may be caused by a busy machine.
   for (let i = 0; i < 5; i++) {
     await Promise.all(slow.map((to) => mesh.delegate({ do: "work", ms: 150 }, { to })));
     await mesh.delegate({ do: "work", ms: 1 }, { to: fast });
@@ -184,7 +184,7 @@ test("delegation latency is learned: the next task goes to the faster agent", as
   for (let i = 0; i < 5; i++) {
     const { tried, hedged } = await mesh.delegate({ do: "work", ms: 1 }, { to });
     expect(tried[0]).toBe(fast);
-    // On a busy machine another is asked, too, and is found to be as fast.
+    // On a busy machine the task is hedged, and the other agent proves equally fast.
     if (hedged) break;
   }
 });

@@ -26,7 +26,7 @@ test(`two threads that park and wake each other in turn never miss a wake-up, se
       ),
     );
     expect(results.map(({ rounds }) => rounds)).toEqual([ROUNDS, ROUNDS]);
-    // Else it has shown nothing.
+    // Otherwise the test has proved nothing.
     expect(results[0].slept + results[1].slept).toBeGreaterThan(ROUNDS / 100);
   } finally {
     await Promise.all(workers.map((worker) => worker.terminate()));

@@ -1,4 +1,4 @@
-// A mesh that ends and begins again over the same folder: what it comes back with, and what it refuses.
+// A mesh that stops and restarts on the same data directory: what it recovers, and what it rejects.
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -30,14 +30,14 @@ function booksOf(mesh: Mesh, agent: string | number): Promise<Books> {
   return call(mesh, agent, { do: "books" }) as Promise<Books>;
 }
 
-/** What of the folder is the journal's. */
+/** The journal's files in the directory. */
 function journalsIn(folder: string): string[] {
   return readdirSync(folder)
     .filter((name) => name.startsWith("journal"))
     .sort();
 }
 
-/** Runs a script with a mesh over the folder in a process of its own, which kills itself. */
+/** Runs a script with a mesh on the directory in a separate process, which kills itself. */
 function runAndDie(script: string): void {
   const whole = `
     import { createMesh } from ${JSON.stringify(new URL("../../dist/index.js", import.meta.url).href)};
@@ -68,7 +68,7 @@ describe("a mesh that stops gracefully", () => {
         restored: { agents: 0, cleanly: true },
       });
       for (let id = 0; id < 50; id++) mesh.tell(AGENT, { from: "main", id }, { durable: true });
-      // Not durable; but the mesh has the time to put it on disk.
+      // Not durable, but the mesh has time to write it to disk.
       mesh.tell(ELSEWHERE, { from: "main", id: 0 });
       await settled(mesh);
     }
@@ -291,7 +291,7 @@ describe("a mesh whose process dies", () => {
         expect(await timesOf(agent)).toEqual([1]);
       }
     }
-    // Every other one did not come to an end.
+    // Every second agent did not finish.
     const first = mesh.select("CLASS_D_GPU").filter((agent) => agent % 2 === 0);
     expect(first.length).toBeGreaterThan(0);
     for (const agent of first) expect(await timesOf(agent)).toEqual([]);
@@ -327,7 +327,7 @@ test("a read-only operation is not journaled, a mutating one is", async () => {
 });
 
 describe("a data directory", () => {
-  /** Leaves a state in the folder. */
+  /** Leaves a state in the directory. */
   async function leaveState(): Promise<void> {
     await using mesh = await start();
     await mesh.tell(AGENT, { from: "main", id: 0 }, { durable: true });
@@ -372,7 +372,7 @@ describe("a data directory", () => {
   test("left by a dead process is taken over", async () => {
     const lock = join(dataDir, "journal.lock");
     writeFileSync(lock, "1 0\n");
-    // Process 1 lives; but it did not begin then, where the system says when.
+    // Process 1 is alive, but its start time differs, on systems that report it.
     if (process.platform === "linux") await (await start()).stop();
     writeFileSync(lock, "");
     await (await start()).stop();
@@ -402,7 +402,7 @@ describe("without a data directory", () => {
     expect(() => mesh.tell(AGENT, { do: "note", id: 1 }, { durable: true })).toThrow(
       "durable: expected a mesh with a dataDir, got one without",
     );
-    // Not a mark that the next message would have.
+    // The flag must not carry over to the next message.
     mesh.tell(AGENT, { do: "note", id: 2 });
     expect(await call(mesh, AGENT, { do: "seen" })).toEqual([2]);
   });
@@ -421,7 +421,7 @@ describe("without a data directory", () => {
 test("a volatile message is not redelivered when its worker dies, but other messages are", async () => {
   await using mesh = await startMesh("deadly");
   const back = new Promise((resolve) => mesh.on("workerBack", resolve));
-  // The first of them is at work, and the others wait, when the worker goes.
+  // When the worker dies, the first message is being handled and the others are queued.
   const first = "sector-1/cluster-1/agent-1";
   mesh.tell(first, { do: "exitOnce" });
   for (const id of [1, 2, 3]) mesh.tell(first, { do: "note", id }, { volatile: true });

@@ -1,4 +1,4 @@
-// A process with a journal, killed at any moment: what it had promised is there when it comes back, once.
+// A process with a journal is killed at any moment: everything it acknowledged is there after the restart, once.
 import { expect, test } from "vitest";
 import { killDurable } from "../proofs/durable-kills.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
@@ -9,7 +9,7 @@ test(`${KILLS} kills under load: nothing acknowledged is lost, nothing takes eff
   const seed = printedSeed();
   const { promised, lost, unfinished, faults } = await killDurable(KILLS, seed, randomOf(seed));
   expect({ lost, faults }).toEqual({ lost: 0, faults: [] });
-  // The kills did hit work: there was something to promise, and something left to do.
+  // The kills did interrupt work: some was acknowledged, and some was still pending.
   expect(promised).toBeGreaterThan(100);
   expect(unfinished).toBeGreaterThan(0);
   process.stdout.write(`${promised} promised, ${unfinished} found unfinished\n`);

@@ -1,4 +1,4 @@
-// Nodes with journals in virtual time: what one has promised is in the state of its agent, whichever node dies.
+// Nodes with journals in virtual time: an acknowledged message is in its agent's state, whichever node dies.
 import { expect, test } from "vitest";
 import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
 import { printedSeed } from "../support/mesh.ts";
@@ -11,7 +11,7 @@ function storm(seed: number, more: Partial<NodeStormOptions> = {}): Promise<Node
 }
 
 test(`${SEEDS} storms: no durable message is lost, none takes effect twice`, async () => {
-  // These by default; with NODE_STORMS so many others.
+  // The default seeds; NODE_STORMS runs that many other seeds.
   const first = process.env.NODE_STORMS === undefined ? 1 : printedSeed();
   const sums = { promised: 0, kills: 0, disks: 0, stops: 0, cuts: 0, pauses: 0, resets: 0 };
   for (let seed = first; seed < first + SEEDS; seed++) {
@@ -57,7 +57,7 @@ test("the same seed gives the same storm", async () => {
   expect(await storm(5)).toEqual(await storm(5));
 }, 60_000);
 
-/** The first invariant that breaks among nodes that are spoilt in this way. */
+/** The first invariant that breaks when nodes have this injected bug. */
 async function foundOf(
   spoil: (side: NodeEndpoint) => void,
   faults = ["kills"],

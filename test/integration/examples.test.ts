@@ -6,7 +6,7 @@ import { consoleOf } from "../support/snippets.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
-/** What an example prints; it must say nothing on stderr and end well. */
+/** Returns an example's output; it must exit successfully with nothing on stderr. */
 function run(name: string): string {
   const { status, stdout, stderr } = spawnSync(process.execPath, [`examples/${name}/main.js`], {
     cwd: ROOT,

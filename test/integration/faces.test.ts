@@ -1,4 +1,4 @@
-// Every command in every face, the command line, the REPL, HTTP and MCP, at one mesh that is started as users start it.
+// Every command in every front end (command line, REPL, HTTP and MCP), against one mesh started as users start it.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -23,28 +23,28 @@ const [AGENT, OTHER, CLUSTER] = [
 const READY = `'{"do": "readyNothing"}'`;
 const ECHO = `'{"do": "echo", "value": 7}'`;
 
-/** What a command is told in every face where it has a place. */
+/** The input for a command, in every front end that offers it. */
 interface Told {
-  /** One after another: what it needs first, looks, a change, what takes that back. */
+  /** In order: prerequisites, reads, a change, and the line that reverts it. */
   readonly lines: readonly string[];
-  /** Exit code of the first line that is of the command itself. */
+  /** Exit code of the first line that runs the command itself. */
   readonly exit?: 1;
-  /** Where it has a place, when that is not everywhere. */
+  /** Where the command is available, if not everywhere. */
   readonly only?: "with a person" | "on the command line" | "as a face";
   /** Nothing else may happen meanwhile. */
   readonly alone?: true;
-  /** Its page is drawn on a screen; who asks once gets the data. */
+  /** Its page is drawn on a screen; a one-off request gets the data. */
   readonly drawn?: true;
 }
 
-/** By command. What is written $BACKUP is the path of one. */
+/** Keyed by command. $BACKUP stands for the path of a backup. */
 const TOLD: Readonly<Record<string, Told>> = {
   start: {
-    // The mesh of this test is another one.
+    // This is not the mesh under test.
     lines: ["start --sectors 1 --workers 1 --for 1ms --no-repl --no-http --data started"],
     only: "on the command line",
   },
-  // The faces that this test speaks through.
+  // The front ends that this test itself uses.
   attach: { lines: [], only: "as a face" },
   mcp: { lines: [], only: "as a face" },
   status: { lines: ["status", "status sector-1"] },
@@ -69,14 +69,14 @@ const TOLD: Readonly<Record<string, Told>> = {
   pipeline: {
     lines: [`pipeline ${AGENT},puppet '{"do": "echo", "value": {"do": "echo", "value": 7}}'`],
   },
-  // Beside `delegate` the agent has a task at one call and none at the next.
+  // While `delegate` runs, the agent has a task at one call and none at the next.
   reassign: { lines: [`reassign ${AGENT}`], alone: true },
   route: { lines: ["route", `route avoid ${AGENT}`, "route", `route allow ${AGENT}`], alone: true },
   circuits: {
     lines: ["circuits", `circuits trip ${CLUSTER}`, `circuits reset ${CLUSTER}`],
     alone: true,
   },
-  // What the mesh has to be for the way back takes half a minute.
+  // The conditions for switching back take half a minute to meet.
   mode: { lines: ["mode", "mode auto"] },
   threats: { lines: ["threats"] },
   // Before any agent is down.
@@ -87,10 +87,10 @@ const TOLD: Readonly<Record<string, Told>> = {
   freeze: { lines: [`freeze ${AGENT}`, `thaw ${AGENT}`, "freeze", "thaw"], alone: true },
   thaw: { lines: [`freeze ${AGENT}`, `thaw ${AGENT}`], alone: true },
   diff: { lines: ["diff $BACKUP/state.mesh $BACKUP/state.mesh"] },
-  // A process each: test/services/command-line.test.ts has some.
+  // Each needs a process: test/services/command-line.test.ts covers some.
   fork: { lines: ["fork --dry-run"] },
   incident: { lines: ["incident sector-1", "incident sector-1 --yes"] },
-  // New agents are let in after some heartbeats: test/integration/scale.test.ts waits for them.
+  // New agents are admitted after some heartbeats: test/integration/scale.test.ts waits for them.
   scale: { lines: ["scale", "scale add 1 --dry-run"] },
   backup: { lines: ["backup", "backup list"], alone: true },
   restore: { lines: ["restore $BACKUP --data restored --dry-run"], only: "with a person" },
@@ -101,14 +101,14 @@ const TOLD: Readonly<Record<string, Told>> = {
   // A mesh without keys has no tokens to show.
   tokens: { lines: ["tokens show none"], exit: 1 },
   certs: { lines: ["certs", "certs init --dry-run"] },
-  // Nobody speaks in that time.
+  // No agent sends anything in that time.
   evidence: { lines: [`evidence ${AGENT} --within 10ms`], exit: 1, alone: true },
   verify: { lines: ["verify $BACKUP/manifest.json"], exit: 1, only: "with a person" },
   "dead-letters": { lines: ["dead-letters", "dead-letters summary"] },
   conflicts: { lines: ["conflicts", "conflicts verify"] },
   quarantine: { lines: ["quarantine"] },
   inbox: { lines: ["inbox"] },
-  // A place is read however it is written.
+  // An address is parsed in any of its spellings.
   undo: { lines: [`route avoid ${AGENT.toUpperCase()}`, "undo"], alone: true },
   logs: { lines: ["logs --limit 1"], alone: true },
   // test/quick/stop-and-logs.test.ts stops some.
@@ -134,12 +134,12 @@ function begin(words: readonly string[], input?: string | "nothing"): Program {
   return program;
 }
 
-/** Somebody who pipes lines to `attach`. */
+/** A client that pipes lines to `attach`. */
 class Repl {
   readonly #program: Program = begin(["attach"]);
   #last: Promise<unknown> = Promise.resolve();
 
-  /** What is said of a line, on either stream. */
+  /** Returns the output for a line, from both streams. */
   type(line: string): Promise<string> {
     const said = this.#last.then(() => this.#type(line));
     this.#last = said.catch(() => {});
@@ -149,7 +149,7 @@ class Repl {
   async #type(line: string): Promise<string> {
     const program = this.#program;
     program.out = program.talk = "";
-    // A document among pages: all that was said before it is of the line.
+    // A JSON document marks the end: all output before it belongs to the line.
     const answer = line === "undo" ? "yes\n" : "";
     program.child.stdin?.write(`${line.replaceAll("$BACKUP", backup)}\n${answer}version --json\n`);
     const [end] = await program.says(/^\{"version":.*\n/m);
@@ -158,7 +158,7 @@ class Repl {
   }
 }
 
-/** A line, for faces that read no words. */
+/** A line in structured form, for front ends that do not parse text. */
 interface Call {
   readonly command: Command;
   readonly words: readonly string[];
@@ -200,7 +200,7 @@ async function callTool(name: string, args: Record<string, unknown>): Promise<Re
   return { page: (content[0] as { text: string }).text, data, isError };
 }
 
-/** Has a tool do it: what changes the mesh is done at the second call only. */
+/** Calls the tool: a change to the mesh is only made on the second call. */
 async function confirmed({ command, args }: Call): Promise<Result> {
   const first = await callTool(command.name, args);
   if (!changesWith(command, args)) return first;
@@ -208,13 +208,13 @@ async function confirmed({ command, args }: Call): Promise<Result> {
   return callTool(command.name, { ...args, confirm: first.data.confirm });
 }
 
-/** Names of the members of a document; of a list, those of its rows. */
+/** Member names of a document; for a list, those of its rows. */
 function membersOf(document: unknown): readonly string[] {
   if (Array.isArray(document)) return membersOf(document[0]);
   return Object.keys((document ?? {}) as object).sort();
 }
 
-/** A page without what moves: figures, times, ids, and the blanks that make room for them. */
+/** A page without its variable parts: figures, times, ids, and their padding. */
 function still(page: string): readonly string[] {
   const lines = page.split("\n").map((line) =>
     line
@@ -223,24 +223,24 @@ function still(page: string): readonly string[] {
       .replace(/[#–\s]+/g, " ")
       .trim(),
   );
-  // Of some lists the next who looks sees one row more.
+  // Some lists gain a row with each read.
   return [...new Set(lines)].filter((line) => line !== "");
 }
 
-/** The first line of the command itself, what comes before it, and what after. */
+/** The first line that runs the command itself, and the lines before and after it. */
 function partsOf(name: string): readonly [readonly string[], string, readonly string[]] {
   const { lines } = TOLD[name];
   const own = lines.findIndex((line) => wordsOf(line)[0] === name);
   return [lines.slice(0, own), lines[own], lines.slice(own + 1)];
 }
 
-/** Runs the first line of the command itself in a face, and what belongs to it in the REPL. */
+/** Runs the command's own first line in a front end, and the surrounding lines in the REPL. */
 async function amongOthers<T>(name: string, run: (call: Call) => Promise<T>): Promise<T> {
   const [before, own, after] = partsOf(name);
   const call = callOf(own);
   for (const line of before) await repl.type(line);
   const outcome = await run(call);
-  // Where nothing was changed, there is nothing to take back.
+  // If nothing was changed, there is nothing to undo.
   if (before.length > 0 || changesWith(call.command, call.args))
     for (const line of after) await repl.type(line);
   return outcome;
@@ -273,19 +273,19 @@ async function answersEverywhere(name: string): Promise<void> {
     const { data, isError } = await samePage(name, line, pages[index]);
     if (line !== partsOf(name)[1]) continue;
     assert.equal(isError, exit === 1);
-    // What has no members is one.
+    // A value without members counts as one.
     const isRecord = typeof document === "object" && document !== null && !Array.isArray(document);
     assert.deepEqual(membersOf(isRecord ? data : data.data), membersOf(document));
   }
 }
 
-/** Has a tool do what the REPL has done, and expects the same text of it. */
+/** Repeats through a tool what the REPL did, and expects the same text. */
 async function samePage(name: string, line: string, said: string): Promise<Result> {
   const call = callOf(line);
   let result = await confirmed(call);
   if (TOLD[name].drawn) return result;
   let page = said;
-  // What is looked at may have moved between two looks: then both look again.
+  // The data may have changed between two reads: then both read again.
   const isLook = !changesWith(call.command, call.args);
   for (
     let again = 5;
@@ -299,12 +299,12 @@ async function samePage(name: string, line: string, said: string): Promise<Resul
   return result;
 }
 
-/** Faces where it has no place say so, and where it has one. */
+/** Front ends that do not offer the command say so, and say where it is available. */
 async function answersAtHome(name: string): Promise<void> {
   const { lines, only } = TOLD[name];
   if (only !== "as a face") await printed(name);
   if (only === "with a person") {
-    // In this process, which has loaded all that it takes.
+    // In this process, which has already loaded everything it needs.
     const person = new Person({ cwd, env: { MESH_HTTP: "" } });
     await person.run(name, ...callOf(lines[0]).words);
     assert.isNotEmpty(still(person.out));
@@ -322,7 +322,7 @@ async function answersAtHome(name: string): Promise<void> {
 
 beforeAll(async () => {
   cwd = mkdtempSync(join(tmpdir(), "mesh-faces-"));
-  // In the folder of the mesh: what reload leaves beside a module goes with it.
+  // In the mesh's directory, so that files that reload leaves next to a module are removed with it.
   writeFileSync(join(cwd, "agent.mjs"), `export { default } from "${PUPPETS}";\n`);
   const words = ["start", ...SIZE, "--agent", "agent.mjs", "--http", "127.0.0.1:0"];
   const mesh = begin(words, "nothing");
@@ -332,7 +332,7 @@ beforeAll(async () => {
   client = new Client({ name: "test", version: "1" });
   const server = { command: process.execPath, args: [BIN, "mcp"], cwd, env: environmentOf(cwd) };
   await client.connect(new StdioClientTransport({ ...server, stderr: "ignore" }));
-  // For those who look at what was.
+  // For commands that read past state.
   const { document } = await post("backup", {});
   backup = (document as { backup: { path: string } }).backup.path;
   await repl.type(`cascade ${READY} --at now`);
@@ -350,7 +350,7 @@ test("every command has a test case here", () => {
   assert.sameMembers(Object.keys(TOLD), names);
 });
 
-/** What simulates gives way to all others on the machine, ms. */
+/** Time limit in ms; simulations run at the lowest priority on the machine. */
 const WITHIN_MS = 180_000;
 
 for (const [name, { only, alone }] of Object.entries(TOLD)) {

@@ -1,5 +1,5 @@
-// Cascades in the middle of which a worker, a lead or a coordinator is lost, at moments that a seed chooses:
-// every agent is accounted for once, acts once, and the result says what was. `SEED=… ROUNDS=1000 vitest` for more.
+// Cascades that lose a worker, a lead or a coordinator at seeded moments: every agent is accounted for once and acts
+// once, and the result is accurate. Run `SEED=… ROUNDS=1000 vitest` for more.
 import { expect, test } from "vitest";
 import type { CascadeResult, Mesh } from "../../index.ts";
 import { pause, printedSeed, randomOf, settled, startMesh, until } from "../support/mesh.ts";
@@ -8,7 +8,7 @@ import { AGENTS, onlyFast, seenBy, start, warm } from "../support/punctual.ts";
 const ROUNDS = Number(process.env.ROUNDS ?? 20);
 const LEAD_MS = 150;
 
-/** Loses something; resolves when all workers serve again. */
+/** Injects a loss; resolves when all workers are serving again. */
 async function lose(mesh: Mesh, random: () => number): Promise<string> {
   const sector = 1 + Math.floor(random() * 4);
   const victims = ["worker-1", "worker-2", `sector-${sector}`, `sector-${sector}/cluster-1`];
@@ -23,7 +23,7 @@ async function lose(mesh: Mesh, random: () => number): Promise<string> {
   return victim;
 }
 
-/** The sums of a result, and that it speaks of each agent once. */
+/** Checks the totals of a result, and that it lists each agent once. */
 function expectWhole(result: CascadeResult): void {
   const { selected, addressed, skipped, ready, conflict, transit } = result;
   expect(selected).toBe(AGENTS);
@@ -40,10 +40,10 @@ test(
     const seed = printedSeed();
     const random = randomOf(seed);
     await using mesh = await start({ topology: onlyFast() });
-    // Half of the agents are away again and again: on a slow machine long enough for another mode.
+    // Half of the agents are repeatedly down: on a slow machine, long enough to change the mode.
     await mesh.mode.set("FULL");
     await warm(mesh);
-    // Who was READY of what could end in its own time; who was skipped is not.
+    // The agents that were READY in operations that could run to their normal end; skipped agents were not.
     const expected = new Map<string, ReadonlySet<string>>();
     for (let round = 0; round < ROUNDS; round++) {
       const strategy = random() < 0.5 ? "wave" : "parallel";
@@ -89,7 +89,7 @@ test("a worker that is not back by the end: its sectors' results come from commi
     { timeoutMs: 1500 },
   );
   await until("the others", () => mesh.status().workers[0].turns > 19);
-  // What is read is what was committed, which is with the end of the cycle.
+  // Reads see committed data, and the commit happens at the end of the cycle.
   await pause(100);
   Atomics.store(late, 0, 1);
   await mesh.kill("worker-1");

@@ -1,4 +1,4 @@
-// Loss of a lead, a coordinator, a worker: who holds the role then, and what becomes of what it had begun.
+// Loss of a lead, a coordinator or a worker: which agent takes the role, and what happens to unfinished work.
 import { describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
 import { call, pause, startMesh, until } from "../support/mesh.ts";
@@ -61,12 +61,12 @@ describe("a lead", () => {
   test("loses its pending decisions: the successor restarts waiting agents at once, unaffected by them", async () => {
     const backoff = { firstMs: 1000, factor: 1, maxMs: 1000, jitter: 0 };
     await using mesh = await start({ supervision: { backoff } });
-    // The first restart is at once, the second waits for a second.
+    // The first restart is immediate, the second waits for a second.
     await fail(mesh, TWO);
     await fail(mesh, TWO);
     await mesh.kill(CLUSTER);
     expect(await born(mesh, TWO)).toBe(3);
-    // A clean record: again the first is at once. The decision of the old lead is due in between.
+    // A clean record: the first restart is immediate again. The old lead's decision falls due in between.
     await fail(mesh, TWO);
     await pause(200);
     const sinceMs = performance.now();
@@ -84,7 +84,7 @@ describe("an abandoned cluster", () => {
   } as const;
 
   async function giveUp(mesh: Mesh): Promise<void> {
-    // Beyond the agent's restarts its cluster restarts, beyond the cluster's it is given up.
+    // Past the agent's restart limit its cluster restarts; past the cluster's limit it is abandoned.
     for (let i = 0; i < 4; i++) await fail(mesh, TWO);
     await until("the adoption", () => mesh.roles.lead(CLUSTER).adoptedBy !== undefined);
   }
@@ -148,7 +148,7 @@ describe("an abandoned cluster", () => {
       "sector-1/cluster-1",
       "sector-1/cluster-2",
     ]);
-    // Nobody is left to care for the last.
+    // No cluster is left to adopt the last one.
     expect(await mesh.roles.giveUp("sector-1/cluster-3")).toBe(false);
     expect(await mesh.heal("sector-1")).toMatchObject({
       broughtHome: ["sector-1/cluster-1", "sector-1/cluster-2"],
@@ -178,7 +178,7 @@ describe("a coordinator", () => {
         backoff: { firstMs: 0, factor: 1, maxMs: 0, jitter: 0 },
       },
     });
-    // Its cluster has restarted once: the next time it would be given up.
+    // Its cluster has restarted once: the next time it would be abandoned.
     for (let i = 0; i < 2; i++) await fail(mesh, TWO);
     expect(mesh.roles.coordinator(ONE)).toEqual({
       sector: "sector-2",

@@ -1,4 +1,4 @@
-// Each failure class on the real runtime: what finds it, what is done, when it is escalated.
+// Each failure class on the real runtime: detection, response and escalation.
 import { describe, expect, test } from "vitest";
 import type { Probe } from "../../api/actor/behavior.ts";
 import { ready } from "../../api/actor/result.ts";
@@ -11,7 +11,7 @@ const ONE = "sector-1/cluster-1/agent-1";
 const PATIENT = { clusterFailures: 1_000, sectorFailures: 1_000 };
 
 describe("TRANSIENT_NETWORK", () => {
-  /** The first agent stands for something elsewhere, which answers when it is told to. */
+  /** The first agent is a proxy for a remote peer, which answers when the test tells it to. */
   async function remote(): Promise<{ mesh: Guarded; probes: ((probe: Probe) => void)[] }> {
     const probes: ((probe: Probe) => void)[] = [];
     const mesh = await Guarded.of(
@@ -171,7 +171,7 @@ test("IMPEDANCE_SPIKE: heartbeats reveal an agent that slows down; the third in 
     rttMs: self < slow ? 2_000 : 10,
   });
   const mesh = await Guarded.of({ probe }, PATIENT, {}, 5);
-  // Only who has worked has something that is normal for it.
+  // An agent has a baseline only after it has done some work.
   for (let i = 0; i < 3 * 40; i++) mesh.tell(i % 3, "work");
   await mesh.pass(5_000);
   const slowDown = async (agents: number): Promise<string[]> => {

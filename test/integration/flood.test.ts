@@ -1,4 +1,4 @@
-// A flood from outside: what is refused, in which order, and that control and memory do not notice.
+// A flood from outside: what is rejected, in which order, and that control messages and memory are unaffected.
 import { expect, test } from "vitest";
 import { ready } from "../../api/actor/result.ts";
 import { URGENT_PER_SECOND } from "../../coordination/urgent-share.ts";
@@ -7,7 +7,7 @@ import { Guarded } from "../support/guarded.ts";
 import { twoThreads } from "../support/two-threads.ts";
 
 const OFFERED = 150_000;
-/** As by default: what waits to be sent would fill it. */
+/** The default size: the send backlog would fill it. */
 const CUSTODY_BYTES = 64 * 1024 * 1024;
 
 test("low priorities are rejected first, all are counted, control works, and accepted messages are handled", async () => {
@@ -26,14 +26,14 @@ test("low priorities are rejected first, all are counted, control works, and acc
   const rejected = [0, 0, 0, 0];
   let mostWaiting = 0;
   for (let i = 0; i < OFFERED; i++) {
-    // Control is a hundredth of it; of the rest each priority has its share.
+    // 1% is control messages; each priority has its share of the rest.
     const priority = i % 100 === 99 ? 3 : ((i % 3) as 0 | 1 | 2);
     main.thread.nowMs += 0.002;
     const receipt = main.outbox.tell(orchestrator, i % 8, { priority }, { priority }, undefined);
     offered[priority]++;
     if (receipt.status === "rejected") rejected[priority]++;
     mostWaiting = Math.max(mostWaiting, main.outbox.waiting);
-    // The shard takes a little now and then: a tenth of what comes.
+    // The shard occasionally takes a little: a tenth of the input.
     if (i % 10_000 === 0) {
       main.cycle();
       shard.cycle();
@@ -47,7 +47,7 @@ test("low priorities are rejected first, all are counted, control works, and acc
   expect(shares[0]).toBeGreaterThan(shares[1]);
   expect(shares[1]).toBeGreaterThan(shares[2]);
   expect(shares[0]).toBeGreaterThan(0.3);
-  // Control is handled at once, in front of all that waits.
+  // Control messages are handled immediately, ahead of everything queued.
   const before = handled[3];
   main.outbox.tell(orchestrator, 0, { priority: 3 }, { priority: 3 }, undefined);
   for (let cycle = 0; cycle < 3; cycle++) {
@@ -55,7 +55,7 @@ test("low priorities are rejected first, all are counted, control works, and acc
     shard.cycle();
   }
   expect(handled[3]).toBeGreaterThan(before);
-  // What still waits is given up, as at the end of a mesh: it is a dead letter, and so accounted for.
+  // Waiting messages are abandoned, as when a mesh stops: they are dead-lettered, and so accounted for.
   main.outbox.abandon();
   settle();
   const dropped = mesh.letters.length;

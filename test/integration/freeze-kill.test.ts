@@ -1,5 +1,5 @@
-// Whenever a process is killed while it freezes its mesh, the file is the one of before or the new one, whole.
-// MESH_FREEZE_KILLS sets how often (10).
+// Whenever a process is killed while it freezes its mesh, the file is either the old one or the new one, intact.
+// MESH_FREEZE_KILLS sets the number of kills (10).
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { watch } from "node:fs";
@@ -17,7 +17,7 @@ const SCRIPT = fileURLToPath(new URL("../support/freezing-mesh.mjs", import.meta
 const folders: string[] = [];
 afterAll(() => Promise.all(folders.map((folder) => rm(folder, { recursive: true }))));
 
-/** Lets it freeze a few times, kills it within the next, and returns the last moment that it told of. */
+/** Lets the process freeze a few times, kills it during the next freeze, and returns the last moment it reported. */
 async function killWithin(file: string, random: () => number): Promise<number> {
   const child: ChildProcess = spawn(process.execPath, [SCRIPT, file], {
     stdio: ["ignore", "pipe", "inherit"],
@@ -29,7 +29,8 @@ async function killWithin(file: string, random: () => number): Promise<number> {
   for await (const line of lines) {
     told = Number(line);
     if (--left > 0) continue;
-    // Every other time it is seen to write, else somewhere within a freeze and a thaw, which take about this long.
+    // Half the time, kill when it is seen writing; otherwise at some point in a freeze and thaw, which take about this
+    // long.
     if (left === 0 && random() < 0.5) killAfter(child, random() * 60);
     else if (left === 0) killWhileWriting(child, file, random() * 8);
   }
@@ -57,12 +58,12 @@ test("a process killed while it freezes leaves the old file or the new one", asy
   let leftovers = 0;
   for (let kill = 0; kill < KILLS; kill++) {
     const told = await killWithin(file, random);
-    // Read in full: every digest is right, and nothing in it is missing.
+    // Read in full: every digest is correct, and nothing is missing.
     const cut = await readCut(file);
     expect(cut.takenMs).toBeGreaterThanOrEqual(told);
     leftovers += (await readdir(folder)).length - 1;
     expect(await readdir(folder)).toContain("state.mesh");
-    // What one did not finish the next one clears away.
+    // Each process cleans up the unfinished files of the previous one.
     expect((await readdir(folder)).length).toBeLessThanOrEqual(2);
   }
   process.stdout.write(`${KILLS} kills, ${leftovers} of them while the file was written\n`);

@@ -1,4 +1,4 @@
-// A mesh is frozen under load, lets go, and is started elsewhere from its file: nothing lost, nothing twice.
+// A mesh is frozen under load, stopped, and restored from its file: nothing is lost or duplicated.
 import { createHash } from "node:crypto";
 import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -37,7 +37,7 @@ interface Books {
   readonly total: number;
 }
 
-/** Every other agent sends counted messages to some of the rest, on and on. All have had a turn before. */
+/** Every second agent continuously sends numbered messages to some of the rest. All have had a turn before. */
 async function drive(mesh: Mesh, random: () => number): Promise<void> {
   for (let agent = 0; agent < AGENTS; agent++) await call(mesh, agent, { do: "books" });
   for (let agent = 0; agent < AGENTS; agent += 4) {
@@ -53,7 +53,7 @@ async function halt(mesh: Mesh): Promise<void> {
   await settled(mesh);
 }
 
-/** What was sent was noted, each message once and in order. */
+/** Checks that every sent message was recorded, once and in order. */
 async function balance(mesh: Mesh): Promise<number> {
   const books = (await Promise.all(
     Array.from({ length: AGENTS }, (_, agent) => call(mesh, agent, { do: "books" })),
@@ -81,7 +81,7 @@ function hashOf(cut: Cut): string {
     ({ target, sender, sequence, priority, kind, payload }) =>
       `${target} ${priority} ${kind} ${sender} ${sequence} ${JSON.stringify(payload)}`,
   );
-  // Order counts within a mailbox, not among them.
+  // Order matters within a mailbox, not across mailboxes.
   const byTarget = messages.map(
     (line, place) => [line.split(" ", 2).join(" "), place, line] as const,
   );
@@ -109,7 +109,7 @@ describe("freeze and thaw", () => {
       expect(mesh.status().workers.map(({ state }) => state)).toEqual(["frozen", "frozen"]);
       const before = mesh.status().messages;
       const first = mesh.cut();
-      // Sent and not accepted is what waits for room, of turns that have ended.
+      // Messages sent but not accepted are those from finished turns that wait for capacity.
       const waiting = before.sent - before.accepted;
       const inFlight = before.inFlight + waiting;
       expect(first.counts).toMatchObject({ handled: before.handled, inFlight });
@@ -134,7 +134,7 @@ describe("freeze and thaw", () => {
     let file: string;
     let frozen: Cut;
     {
-      // So little room that turns end with sends that wait for more.
+      // So little capacity that turns end with sends still waiting.
       const mailbox = { maxMessages: 16 };
       await using mesh = await startMesh("ledger", { workers: before, dataDir, mailbox });
       await drive(mesh, random);
