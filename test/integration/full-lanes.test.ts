@@ -1,4 +1,4 @@
-// What happens to what finds no room: asks, broadcasts, and tells when the mesh stops.
+// What happens when there is no capacity: asks, broadcasts, and tells when the mesh stops.
 import { describe, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { call, pause, settled, startMesh, until } from "../support/mesh.ts";
@@ -8,14 +8,14 @@ const BUSY = "sector-3/cluster-1/agent-1";
 const TARGET = "sector-3/cluster-1/agent-2";
 const ELSEWHERE = "sector-1/cluster-1/agent-1";
 
-/** Holds worker-2 up for `ms` and fills main's lane to it, to the last cell, behind what `first` sends. */
+/** Blocks worker-2 for `ms` and completely fills main's lane to it, after what `first` sends. */
 async function fillLane(mesh: Mesh, ms: number, first = (): void => {}): Promise<void> {
   mesh.tell(BUSY, { do: "block", ms });
   await until("the block", () =>
     mesh.status().workers.some(({ current }) => current?.address === BUSY),
   );
   first();
-  // Once something waits for an agent, the next one's would wait behind it: one agent for each size.
+  // Once a message waits for an agent, the next one would queue behind it: so use one agent for each size.
   for (const [bytes, agent] of [
     [60_000, 3],
     [2_000, 4],
@@ -60,7 +60,7 @@ describe("a full lane", () => {
     });
     mesh.tell(TARGET, { do: "dawdle", ms: 3_600_000 });
     await until("its turn", async () => (await mesh.inspect(TARGET)).current?.suspended === true);
-    // They fill its mailbox as soon as the block is over, before there is room for the ask.
+    // They fill its mailbox as soon as the worker unblocks, before there is capacity for the ask.
     await fillLane(mesh, 400, () => {
       for (let id = 0; id < 30; id++) mesh.tell(TARGET, { do: "note", id });
     });

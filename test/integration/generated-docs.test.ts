@@ -1,4 +1,4 @@
-// What of the guide is made by scripts is what they make of the code today.
+// The generated parts of the docs match what the scripts produce from the current code.
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";

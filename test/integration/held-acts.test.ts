@@ -7,7 +7,7 @@ import { onlyFast, type Seen, seenBy, start } from "../support/punctual.ts";
 const PLACE = "sector-2";
 const ACT = { payload: { do: "work", ms: 0 }, verb: "act", at: "in 1s" } as const;
 
-/** A mesh that believes its agents to be slower than they will be: they are READY long before T. */
+/** A mesh that overestimates its agents' latency, so they are READY long before T. */
 async function startEarly(): Promise<Mesh> {
   const mesh = await start({ topology: onlyFast(), watchdogMs: 10_000 });
   const slow = { payload: { do: "work", ms: 400 }, at: "in 1s", hold: false };

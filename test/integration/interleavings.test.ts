@@ -1,10 +1,10 @@
-// Every interleaving of the protocols of shared memory, with a death at any step: small sizes here; see
-// `npm run prove -- --full interleavings` for the large ones. And the mistakes that this must find.
+// Every interleaving of the shared-memory protocols, with a death at any step, and the injected bugs that this must
+// find. Small sizes here; see `npm run prove -- --full interleavings` for the large ones.
 import { describe, expect, test } from "vitest";
 import { Explorer } from "../proofs/explorer.ts";
 import { explored } from "../proofs/interleavings.ts";
 
-/** More states than any mistake needs to be found in; only against hanging. */
+/** More states than are needed to find any of the bugs; only a guard against hanging. */
 const MUTANT_STATES = 400_000;
 
 for (const { name, small, mutants } of explored) {
@@ -20,7 +20,7 @@ for (const { name, small, mutants } of explored) {
     test.each(mutants)("would not hold with: $name", ({ edits, on }) => {
       const found = new Explorer(small[on].make(edits), { maxStates: MUTANT_STATES }).run();
       expect(found.fault?.sentence).toEqual(expect.any(String));
-      // Found by what it does, not because it does not run.
+      // Detected by its behavior, not because it fails to run.
       expect(found.fault?.sentence).not.toMatch(
         /SyntaxError|ReferenceError|TypeError|repeat its past/,
       );

@@ -1,4 +1,4 @@
-// What agents that are not trusted reach of the machine that they run on: of its processes, sockets and secrets.
+// What untrusted agents can reach on their machine: processes, sockets and secrets.
 import { execFile } from "node:child_process";
 import { copyFile, mkdir, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { url as debuggerUrl } from "node:inspector";
@@ -88,7 +88,7 @@ describe.runIf(hasNamespaces)("an isolated agent in its own namespaces", () => {
   });
 });
 
-/** What a program says that starts such agents where there are no namespaces to be had. */
+/** The output of a program that starts such agents where namespaces are unavailable. */
 async function saidWithout(agent: Partial<IsolatedAgentOptions>): Promise<string> {
   const program = `
     const { createMesh } = await import(${JSON.stringify(new URL("../../dist/index.js", import.meta.url))});

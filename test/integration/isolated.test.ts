@@ -1,4 +1,4 @@
-// Agents that are not trusted, doing their worst: to themselves, and to nobody else.
+// Untrusted agents that misbehave harm only themselves.
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ beforeAll(async () => {
         ? {
             module: agentModule("hostile-keeper"),
             isolation: "process",
-            // What namespaces keep from it is tested in isolated-reach.test.ts.
+            // What namespaces hide from it is tested in isolated-reach.test.ts.
             allowWithoutNamespaces: true,
             capabilities: ["hostile"],
             memoryMb: 48,
@@ -30,7 +30,7 @@ beforeAll(async () => {
           }
         : agentModule("puppet"),
     topology: { sectors: 2, clustersPerSector: 1, agentsPerCluster: 13, spawnCapacity: 0 },
-    // Those who are trusted are on the same thread.
+    // The trusted agents are on the same thread.
     workers: 1,
     // All of them in one cluster, whose circuit would open.
     breakers: { clusterFailures: 1_000 },
@@ -238,7 +238,7 @@ test.each([
 });
 
 test("a turn started after a dead process's last message fails instead of hanging", async () => {
-  // Past its host it says something when its turn is over: a frame of one byte, which is no saying.
+  // After its turn it bypasses its host and writes a one-byte frame, which is not a valid message.
   const module = [
     "data:text/javascript,import{writeSync}from'node:fs';",
     "const later=async()=>{for(let i=0;i<20;i++)await null;",
@@ -255,7 +255,7 @@ test("a turn started after a dead process's last message fails instead of hangin
       one.begin((number) => ({ kind: "init", turn: number, who }), { resolve, reject, say() {} }),
     );
   const first = turn();
-  // So that both of its words come in one piece.
+  // So that both of its messages arrive in one chunk.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 500);
   await first;
   await expect(turn()).rejects.toThrow(/it sent an invalid protocol message/);

@@ -1,4 +1,4 @@
-// What running meshes do with open circuits, liars and silent clusters.
+// How running meshes handle open circuits, lying agents and silent clusters.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { CircuitEvent, Incident, Mesh } from "../../index.ts";
 import { call, startMesh, until } from "../support/mesh.ts";
@@ -88,7 +88,7 @@ test("failing handlers open their cluster's circuit; the mesh reports why", asyn
   await until("the circuit", () => events.length > 0);
   expect(events[0]).toMatchObject({ action: "OPEN", scope: "cluster", targetId: CLUSTER });
   expect(mesh.circuits.state(`${CLUSTER}/agent-3`)).toMatchObject({ state: "OPEN", openings: 1 });
-  // Who isolates the sector as well is known by it.
+  // If the sector is isolated as well, the sector's reason is reported.
   expect(mesh.circuits.state(CLUSTER).byHand).toBeUndefined();
   expect((await mesh.circuits.trip(CLUSTER)).byHand).toBeUndefined();
   expect((await mesh.circuits.trip(SECTOR)).byHand).toBe(true);
@@ -100,7 +100,7 @@ test("failing handlers open their cluster's circuit; the mesh reports why", asyn
 
 test("operations that almost no agent in a cluster answers open its circuit", async () => {
   await using mesh = await startMesh("puppet", { breakers: { clusterFailures: 1 } });
-  // Measured as quick first: until then an agent may take as long as its class does.
+  // Measure them as fast first: until then an agent may take as long as is usual for its class.
   await mesh.scatterGather(NOTHING, { select: SECTOR });
   for (let agent = 1; agent <= 5; agent++)
     mesh.tell(`${CLUSTER}/agent-${agent}`, { do: "dawdle", ms: 3_000, id: agent });

@@ -1,4 +1,4 @@
-// Main dies with its machine, its worker dies, its disk fails: what was said to be on disk has its effect, once.
+// Main dies with its machine, its worker dies, its disk fails: everything reported as on disk takes effect, once.
 import { describe, expect, test } from "vitest";
 import type { JournalFile } from "../../persistence/journal/journal-files.ts";
 import {
@@ -17,7 +17,7 @@ function storm(seed: number, sabotage?: JournalSabotage): Promise<JournalStormOu
 }
 
 test(`${SEEDS} storms: nothing acknowledged is lost, nothing takes effect twice, order is preserved`, async () => {
-  // These by default; with JOURNAL_STORMS so many others.
+  // The default seeds; JOURNAL_STORMS runs that many other seeds.
   const first = process.env.JOURNAL_STORMS === undefined ? FIRST : printedSeed();
   const sums = {
     accepted: 0,
@@ -47,7 +47,7 @@ interface Mutant {
   readonly sabotage: JournalSabotage;
 }
 
-/** Changes the files that the disk makes. */
+/** Modifies the files that the disk creates. */
 function files(change: (file: JournalFile) => Partial<JournalFile>): JournalSabotage {
   return {
     disk: (disk) => {
@@ -60,7 +60,7 @@ function files(change: (file: JournalFile) => Partial<JournalFile>): JournalSabo
   };
 }
 
-/** Gone, or a start that says that the journal is not what was written. */
+/** Either data is lost, or a start reports that the journal differs from what was written. */
 const LOST_OR_SEEN = /^(lost|sound: JournalCorruptError)/;
 
 const MUTANTS: readonly Mutant[] = [

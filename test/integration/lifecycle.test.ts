@@ -1,4 +1,4 @@
-// From createMesh to the last breath of the process: options, several meshes, stopping, idling.
+// From createMesh to process exit: options, several meshes, stopping, idling.
 import { spawn, spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,7 +10,7 @@ import { agentModule, call, createMesh, SMALL, startMesh, until } from "../suppo
 const ONE = "sector-1/cluster-1/agent-1";
 const FAR = "sector-4/cluster-1/agent-1";
 
-/** Runs a module script with `createMesh` and a small mesh's options at hand, in a process of its own. */
+/** Runs a module script in a separate process, with `createMesh` and a small mesh's options in scope. */
 function script(body: string): string {
   return `
     import { createMesh } from ${JSON.stringify(new URL("../../dist/index.js", import.meta.url).href)};
@@ -92,7 +92,7 @@ describe("options", () => {
       const agents = ["first.js", "second.js"].map((name) => join(folder, name));
       const body = `for (const agent of ${JSON.stringify(agents)})
         await createMesh({ ...options, agent }).catch(({ message }) => console.log(message));`;
-      // In a process of its own: here, TypeScript's loader takes both forms.
+      // In a separate process: in this one, TypeScript's loader accepts both forms.
       const run = spawnSync(process.execPath, ["--input-type=module", "-e", script(body)], {
         encoding: "utf8",
       });
@@ -256,7 +256,7 @@ describe("stop", () => {
     const startMs = performance.now();
     await mesh.stop({ deadlineMs: 300 });
     await told;
-    // The deadline, two seconds of grace for the shards, and room for a slow machine.
+    // The deadline, a two-second grace period for the shards, and a margin for a slow machine.
     expect(performance.now() - startMs).toBeLessThan(10_000);
     expect(mesh.status().state).toBe("stopped");
   });
@@ -341,7 +341,7 @@ describe("the process", () => {
   });
 
   test("of an idle mesh uses almost no CPU time", async () => {
-    // In a process of its own, whose processor time is its own.
+    // In a separate process, so that only its CPU time is measured.
     const body = `
       const mesh = await createMesh({ ...options, topology: { sectors: 100 } });
       let busyMs = Infinity;
@@ -374,7 +374,7 @@ describe("the process", () => {
       agents: { active: number };
     };
     expect(idle).toMatchObject({ turned: false, agents: { active: 30_000 } });
-    // A guard against a busy loop, not a figure: half a core.
+    // A guard against a busy loop, not a benchmark: half a core.
     expect(idle.busyMs).toBeLessThan(500);
   });
 });

@@ -1,4 +1,4 @@
-// A cut is taken of a mesh that runs, while people freeze it, thaw it, or take another.
+// Taking a snapshot of a running mesh while people freeze it, thaw it, or take another snapshot.
 import { pbkdf2 } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -41,7 +41,7 @@ test("a mesh that is being thawed cannot be snapshotted", async () => {
   await using mesh = await startMesh("puppet");
   await mesh.freeze();
   const thawed = mesh.thaw();
-  // Its workers have been told to go, and what they hold moves.
+  // Its workers have been told to resume, so their data is changing.
   expect(() => mesh.cut()).toThrow("cut: the mesh is being thawed");
   const { stoodMs } = await mesh.liveCut();
   expect(stoodMs).toBeGreaterThan(0);
@@ -50,7 +50,7 @@ test("a mesh that is being thawed cannot be snapshotted", async () => {
 
 test("a freeze that first checks its file path does not freeze an already frozen mesh", async () => {
   await using mesh = await startMesh("puppet");
-  // All threads that look at files are busy.
+  // Keep all file I/O threads busy.
   const busy = Array.from(
     { length: Number(process.env.UV_THREADPOOL_SIZE ?? 4) },
     () => new Promise((resolve) => pbkdf2("a", "b", 500_000, 64, "sha512", resolve)),

@@ -1,5 +1,4 @@
-// Bounds of mailboxes and of what waits for them: each policy, what the sender is told, and where the
-// messages go that nobody handles.
+// Limits on mailboxes and backlogs: each policy, what the sender is told, and where unhandled messages go.
 import { describe, expect, test } from "vitest";
 import type { DeadLetter, Mesh, MeshOptions, OverflowPolicy, ReceiptStatus } from "../../index.ts";
 import { call, readyValue, settled, startMesh, until } from "../support/mesh.ts";
@@ -218,7 +217,7 @@ describe("backpressure", () => {
     ["a ring of three", [TARGET, ACROSS, BESIDE]],
   ])("agents that fill each other's mailboxes do not deadlock: %s", async (_, ring) => {
     await using mesh = await start("block");
-    // Every mailbox is full, and stays so, when its agent begins to send: none is done before the ring is closed.
+    // Every mailbox is full, and stays full, when its agent starts sending: none finishes before the ring is closed.
     for (const [i, sender] of ring.entries()) {
       mesh.tell(sender, { do: "dawdle", ms: 100, id: "outside" });
       mesh.tell(sender, { do: "tellMany", to: ring[(i + 1) % ring.length], from: 0, count: 50 });
@@ -250,13 +249,14 @@ describe("backpressure", () => {
     const counts: Partial<Record<ReceiptStatus, number>> = {};
     const receipts = Array.from({ length: 70_000 }, (_, id) => mesh.tell(TARGET, id));
     for (const { status } of receipts) counts[status] = (counts[status] ?? 0) + 1;
-    // From a quarter of its backlog on so many at once are a flood; at seven eighths no more of that priority wait.
+    // From a quarter of the backlog, such a burst counts as a flood; at seven eighths no more of that priority are
+    // queued.
     const { waiting = 0, rejected = 0 } = counts;
     expect(waiting + rejected).toBe(70_000);
     expect(waiting).toBeGreaterThan(65_536 / 4);
     expect(waiting).toBeLessThanOrEqual((65_536 * 7) / 8);
     await until("the count", () => mesh.status().messages.shed[1] === rejected);
-    // A number is no verb: each is a failure of the agent, and none of them anybody else's business.
+    // A number is not a valid verb: each one fails the agent, and affects no other agent.
     await mesh.stop({ deadlineMs: 0 });
     const finals = new Set(await Promise.all(receipts));
     expect(finals.has("waiting")).toBe(false);

@@ -3,9 +3,9 @@ import { readMalformed } from "../support/malformed.ts";
 import { printedSeed } from "../support/mesh.ts";
 
 const seed = printedSeed();
-/** Few enough for every run of the tests; `npm run prove` reads two hundred thousand, and ten million with --full. */
+/** Few enough for every test run; `npm run prove` parses two hundred thousand, and ten million with --full. */
 const CASES = 3_000;
-/** One case takes microseconds; what is looked for is one that does not end. */
+/** One case takes microseconds; this limit catches one that never ends. */
 const LONG_MS = 5_000;
 
 test("malformed frames, certificates, tokens, settings, requests and lines promptly get a typed error", async () => {

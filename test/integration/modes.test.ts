@@ -1,4 +1,4 @@
-// Operating modes: every restriction gates something, and each is shown to.
+// Operating modes: a test for the effect of every restriction.
 import { existsSync } from "node:fs";
 import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -21,7 +21,7 @@ function ended(operation: Promise<{ readonly status: string }>): Promise<string>
   );
 }
 
-/** Whether people are asked something that is not decided. */
+/** Whether there are undecided questions for people. */
 async function hasQuestions(mesh: Mesh): Promise<boolean> {
   return (await mesh.inbox.list()).length > 0;
 }
@@ -172,7 +172,7 @@ describe("DEGRADED_MODERATE", () => {
     expect(routable()).toEqual([true, true]);
     mesh.guards.modes.set("DEGRADED_MODERATE");
     expect(routable()).toEqual([false, true]);
-    // What is addressed to its agents arrives all the same.
+    // Messages addressed to its agents still arrive.
     expect(mesh.tell(0, "work")).toBe("accepted");
     registry.state[5] = OFFLINE;
     mesh.guards.tick(6, 8);
@@ -305,7 +305,7 @@ describe("DEGRADED_SEVERE", () => {
     await vi.waitUntil(() => hasQuestions(mesh), { timeout: 30_000 });
     slow.abort(reason);
     await expect(later).rejects.toBe(reason);
-    // Of the first nobody was asked.
+    // No one was asked about the first.
     const states = async (): Promise<string> =>
       (await mesh.inbox.list({ all: true })).map(({ state }) => state).join();
     await vi.waitUntil(async () => (await states()) === "closed,closed", { timeout: 30_000 });
@@ -350,7 +350,7 @@ describe("DEGRADED_SEVERE", () => {
       expect(await waiting).toBe("MESH_STOPPED");
       const second = await startMesh("puppet", { dataDir });
       expect(await second.inbox.show(itemId)).toMatchObject({ state: "closed", decidedBy: "mesh" });
-      // As a process leaves it that was killed while it asked.
+      // As left by a process that was killed while asking.
       await second.inbox.open({ ...question, itemId: `${itemId}0` });
       await second.inbox.open({ kind: "approval", text: "a person's own", itemId: "own" });
       await second.stop();
@@ -391,7 +391,7 @@ describe("EMERGENCY", () => {
     const dataDir = await mkdtemp(join(tmpdir(), "mesh-modes-"));
     try {
       await using mesh = await startMesh("puppet", { dataDir });
-      // People intervene in such a mesh: it does not wait for the disk.
+      // People intervene in such a mesh, so it does not wait for the disk.
       let writtenBefore: boolean | undefined;
       mesh.on("thawed", () => {
         writtenBefore = existsSync(join(dataDir, "frozen"));

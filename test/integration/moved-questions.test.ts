@@ -1,4 +1,4 @@
-// Questions to people while the agents that ask them move from node to node, and nodes come and go.
+// Questions to people while the asking agents move between nodes, and nodes join and leave.
 
 import { assert, beforeEach, describe, test } from "vitest";
 import { attend } from "../../adapters/human/human-agent.ts";

@@ -11,7 +11,7 @@ function storm(seed: number, sabotage?: NodeStormOptions["sabotage"]): Promise<N
 }
 
 test(`${SEEDS} storms: one holder per sector and epoch, nothing accepted is lost, and the mesh settles`, async () => {
-  // These by default; with NODE_STORMS so many others.
+  // The default seeds; NODE_STORMS runs that many other seeds.
   const first = process.env.NODE_STORMS === undefined ? 1 : printedSeed();
   const sums = { told: 0, takeovers: 0, kills: 0, cuts: 0, pauses: 0, workers: 0, resets: 0 };
   for (let seed = first; seed < first + SEEDS; seed++) {

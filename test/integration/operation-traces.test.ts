@@ -1,4 +1,4 @@
-// The way of an operation down the tree and back, as mesh.traces and the command tell it.
+// The path of an operation down the tree and back, as reported by mesh.traces and the command.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
@@ -30,7 +30,7 @@ function expectInOrder(trace: OperationTrace): void {
       sector.arrivedMs,
       trace.endedMs,
     ].filter((atMs) => atMs !== undefined);
-    // Rows travel as floats of 32 bits, and the clocks of two threads are a moment apart.
+    // Rows are sent as 32-bit floats, and the clocks of two threads differ slightly.
     for (let i = 1; i < way.length; i++) expect(way[i]).toBeGreaterThanOrEqual(way[i - 1] - 1);
   }
 }

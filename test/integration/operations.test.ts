@@ -1,4 +1,5 @@
-// Operations of many agents on real threads: who is READY when, who acts, who is skipped, and what is told of it.
+// Multi-agent operations on real threads: which agents are READY when, which act, which are skipped, and what is
+// reported.
 import { describe, expect, test } from "vitest";
 import type { GatherResult, Operation } from "../../index.ts";
 import { call, pause, settled, startMesh } from "../support/mesh.ts";
@@ -108,7 +109,7 @@ describe("operations with a T", () => {
     await using mesh = await start();
     await warm(mesh);
     const operation = { payload: { do: "work", ms: 0 }, at: "in 200ms" };
-    // It was fast when it was first measured: that it is slow now is believed when it has been so for a while.
+    // It was fast when first measured: it only counts as slow after it has been slow for a while.
     const isKnownSlow = async (): Promise<boolean> =>
       (await mesh.forecast(operation)).skips.some(({ address }) => address === SLOW);
     for (let i = 0; i < 30 && !(await isKnownSlow()); i++)
@@ -283,7 +284,7 @@ describe("remote clocks", () => {
     for (const { value } of result.outcomes()) {
       const { local, arrival } = value as { local: number; arrival: number };
       expect(arrival).toBe(result.arrivalMs);
-      // The agent's clock is an hour ahead; the best of its probes was 2 ms away, of which it knows nothing more.
+      // The agent's clock is an hour ahead; its best probe was 2 ms away, and nothing more precise is known.
       expect(Math.abs(local - arrival - 3_600_000)).toBeLessThan(5);
     }
   });
@@ -352,7 +353,7 @@ describe("operation fields", () => {
 
   test("observe and orient are read-only: their turns are not saved, unlike those of the others", async () => {
     await using mesh = await start();
-    // Half of the agents are away whenever the worker dies: on a slow machine long enough for another mode.
+    // Half of the agents are down whenever the worker dies: on a slow machine, long enough to change the mode.
     await mesh.mode.set("FULL");
     const saved: string[] = [];
     for (const verb of ["observe", "orient", "decide", "act", "record", "sync"] as const) {

@@ -1,4 +1,4 @@
-// What somebody tries who is not who they say, or wants more than they may: each is refused, counted and written down.
+// Impersonation and privilege escalation attempts: each is rejected, counted and logged.
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { checkAudit } from "../../console/operator/audit-check.ts";

@@ -15,7 +15,10 @@ afterEach(async () => {
   rmSync(world.dataDir, { recursive: true });
 });
 
-/** Opens the page of an invitation; what it gives enrols an authenticator, and says with which role, or why not. */
+/**
+ * Opens an invitation page; the returned function enrols an authenticator, and returns the role or the reason for
+ * failure.
+ */
 async function open(invitation: string): Promise<() => Promise<string>> {
   const key = new SoftwareAuthenticator(world.origin);
   const options = await world.ask("/v1/login/enrol-options", { body: { invitation } });

@@ -1,4 +1,4 @@
-// A threat that came from an operator ends at the console of the machine, and only when somebody else answers for it.
+// A threat caused by an operator is lifted at the machine's console, and only when someone else vouches for it.
 import { copyFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, test } from "vitest";
@@ -21,7 +21,7 @@ afterEach(async () => {
   rmSync(world.dataDir, { recursive: true });
 });
 
-/** At the control socket: whose threat it is now, or why it stays. */
+/** Lifts over the control socket; returns whose threat it is now, or why it stays. */
 async function liftHere(args: object = {}): Promise<string> {
   const { data, error } = await world.say({
     id: 1,
@@ -32,14 +32,14 @@ async function liftHere(args: object = {}): Promise<string> {
   return (data as unknown as { threat: { liftedBy: string } }).threat.liftedBy;
 }
 
-/** Gives the mesh keys whose root a passphrase seals. */
+/** Gives the mesh keys whose root is sealed with a passphrase. */
 async function seal(): Promise<void> {
   await KeyStore.init(world.dataDir, SHAPE, { MESH_KEYS_PASSPHRASE: PASSPHRASE });
   const trust = { status: () => ({ kept: true }) };
   Object.assign(world.fake.mesh, { dataDir: world.dataDir, trust });
 }
 
-/** A file of its owner's alone. */
+/** A file that only its owner can read. */
 function fileOf(content: string | Uint8Array, mode = 0o600): string {
   const path = join(world.dataDir, `shown-${mode}-${content.length}`);
   writeFileSync(path, content, { mode });
@@ -62,7 +62,7 @@ test("the root key lifts the threat; a secret that does not unlock it is rejecte
 test("a language model does not count as being at the console, whichever user started it", async () => {
   await KeyStore.init(world.dataDir, SHAPE, {});
   Object.assign(world.fake.mesh, { trust: { status: () => ({ kept: true }) } });
-  // Where it lies unless somebody says otherwise, as the documentation tells a model too.
+  // The default location, which a model can also learn from the documentation.
   const args = { ...LIFT, rootSecret: join(world.dataDir, "keys", "seal.key") };
   const call = { id: 1, command: "threats", arguments: args };
   const { error } = await world.say({ as: { face: "mcp" } }, call);
@@ -80,11 +80,11 @@ test("a root key substituted for the mesh's own lifts nothing", async () => {
 
 test("another operator co-signs in the dashboard, and the threat is lifted at the console within 15 minutes", async () => {
   const { key, cookie } = await world.enrol("grace", "admin");
-  // To name her is not enough, nor is her session, nor her signature for something else.
+  // Naming her is not enough, nor is her session, nor her signature for something else.
   assert.match(await liftHere({ by: "grace" }), /^CONSOLE_STEP_UP: .* by grace in the dashboard/);
   const unsigned = await world.run("threats", LIFT, { cookie });
   assert.equal(unsigned.code, "CONSOLE_STEP_UP");
-  // What the page then puts before her authenticator.
+  // What the page then presents to her authenticator.
   assert.deepInclude(unsigned.json.error, { step: { command: "threats", arguments: LIFT } });
   const other = await world.stepUp(key, cookie, "threats", { ...LIFT, id: "threat-2" });
   const forOther = await world.run("threats", LIFT, { cookie, assertion: other });

@@ -1,4 +1,4 @@
-// Who shares an address with an operator, has their cookie, or was one until a moment ago.
+// Clients that share an operator's address, have their cookie, or were an operator until a moment ago.
 import { rmSync } from "node:fs";
 import { request } from "node:http";
 import { afterEach, assert, beforeEach, test } from "vitest";
@@ -35,7 +35,7 @@ test("a cookie from another address ends its session, and its operator logs in a
   assert.equal(status, 401);
   assert.match(message, /was used from another address: log in again/);
   await world.login(key);
-  // No two places at once: nobody is suspended for it.
+  // This is not use from two places at once, so no operator is suspended.
   const told = world.signs.map(({ sign }) => sign);
   assert.deepEqual(told, ["login", "logout", "login"]);
 });

@@ -1,4 +1,4 @@
-// Twelve ways to misuse an operator's interface, and ordinary days on which nothing may be taken for one of them.
+// Twelve ways to misuse an operator's interface, and ordinary days that must not be mistaken for any of them.
 import { beforeEach, describe, expect, test } from "vitest";
 import { OPERATOR_RULES } from "../../api/mesh/trust-types.ts";
 import { OperatorWatch } from "../../trust/crypto/operator-watch.ts";

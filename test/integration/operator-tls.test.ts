@@ -1,4 +1,4 @@
-// The HTTP face beyond this machine: TLS 1.3 and a login, or nothing.
+// The HTTP API off loopback requires TLS 1.3 and a login.
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { request as plainRequest } from "node:http";
 import { request } from "node:https";
@@ -22,7 +22,7 @@ const SMALL = ["--sectors", "3", "--clusters", "2", "--agents", "4", "--no-repl"
 let cwd: string;
 let ended: Promise<number> | undefined;
 let person: Person;
-/** As the guide has it, where the mesh is served to others. */
+/** The name that the guide uses for a mesh served to other machines. */
 const NAME = "mesh.example.com";
 const made = selfSigned(NAME);
 
@@ -80,7 +80,7 @@ test("off loopback, the first operator is invited over TLS 1.3, and there is no 
   const { typed } = consoleOf("docs/operators.md", "$ mesh-30k start --http 0.0.0.0:7300");
   const [, , ...words] = placed(typed[0], { "0.0.0.0:7300": "0.0.0.0:0" }).split(" ");
   const url = await start(...words);
-  // While a threat holds a mesh nobody is enrolled.
+  // No operator can enrol while a threat holds the mesh.
   await person.mesh.threats.lift("threat-1", { by: "ada" });
   assert.equal(url.protocol, "https:");
   assert.equal(url.hostname, NAME);

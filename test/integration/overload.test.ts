@@ -1,4 +1,4 @@
-// Agents that pass on what they are told, while more comes from outside than there is room for: it ends all the same.
+// Agents forward their messages while more arrive from outside than there is capacity for: the run still finishes.
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
@@ -14,7 +14,7 @@ interface Passed {
   readonly text: string;
 }
 
-/** How many messages were handled of those that had to be. */
+/** Returns how many of the expected messages were handled. */
 async function flood(
   kinds: readonly { readonly route: readonly number[]; readonly length: number }[],
   workers: number,

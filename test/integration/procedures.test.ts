@@ -1,4 +1,4 @@
-// The daily check and the runbook at a real mesh: they find what is wrong with it, and put it right.
+// The daily check and the runbook against a real mesh: they find its problems and fix them.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// Modules of agents that change while their mesh runs.
+// Agent modules that change while their mesh runs.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ const ONE = "sector-1/cluster-1/agent-1";
 const LAST = "sector-4/cluster-2/agent-5";
 const FAST = { windowMs: 300 };
 
-/** A counter in TypeScript; what it answers says which version has counted. */
+/** A counter in TypeScript; its reply says which version counted. */
 function counter(version: string, turn = "", restore = "({ total })"): string {
   return `
     type State = { total: number };
@@ -33,7 +33,7 @@ function counter(version: string, turn = "", restore = "({ total })"): string {
   `;
 }
 
-/** Ends a worker; resolves when its successor serves. */
+/** Kills a worker; resolves when its successor is serving. */
 async function replace(mesh: Mesh, worker: string): Promise<void> {
   const back = new Promise((resolve) => mesh.on("workerBack", resolve));
   await mesh.kill(worker);

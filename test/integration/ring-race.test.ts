@@ -1,15 +1,15 @@
-// Two real threads on one ring: what tests in one thread cannot show.
+// Two real threads on one ring: what single-threaded tests cannot show.
 import { Worker } from "node:worker_threads";
 import { describe, expect, test, vi } from "vitest";
 import { RING_ACCEPTED, RING_HEAD, RING_TAIL } from "../../mailbox/layout.ts";
 import { ringBytes } from "../../mailbox/ring.ts";
 
-// Only against hanging: on two idle cores the longest test takes seconds.
+// Only a guard against hanging: on two idle cores the longest test takes seconds.
 vi.setConfig({ testTimeout: 300_000 });
 
 const SEED = Number(process.env.RACE_SEED ?? 1);
 const CAPACITY = 64 * 1024;
-/** The ring does not begin where its memory does. */
+/** The ring does not start at the beginning of its buffer. */
 const OFFSET = 256;
 
 /** A ring whose indices overflow 2^31 after some thousand frames. */
@@ -48,7 +48,7 @@ describe(`frames of random length, seed ${SEED}`, () => {
       try {
         const [consumed, produced] = await Promise.race([
           Promise.all(workers.map(messageOf)),
-          // A consumer that found a fault leaves its producer waiting for room.
+          // A consumer that found a fault leaves its producer waiting for capacity.
           messageOf(workers[0]).then((found) => [found, { produced: frames }]),
         ]);
         expect(consumed).toEqual({
@@ -98,7 +98,7 @@ describe(`threads that are killed at random, seed ${SEED}`, () => {
       expect(await messageOf(worker)).toBe("working");
       if (role === "consumeMortally") {
         consumer = messageOf(worker);
-        // Most of them are killed before they can say anything, and need not.
+        // Most of them are killed before they can report, which is fine.
         consumer.then(
           (found) => faults.push((found as { fault?: string }).fault),
           () => {},

@@ -13,7 +13,7 @@ afterEach(async () => {
   for (const folder of folders.splice(0)) rmSync(folder, { recursive: true, force: true });
 });
 
-/** Four sectors of two clusters of five, and room for two clusters more in each. */
+/** Four sectors of two clusters of five, with a reserve of two more clusters in each. */
 const GROWING = {
   sectors: 4,
   clustersPerSector: 2,
@@ -54,7 +54,7 @@ describe("a mesh with a reserve", () => {
     await expect(mesh.kill("sector-1/cluster-3/agent-1")).rejects.toThrow(/this slot is vacant/);
     expect(await mesh.restart("sector-1")).toEqual({ restarted: 10 });
 
-    // What it would do it says, and does nothing; and where it has no room.
+    // A dry run reports the plan, and where there is no capacity, and changes nothing.
     const plan = await mesh.scale.add(12, { dryRun: true });
     expect(plan).toMatchObject({ dryRun: true, asked: 12, started: 0, vacant: 40, complete: true });
     expect(plan.clusters).toHaveLength(3);
@@ -77,7 +77,7 @@ describe("a mesh with a reserve", () => {
       vacant: 28,
       complete: true,
     });
-    // Three clusters, each in another of the sectors, which are loaded all alike.
+    // Three clusters, each in a different sector, since all sectors are equally loaded.
     expect(result.clusters.map(({ agents, whole }) => [agents, whole])).toEqual([
       [5, true],
       [5, true],
@@ -87,7 +87,7 @@ describe("a mesh with a reserve", () => {
     expect(new Set(heard.map(({ phase }) => phase))).toEqual(
       new Set(["starting", "stabilizing", "admitting"]),
     );
-    // Gradually: some were in before all were.
+    // Gradually: some were admitted before the rest.
     const steps = heard.filter(({ phase }) => phase === "admitting").map(({ done }) => done);
     expect(steps).toEqual([2, 3, 6, 12]);
 
@@ -107,7 +107,7 @@ describe("a mesh with a reserve", () => {
     await until("the new ones are there", () => total(mesh) === 60);
     await expect(mesh.scale.add(1)).rejects.toMatchObject({ code: "MESH_SCALING" });
     expect(mesh.scale.status()).toMatchObject({ agents: 60, outside: 20 });
-    // They work, but no operation means them.
+    // They work, but no operation addresses them.
     expect(await call(mesh, "sector-1/cluster-3/agent-1", { do: "count" })).toBe(0);
     expect(await whoAnswers(mesh)).toBe(40);
     const result = await adding;
@@ -144,7 +144,7 @@ describe("a mesh with a reserve", () => {
     const { outside } = mesh.scale.status();
     expect(outside).toBe(result.heldBack.length);
     expect(await whoAnswers(mesh)).toBe(50 - outside);
-    // What was the matter is settled: they get another chance.
+    // The conflicts are resolved: they get another chance.
     expect(await mesh.scale.admit()).toMatchObject({
       asked: outside,
       admitted: outside,
@@ -169,7 +169,7 @@ describe("a mesh with a reserve", () => {
     expect(await whoAnswers(mesh)).toBe(40);
 
     expect((await mesh.scale.add(5, { within: "sector-2" })).complete).toBe(true);
-    // It is another agent, that knows nothing of the one before.
+    // It is a new agent that knows nothing of the previous one.
     expect(await call(mesh, busy, { do: "count" })).toBe(0);
 
     // An agent that does not finish in time stays.
@@ -185,7 +185,7 @@ describe("a mesh with a reserve", () => {
 test("a mesh without a reserve explains how to start one with a reserve", async () => {
   const mesh = await growing({ topology: { ...GROWING, growth: 0 } });
   await expect(mesh.scale.add(1)).rejects.toThrow(/started without a reserve.*--growth N/);
-  // What it gives up it can have again.
+  // Slots that it vacates can be refilled.
   await mesh.scale.remove(3);
   expect(total(mesh)).toBe(37);
   expect((await mesh.scale.add(3)).complete).toBe(true);

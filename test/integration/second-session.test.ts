@@ -1,4 +1,4 @@
-// One credential in two places at once is a stolen one; what people do with their own browsers and phones is not.
+// One credential in two places at once has been stolen; normal use of one's own browsers and phones is not theft.
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import type { Visit } from "../../console/operator/logins.ts";
@@ -42,7 +42,7 @@ async function login(from: string): Promise<void> {
   await logins.login(key.get(asked), visit(from));
 }
 
-/** What those who watch operators make of all that they were told. */
+/** The alarms that the operator monitor raises from all events reported to it. */
 function alarms(): readonly (string | undefined)[] {
   const watch = new OperatorWatch();
   return world.signs.map((sign) => watch.sign(sign, world.nowMs)?.rule).filter(Boolean);

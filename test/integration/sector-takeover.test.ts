@@ -1,4 +1,4 @@
-// What becomes of a sector's part of an operation when its thread no longer speaks, step by step on one thread.
+// What happens to a sector's part of an operation when its thread goes silent, step by step on one thread.
 import { describe, expect, test } from "vitest";
 import { REPORT_MAPS, REPORT_TERM } from "../../mailbox/operation-frame.ts";
 import type { Ring } from "../../mailbox/ring.ts";
@@ -33,7 +33,7 @@ async function halfDone(): Promise<TwoThreads & { gather: Gather; ends: string[]
   return { ...threads, gather, ends };
 }
 
-/** As main does when the first shard is lost: its sector is the second one's. */
+/** As main does when the first shard is lost: its sector passes to the second shard. */
 function promote({ main, shards }: TwoThreads): void {
   const { roleTable } = main.view;
   expect(roleTable.promoteCoordinator(0, roleTable.sectorTerm(0), 2)).toBe(2);
@@ -57,7 +57,7 @@ describe("a sector whose thread is gone", () => {
     const threads = await halfDone();
     const { main, shards, clock, settle, gather, ends } = threads;
     promote(threads);
-    // The successor is up, and has taken its seat back.
+    // The successor is up, and has taken its role back.
     expect(main.view.roleTable.promoteCoordinator(0, 2, 1)).toBe(3);
     clock.nowMs += TIMEOUT_MS;
     settle([main, shards[1]]);

@@ -1,4 +1,4 @@
-// Bugs put into the runtime on purpose, each of a kind that has been made before: the simulator must find each.
+// Bugs injected into the runtime, each of a kind that has occurred before: the simulator must find each.
 import { assert, describe, test } from "vitest";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_PARKED } from "../../mailbox/layout.ts";
@@ -21,13 +21,13 @@ interface Mutant {
   readonly options?: Partial<SimulationOptions>;
 }
 
-/** True every so many times. */
+/** Returns true on every `count`th call. */
 function every(count: number): () => boolean {
   let calls = 0;
   return () => ++calls % count === 0;
 }
 
-/** Lets a part of main's house look at another clock than all others do. */
+/** Makes one of main's services read a different clock from all the others. */
 function atAnotherTime(mainServices: MainServices, timeOf: (nowMs: number) => number): void {
   const { guards, dispatcher } = mainServices;
   const { ports } = dispatcher;

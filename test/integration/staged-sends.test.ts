@@ -1,4 +1,4 @@
-// A turn with several sends, of which some wait for room, is done with all of them or with none.
+// A turn with several sends, some of which wait for capacity, commits all of them or none.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -11,9 +11,9 @@ const folders: string[] = [];
 afterAll(() => Promise.all(folders.map((folder) => rm(folder, { recursive: true }))));
 
 const HERE = 3;
-/** Who has room, on the other worker. */
+/** An agent with free capacity, on the other worker. */
 const ROOMY = 22;
-/** Who takes no turns and has a full mailbox, on either worker. */
+/** Agents that take no turns and have a full mailbox, one on each worker. */
 const FULL_THERE = 33;
 const FULL_HERE = 4;
 const BEFORE = ["a", "b", "c", "d"];
@@ -82,7 +82,8 @@ describe("a turn that has ended with sends waiting for capacity", () => {
     expect((await mesh.ask(HERE, { do: "count" }, { timeoutMs: 50 })).state).toBe(0);
     await mesh.thaw();
     await mesh.stop();
-    // What was there before, what told them all, the first, twelve notes; and the question that came too late.
+    // The earlier messages, the one that triggered the sends, the first send, twelve notes, and the ask that came too
+    // late.
     const { messages } = mesh.status();
     expect(messages).toMatchObject({ handled: 18, expired: 1, deadLettered: 0, inFlight: 0 });
     expect(mesh.status().lost).toBe(0);

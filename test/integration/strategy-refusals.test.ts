@@ -1,4 +1,4 @@
-// What strategies may not do, and what they leave behind: refused tells, held sources, questions to people.
+// What strategies may not do, and what they leave behind: rejected tells, held sources, questions to people.
 import { createHash } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,12 +19,12 @@ async function start(options: Partial<MeshOptions> = {}): Promise<void> {
   mesh = await startMesh("wary", options);
 }
 
-/** B sends somebody something damaged, and can send it again as it was; with another hash it cannot. */
+/** B sends a damaged payload, and can resend the original; with a different hash it cannot. */
 function sendTorn(hash = HASH, to = A): void {
   mesh.tell(B, { do: "sendTorn", to, payload: PAYLOAD, hash }, { priority: 3 });
 }
 
-/** All conflicts, oldest first, once there are so many and each has had its strategy. */
+/** All conflicts, oldest first, once there are `count` of them and each one's strategy has run. */
 async function spoken(count = 1): Promise<readonly RecordedConflict[]> {
   const all = await until(`${count} resolutions`, async () => {
     const listed = await mesh.conflicts.list();
@@ -43,7 +43,7 @@ async function tasksOf(agent: string): Promise<readonly unknown[]> {
 describe("a resent payload that was rejected", () => {
   test("by an open circuit is escalated to people, and its source stays held until it arrives", async () => {
     await start();
-    // What is inside goes on among itself; the mesh is outside.
+    // Agents inside the circuit can still talk to each other; the mesh is outside it.
     const neighbour = "sector-3/cluster-1/agent-2";
     await mesh.circuits.trip("sector-3/cluster-1");
     sendTorn(HASH, neighbour);
@@ -155,7 +155,7 @@ describe("the operating mode", () => {
     await mesh.mode.set("EMERGENCY");
     mesh.tell(A, { do: "task", id: 7, not: A }, { priority: 3 });
     await until("the conflict waits", () => mesh.conflicts.counts().queued === 1);
-    // Longer than the mesh takes to look again.
+    // Longer than the mesh takes to check again.
     await new Promise((resolve) => setTimeout(resolve, 1_500));
     expect((await mesh.conflicts.list())[0].state).toBe("open");
     await mesh.mode.set("FULL");
@@ -185,7 +185,7 @@ test("a task that a person completed while its conflict waited is not reassigned
   const [{ record }] = await mesh.conflicts.list();
   await mesh.conflicts.resolve(record.conflictId, { outcome: "done by hand", by: "anna" });
   await mesh.mode.set("FULL");
-  // One that comes later, and whose strategy is done, has had its turn after the first.
+  // A later conflict whose strategy is done was processed after the first.
   mesh.tell(A, { do: "task", id: 8, not: A });
   const [first] = await spoken(2);
   expect(first.resolution).toMatchObject({ by: "anna", outcome: "done by hand" });

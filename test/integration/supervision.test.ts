@@ -1,5 +1,4 @@
-// What supervisors decide, as it is seen from outside: which agents restart, when, with which state, and which are
-// told.
+// Supervisor decisions as seen from outside: which agents restart, when, with which state, and which are notified.
 import { describe, expect, test } from "vitest";
 import type { Mesh, MeshOptions } from "../../index.ts";
 import { call, pause, settled, startMesh, until } from "../support/mesh.ts";
@@ -17,7 +16,7 @@ interface State {
   seen: unknown[];
 }
 
-/** Without waits and without an end of patience, unless a test says otherwise. */
+/** No back-off and no restart limit, unless a test says otherwise. */
 const PATIENT: NonNullable<MeshOptions["supervision"]> = {
   intensity: { maxRestarts: 1000, withinMs: 60_000 },
   backoff: { firstMs: 0, factor: 1, maxMs: 0, jitter: 0 },
@@ -31,7 +30,7 @@ async function look(mesh: Mesh, address: string): Promise<State> {
   return (await call(mesh, address, { do: "look" })) as State;
 }
 
-/** Births of the agents of the cluster. */
+/** How often each agent in the cluster has been started. */
 async function births(mesh: Mesh): Promise<number[]> {
   return Promise.all(ALL.map(async (address) => (await look(mesh, address)).born));
 }
@@ -338,7 +337,7 @@ describe("strategies", () => {
     await expect(mesh.ask(TWO, { do: "look" })).rejects.toMatchObject({
       code: "MESH_UNDELIVERABLE",
     });
-    // The others go on as they are, in the care of the other lead of the sector.
+    // The others keep running unchanged, adopted by the sector's other lead.
     expect((await look(mesh, FIVE)).born).toBe(2);
     expect(mesh.roles.lead(CLUSTER).adoptedBy).toBe("sector-4/cluster-1");
     expect((await look(mesh, ELSEWHERE)).born).toBe(1);
@@ -447,7 +446,7 @@ describe("init", () => {
   test("that is slow delays only its own agent's messages", async () => {
     await using mesh = await start({ agentOptions: { slow: [ONE] } });
     const restarted = mesh.restart(ONE);
-    // As urgent as the order, or it may overtake that: they would go by two lanes.
+    // Same priority as the command, or it could overtake it: they would use different lanes.
     mesh.tell(ONE, { do: "note", id: 1 }, { priority: 3 });
     expect((await look(mesh, TWO)).born).toBe(1);
     await restarted;
@@ -473,7 +472,7 @@ describe("a module that refuses", () => {
         (reason) => reason,
       );
       expect(error).toMatchObject({ code, message: expect.stringMatching(message) });
-      // Five attempts took as many seconds.
+      // Five attempts would take five seconds.
       expect(performance.now() - startMs).toBeLessThan(4_000);
     },
   );

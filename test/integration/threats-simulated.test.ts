@@ -1,4 +1,4 @@
-// The six threat kinds in the simulator, in virtual time: found and answered within the bounds of the design.
+// The six threat kinds in the simulator, in virtual time: detected and handled within the design limits.
 import { expect, test } from "vitest";
 import { loadTraceMix } from "../../adapters/trace/traces.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
@@ -16,7 +16,7 @@ import { profile } from "../support/simulated.ts";
 const seed = printedSeed();
 const traces = await loadTraceMix();
 
-/** A quiet mesh of so many agents, used; nothing may be amiss at its end. */
+/** Runs a test on a quiet mesh of the given size; no invariant may be broken at the end. */
 async function quiet(
   agents: number,
   use: (mesh: MeshInUse) => Promise<void>,
@@ -28,7 +28,7 @@ async function quiet(
   expect(violation).toBeUndefined();
 }
 
-/** Lets virtual time pass until it is so; gives how much, or throws. */
+/** Advances virtual time until the condition holds; returns the elapsed time, or throws. */
 async function until({ pause }: MeshInUse, isSo: () => boolean, withinMs: number): Promise<number> {
   for (let passedMs = 0; passedMs <= withinMs; passedMs += 10) {
     if (isSo()) return passedMs;
@@ -37,7 +37,7 @@ async function until({ pause }: MeshInUse, isSo: () => boolean, withinMs: number
   throw new Error(`not within ${withinMs} ms`);
 }
 
-/** Whether an agent answers questions, and soon: people do not, nor do those who keep books. */
+/** Whether an agent answers questions promptly: people do not, nor do bookkeeping agents. */
 function isQuick(topology: Topology, agent: number): boolean {
   return topology.classOf[agent] !== PEOPLE && agent % 10 !== 9;
 }
@@ -61,9 +61,9 @@ test("a compromised operator: twelve playbooks at their own pace, each frozen wi
       circuits: guards.circuits,
       select: () => [],
     } as unknown as Mesh;
-    // They name more places than there are here: nobody goes there before they are found.
+    // The playbooks name more places than exist here: each is detected before it reaches them.
     for (const [nth, { rule, steps }] of PLAYBOOKS.entries()) {
-      // Each on a day of its own: what is usual is known, and what was before is over.
+      // Each on a separate day: the baseline is known, and the previous playbook is over.
       await pause(60_000 * 11);
       const hour = Math.floor((dispatcher.ports.clock.nowMs() % 86_400_000) / 3_600_000);
       const origins = [ADA.origin, "http 10.0.0.8"];
@@ -116,7 +116,7 @@ test("rogue agents: one is detected within a second, three and their cluster wit
     await found("cluster_compromise", 1, 2000);
     const cluster = only(guards.threats.list(), "cluster_compromise")[0];
     expect(guards.circuits.state(cluster.subject).state).toBe("OPEN");
-    // It stays so, whatever its agents answer to a probe.
+    // It stays that way, whatever its agents answer to a probe.
     await pause(200_000);
     expect(guards.circuits.state(cluster.subject).state).toBe("OPEN");
     guards.threats.lift(cluster.id, { by: "grace" });
@@ -133,7 +133,7 @@ test("a sector with three compromised clusters is cut off within 5 s, and gets a
     const { topology } = dispatcher.view;
     const sector = 2;
     const first = sector * topology.agentsPerSector;
-    // All of them: of each cluster some are too slow to be heard.
+    // All of them: in each cluster some are too slow to answer in time.
     const agents = Array.from({ length: topology.agentsPerSector }, (_, agent) => first + agent);
     const operation = { payload: QUESTION, requiresCapabilities: ["elsewhere"] };
     const before = roles.coordinator("sector-3").term;
@@ -167,7 +167,7 @@ test("a tenth of the agents lie about timing: locked within 10 s, and honest one
   expect(liars).toBeGreaterThan(0.06);
   expect(lockedMs).toBeGreaterThan(0);
   expect(lockedMs).toBeLessThanOrEqual(10_000);
-  // Against the same operations without lies; the other ways to lie are those of `npm run prove`.
+  // Compared with the same operations without lies; `npm run prove` covers the other ways to lie.
   const honest = await attackTiming(seed, 1);
   expect(honest.lockedMs).toBeUndefined();
   expect(honest.during - during).toBeLessThanOrEqual(0.01);

@@ -1,4 +1,4 @@
-// The six threat kinds on real threads: detected, answered, reported and lifted, each within its limit.
+// The six threat kinds on real threads: detected, handled, reported and lifted, each within its limit.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,16 +12,16 @@ import { createMesh, printedSeed, randomOf, SMALL, startMesh, until } from "../s
 import { ADA, playbooksFor } from "../support/operator-playbooks.ts";
 
 const seed = printedSeed();
-/** Enough agents that reading out their states is more than looking around. */
+/** Enough agents that reading all their states counts as more than browsing. */
 const PLACES = { sectors: 4, clustersPerSector: 10, agentsPerCluster: 10, spawnCapacity: 0 };
 const LIKE_THOSE = { ...PLACES, clustersPerSector: 4 };
-/** Spec: what a compromised operator does is over within a second. */
+/** Spec: a compromised operator is stopped within a second. */
 const FROZEN_MS = 1000;
 
 const authorizer = new Authorizer();
 const OWNER = operatorOf(ownerOf("repl"));
 
-/** As that operator's command comes from a face that has let them in. */
+/** Runs a command as that operator, as if from a front end that has authenticated them. */
 function run(
   mesh: Mesh,
   who: Operator,
@@ -52,7 +52,7 @@ describe("a compromised operator", () => {
 
   for (const { name, rule, steps } of playbooksFor(PLACES))
     test(`${name}: frozen within a second, until a person lifts the threat`, async () => {
-      // At night, whatever the time of the day is.
+      // Simulate night, whatever the actual time of day.
       if (rule === "hours") {
         const hour = new Date().getUTCHours();
         mesh.threats.enrol("ada", { hours: [(hour + 6) % 24, (hour + 7) % 24 || 24] });
@@ -70,7 +70,7 @@ describe("a compromised operator", () => {
       expect(threat).toMatchObject({ kind: "orchestrator_compromise", state: "open" });
       await until("it is told", () => mesh.threats.show(threat.id)?.answeredMs !== undefined);
       expect(frozenMs).toBeLessThan(FROZEN_MS);
-      // The hand that did it does nothing any more, nor can the mesh be thawed past the threat.
+      // The offending operator can no longer act, and the mesh cannot be thawed while the threat stands.
       await expect(run(mesh, ADA, "thaw")).rejects.toMatchObject({ code: "MESH_SUSPENDED" });
       await expect(mesh.thaw()).rejects.toMatchObject({ code: "MESH_HELD" });
       const lift = { action: "lift", id: threat.id, by: "grace" };
@@ -103,7 +103,7 @@ describe("a compromised operator", () => {
     const refused = (await script()) as { code?: string }[];
     expect(new Set(refused.map(({ code }) => code))).toEqual(new Set(["MESH_SUSPENDED"]));
     expect(mesh.threats.list()).toHaveLength(before);
-    // Looking is not acting.
+    // Read-only commands are still allowed.
     await expect(run(mesh, { ...ADA, name: "eve" }, "status")).resolves.toBeDefined();
     await run(mesh, OWNER, "threats", { action: "lift", id, by: "grace" });
     await run(mesh, OWNER, "thaw");
@@ -162,11 +162,11 @@ describe("agents that attack", () => {
   test("one, three and nine that contradict their peers: quarantine, cluster, sector", async () => {
     const lies = (agent: string): Promise<unknown> => mesh.ask(agent, { lie: true });
     await begin("perjured");
-    /** Work goes on: who is slow at one moment is not asked, and contradicts the next time. */
+    /** Keep asking: an agent that is slow at one moment is skipped, and contradicts the next time. */
     const asked = async (kind: Threat["kind"]): Promise<Threat> => {
       const question = { payload: { question: 1 } };
       await until(kind, async () => {
-        // Nobody is left to ask where all circuits are open by then.
+        // No agent is left to ask if all circuits are open by then.
         await mesh.scatterGather(question, { select: "sector-2", oneTruth: true }).catch(() => {});
         return mesh.threats.list().some((each) => each.kind === kind);
       });
@@ -210,11 +210,11 @@ describe("agents that attack", () => {
       heartbeatMs: 100,
       topology: { ...LIKE_THOSE, agentsPerCluster: 25 },
     });
-    // Their usual timing is learned, and how often they are far from it: from what is older than the window of 10 s.
+    // Their usual timing, and how often they deviate from it, is learned from data older than the 10 s window.
     await until("heartbeats", () => mesh.status().heartbeats > 400 * 120);
     const liars = mesh.select("all").filter((ref) => ref % 10 === 3);
-    // How soon is told in virtual time: here the machine has other things to do, and where the timing of all varies as
-    // much a lie does not stand out. Then it is told again.
+    // Detection time is tested in virtual time. Here the machine has other work, and a lie does not stand out when all
+    // timings vary as much. In that case the lie is repeated.
     const lie = (): Promise<unknown> =>
       Promise.all(liars.map((ref) => mesh.ask(ref, { factor: 0.1 })));
     const truth = (): Promise<unknown> =>

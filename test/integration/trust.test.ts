@@ -1,5 +1,5 @@
-// A mesh whose threads sign what they send: at work, with a worker killed, with keys of its data folder, and with
-// agents that are revoked while it runs.
+// A mesh whose threads sign what they send: in normal operation, with a worker killed, with keys from its data
+// directory, and with agents revoked while it runs.
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ const { runOnMesh } = await built("console/command/line.js");
 const { KeyStore } = await built("trust/keys/key-store.js");
 const NEAR = "sector-1/cluster-1/agent-1";
 const FAR = "sector-4/cluster-1/agent-1";
-/** On the thread of the first. */
+/** On the same thread as the first. */
 const BESIDE = "sector-1/cluster-1/agent-2";
 
 let root: string;
@@ -40,7 +40,7 @@ async function verify(...argv: string[]): Promise<Person & { code: number }> {
   return Object.assign(person, { code: await person.run("verify", ...argv) });
 }
 
-/** How many batches and frames were refused, of all reasons. */
+/** How many batches and frames were rejected, for any reason. */
 function refused(mesh: Mesh): number {
   const counts: readonly number[] = Object.values(mesh.trust?.status().refused ?? {});
   return counts.reduce((sum, count) => sum + count, 0);
@@ -112,12 +112,12 @@ describe("trust", () => {
     });
     expect(threat()).toMatchObject({ kind: "rogue_agent", subject });
     expect(refused(mesh)).toBeGreaterThanOrEqual(3);
-    // Its successor signs with a key and code of its own.
+    // Its successor signs with its own key and code.
     await until("a successor", async () => {
       const answer = await mesh.ask(NEAR, { do: "echo", value: 2 }, { timeoutMs: 500 });
       return answer.state === 1;
     });
-    // What was refused is not waited for.
+    // Do not wait for rejected messages.
     await mesh.stop({ deadlineMs: 0 });
   });
 
@@ -169,7 +169,7 @@ describe("trust", () => {
         1,
         { holds: false, reason: "proof" },
       ]);
-      // Main asked it; the first message that NEAR itself sends to another thread is its own word.
+      // Main asked it; the first message that NEAR itself sends to another thread is its own statement.
       const own = command(mesh, "evidence", { address: FAR, within: 20_000 });
       await say(0);
       await writeFile(file, JSON.stringify(await own));
@@ -187,7 +187,7 @@ describe("trust", () => {
         "heard after the restart",
         async () => ((await call(mesh, FAR, { do: "seen" })) as number[]).length === 1,
       );
-      // One turn is open when it comes: neither what it says then nor its answer counts, on its own thread either.
+      // One turn is open at the revocation: neither its later sends nor its reply count, even on its own thread.
       const note = { do: "note", id: 2 };
       const late = mesh.ask(NEAR, { do: "ask", to: BESIDE, message: note, afterMs: 1_000 });
       const lateError = late.catch((error: Error) => error.message);
@@ -214,7 +214,7 @@ describe("trust", () => {
         const dead = await verify(file, "--data", dataDir);
         expect([dead.code, dead.out]).toEqual([1, "DOES NOT HOLD: identity: revoked\n"]);
       }
-      // Nobody is led there.
+      // No work is routed to it.
       expect(mesh.findBestAgents("puppet", 40, 1_000)).not.toContain(NEAR);
       const payload = { do: "nothing" };
       expect(await mesh.broadcast(payload)).toMatchObject({ addressed: 39, ready: 39, skipped: 1 });
@@ -225,7 +225,7 @@ describe("trust", () => {
       await expect(mesh.scatterGather({ payload }, { select: NEAR })).rejects.toThrow(
         "the keys of 1 are revoked",
       );
-      // Others are heard everywhere.
+      // Other agents' messages are still accepted everywhere.
       await call(mesh, BESIDE, { do: "tell", to: FAR, message: { do: "note", id: 3 } });
       await until(
         "heard",
@@ -257,7 +257,7 @@ describe("trust", () => {
     await mesh.thaw("sector-4");
     expect(await call(mesh, FAR, { do: "seen" })).toEqual([2]);
     await until("dead", () => mesh.deadLetters.list({ reason: "untrusted" }).length === 2);
-    // Nor is it when its keys are others by then: what it says with those is.
+    // Nor is it handled if its keys have been renewed by then; messages sent with the new keys are.
     await mesh.freeze("sector-4");
     await keys(mesh, { action: "rotate", scope: NEAR });
     for (const [id, who] of [NEAR, child].entries()) await call(mesh, who, tellFar(10 + id));
@@ -293,7 +293,7 @@ describe("trust", () => {
     const grandchild = (await call(mesh, child, { do: "spawn" })) as number;
     const other = (await call(mesh, BESIDE, { do: "spawn" })) as number;
     const tellFar = (id: number): object => ({ do: "tell", to: FAR, message: { do: "note", id } });
-    // One of them is at work when it comes, and would speak afterwards.
+    // One of them is in a turn at the revocation, and would send afterwards.
     const note = { do: "note", id: 1 };
     const late = mesh.ask(grandchild, { do: "ask", to: FAR, message: note, afterMs: 1_000 });
     const lateError = late.catch((error: Error) => error.message);
@@ -338,7 +338,7 @@ describe("trust", () => {
     const told = command(mesh, "evidence", { address: FAR, within: 20_000 });
     const before = (await told) as Evidence;
     await keys(mesh, { action: "rotate" });
-    // The threads that run have new sessions, delegated by the new conductor.
+    // The running threads have new sessions, delegated by the new conductor.
     await until("a new session", async () => {
       const after = (await command(mesh, "evidence", { address: FAR })) as Evidence;
       return after.session[1] !== before.session[1] && after.session[2] !== before.session[2];
@@ -370,7 +370,7 @@ describe("trust", () => {
       const message = { do: "send", to: FAR, message: { do: "refund" }, options: { token } };
       for (let i = 0; i < times; i++) mesh.tell(sender, message);
     };
-    // One that has a bad token, and tries it again, is none.
+    // An agent that merely retries one bad token is not rogue.
     await bring(honest, 20);
     for (const agent of [1, 2, 3]) await bring(`sector-1/cluster-1/agent-${agent}`, 40);
     const found = (kind: Threat["kind"]): readonly string[] =>

@@ -1,4 +1,4 @@
-// The reserve for growth of a mesh whose starter has not named one, as people start it.
+// The default growth reserve of a mesh started without specifying one, as users start it.
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -26,7 +26,7 @@ beforeEach(() => {
   );
 });
 
-/** Runs lines on a mesh of this folder; what each of them printed. */
+/** Runs lines on a mesh in this directory; returns the output of each. */
 async function run(flags: string, ...lines: string[]): Promise<Record<string, unknown>[]> {
   const words = [...START, ...flags.split(" ").filter(Boolean)];
   const program = new Program(cwd, [...words, ...lines.flatMap((line) => ["--run", line])], "");
@@ -38,7 +38,7 @@ async function run(flags: string, ...lines: string[]): Promise<Record<string, un
     .map((line) => JSON.parse(line));
 }
 
-/** What the command gave by which `undo` took something back. */
+/** The result of the command that `undo` ran to revert something. */
 function gaveBack({ by }: Record<string, unknown>): object {
   return (by as readonly { readonly data: object }[])[0].data;
 }

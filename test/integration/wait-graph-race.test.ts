@@ -1,6 +1,6 @@
-// The promises of the wait graph that only real threads can break. Two actors on two threads, in step:
-// both ask each other at once (one of them must see it), then one asks the agent that it has just answered
-// (neither may see anything).
+// The wait graph's guarantees that only real threads can break. Two actors on two threads, in lockstep: both ask each
+// other at once (one of them must detect it), then one asks the agent that it has just answered (neither may detect
+// anything).
 import { Worker } from "node:worker_threads";
 import { describe, expect, test } from "vitest";
 import { waitGraphBytes } from "../../coordination/wait-edges.ts";
@@ -70,7 +70,7 @@ function run(self: number, buffer: SharedArrayBuffer, step: SharedArrayBuffer): 
 describe("the wait graph between threads", () => {
   test("one of two agents that ask each other at once detects it, and an answered ask is never a cycle", async () => {
     const buffer = new SharedArrayBuffer(waitGraphBytes(SIZE));
-    // How far each of them is, and the edge of the ask that is to be answered.
+    // Each thread's progress, and the edge of the ask that is to be answered.
     const step = new SharedArrayBuffer(12);
     const reports = await Promise.all([run(0, buffer, step), run(1, buffer, step)]);
     const missed = reports[0].seen.filter((seen, round) => !seen && !reports[1].seen[round]);

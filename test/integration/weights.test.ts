@@ -1,4 +1,4 @@
-// What a behavior says of the weight of messages is what its lead is planned with, on main and on the workers.
+// The message weight that a behavior reports is used to plan its lead time, on main and on the workers.
 import { assert, test } from "vitest";
 import { call, createMesh, SMALL, until } from "../support/mesh.ts";
 
@@ -14,7 +14,7 @@ const MODULE = `data:text/javascript,${encodeURIComponent(`
   };
 `)}`;
 
-/** Takes a fifth of a second whatever it is asked, and says that weight tells. */
+/** Takes 200 ms for any request, and declares that its time depends on weight. */
 const BY_WEIGHT = `data:text/javascript,${encodeURIComponent(`
   export default {
     init: () => 0,
@@ -28,7 +28,7 @@ test("for a weight-based agent, one measured weight lets worker and main predict
   await using mesh = await createMesh({ ...SMALL, agent: BY_WEIGHT });
   const select = "sector-1/cluster-1/agent-1";
   const heavy = { payload: { words: 10_000 }, at: "in 2s" };
-  // Who is hardly known is sent to all the same.
+  // An agent with few measurements is still sent the operation.
   await until("it is known to be too slow for that", async () => {
     await call(mesh, select, { words: 10 });
     return (await mesh.forecast(heavy, { select })).skipped === 1;

@@ -1,4 +1,4 @@
-// What an agent is at, and what keeps it: asked of real threads, one of them blocked.
+// What an agent is processing and what is blocking it: queried on real threads, one of them blocked.
 import { assert, expect, test } from "vitest";
 import { call, startMesh } from "../support/mesh.ts";
 
@@ -6,7 +6,7 @@ const FIRST = "sector-1/cluster-1/agent-1";
 const SECOND = "sector-1/cluster-1/agent-2";
 const ELSEWHERE = "sector-3/cluster-1/agent-1";
 
-/** Asks again until it is so: a message takes its time to arrive. */
+/** Polls until the condition holds: a message takes time to arrive. */
 async function until<T>(read: () => Promise<T>, isSo: (value: T) => boolean): Promise<T> {
   for (;;) {
     const value = await read();

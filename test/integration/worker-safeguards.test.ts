@@ -1,4 +1,4 @@
-// Workers that die, cannot start, or are held by a debugger: only the agent at fault pays.
+// Workers that die, cannot start, or are paused by a debugger: only the agent at fault is affected.
 import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";

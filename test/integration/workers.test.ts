@@ -1,4 +1,4 @@
-// Workers that die, hang or are killed: who is named, what comes back, and that every message is counted.
+// Workers that die, hang or are killed: which agent is named, what is recovered, and that every message is counted.
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
@@ -26,7 +26,7 @@ function back(mesh: Mesh, count = 1): Promise<void> {
   });
 }
 
-/** The sums of a mesh at rest, worker deaths or not. */
+/** Checks the totals of an idle mesh, with or without worker deaths. */
 function expectNothingLost(mesh: Mesh): void {
   const { messages, lost } = mesh.status();
   expect(lost).toBe(0);
@@ -246,7 +246,7 @@ describe("a worker that hangs", () => {
       expect(await call(mesh, NEIGHBOUR, { do: "seen" })).toEqual([1, 2]);
       const named = mesh.incidents().filter(({ subject }) => subject === VICTIM);
       expect(named).toHaveLength(2);
-      // One incident a hang: it names the agent and its worker.
+      // One incident per hang: it names the agent and its worker.
       expect(mesh.incidents()).toEqual(named);
       expect(named[0]).toMatchObject({
         decision: "replace-worker",
@@ -316,7 +316,7 @@ const DRIVERS = [
   "sector-4/cluster-1/agent-1",
   "sector-4/cluster-1/agent-2",
 ];
-/** Messages on their way beyond which a paced load waits. */
+/** Number of in-flight messages above which a paced load waits. */
 const OUTSTANDING = 2000;
 
 /**
@@ -358,7 +358,8 @@ function load(mesh: Mesh, paced: boolean): { stop(): Promise<Record<string, numb
       for (const target of TARGETS) {
         const id = sent[target] ?? 0;
         const status = await mesh.tell(target, { from: "main", id });
-        // On a slow machine both workers may be gone so long that the mesh halts: then its sender still has it.
+        // On a slow machine both workers may be down so long that the mesh halts: then the sender still has the
+        // message.
         if (status === "rejected") continue;
         expect(status).toBe("accepted");
         sent[target] = id + 1;
@@ -384,7 +385,7 @@ function load(mesh: Mesh, paced: boolean): { stop(): Promise<Record<string, numb
   };
 }
 
-/** The books of all targets must show every message of every sender; returns how many came twice. */
+/** The records of all targets must show every message from every sender; returns the number of duplicates. */
 async function audit(
   mesh: Mesh,
   fromMain: Record<string, number>,
