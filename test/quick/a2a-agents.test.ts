@@ -1,4 +1,4 @@
-// Remote agents of A2A as agents of a mesh, against the SDK's own server on this machine.
+// Remote A2A agents as mesh agents, against the SDK's server on this machine.
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { type Message, TaskState } from "@a2a-js/sdk";
@@ -28,7 +28,7 @@ async function failure(promise: Promise<unknown>): Promise<string> {
 }
 
 describe("a message to a remote A2A agent", () => {
-  test("is sent, its task followed to its end, and READY with its artifact", async () => {
+  test("is sent, followed until its task ends, and READY with its artifact", async () => {
     await using remote = await startA2aServer((message) => [
       WORKING,
       { ...done({ heard: said(message) }), afterMs: 60 },
@@ -94,14 +94,14 @@ describe("a message to a remote A2A agent", () => {
     await until("three conflicts", () => mesh.conflicts.counts().told === 3);
   });
 
-  test("that needs input is TRANSIT at its deadline, and people see what it waits for", async () => {
+  test("that needs input is TRANSIT at its deadline, and operators can see what it is waiting for", async () => {
     await using remote = await startA2aServer((message) => [
       said(message) === "paint it"
         ? { state: TaskState.TASK_STATE_INPUT_REQUIRED, text: "which colour?" }
         : { state: TaskState.TASK_STATE_COMPLETED, text: "I am here" },
     ]);
     await using mesh = await start(remote.url);
-    // The first question of a mesh waits until its client is loaded.
+    // A mesh's first ask waits until the client is loaded.
     assert.equal((await mesh.ask(ONE, "are you there?", { timeoutMs: 20_000 })).state, 1);
     const answer = mesh.ask(ONE, "paint it", { timeoutMs: 4_000 });
     await until("what it waits for", async () =>
@@ -149,7 +149,7 @@ describe("a message to a remote A2A agent", () => {
     assert.equal(mesh.status().restarts.agents, 0);
   });
 
-  test("whose answer is too long is a failure of its agent", async () => {
+  test("whose answer is too large is an agent failure", async () => {
     await using remote = await startA2aServer(() => [done("x".repeat(9_000))]);
     await using mesh = await start(remote.url, { maxResponseBytes: 5_000 });
     assert.match(await failure(mesh.ask(ONE, "long")), /more than \d+ bytes \(maxResponseBytes/);

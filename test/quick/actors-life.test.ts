@@ -1,4 +1,4 @@
-// What an agent may rely on over its life: timers, messages put aside, children, the deaths of others, chance.
+// Agent lifecycle guarantees: timers, stashed messages, children, death watch, random numbers.
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { call, pause, readyValue, settled, startMesh, until } from "../support/mesh.ts";
@@ -36,7 +36,7 @@ describe("timers, stash, become", () => {
     expect(await call(mesh, HERE, { do: "seen" })).toEqual(["once"]);
   });
 
-  test("timers end at a restart", async () => {
+  test("a restart cancels timers", async () => {
     await fresh(FAR);
     mesh.tell(FAR, { do: "every", ms: 5, id: "tick" });
     await until(
@@ -48,7 +48,7 @@ describe("timers, stash, become", () => {
     const after = (await call(mesh, FAR, { do: "seen" })) as unknown[];
     await pause(60);
     expect(await call(mesh, FAR, { do: "seen" })).toEqual(after);
-    // At most the tick that stood in the mailbox, which a restart keeps.
+    // At most the tick that was already in the mailbox, which a restart keeps.
     expect(after.length).toBeLessThanOrEqual(1);
   });
 
@@ -70,7 +70,7 @@ describe("timers, stash, become", () => {
     await rejected;
   });
 
-  test("stashed messages come back in front, in their order", async () => {
+  test("stashed messages return to the front of the mailbox, in order", async () => {
     await fresh(FAR);
     for (const id of [1, 2, 3]) mesh.tell(FAR, { do: "stashUntil", id });
     await until(
@@ -85,7 +85,7 @@ describe("timers, stash, become", () => {
     expect(await call(mesh, FAR, { do: "seen" })).toEqual(["busy", 1, 2, 3, 4]);
   });
 
-  test("a stashed ask is answered when it is handled at last", async () => {
+  test("a stashed ask is answered when it is finally handled", async () => {
     await fresh(FAR);
     const asked = mesh.ask(FAR, { do: "stashUntil", id: "patience" });
     await pause(20);
@@ -103,7 +103,7 @@ describe("timers, stash, become", () => {
     expect(await call(mesh, FAR, { do: "seen" })).toEqual([1, 2, 3]);
   });
 
-  test("a message that was stashed by a turn that then failed is spent, once", async () => {
+  test("a message stashed by a turn that then failed is consumed, once", async () => {
     await fresh(FAR);
     mesh.tell(FAR, { do: "stashAndFail" });
     await until("its failure", () =>
@@ -133,7 +133,7 @@ describe("timers, stash, become", () => {
 });
 
 describe("children and death watch", () => {
-  test("a child is spawned, answers, is stopped, and its watchers on both workers hear of it once", async () => {
+  test("a child is spawned, answers and is stopped, and its watchers on both workers are notified once", async () => {
     await fresh(HERE, NEAR, FAR);
     const child = (await call(mesh, HERE, { do: "spawn" })) as number;
     expect(mesh.address(child)).toMatch(/^spawned-\d+$/);
@@ -142,7 +142,7 @@ describe("children and death watch", () => {
       await call(mesh, FAR, { do: "ask", to: child, message: { do: "echo", value: "far" } }),
     ).toMatchObject({ value: "far" });
     for (const watcher of [HERE, NEAR, FAR]) await call(mesh, watcher, { do: "watch", who: child });
-    // The watch from the other worker is on its way; an ask behind it on the same lane is answered after it.
+    // The watch from the other worker is in flight. An ask behind it on the same lane is answered after it.
     await call(mesh, FAR, {
       do: "ask",
       to: child,
@@ -189,7 +189,7 @@ describe("children and death watch", () => {
     expect(await call(mesh, FAR, { do: "signals" })).toEqual([]);
   });
 
-  test("a parent hears of its child's failure and what was decided; the child comes back", async () => {
+  test("a parent is notified of its child's failure and the supervisor's decision, and the child restarts", async () => {
     await fresh(HERE);
     const child = (await call(mesh, HERE, { do: "spawn" })) as number;
     mesh.tell(child, { do: "note", id: 1 });
@@ -203,14 +203,14 @@ describe("children and death watch", () => {
     expect(await call(mesh, child, { do: "seen" })).toEqual([]);
   });
 
-  test("children end with their parent", async () => {
+  test("children stop with their parent", async () => {
     await fresh(HERE);
     const child = (await call(mesh, HERE, { do: "spawn" })) as number;
     await mesh.restart(HERE);
     await expect(mesh.ask(child, 1)).rejects.toMatchObject({ code: "MESH_UNDELIVERABLE" });
   });
 
-  test("a child that waits for its restart ends with its parent too", async () => {
+  test("a child that is waiting to restart also stops with its parent", async () => {
     await fresh(HERE);
     const child = (await call(mesh, HERE, { do: "spawn" })) as number;
     // The second restart within a minute waits for its back-off.
@@ -243,7 +243,7 @@ describe("children and death watch", () => {
 });
 
 describe("probe", () => {
-  test("what an agent measures of its other side is in its row; a probe that throws is a failure", async () => {
+  test("an agent's measurements of its remote side are stored in its row; a probe that throws is a failure", async () => {
     await using probing = await startMesh("puppet", { heartbeatMs: 50 });
     await call(probing, HERE, { do: "probeAs", probed: { rttMs: 80, processingMs: 300 } });
     await until("its row", async () => {
@@ -259,7 +259,7 @@ describe("probe", () => {
 });
 
 describe("randomness", () => {
-  test("a seed gives each agent its own numbers again, in any order of drawing", async () => {
+  test("a seed reproduces each agent's random numbers, in any order of drawing", async () => {
     const draw = async (
       seed: number,
       order: readonly string[],

@@ -1,4 +1,4 @@
-// What an agent may rely on, and what callers see: messages, answers, order, time, timers, children.
+// Guarantees for agents and callers: messages, answers, ordering, time, timers, children.
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import type { Mesh } from "../../index.ts";
 import {
@@ -12,7 +12,7 @@ import {
   until,
 } from "../support/mesh.ts";
 
-// Each test has agents of its own; sectors 1 and 2 live on one worker, 3 and 4 on the other.
+// Each test uses separate agents. Sectors 1 and 2 run on one worker, 3 and 4 on the other.
 const HERE = "sector-1/cluster-1/agent-1";
 const NEAR = "sector-1/cluster-1/agent-2";
 const NEAR_TOO = "sector-2/cluster-1/agent-1";
@@ -51,7 +51,7 @@ describe("messages and answers", () => {
     }
   });
 
-  test("values travel unchanged between agents of one worker and of two", async () => {
+  test("values pass unchanged between agents on the same worker and on different workers", async () => {
     const value = { list: [1, 2, 3], bytes: new Uint8Array([9, 8]), text: "ä" };
     for (const to of [NEAR, FAR]) {
       const answer = (await call(mesh, HERE, {
@@ -101,7 +101,7 @@ describe("messages and answers", () => {
     });
   });
 
-  test("what is neither ready, conflict nor nothing is a failure that says so", async () => {
+  test("a return value other than ready, conflict or nothing is a failure with a clear error", async () => {
     await expect(mesh.ask(HERE, { do: "wrong" })).rejects.toThrow(
       /expected ready\(value\), conflict\(detail\) or nothing/,
     );
@@ -138,7 +138,7 @@ describe("messages and answers", () => {
     [-1],
     [1.5],
     [2 ** 31],
-  ])("%j is no actor, and tell and ask say so", async (target) => {
+  ])("%j is not an actor, and tell and ask report that", async (target) => {
     expect(() => mesh.tell(target, 1)).toThrow(/no actor/);
     await expect(mesh.ask(target, 1)).rejects.toMatchObject({ code: "MESH_UNKNOWN_ACTOR" });
     expect(await call(mesh, HERE, { do: "tryTell", to: target })).toMatchObject({
@@ -146,14 +146,14 @@ describe("messages and answers", () => {
     });
   });
 
-  test("what has a row but is no agent takes no messages", async () => {
+  test("a row that is not an agent accepts no messages", async () => {
     const { leadBase, coordinatorBase, orchestrator } = mesh.topology;
     for (const index of [leadBase, coordinatorBase, orchestrator]) {
       await expect(mesh.ask(index, 1)).rejects.toMatchObject({ code: "MESH_UNKNOWN_ACTOR" });
     }
   });
 
-  test("a message to a child that was never spawned is a dead letter, not a message for ever in flight", async () => {
+  test("a message to a child that was never spawned becomes a dead letter instead of staying in flight", async () => {
     const nobody = mesh.topology.spawnBase + 5;
     await expect(mesh.ask(nobody, 1)).rejects.toMatchObject({ code: "MESH_UNDELIVERABLE" });
     await until(
@@ -166,7 +166,7 @@ describe("messages and answers", () => {
     await settled(mesh);
   });
 
-  test("changing a message or an answer reaches nobody else", async () => {
+  test("mutating a message or an answer affects no other holder", async () => {
     for (const to of [NEAR, FAR]) {
       const own = { do: "ask", to, message: { do: "own" } };
       const first = (await call(mesh, HERE, own)) as { value: { list: number[] } };
@@ -219,7 +219,7 @@ describe("messages and answers", () => {
       { select: "sector-4", timeoutMs: 20 },
     );
     expect(first.transit).toBeGreaterThanOrEqual(1);
-    // Time for main to give the place of the first payload away.
+    // Give main time to reuse the first payload's slot.
     await pause(20);
     const ids = ["second", "third", "fourth"];
     await Promise.all(
@@ -229,7 +229,7 @@ describe("messages and answers", () => {
     );
     await settled(mesh);
     expect(await call(mesh, FAR, { do: "seen" })).toEqual(["slow", ...ids]);
-    // Its neighbours had the first one too, and must not take the later ones for it.
+    // Its neighbours also got the first payload, and must not confuse the later ones with it.
     expect(await call(mesh, "sector-4/cluster-1/agent-2", { do: "seen" })).toEqual([
       "first",
       ...ids,
@@ -238,14 +238,14 @@ describe("messages and answers", () => {
 });
 
 describe("one message at a time, in order", () => {
-  test("an async handler is never entered again before it has settled", async () => {
+  test("an async handler is never re-entered before it has settled", async () => {
     await fresh(FAR);
     for (let id = 0; id < 20; id++) mesh.tell(FAR, { do: "noteSlowly", id, ms: 1 });
     const expected = Array.from({ length: 20 }, (_, id) => [`begin ${id}`, `end ${id}`]).flat();
     expect(await call(mesh, FAR, { do: "seen" })).toEqual(expected);
   });
 
-  test("messages of one sender to one target at one priority keep their order, near and far", async () => {
+  test("messages with the same sender, target and priority stay in order, within and across workers", async () => {
     await fresh(HERE, NEAR, FAR);
     for (const to of [NEAR, FAR]) {
       for (let round = 0; round < 5; round++) {
@@ -256,7 +256,7 @@ describe("one message at a time, in order", () => {
     }
   });
 
-  test("several senders are each in order at one target", async () => {
+  test("each of several senders' messages to one target stay in order", async () => {
     await fresh(NEAR);
     const senders = [
       "sector-1/cluster-2/agent-1",
@@ -301,7 +301,7 @@ describe("one message at a time, in order", () => {
 });
 
 describe("time", () => {
-  test("no work begins after a message's time to live: it is counted as expired, a dead letter", async () => {
+  test("no work starts after a message's time to live: it is counted as expired and dead-lettered", async () => {
     await fresh(FAR, NEAR);
     const before = mesh.status().messages.expired;
     for (const target of [NEAR, FAR]) {
@@ -319,7 +319,7 @@ describe("time", () => {
     expect(mesh.status().lost).toBe(0);
   });
 
-  test("the time to live of an ask ends it while its agent is busy, whether it waits or computes", async () => {
+  test("an ask expires while its agent is busy, whether the agent is waiting or computing", async () => {
     await fresh(NEAR, FAR);
     const busy = { [NEAR]: "dawdle", [FAR]: "block" };
     const ends = Object.entries(busy).map(async ([target, work]) => {
@@ -336,7 +336,7 @@ describe("time", () => {
     expect(await call(mesh, FAR, { do: "seen" })).toEqual([]);
   });
 
-  test("the time to live of an ask does not end a turn that has begun, unless that gives up", async () => {
+  test("an ask's time to live does not end a running turn, unless the turn gives up", async () => {
     const options = { ttlMs: 40, timeoutMs: 4000 };
     const asks = [NEAR, FAR].map((target) =>
       mesh.ask(target, { do: "dawdle", ms: 80, id: "begun" }, options),
@@ -346,7 +346,7 @@ describe("time", () => {
     expect(given.state === 0 && given.waitedMs < options.timeoutMs).toBe(true);
   });
 
-  test("an ask that is not answered in time is TRANSIT, a value, and says how long it waited", async () => {
+  test("an unanswered ask resolves to TRANSIT with the time it waited", async () => {
     for (const target of [NEAR, FAR]) {
       const answer = await mesh.ask(target, { do: "sleep", ms: 400 }, { timeoutMs: 60 });
       expect(answer.state).toBe(0);
@@ -408,7 +408,7 @@ describe("time", () => {
     await settled(mesh);
   });
 
-  test("a signal that serves many asks keeps none of them", async () => {
+  test("a signal shared by many asks retains none of them", async () => {
     const { signal } = new AbortController();
     const added = vi.spyOn(signal, "addEventListener");
     const removed = vi.spyOn(signal, "removeEventListener");
@@ -417,22 +417,25 @@ describe("time", () => {
     expect(removed).toHaveBeenCalledTimes(20);
   });
 
-  test.each([[-1], [Number.NaN]])("a timeout of %s is refused by name", async (timeoutMs) => {
-    await expect(mesh.ask(HERE, 1, { timeoutMs })).rejects.toMatchObject({
-      code: "MESH_INVALID_OPTION",
-      field: "timeoutMs",
-    });
-    expect(() => mesh.tell(HERE, 1, { ttlMs: timeoutMs })).toThrow(/^ttlMs: expected/);
-  });
+  test.each([[-1], [Number.NaN]])(
+    "a timeout of %s is rejected with the option's name",
+    async (timeoutMs) => {
+      await expect(mesh.ask(HERE, 1, { timeoutMs })).rejects.toMatchObject({
+        code: "MESH_INVALID_OPTION",
+        field: "timeoutMs",
+      });
+      expect(() => mesh.tell(HERE, 1, { ttlMs: timeoutMs })).toThrow(/^ttlMs: expected/);
+    },
+  );
 
-  test("a priority that does not exist is refused by name", () => {
+  test("an invalid priority is rejected with the option's name", () => {
     const priority = 7 as unknown as 3;
     expect(() => mesh.tell(HERE, 1, { priority })).toThrow(/^priority: expected .*0 to 3, got 7/);
   });
 });
 
 describe("ask cycles", () => {
-  /** `path` each asks the next when asked; the last closes the circle. */
+  /** Each agent in `path` asks the next when asked. The last one closes the cycle. */
   function chain(path: readonly string[]): unknown {
     const [next, ...rest] = path;
     if (next === undefined) return { do: "echo", value: "reached" };
@@ -461,12 +464,12 @@ describe("ask cycles", () => {
     expect(performance.now() - startMs).toBeLessThan(8_000);
   });
 
-  test("a chain that closes no circle is answered", async () => {
+  test("a chain without a cycle is answered", async () => {
     const answer = await call(mesh, HERE, chain([FAR, NEAR_TOO, "sector-3/cluster-1/agent-1"]));
     expect(innermost(answer)).toBe("reached");
   });
 
-  test("two agents that ask each other at once: one of them is told, neither waits for the timeout", async () => {
+  test("when two agents ask each other simultaneously, one gets an error and neither waits for the timeout", async () => {
     const seed = printedSeed();
     const random = randomOf(seed);
     for (let round = 0; round < 20; round++) {

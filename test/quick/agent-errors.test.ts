@@ -1,4 +1,4 @@
-// One agent's life with errors; test/integration/debugging.test.ts has the variants.
+// Error handling for one agent. test/integration/debugging.test.ts has the variants.
 import { expect, test } from "vitest";
 import { call, settled, startMesh, until } from "../support/mesh.ts";
 

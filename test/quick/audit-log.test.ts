@@ -164,7 +164,7 @@ describe("an attacker who can write its directory", () => {
     assert.match(noted.fault ?? "", /does not match the noted hash/);
   });
 
-  test("leaves a mark that a start does not wipe away", async () => {
+  test("is still detected after a restart", async () => {
     const [name] = [...whole.keys()].slice(-1);
     put(new Map([...whole, [name, (whole.get(name) ?? "").replace('"alice"', '"mallory"')]]));
     const log = open();
@@ -175,7 +175,7 @@ describe("an attacker who can write its directory", () => {
 });
 
 describe("a log with unsigned anchors", () => {
-  /** As it was written then: checkpoints that sign their moment, and an anchor with a checksum. */
+  /** Writes the earlier format: checkpoints that sign their timestamp, and an anchor with a checksum. */
   function writeEarlier(key: Signer): void {
     const log = "ab".repeat(16);
     const { folder, anchor } = auditPaths(dataDir);
@@ -234,7 +234,7 @@ test("a foreign key placed next to the signer's is not trusted", async () => {
   forged.write({ count, hash });
   forged.close();
   open().close();
-  // Back again, so that nobody sees it.
+  // Restore it, to hide the change.
   writeFileSync(join(folder, "signer.pub"), key);
   assert.match((await faultOf()) ?? "", /altered before this entry/);
 });
@@ -255,7 +255,7 @@ test("the log is bounded, and records what it has dropped", async () => {
   assert.match((await faultOf()) ?? "", /did not prune them/);
 });
 
-test("a last line that was cut short is dropped, and the log goes on", async () => {
+test("a truncated last line is dropped, and the log continues", async () => {
   const log = open();
   write(log, 5, true);
   const { folder } = log.paths;
@@ -317,7 +317,7 @@ test("killing the process removes nothing from the log, which includes commands 
   );
   const { folder } = auditPaths(join(dataDir, ".mesh-30k"));
   const path = join(folder, segmentsOf(folder)[0]);
-  // What was begun was on disk and anchored before it was done; looks of the last second may not be.
+  // A started command was on disk and anchored before it ran. Read-only commands of the last second may not be.
   truncateSync(path, readFileSync(path, "utf8").indexOf('"begun"'));
   const cut = cli("audit", "verify");
   assert.equal(cut.status, 1);

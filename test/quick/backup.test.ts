@@ -1,4 +1,4 @@
-// A backup of a mesh at work, and a mesh that starts from it. The commands are those of the built package.
+// Backing up a running mesh, and starting a mesh from the backup. Uses the commands of the built package.
 import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ const { runOnMesh } = await built("console/command/line.js");
 
 const LEDGER = "sector-1/cluster-1/agent-1";
 const WARY = "sector-4/cluster-1/agent-1";
-/** Agents that save their state, but for the last sector, whose agents find conflicts. */
+/** Agents that save their state, except in the last sector, whose agents report conflicts. */
 const agent = (address: string): URL =>
   agentModule(address.startsWith("sector-4/") ? "wary" : "ledger");
 
@@ -74,21 +74,21 @@ test("a backup is taken while the mesh runs, and holds states, estimates and the
   const cut = await readCut(join(backup.path, "state.mesh"));
   expect(cut.snapshots).toHaveLength(backup.snapshots);
   expect(cut.arrivals.shares.length).toBeGreaterThan(0);
-  // States and what agents hold back are nobody else's business.
+  // States and quarantined data are private.
   for (const { name } of backup.files)
     expect((await stat(join(backup.path, name))).mode & 0o077, name).toBe(0);
-  // Nothing half-written is left beside it.
+  // No partial files are left next to it.
   expect(await readdir(join(data, "backups"))).toHaveLength(1);
 });
 
-test("backup list has it, from the running mesh and without one", async () => {
+test("backup list shows it, with or without a running mesh", async () => {
   expect(await run("backup", { action: "list" })).toEqual({ backups: [made.backup] });
   const person = new Person({ cwd: root });
   expect(await person.run("backup", "list", "--data", data, "--json")).toBe(0);
   expect(JSON.parse(person.out)).toEqual({ backups: [made.backup] });
 });
 
-test("a restored folder starts a mesh with the states and the log that the first one had", async () => {
+test("a mesh started from a restored directory has the original's states and log", async () => {
   const folder = join(root, "restored");
   const dry = await restore(made.backup.path, "--data", folder, "--dry-run");
   expect(dry.code, dry.talk).toBe(0);
@@ -117,7 +117,7 @@ test("a restored folder starts a mesh with the states and the log that the first
   expect(again.talk).toMatch(/is in use .*expected an empty or a new folder/);
 });
 
-test("a backup that is not as it was written is refused before anything is written", async () => {
+test("a modified backup is rejected before anything is written", async () => {
   const { backup } = (await run("backup", { to: join(root, "torn") })) as typeof made;
   for (const name of ["state.mesh", "conflicts.sqlite", "manifest.json"]) {
     const file = join(backup.path, name);
@@ -133,12 +133,12 @@ test("a backup that is not as it was written is refused before anything is writt
   expect(await readdir(root)).not.toContain("never");
 });
 
-test("a frozen mesh is backed up as it stands, and a part that is frozen stays so", async () => {
+test("a frozen mesh is backed up as it is, and a frozen part stays frozen", async () => {
   await mesh.freeze("all", { file: false });
   const { stoodMs } = (await run("backup", { to: join(root, "frozen") })) as typeof made;
   expect(stoodMs).toBe(0);
   expect(mesh.status().state).toBe("frozen");
-  // Its moment is the same, the conflict log may not be.
+  // The snapshot time is the same, but the conflict log may differ.
   const more = [
     run("backup", { to: join(root, "frozen") }),
     run("backup", { to: join(root, "frozen") }),

@@ -1,5 +1,4 @@
-// What agents may have each other do: requirements that are looked at twice, and tokens that their holder alone can
-// use.
+// Authorization between agents: requirements that are checked twice, and tokens that only their holder can use.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -40,7 +39,7 @@ function granted(wish: Partial<TokenRequest> = {}): Uint8Array {
   return mesh.trust?.grant(all) as Uint8Array;
 }
 
-/** What becomes of a refund that `from` asks of `to`. */
+/** The outcome of a refund that `from` requests from `to`. */
 function refund(from: string, to: string, token?: Uint8Array | string): Promise<Answer> {
   const options = token && { token };
   return call(mesh, from, { do: "ask", to, message: { do: "refund" }, options }) as Promise<Answer>;
@@ -64,7 +63,7 @@ describe("a guarded action", () => {
       state: 1,
       value: { refunds: before + 1, granted: ["refund"] },
     });
-    // Stolen: worth nothing to another.
+    // A stolen token is useless to another agent.
     expect(await refusal(OTHER, FAR, token)).toBe(`one that ${CLERK} holds`);
     expect(await refusal(CLERK, NEAR, token)).toBe("audience");
     expect(await refund(CLERK, NEAR, granted({ audience: "sector-1/cluster-2" }))).toMatchObject({
@@ -114,7 +113,7 @@ describe("a guarded action", () => {
       audience: "all",
     })) as Uint8Array;
     expect(await refusal(OTHER, FAR, all)).toBe("widened");
-    // Who does not hold it cannot have main sign for him.
+    // An agent that does not hold the token cannot get main to sign for it.
     expect(await pass(OTHER, { to: OTHER, capabilities: ["refund"] })).toMatchObject({
       code: "MESH_TOKEN",
       text: /expected one that this agent holds/,
@@ -124,7 +123,7 @@ describe("a guarded action", () => {
     });
   });
 
-  test("a token ends with its time, and with its holder's revocation at once and mesh-wide", async () => {
+  test("a token expires, and revoking its holder invalidates it immediately and mesh-wide", async () => {
     const short = granted({ ttlMs: 1 });
     expect(await refusal(CLERK, FAR, short)).toBe("expired");
     const token = granted();
@@ -139,7 +138,7 @@ describe("a guarded action", () => {
     const startMs = performance.now();
     mesh.trust?.refresh();
     await expect(refund(CLERK, FAR, token)).rejects.toThrow("its keys are revoked");
-    // And what it had passed on.
+    // Tokens that it delegated are invalid too.
     expect(await refusal(OTHER, FAR, part)).toBe("revoked");
     expect(performance.now() - startMs).toBeLessThan(1_000);
     await store.rotate({ from: row, to: row + 1 });
@@ -148,7 +147,7 @@ describe("a guarded action", () => {
   });
 });
 
-describe("the command tokens", () => {
+describe("the tokens command", () => {
   interface Told {
     readonly written: string;
     readonly token: ReadToken;
@@ -156,7 +155,7 @@ describe("the command tokens", () => {
   const run = (args: Record<string, unknown>): Promise<Told> =>
     runOnMesh(COMMANDS, mesh, "tokens", args, new AbortController().signal);
 
-  test("grants, narrows and shows what agents then use, as it is written", async () => {
+  test("grants, narrows and shows tokens that agents can use as printed", async () => {
     const capabilities = ["refund", "look"];
     const grant = { action: "grant", subject: CLERK, capabilities, audience: "sector-4" };
     const { written, token } = await run({ ...grant, ttl: MINUTE_MS });
@@ -228,7 +227,7 @@ describe("what a message requires", () => {
   });
 });
 
-test("without keys there are no tokens, and the error says how there are", async () => {
+test("without keys there are no tokens, and the error says how to enable them", async () => {
   await using other = await startMesh("till");
   expect(() => other.trust?.grant({ to: CLERK, capabilities: ["refund"] })).toThrow(/keys init/);
 });

@@ -1,4 +1,4 @@
-// A ref of a child that has ended never reaches the child that gets its place.
+// A ref to a stopped child never reaches the child that reuses its slot.
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -42,12 +42,12 @@ writeFileSync(
     restore: (state) => state,
   };`,
 );
-// One place for a child on each worker, so that every spawn reuses it.
+// One child slot per worker, so that every spawn reuses it.
 const options = { ...SMALL, agent, topology: { ...SMALL.topology, spawnCapacity: 2 }, seed: 1 };
 const [PARENT, NEIGHBOUR, FAR] = [0, 1, 39];
 const UNDELIVERABLE = "MESH_UNDELIVERABLE";
 
-test("after any number of spawns, old refs reach nobody and the new one works", async () => {
+test("after any number of spawns, old refs reach no child and the new one works", async () => {
   await using mesh = await createMesh(options);
   const refs = [await call(mesh, PARENT, { do: "spawn" })];
   for (let time = 0; time < 40; time++) refs.push(await call(mesh, PARENT, { do: "replace" }));
@@ -79,7 +79,7 @@ test("messages that wait for a child's mailbox do not go to the next child", asy
   expect((await call(mesh, next, "who")).got).toEqual([]);
 });
 
-test("senders and death watches name the child that was meant", async () => {
+test("senders and death watches identify the intended child", async () => {
   await using mesh = await createMesh(options);
   const stateOf = (who) => call(mesh, who, { do: "state" });
   const old = await call(mesh, PARENT, { do: "spawn" });
@@ -116,7 +116,7 @@ test("a stored ref reaches no other child after a restart of the worker or the p
   expect(await call(mesh, PARENT, { do: "ask", ref: mesh.topology.spawnBase })).toBe(UNDELIVERABLE);
 });
 
-test("a child that goes along in a cut keeps its ref", async () => {
+test("a child included in a snapshot keeps its ref", async () => {
   await using first = await createMesh(options);
   const ref = await call(first, PARENT, { do: "spawn" });
   await first.freeze();

@@ -6,7 +6,7 @@ import { call, readyValue, startMesh } from "../support/mesh.ts";
 
 const CLUSTER = "sector-1/cluster-1";
 
-/** Fails at "fail", never ends at "hang", tells the agent it is given, and else answers. */
+/** Throws on "fail", hangs on "hang", tells the agent that it is given, and otherwise answers. */
 function agent(seen: unknown[] = []): Parameters<typeof Guarded.of>[0] {
   return {
     receive(_state, message, ctx) {
@@ -33,8 +33,8 @@ async function broken(seen?: unknown[]): Promise<Guarded> {
   return mesh;
 }
 
-describe("a cluster's circuit", () => {
-  test("opens with one failure too many, and says so", async () => {
+describe("a cluster's circuit breaker", () => {
+  test("opens when failures exceed the threshold, and reports it", async () => {
     const mesh = await Guarded.of(agent(), { clusterFailures: 3 });
     for (const target of [0, 1, 0]) mesh.tell(target, "fail");
     await mesh.pass(200);
@@ -65,7 +65,7 @@ describe("a cluster's circuit", () => {
     expect(seen).toContain("from inside");
   });
 
-  test("is probed after 30 s through the mailbox, unseen by the handler, then lets one in so many in", async () => {
+  test("is probed after 30 s through the mailbox, unseen by the handler, then admits traffic to a fraction of its agents", async () => {
     const seen: unknown[] = [];
     const mesh = await broken(seen);
     seen.length = 0;
@@ -81,7 +81,7 @@ describe("a cluster's circuit", () => {
     expect(mesh.guards.circuits.list()).toEqual([]);
   });
 
-  test("opens again with the first failure of its trial, and lets another agent in at the next", async () => {
+  test("reopens on the first failure of its trial, and admits a different agent in the next trial", async () => {
     const mesh = await broken();
     await mesh.pass(30_000);
     mesh.tell(0, "fail");
@@ -108,7 +108,7 @@ describe("a cluster's circuit", () => {
   });
 });
 
-test("what is held for a threat reaches no agent outside, nor any of them it, at any priority", async () => {
+test("a threat hold blocks messages to and from outside agents, at any priority", async () => {
   const seen: unknown[] = [];
   const mesh = await Guarded.of(agent(seen));
   const { circuits } = mesh.guards;
@@ -131,7 +131,7 @@ test("what is held for a threat reaches no agent outside, nor any of them it, at
 });
 
 test.each([CLUSTER, "sector-1"])(
-  "children are inside of the circuit of %s with their parents",
+  "children are covered by the breaker of %s along with their parents",
   async (isolated) => {
     await using mesh = await startMesh("puppet");
     const [parent, outsider] = [`${CLUSTER}/agent-1`, "sector-2/cluster-1/agent-1"];
@@ -148,7 +148,7 @@ test.each([CLUSTER, "sector-1"])(
   },
 );
 
-test("operators trip and reset any circuit, by address; agents have none of their own", async () => {
+test("operators can trip and reset any breaker by address; single agents have no breaker", async () => {
   const mesh = await Guarded.of(agent());
   const { circuits } = mesh.guards;
   expect(await circuits.trip("sector-2", "a drill")).toMatchObject({
@@ -172,14 +172,14 @@ test("operators trip and reset any circuit, by address; agents have none of thei
   expect(() => circuits.state("sector-9")).toThrow(/no actor "sector-9"/);
 });
 
-test("a worker that dies again and again opens no circuit of the agents that lived on it", async () => {
+test("a worker that dies repeatedly opens no breaker for its agents", async () => {
   const mesh = await Guarded.of(agent(), { clusterFailures: 3 });
   for (let i = 0; i < 10; i++)
     mesh.listeners.emit("workerLost", { worker: "worker-1", reason: "out of memory" });
   expect(mesh.circuits).toEqual([]);
 });
 
-test("the status of a mesh counts its circuits that are not closed", async () => {
+test("the mesh status counts the breakers that are not closed", async () => {
   await using mesh = await startMesh("puppet");
   const tripped = [CLUSTER, "sector-2/cluster-1", "sector-3"];
   for (const address of tripped) await mesh.circuits.trip(address);

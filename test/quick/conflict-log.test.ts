@@ -19,7 +19,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 let folders = 0;
 const newFolder = (): string => join(root, String(++folders));
 
-/** A log of ten conflicts in a folder of its own, closed. */
+/** Writes and closes a log of ten conflicts in a separate directory. */
 function written(): string {
   const dataDir = newFolder();
   const log = new SqliteLog(dataDir);
@@ -30,7 +30,9 @@ function written(): string {
   return dataDir;
 }
 
-/** As logs were before they were signed: no signature, and a checksum in the place of the anchor's. */
+/**
+ * Converts a log to the format from before signing: no signatures, and a checksum instead of the anchor's signature.
+ */
 function unsign(dataDir: string): void {
   const { head } = verifyLater(dataDir);
   asOwner(dataDir, "ALTER TABLE log DROP COLUMN signature");
@@ -39,7 +41,7 @@ function unsign(dataDir: string): void {
   writeFileSync(logFiles(dataDir).anchor, `${place} ${sum}\n`);
 }
 
-/** A log that was begun before logs were signed. */
+/** A log created before logs were signed. */
 function unsigned(): string {
   const dataDir = written();
   unsign(dataDir);
@@ -47,7 +49,7 @@ function unsigned(): string {
   return dataDir;
 }
 
-/** What the owner of the file could do to it. */
+/** Runs statements directly on the file, as its owner could. */
 function asOwner(dataDir: string, ...statements: string[]): void {
   const db = openSqlite(logFiles(dataDir).log);
   for (const trigger of ["log_no_update", "log_no_delete", "log_no_replace"])
@@ -76,7 +78,7 @@ conflictLogContract("a log in memory", () => promised(new MemoryLog()));
 conflictLogContract("a log in an SQLite file", () => promised(new SqliteLog(newFolder())));
 
 describe("a log in memory", () => {
-  test("keeps the newest within its bounds, and is whole from where it begins", () => {
+  test("keeps the newest entries within its limits, and is intact from its first kept entry", () => {
     const log = new MemoryLog();
     const text = "x".repeat(100_000);
     for (let n = 1; n <= 1000; n++) log.append([conflict(n, { expected: text })]);
@@ -89,7 +91,7 @@ describe("a log in memory", () => {
 });
 
 describe("a log in an SQLite file", () => {
-  test("is there again when it is opened again, and goes on", () => {
+  test("keeps its entries when reopened, and can be continued", () => {
     const dataDir = written();
     const log = new SqliteLog(dataDir);
     assert.lengthOf(log.list({}), 10);
@@ -116,7 +118,7 @@ describe("a log in an SQLite file", () => {
     test(`refuses ${statement}`, () => {
       const dataDir = written();
       const db = openSqlite(logFiles(dataDir).log);
-      // Another program that opens the file may have them off: REPLACE must be refused then too.
+      // Another program may open the file with recursive triggers off. REPLACE must be rejected then too.
       db.exec("PRAGMA recursive_triggers = OFF");
       assert.throws(() => db.exec(statement), /append-only/);
       db.close();
@@ -159,7 +161,9 @@ describe("a log in an SQLite file", () => {
   describe("an attacker who recomputes all hashes but cannot sign", () => {
     const mallory = nativeSignatures.signer(new Uint8Array(32).fill(7));
 
-    /** The log as it would be had `change` been recorded; signed by them, or with the signatures as they were. */
+    /**
+     * Rewrites the log as if `change` had been recorded, either signed by the attacker or with the original signatures.
+     */
     function rewrite(
       dataDir: string,
       isSigned: boolean,
@@ -200,7 +204,7 @@ describe("a log in an SQLite file", () => {
           assert.throws(() => new SqliteLog(dataDir), /expected a head signed by/);
         });
 
-    test("is found by a head that was noted when he puts an older log back with its anchor", () => {
+    test("is detected by a noted head after restoring an older log with its anchor", () => {
       const dataDir = written();
       const { head, signer } = verifyLater(dataDir);
       const { anchor } = logFiles(dataDir);
@@ -221,7 +225,7 @@ describe("a log in an SQLite file", () => {
     });
   });
 
-  test("verify finds bytes of entries that were changed in the file itself", () => {
+  test("verify detects entry bytes that were changed directly in the file", () => {
     const seed = printedSeed();
     const random = randomOf(seed);
     let found = 0;
@@ -235,7 +239,7 @@ describe("a log in an SQLite file", () => {
         places.push(at);
       bytes[places[Math.floor(random() * places.length)]] ^= 1;
       writeFileSync(log, bytes);
-      // Some of these are left over on pages that are free: no entry's.
+      // Some of these are leftovers on free pages, and belong to no entry.
       const changed = textsOf(dataDir) !== before;
       assert.equal(verifyLater(dataDir).ok, !changed, `seed ${seed}, run ${run}`);
       if (changed) found++;
@@ -264,7 +268,7 @@ describe("a log in an SQLite file", () => {
   });
 
   for (const at of [10, 290]) {
-    test(`an anchor with a torn place at byte ${at} still says what the other place says`, () => {
+    test(`an anchor with a torn slot at byte ${at} is still read from its other slot`, () => {
       const dataDir = written();
       const { anchor } = logFiles(dataDir);
       const torn = readFileSync(anchor);
@@ -276,8 +280,8 @@ describe("a log in an SQLite file", () => {
     });
   }
 
-  describe("that was begun before logs were signed", () => {
-    test("is taken over as it is, says so, and is signed from there on", () => {
+  describe("created before logs were signed", () => {
+    test("is adopted unchanged, reports this, and is signed from then on", () => {
       const dataDir = unsigned();
       assert.match(verifyLater(dataDir).fault ?? "", /adopted by the first mesh/);
       const first = new SqliteLog(dataDir);
@@ -303,7 +307,7 @@ describe("a log in an SQLite file", () => {
       ["cut off", "DELETE FROM log WHERE seq > 12", /but the anchor records 15/],
       ["changed", "UPDATE log SET body = '{}' WHERE seq = 4", /entry 4: its hash/],
     ] as const)
-      test(`is not taken over when it was ${what}`, () => {
+      test(`is not adopted when it was ${what}`, () => {
         const dataDir = unsigned();
         asOwner(dataDir, statement);
         assert.throws(() => new SqliteLog(dataDir), fault);
@@ -327,7 +331,7 @@ describe("a log in an SQLite file", () => {
     new SqliteLog(dataDir).close();
   });
 
-  test("an append whose answer was lost is not made twice when it is tried again", () => {
+  test("an append whose response was lost is not duplicated by a retry", () => {
     const log = new SqliteLog(newFolder());
     const group = [conflict(1), conflict(2)];
     log.append(group, 0);
@@ -338,7 +342,7 @@ describe("a log in an SQLite file", () => {
     log.close();
   });
 
-  test("all of a group is written, or nothing", () => {
+  test("a group is written atomically", () => {
     const log = new SqliteLog(newFolder());
     const twice = [conflict(1, {}, "{}"), conflict(1, {}, "{}")];
     assert.throws(() => log.append(twice));

@@ -22,17 +22,17 @@ async function start(options: Partial<MeshOptions> = {}): Promise<void> {
   mesh = await startMesh("wary", options);
 }
 
-/** What `probe` gives at last. */
+/** Waits for `probe` to return a value. */
 async function found<T>(what: string, probe: () => Promise<T | undefined>): Promise<T> {
   return (await until(what, probe)) as T;
 }
 
-/** Brings a conflict about by a tell. */
+/** Causes a conflict with a tell. */
 function tellOf(agent: string, detail: ConflictDetail): void {
   mesh.tell(agent, { do: "conflict", detail });
 }
 
-/** The conflict that is there alone, once its strategy has spoken. */
+/** The only conflict, once its strategy has finished. */
 async function resolvedOne(): Promise<RecordedConflict> {
   return found("a resolution", async () => {
     const [conflict] = await mesh.conflicts.list();
@@ -41,7 +41,7 @@ async function resolvedOne(): Promise<RecordedConflict> {
 }
 
 describe("a conflict", () => {
-  test("of a tell, an ask or an operation becomes a record, with who, what and from where", async () => {
+  test("from a tell, an ask or an operation is recorded with its agent, detail and origin", async () => {
     await start();
     const detail: ConflictDetail = {
       type: "CONTEXT_DIVERGENCE",
@@ -175,16 +175,16 @@ describe("a strategy", () => {
     assert.deepEqual(resolution?.value, { a: 1, b: 2, c: 3 });
   });
 
-  test("PROVENANCE_TRACE walks across threads to the origins, prefers the stronger, tells the weaker", async () => {
+  test("PROVENANCE_TRACE follows values across threads to their origins, prefers the stronger, and notifies the weaker", async () => {
     await start();
-    // A has "hot" from two origins by different ways; "cold" comes to it from one.
+    // A gets "hot" from two origins by different paths, and "cold" from one.
     mesh.tell(B, { do: "pass", path: [C, A], value: "hot" });
     await until("hot once", async () => Object.keys((await stateOf(A)).from).length === 1);
     mesh.tell(D, { do: "pass", path: [A], value: "hot" });
     await until("hot twice", async () => (await stateOf(A)).from.hot.length === 2);
     mesh.tell(C, { do: "contradict", path: [D, A], expected: "hot", received: "cold" });
     const { state, record, resolution } = await resolvedOne();
-    // Both come from outside in the end: one origin each, so that the nearer decides.
+    // Both ultimately come from outside, with one origin each, so the nearer one wins.
     assert.equal(state, "resolved", JSON.stringify(resolution));
     assert.match(
       resolution?.outcome ?? "",
@@ -200,7 +200,7 @@ describe("a strategy", () => {
     ["of another fact", { about: "oven 2" }, { about: "oven 1" }],
     ["of an unnamed fact", {}, {}],
   ])(
-    "PROVENANCE_TRACE takes nobody for a source who holds the value %s",
+    "PROVENANCE_TRACE does not count an agent as a source if it holds the value %s",
     async (_, theirs, mine) => {
       await start();
       for (const agent of [B, C])
@@ -219,11 +219,11 @@ describe("a strategy", () => {
     },
   );
 
-  test("PROVENANCE_TRACE counts agents that hold a value as sources, and tells who holds the other", async () => {
+  test("PROVENANCE_TRACE counts a value's holders as sources, and notifies holders of the other value", async () => {
     await start();
     const fact = { type: "DATA_CONTRADICTION", about: "the oven" } as const;
     const detail = { ...fact, expected: "cold", received: "hot" };
-    // Two others have reported that they hold what A is told now.
+    // Two other agents have reported that they hold the value that A is sent now.
     for (const agent of [B, C]) tellOf(agent, { ...fact, expected: "hot", received: "warm" });
     await found("two", async () => (await mesh.conflicts.list()).length === 2);
     tellOf(A, detail);
@@ -277,7 +277,7 @@ describe("a strategy", () => {
     await until("it can again", () => mesh.findBestAgents("weigh", 40).includes(A));
   });
 
-  test("HOLD_AND_REREQUEST holds the source, gets the payload again, and lets go when it matches", async () => {
+  test("HOLD_AND_REREQUEST holds the source, requests the payload again, and releases the source when it matches", async () => {
     await start();
     const payload = "as it was";
     const hash = createHash("sha256").update(payload).digest("hex");
@@ -288,7 +288,7 @@ describe("a strategy", () => {
     await until("A has it", async () => (await stateOf(A)).tasks.includes(payload));
   });
 
-  test("HOLD_AND_REREQUEST keeps hold of a source that cannot, until a person trusts it", async () => {
+  test("HOLD_AND_REREQUEST keeps holding a source that cannot resend, until a person trusts it", async () => {
     await start();
     mesh.tell(B, { do: "sendTorn", to: A, payload: "something else", hash: "00" });
     const { state } = await resolvedOne();
@@ -310,7 +310,7 @@ describe("a strategy", () => {
     assert.match(resolution?.outcome ?? "", /outside the mesh/);
   });
 
-  test("may be chosen by the operator, or passed over by a word; each word is kept", async () => {
+  test("can be chosen by the operator or overridden with an outcome; every resolution is kept", async () => {
     await start();
     tellOf(A, { type: "HASH_MISMATCH" });
     const { record } = await resolvedOne();
@@ -334,7 +334,7 @@ async function stateOf(agent: string): Promise<{
 }
 
 describe("quarantine", () => {
-  test("holds the message, shows it, and gives it to its agent again", async () => {
+  test("holds the message, shows it, and redelivers it to its agent", async () => {
     await start();
     const message = { do: "conflict", detail: { type: "HASH_MISMATCH" } };
     mesh.tell(A, message);
@@ -356,7 +356,7 @@ describe("quarantine", () => {
     assert.deepInclude(history?.quarantine[0], { state: "released", by: "operator" });
   });
 
-  test("holds what the agent names instead, hands it out, or throws it away; the record stays", async () => {
+  test("holds the data that the agent names instead, and releases or discards it; the record stays", async () => {
     await start();
     for (const conflictingData of [{ odd: true }, "second"])
       tellOf(A, { type: "HASH_MISMATCH", conflictingData });
@@ -379,7 +379,7 @@ describe("quarantine", () => {
   });
 });
 
-describe("with a data folder", () => {
+describe("with a data directory", () => {
   test("an unsigned log is adopted, with a warning to the operator", async () => {
     const dataDir = join(root, "before");
     await start({ dataDir });
@@ -398,7 +398,7 @@ describe("with a data folder", () => {
     assert.match(told[0]?.error ?? "", /adopted without verification/);
   });
 
-  test("conflicts, quarantine and the inbox are there again when the mesh is", async () => {
+  test("conflicts, quarantine and the inbox survive a restart", async () => {
     const dataDir = join(root, "again");
     await start({ dataDir });
     tellOf(A, { type: "HASH_MISMATCH", conflictingData: 5 });
@@ -422,7 +422,7 @@ describe("with a data folder", () => {
     assert.isTrue((await mesh.conflicts.verify()).ok);
   });
 
-  test("what is released and not handled when the mesh ends is given to its agent by the next one", async () => {
+  test("a released message that is unhandled at shutdown is delivered after the restart", async () => {
     const dataDir = join(root, "released");
     await start({ dataDir });
     tellOf(A, { type: "HASH_MISMATCH" });
@@ -435,10 +435,10 @@ describe("with a data folder", () => {
     await until("it is in conflict again", async () => (await mesh.conflicts.list()).length === 2);
   });
 
-  test("what a process left open is resolved when a mesh starts on the folder again", async () => {
+  test("conflicts that a process left open are resolved when a mesh next starts on the directory", async () => {
     const dataDir = join(root, "open");
     await start({ dataDir });
-    // It ends when the conflicts are on disk, and before a strategy has begun.
+    // The mesh stops once the conflicts are on disk, before any strategy has started.
     const stopped = new Promise<void>((resolve) => {
       let recorded = 0;
       mesh.conflicts.on("recorded", () => {
@@ -446,7 +446,7 @@ describe("with a data folder", () => {
       });
     });
     const detail = { type: "CONTEXT_DIVERGENCE", received: { a: 1, b: 4 } } as const;
-    // Agents come to the same with each of these: resolved, however far the first process got.
+    // The agents converge for each of these, so all are resolved however far the first process got.
     for (const a of [2, 3, 1]) tellOf(A, { ...detail, expected: { a, b: 5 - a } });
     await stopped;
     await start({ dataDir });
@@ -464,7 +464,7 @@ describe("with a data folder", () => {
     assert.isTrue((await mesh.conflicts.verify()).ok);
   });
 
-  test("a second mesh on the folder is refused with a clear error", async () => {
+  test("a second mesh on the same directory is rejected with a clear error", async () => {
     const dataDir = join(root, "shared");
     await start({ dataDir });
     const error = await startMesh("wary", { dataDir }).catch((refusal) => refusal);
@@ -475,7 +475,7 @@ describe("with a data folder", () => {
 });
 
 describe("an envelope", () => {
-  test("names its message and what brought it about, and its stamp grows along the way", async () => {
+  test("identifies its message and the cause, and its stamp increases along the path", async () => {
     await start();
     const outside = (await call(mesh, A, { do: "envelope" })) as Record<string, unknown>;
     assert.match(String(outside.messageId), /^outside#\d+$/);

@@ -15,9 +15,9 @@ const BOOKS = {
   operations: {},
 };
 
-describe("a mesh that starts from a cut", () => {
+describe("a mesh that starts from a snapshot", () => {
   test.each([1, 2, 3])(
-    "has its states and gets its messages in their order, with %i workers",
+    "restores its states and delivers its messages in order, with %i workers",
     async (workers) => {
       const agents = [0, 9, 20, 39];
       const snapshots = agents.map((agent) =>
@@ -38,13 +38,13 @@ describe("a mesh that starts from a cut", () => {
       }
       const { messages: counts, lost } = mesh.status();
       expect(lost).toBe(0);
-      // Those of before, those of the cut, and the four that asked.
+      // The earlier messages, those in the snapshot, and the four asks.
       expect(counts.handled).toBe(20 + messages.length + agents.length);
       expect(counts.accepted).toBe(counts.handled);
     },
   );
 
-  test("gives its messages the time that they had left, and says that they come again", async () => {
+  test("gives messages their remaining time to live, and marks them as redelivered", async () => {
     const messages = [
       messageTo(3, 1, { do: "note", id: "late" }, { leftMs: -1 }),
       messageTo(3, 2, { do: "note", id: "in time" }, { leftMs: 60_000 }),
@@ -111,7 +111,7 @@ describe("a mesh that starts from a cut", () => {
     expect(mesh.status().lost).toBe(0);
   });
 
-  test("takes the topology from the cut, and refuses another", async () => {
+  test("takes the topology from the snapshot, and rejects a different one", async () => {
     const from = cutOf([], []);
     const { topology } = SMALL;
     await expect(
@@ -122,7 +122,7 @@ describe("a mesh that starts from a cut", () => {
     ).rejects.toThrow("topology.classes");
   });
 
-  test("refuses a cut in which messages are missing", async () => {
+  test("rejects a snapshot with missing messages", async () => {
     const whole = cutOf([], [messageTo(3, 1, 5), messageTo(3, 2, 6)], 4);
     await expect(
       startMesh("puppet", { from: { ...whole, messages: whole.messages.slice(1) } }),

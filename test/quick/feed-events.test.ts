@@ -5,7 +5,7 @@ import { startMesh, until } from "../support/mesh.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
 
-test("a viewer who comes later gets failures, restarts, breakers and missed quorums, then the load", async () => {
+test("a late viewer gets failures, restarts, breakers and missed quorums, then the load", async () => {
   const mesh = await startMesh("tally");
   onTestFinished(() => mesh.stop());
   const source = new FeedSource(mesh, () => performance.now());

@@ -1,4 +1,4 @@
-// The live feed, from the page's side: what it says, and what it costs when nobody looks.
+// The live feed from the page's side: what it sends, and what it costs without viewers.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { WebSocket } from "ws";
 import { COMMANDS } from "../../console/commands.ts";
@@ -36,7 +36,7 @@ afterEach(async () => {
   await server.close();
 });
 
-/** What a page keeps of a feed. */
+/** The state that a page builds from the feed. */
 class Page {
   readonly socket: WebSocket;
   readonly messages: FeedMessage[] = [];
@@ -90,7 +90,7 @@ class Page {
 }
 
 describe("a viewer", () => {
-  test("is told the size, the status and the indicators, and shown a whole frame, then changes", async () => {
+  test("receives the size, the status and the indicators, then a full frame, then changes", async () => {
     const page = new Page();
     await page.frames(2);
     const [{ hello }, { status, kpis, ended }] = page.messages;
@@ -112,7 +112,7 @@ describe("a viewer", () => {
     assert.equal(page.torn, 0);
   });
 
-  test("chooses the column; a viewer of another one is not disturbed", async () => {
+  test("chooses the column without affecting a viewer of another column", async () => {
     const one = new Page();
     const other = new Page();
     await Promise.all([one.frames(1), other.frames(1)]);
@@ -125,7 +125,7 @@ describe("a viewer", () => {
     assert.include(fake.live.reads, "class");
   });
 
-  test("hears of operations while they are out, of their end once, and of what has ended before", async () => {
+  test("receives running operations, their completion once, and operations that ended earlier", async () => {
     const operation = { id: "o-1", agents: {} } as never;
     fake.live.past = [{ id: "o-0" } as never];
     const page = new Page();
@@ -147,7 +147,7 @@ describe("a viewer", () => {
 });
 
 describe("without viewers", () => {
-  test("nothing is read: before the first viewer, after the last, and while all look away", async () => {
+  test("nothing is read before the first viewer, after the last, or while all viewers are hidden", async () => {
     assert.isFalse(server.isWatched);
     const page = new Page();
     await page.frames(2);

@@ -1,4 +1,4 @@
-// `mesh.heal` on real threads: what it finds, what it does, what it sees afterwards.
+// `mesh.heal` on real threads: diagnosis, repair and verification.
 import { describe, expect, test } from "vitest";
 import type { HealFinding, HealResult, Mesh, MeshOptions } from "../../index.ts";
 import { call, startMesh, until } from "../support/mesh.ts";
@@ -58,7 +58,7 @@ describe("heal", () => {
     });
     for (const address of [ONE, TWO, THREE])
       expect(await look(mesh, address)).toEqual({ seen: [] });
-    // What is elsewhere is left alone; of the two turns, the probe's is none that a behavior sees.
+    // Agents outside the target are left alone. One of the two turns is the probe, which behaviors do not see.
     expect(stateOf(mesh, "sector-1/cluster-1/agent-1")).toBe("offline");
     expect((await mesh.inspect(ONE)).handled).toBe(turnsBefore + 2);
     expect(mesh.status().lost).toBe(0);
@@ -76,7 +76,7 @@ describe("heal", () => {
     await quarantine(mesh, TWO);
   });
 
-  test("a dry run says the same plan and does nothing", async () => {
+  test("a dry run returns the same plan and changes nothing", async () => {
     await using mesh = await start();
     await quarantine(mesh, TWO);
     const planned = await mesh.heal("auto", { dryRun: true });
@@ -98,7 +98,7 @@ describe("heal", () => {
     expect(await look(mesh, ONE)).toEqual({ seen: [] });
   });
 
-  test("a worker that is blocked is replaced until it answers, and what blocked it is to blame", async () => {
+  test("a blocked worker is replaced until it responds, and the message that blocked it is blamed", async () => {
     await using mesh = await start({ watchdogMs: 60_000, maxDeliveries: 2 });
     const asked = mesh.ask(ONE, { do: "block", ms: 60_000 }, { timeoutMs: 60_000 });
     const refused = expect(asked).rejects.toMatchObject({ code: "MESH_UNDELIVERABLE" });
@@ -114,7 +114,7 @@ describe("heal", () => {
     expect(mesh.status().workers[0]).toMatchObject({ restarts: 2 });
     await refused;
     expect(await look(mesh, ONE)).toEqual({ seen: [] });
-    // Poison is told of, and left to a person.
+    // A poison message is reported and left to an operator.
     expect((await mesh.heal(SECTOR)).plan).toEqual([
       { subject: ONE, problem: "poison-held", remedy: "none" },
     ]);
@@ -164,7 +164,7 @@ describe("heal", () => {
   });
 });
 
-describe("a context that was lost", () => {
+describe("a lost context", () => {
   const LESSON = { version: 7, rules: ["be on time"] };
 
   function school(taught: readonly string[], plan: object = {}): Promise<Mesh> {
@@ -179,7 +179,7 @@ describe("a context that was lost", () => {
     await using mesh = await school([SECTOR], { slow: [TWO] });
     for (const address of [ONE, TWO]) await quarantine(mesh, address);
     const healing = mesh.heal(SECTOR);
-    // Some of these find it in quarantine; none of those that do not is handled without the context.
+    // Some of these arrive while the agent is quarantined. None of the others is handled without the context.
     const noting = setInterval(() => {
       for (const address of [ONE, TWO]) mesh.tell(address, { do: "note", id: 1 });
     }, 1);
@@ -223,7 +223,7 @@ test("a heal waits for the previous one", async () => {
   expect(second).toMatchObject({ found: 0, healthy: true });
 });
 
-test("leaves the circuits open at and above what it could not heal", async () => {
+test("leaves the breakers open at and above anything it could not heal", async () => {
   await using mesh = await start({ agentOptions: { throws: [TWO] } });
   await until("the quarantine", () => stateOf(mesh, TWO) === "quarantined");
   const healthy = `${SECTOR}/cluster-2`;
@@ -246,7 +246,7 @@ test.each([
   [SECTOR, CLUSTER],
   [CLUSTER, ONE],
 ])(
-  "leaves the circuit of %s open, and says that it keeps traffic from %s",
+  "leaves the breaker of %s open, and reports that it blocks traffic to %s",
   async (above, target) => {
     await using mesh = await start();
     await mesh.circuits.trip(above);
@@ -262,7 +262,7 @@ test.each([
   },
 );
 
-test("of a worker, closes the circuits of the sectors that it runs", async () => {
+test("of a worker closes the breakers of that worker's sectors", async () => {
   await using mesh = await start();
   const elsewhere = "sector-4/cluster-1";
   for (const target of ["sector-1/cluster-1", "sector-1", elsewhere])
@@ -275,7 +275,7 @@ test("of a worker, closes the circuits of the sectors that it runs", async () =>
   expect(mesh.circuits.list().map(({ target }) => target)).toEqual([elsewhere]);
 });
 
-test("closes the circuits of what it heals, and those below, and no others", async () => {
+test("closes the breakers at and below what it heals, and no others", async () => {
   await using mesh = await start();
   mesh.circuits.trip(CLUSTER, "by hand");
   mesh.circuits.trip(SECTOR, "by hand");

@@ -5,7 +5,7 @@ import { runHealthyMesh } from "../support/healthy-mesh.ts";
 const SEEDS = [1, 2, 3, 4, 5, 6];
 const workersOf = (mesh) => [1, 2].map((thread) => mesh.threads.dispatcherOf(thread));
 
-test("bursts and pauses make no safeguard act", async () => {
+test("bursts and pauses trigger no safeguard", async () => {
   let [timeouts, pauses] = [0, 0];
   for (const seed of SEEDS) {
     const outcome = await runHealthyMesh(seed);

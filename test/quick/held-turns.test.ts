@@ -1,4 +1,4 @@
-// A turn that waits for room for what it sends, and what of it a commit makes true.
+// A turn whose send waits for capacity, and what a commit publishes of it.
 import { expect, test } from "vitest";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
 import { Count } from "../../mailbox/layout.ts";
@@ -7,7 +7,7 @@ import { twoThreads } from "../support/two-threads.ts";
 const SENDER = 0;
 const SLOW = 1;
 
-test("a turn and the send that it waited with become true in one commit", async () => {
+test("a turn and its delayed send take effect in one commit", async () => {
   const taken: (() => void)[] = [];
   const { main, shard } = await twoThreads({
     receive(_state, message, ctx) {
@@ -30,7 +30,7 @@ test("a turn and the send that it waited with become true in one commit", async 
   for (let i = 0; i < 10; i++) expect(cycle()).toBe(0);
   expect(shard.outbox.waiting).toBe(1);
   const before = committed[Count.SENT];
-  // The slow one has room again for one.
+  // The slow agent has capacity for one more message.
   taken[0]();
   await new Promise(setImmediate);
   for (let i = 0; i < 10; i++) expect(cycle()).toBe(1);

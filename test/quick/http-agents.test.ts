@@ -1,4 +1,4 @@
-// Agents behind HTTP, against a web service on this machine.
+// HTTP agents, against a web service on this machine.
 import { createHmac, generateKeyPairSync, verify } from "node:crypto";
 import { assert, describe, test } from "vitest";
 import { HttpPool, type HttpReply } from "../../adapters/shared/http-pool.ts";
@@ -23,8 +23,8 @@ async function failure(promise: Promise<unknown>): Promise<string> {
   );
 }
 
-describe("a message to an agent behind HTTP", () => {
-  test("is one signed POST with an idempotency key, and READY with what is answered", async () => {
+describe("a message to an HTTP agent", () => {
+  test("is one signed POST with an idempotency key, and READY with the response", async () => {
     await using other = await startOtherSide((_, response) => say(response, 200, { tea: "hot" }));
     await using mesh = await start(`${other.url}/s{sector}/c{cluster}/{agent}?of={address}`, {
       secret: SECRET,
@@ -59,7 +59,7 @@ describe("a message to an agent behind HTTP", () => {
     await until("the request is closed", () => isClosed);
   });
 
-  test("is signed with Ed25519 where the secret is such a key", async () => {
+  test("is signed with Ed25519 if the secret is an Ed25519 key", async () => {
     const { publicKey, privateKey } = generateKeyPairSync("ed25519");
     const { d = "" } = privateKey.export({ format: "jwk" });
     const seed = `whsk_${Buffer.from(d, "base64url").toString("base64")}`;
@@ -111,7 +111,7 @@ describe("a message to an agent behind HTTP", () => {
         return;
       }
       results.set(id, undefined);
-      // The answer is lost, the work is not.
+      // The response is lost, but the work was done.
       response.destroy();
       await until("a second request", () => other.heard.length > 2);
       results.set(id, { state: 1, value: "done" });
@@ -122,7 +122,7 @@ describe("a message to an agent behind HTTP", () => {
     assert.equal(mesh.conflicts.counts().told, 0);
   });
 
-  test("keeps its key when the worker dies that waits for the answer", async () => {
+  test("keeps its key when the worker waiting for the response dies", async () => {
     await using other = await startOtherSide((_, response) => {
       if (other.heard.length > 1) say(response, 200, "second");
     });
@@ -187,7 +187,7 @@ describe("an answer", () => {
     assert.equal(mesh.status().restarts.agents, 0);
   });
 
-  test("has its whole time from when there is a connection for it", async () => {
+  test("gets its full timeout from when a connection is available", async () => {
     await using other = await startOtherSide(async ({ json }, response) => {
       if (json === "slow") await pause(1_500);
       say(response, 200, json);
@@ -211,7 +211,7 @@ describe("an answer", () => {
     await pool.close();
   });
 
-  test("that does not come is TRANSIT at the deadline, and costs the agent nothing", async () => {
+  test("that never arrives is TRANSIT at the deadline, and does not count against the agent", async () => {
     await using other = await startOtherSide(({ json }, response) => {
       if (json.message === "well") say(response, 200, "well");
       else if (json.message === "later") say(response, 202);
@@ -228,7 +228,7 @@ describe("an answer", () => {
     assert.equal((await dead.ask(ONE, "anybody?", short)).state, 0);
     assert.equal(readyValue(await mesh.ask(ONE, "well")), "well");
     for (const each of [mesh, dead]) assert.equal(each.status().restarts.agents, 0);
-    // Without a deadline somebody has to hear of it.
+    // Without a deadline, the failure has to be reported.
     await using hasty = await start(nobody.url, { attempts: 3 });
     hasty.tell(ONE, "anybody?");
     await until("the incident", () =>
@@ -237,7 +237,7 @@ describe("an answer", () => {
   });
 });
 
-test("connections are kept and bounded", async () => {
+test("connections are reused and limited", async () => {
   await using other = await startOtherSide((_, response) =>
     setTimeout(() => say(response, 200), 2),
   );
@@ -260,7 +260,7 @@ test("timestamps separate network delay from processing time, despite clock offs
     say(response, 200, { state: 1, receivedMs, answeredMs: Date.now() + aheadMs });
   });
   await using mesh = await start(other.url);
-  // Fast both ways: from these the thread has the other side's clock.
+  // Fast in both directions: the thread learns the remote clock from these.
   for (let i = 0; i < 5; i++) readyValue(await mesh.ask("sector-1/cluster-1/agent-2", "fast"));
   readyValue(await mesh.ask(ONE, "slow"));
   const { impedance } = await mesh.inspect(ONE);
@@ -269,7 +269,7 @@ test("timestamps separate network delay from processing time, despite clock offs
   assert.isAbove(impedance.currentProcessingMs, 20, JSON.stringify(impedance));
 });
 
-test("probes are asked once a thread, and tell T by the other side's clock", async () => {
+test("probes are sent once per thread, and T is given in the remote clock", async () => {
   const aheadMs = 3_600_000;
   await using other = await startOtherSide((_, response) => {
     const nowMs = Date.now() + aheadMs;

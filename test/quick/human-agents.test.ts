@@ -1,4 +1,4 @@
-// Agents that are people: what they are asked waits in the inbox of the mesh until somebody decides.
+// Human agents: questions wait in the mesh's inbox until a person decides.
 import { createHmac } from "node:crypto";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -47,7 +47,7 @@ describe("a question to a person", () => {
     await other[Symbol.asyncDispose]();
   });
 
-  test("lands in the inbox with its deadline, and is answered by what is decided", async () => {
+  test("appears in the inbox with its deadline, and is answered with the decision", async () => {
     const answer = ask(mesh, { text: "Ship it?", about: { order: 7 }, id: "ship-7" });
     await openItems(mesh, 1);
     const item = await mesh.inbox.show("ship-7");
@@ -66,12 +66,12 @@ describe("a question to a person", () => {
       by: "anna",
       comment: "seen on site",
     });
-    // Asked again, nobody is asked again.
+    // Repeating the ask does not ask the person again.
     assert.isTrue(readyValue(await ask(mesh, { text: "Ship it?", id: "ship-7" })).approved);
     assert.isEmpty(await mesh.inbox.list());
   });
 
-  test("waits beside many others of the same person, which are decided in any order", async () => {
+  test("waits alongside many others for the same person, and they can be decided in any order", async () => {
     const answers = Array.from({ length: 30 }, (_, i) => ask(mesh, { text: `${i}?`, id: `q${i}` }));
     await openItems(mesh, 30);
     for (const i of [29, 3, 17]) {
@@ -96,7 +96,7 @@ describe("a question to a person", () => {
     assert.isTrue(readyValue(await answer).approved);
   });
 
-  test("that nobody decides in time is TRANSIT, and its answer is there when it is asked again", async () => {
+  test("that is not decided in time is TRANSIT, and a repeated ask gets its answer", async () => {
     const late = await ask(mesh, { text: "Now?", id: "now" }, 60);
     assert.equal(late.state, 0);
     assert.deepEqual(await openItems(mesh, 1), ["now"]);
@@ -140,7 +140,7 @@ describe("a question to a person", () => {
     assert.isTrue(readyValue(await answer).approved);
   });
 
-  test("of an operation is READY with a yes and CONFLICT with a no", async () => {
+  test("from an operation is READY on yes and CONFLICT on no", async () => {
     const gather = mesh.scatterGather(
       { payload: { text: "Go?" }, at: "now" },
       { select: "sector-2/cluster-1", timeoutMs: 20_000, answers: true },
@@ -162,7 +162,7 @@ describe("a question to a person", () => {
   });
 });
 
-test("questions outlive the process: what was told is answered, what is asked again is known", async () => {
+test("questions survive a restart: tells are answered, and repeated asks are recognized", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "mesh-people-"));
   const keeper = `data:text/javascript,${encodeURIComponent(`export default {
     init: () => ({}),

@@ -93,7 +93,7 @@ async function pass(ms: number): Promise<void> {
 
 const written = new Map<number, string>();
 
-/** Puts more behind a segment, as the journal's writer does. */
+/** Appends to a segment, as the journal's writer does. */
 function write(segment: number, text: string): void {
   appendFileSync(join(folder, segmentName(segment)), text);
   const before = segment === 1 && batches === 0 ? "" : (written.get(segment) ?? "");
@@ -102,7 +102,7 @@ function write(segment: number, text: string): void {
   tail.written({ segment, offset: (before + text).length, batches: ++batches });
 }
 
-/** What a log has of the journal, up to its seal. */
+/** The journal content in a log, up to its seal. */
 function textOf(log: string): string {
   let text = "";
   for (const entry of server.logs.get(log) ?? []) {
@@ -113,7 +113,7 @@ function textOf(log: string): string {
   return text;
 }
 
-/** So many batches may be told of by now; −1 for all. */
+/** The number of batches that may be acknowledged so far, or −1 for all. */
 function copied(): number {
   return Atomics.load(control, JOURNAL_COPIED);
 }
@@ -121,7 +121,7 @@ function copied(): number {
 describe("the copy of a journal", () => {
   beforeEach(() => written.clear());
 
-  test("has every byte of it, over all segments, before anybody hears of a batch", async () => {
+  test("has every byte of all segments before a batch is acknowledged", async () => {
     write(1, "one ");
     await pass(10);
     assert.equal(copied(), 1);
@@ -141,7 +141,7 @@ describe("the copy of a journal", () => {
     assert.deepEqual([textOf("j"), copied()], ["one two", 2]);
   });
 
-  test("also of a journal that does not grow, and says how far it had come", async () => {
+  test("is also recreated for an idle journal, and reports how far it had got", async () => {
     write(1, "one ");
     await pass(10);
     server.forget();
@@ -150,7 +150,7 @@ describe("the copy of a journal", () => {
     assert.deepEqual([textOf("j"), events], ["one ", ["vanished at 4"]]);
   });
 
-  test("catches up with a journal that grows all the time", async () => {
+  test("catches up with a continuously growing journal", async () => {
     line.cut();
     write(1, "one ");
     await pass(10);
@@ -162,7 +162,7 @@ describe("the copy of a journal", () => {
     assert.isTrue(copy.isInStep);
   });
 
-  test("is forgotten whole at the end, also while an entry is on its way", async () => {
+  test("is deleted completely at the end, even while an entry is in flight", async () => {
     write(1, "one ");
     await pass(10);
     write(1, "two");
@@ -185,7 +185,7 @@ describe("the copy of a journal", () => {
     assert.deepEqual([textOf("j"), copied()], ["one two", 2]);
   });
 
-  test("takes nothing more once it is sealed: what is promised then waits for the next log", async () => {
+  test("accepts nothing once sealed: later acknowledgements wait for the next log", async () => {
     write(1, "one ");
     await pass(10);
     const seal = encodeRecord(codec, { kind: "seal", madeMs: 0 });
@@ -205,7 +205,7 @@ describe("the copy of a journal", () => {
     );
   });
 
-  test("goes on behind what an earlier start has copied", async () => {
+  test("continues after what an earlier run copied", async () => {
     write(1, "one ");
     await pass(10);
     const entries = server.logs.get("j")?.length;
@@ -250,7 +250,7 @@ test("a suspected node's log is prefetched, so only newer entries are read later
   const { orphan } = await opened;
   const open = [1, 2, 3, 4, 5].filter((sequence) => orphan.isOpen(256, sequence));
   assert.deepEqual(open, [1, 2, 3, 4]);
-  // The last that was known, what has come since, and the seal.
+  // The last known entry, the entries since then, and the seal.
   assert.deepEqual(asked, [3, 3]);
 });
 
@@ -324,7 +324,7 @@ test("but not before it has a successor", async () => {
   }
 });
 
-test("a log that is read to its end after the node has ended leaves no timer behind", async () => {
+test("reading a log to its end after the node has stopped leaves no timer behind", async () => {
   const orphans = orphansOf();
   orphans.open("lost");
   orphans.close();
@@ -332,7 +332,7 @@ test("a log that is read to its end after the node has ended leaves no timer beh
   assert.equal(time.nextMs, Number.POSITIVE_INFINITY);
 });
 
-test("a node that was cut off until its log had gone tells what it has done since, and nothing of before", async () => {
+test("a node that was partitioned until its log was gone reports only what it has done since", async () => {
   const desk = new JournalHarness(undefined, 1 << 20);
   const local = new JournalTail("own", openJournalFiles(folder), control, {
     segment: 1,
@@ -397,7 +397,7 @@ test("a node that was cut off until its log had gone tells what it has done sinc
   handle(2);
   await pass(600);
   states.reconcile(0, []);
-  // The first look rolls back, the second finds the new log copied.
+  // The first poll rolls back, and the second finds the new log copied.
   states.poll();
   await pass(100);
   states.poll();

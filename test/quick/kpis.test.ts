@@ -1,9 +1,9 @@
-// The score of a running mesh: what operations, deaths of workers and time leave behind.
+// The KPIs of a running mesh: the effects of operations, worker deaths and time.
 import { expect, test } from "vitest";
 import { until } from "../support/mesh.ts";
 import { AGENTS, onlyFast, start } from "../support/punctual.ts";
 
-test("operations, conflicts and recoveries are counted where they belong", async () => {
+test("operations, conflicts and recoveries are counted in the right categories", async () => {
   await using mesh = await start({ topology: onlyFast() });
   const fresh = mesh.kpis();
   expect(fresh.coordinationSuccessRate).toMatchObject({ value: undefined, count: 0 });
@@ -64,7 +64,7 @@ test("broadcasts, samples and delegations are counted as such", async () => {
   expect(conflictRate).toMatchObject({ value: addressed / (addressed + 7), count: addressed + 7 });
 });
 
-test("a delegation that fails is one, too", async () => {
+test("a failed delegation is counted as a delegation too", async () => {
   await using mesh = await start();
   await mesh.delegate({ do: "work", ms: 0 });
   await expect(

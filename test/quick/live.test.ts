@@ -1,4 +1,4 @@
-// The mesh as a picture: what mesh.live reads is what the mesh reports.
+// The live view: mesh.live agrees with what the mesh reports.
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { BlastRadius } from "../../console/command/blast-radius.ts";
 import { runOnMesh } from "../../console/command/line.ts";
@@ -9,7 +9,7 @@ import { SMALL, startMesh, until } from "../support/mesh.ts";
 
 let mesh: Mesh;
 beforeAll(async () => {
-  // All of the fastest class: none is skipped because it is believed to be too slow.
+  // All agents are in the fastest class, so none is skipped as predicted to be too slow.
   const topology = { ...SMALL.topology, classes: { CLASS_A_EDGE: 1 } };
   mesh = await startMesh("punctual", { topology });
 });
@@ -77,11 +77,11 @@ describe("an operation", () => {
     const result = await running;
     assert.deepEqual([result.ready, result.transit], [9, 1]);
     assert.isEmpty(mesh.live.operations());
-    // What it was stays to be seen.
+    // Its marks remain visible.
     assert.equal(marks().filter((mark) => mark === "acted").length, 9);
   });
 
-  test("is named by a dry run of what would meet it, and of nothing else", async () => {
+  test("is listed only by dry runs of commands that would affect it", async () => {
     const radius = async (command: string, args: object): Promise<BlastRadius> => {
       const { signal } = new AbortController();
       const given = { ...args, dryRun: true };
@@ -111,7 +111,7 @@ describe("an operation", () => {
     await running;
   });
 
-  test("is remembered with its moments, which are those of its result", async () => {
+  test("is remembered with timings that match its result", async () => {
     const before = mesh.live.endedCount;
     const result = await mesh.scatterGather({
       payload: {
@@ -140,7 +140,7 @@ describe("an operation", () => {
     assert.equal(marks()[0], "conflict");
   });
 
-  test("without a T has no moments, and its marks are its own", async () => {
+  test("without a T has no timings, and shows only its own marks", async () => {
     await mesh.broadcast({ do: "work", ms: 0 }, { select: "sector-1" });
     const { moments, arrivalMs, strategy } = mesh.live.endedOperations().at(-1) ?? assert.fail();
     assert.deepEqual([moments, arrivalMs, strategy], [undefined, undefined, "broadcast"]);
@@ -152,7 +152,7 @@ describe("an operation", () => {
     assert.isTrue(seen.slice(10).every((mark) => mark === "none"));
   });
 
-  test("does not take what an earlier one has left for its own", async () => {
+  test("does not inherit the marks of an earlier operation", async () => {
     await mesh.broadcast({ do: "work", ms: 0 }, { select: "sector-1" });
     assert.isTrue(
       marks()
@@ -163,13 +163,13 @@ describe("an operation", () => {
       { payload: { do: "work", ms: 0 }, at: "in 300ms" },
       { select: "sector-1", strategy: "parallel" },
     );
-    // Nobody has had the time to be READY again.
+    // No agent has had time to become READY again.
     for (const mark of marks().slice(0, 10)) assert.include(["none", "planned"], mark);
     assert.equal(mesh.live.operations()[0].agents.ready, 0);
     await running;
   });
 
-  test("of those that have ended 60 are remembered", async () => {
+  test("is remembered among the last 60 that ended", async () => {
     for (let i = 0; i < 61; i++) {
       await mesh.broadcast({ do: "work", ms: 0 }, { select: "sector-3/cluster-1/agent-1" });
     }
@@ -177,7 +177,7 @@ describe("an operation", () => {
   });
 });
 
-test("arrival errors are counted since the start, in buckets that are exact", async () => {
+test("arrival errors are counted since the start, in exact buckets", async () => {
   const before = mesh.live.arrivalErrorsBelow([50, 400, 6_400]);
   const result = await mesh.scatterGather({ payload: { do: "work", ms: 0 }, at: "in 200ms" });
   const after = mesh.live.arrivalErrorsBelow([50, 400, 6_400]);
@@ -188,7 +188,7 @@ test("arrival errors are counted since the start, in buckets that are exact", as
 });
 
 describe("loads", () => {
-  test("are those of the agents of a sector", async () => {
+  test("of a sector match those of its agents", async () => {
     const sector = (): GroupLoad => mesh.live.loads("sector")[3];
     assert.deepInclude(sector(), { address: "sector-4", busy: 0, messages: 0, bytes: 0 });
     const who = "sector-4/cluster-1/agent-1";
@@ -201,7 +201,7 @@ describe("loads", () => {
     assert.equal(sector().messages, 0);
   });
 
-  test("of all clusters, and of all sectors, are the mesh", () => {
+  test("of all clusters, and of all sectors, add up to the mesh", () => {
     const { agents } = mesh.status();
     for (const level of ["cluster", "sector"] as const) {
       const loads = mesh.live.loads(level);

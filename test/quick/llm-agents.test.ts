@@ -1,4 +1,4 @@
-// Agents that are language models, against an endpoint on this machine that streams at measured rates.
+// LLM agents, against a local endpoint that streams at measured rates.
 import type { ServerResponse } from "node:http";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { Answer, LlmAgentOptions, LlmAnswer, Mesh } from "../../index.ts";
@@ -28,7 +28,7 @@ test("a model's latency is predicted from the prompt and the expected output len
     readyValue(await ask(mesh, ONE, saying(10)));
     return (await neededMs(saying(1))) > 0;
   });
-  // Of none of these lengths has it had one.
+  // The agent has not seen a request of any of these lengths.
   const shortMs = await neededMs(saying(1));
   assert.isAbove(await neededMs(saying(250)), 5 * shortMs);
   assert.isAbove(await neededMs({ ...saying(1), prompt: "say ".repeat(5_000) }), 5 * shortMs);
@@ -65,7 +65,7 @@ describe("a message to a language model", () => {
     assert.deepInclude(cut, { finish: "length", completionTokens: 2 });
   });
 
-  test("that cannot be taken is a CONFLICT", async () => {
+  test("that cannot be accepted is a CONFLICT", async () => {
     chat.intercept = (response) => {
       response.writeHead(400).end('{"error":{"message":"too long a context"}}');
       return true;
@@ -165,7 +165,7 @@ describe("a message to a language model", () => {
     assert.lengthOf(chat.calls, before + 3);
   });
 
-  test("waits, on all threads, when the endpoint has told one of them to wait", async () => {
+  test("waits on all threads when the endpoint has rate-limited one of them", async () => {
     const before = chat.calls.length;
     const pauseMs = 1000;
     let saidMs = 0;
@@ -230,9 +230,9 @@ test("a call without a deadline keeps waiting through repeated rate limits", asy
   assert.equal(mesh.status().restarts.agents, 0);
 });
 
-test("budgets hold though agents of all threads race for them", async () => {
+test("budgets are enforced when agents on all threads race for them", async () => {
   await using chat = await startChatServer(10);
-  // What a call may use at most: 11 bytes and the framing of the prompt, and 8 of the answer. It uses 6.
+  // The maximum that a call may use: 11 bytes plus framing for the prompt, and 8 for the answer. It actually uses 6.
   const most = 11 + 4 + 32 + 8;
   const budget = { mesh: { tokens: most + 6 * 6 }, cluster: { tokens: most + 6 } };
   await using mesh = await start(chat.url, { budget });
@@ -243,7 +243,7 @@ test("budgets hold though agents of all threads race for them", async () => {
   const ready = answers.filter(({ state }) => state === 1).length;
   const conflicts = answers.flatMap((answer) => (answer.state === -1 ? [answer.conflict] : []));
   assert.equal(ready + conflicts.length, 40);
-  // Calls wait for what siblings give back: nothing that would have been allowed was refused.
+  // Calls wait for siblings to release their reservations, so no call that would fit was refused.
   assert.equal(ready, 7);
   assert.isAtMost(chat.billed(), budget.mesh.tokens);
   const byCluster = new Map<string, number>();
@@ -258,7 +258,7 @@ test("budgets hold though agents of all threads race for them", async () => {
   assert.isTrue(whose.has("mesh"), [...whose].join());
 });
 
-test("what a dead worker's call held is spent, and its message is answered", async () => {
+test("a dead worker's reservation counts as spent, and its message is answered", async () => {
   await using chat = await startChatServer(20);
   const most = 6 + 4 + 32 + 8;
   await using mesh = await start(chat.url, { budget: { mesh: { tokens: 2 * most } } });
@@ -267,7 +267,7 @@ test("what a dead worker's call held is spent, and its message is answered", asy
   await until("the call", () => chat.calls.length === 1);
   await mesh.kill("worker-1");
   assert.equal(readyValue(await answer).text, "word word word");
-  // The first call may have been billed in full, so that less than another one is left.
+  // The first call may have been billed in full, which leaves too little for another.
   const refused = await ask(mesh, "sector-4/cluster-2/agent-5", { prompt: "expect", maxTokens: 8 });
   assert.equal(refused.state, -1);
 });

@@ -36,7 +36,7 @@ function start(...words: string[]): ChildProcess {
   return child;
 }
 
-/** What it says on stderr up to a match; goes on listening: a closed stderr would end it. */
+/** Reads stderr up to a match, and keeps reading because a closed stderr would end the process. */
 async function hears(child: ChildProcess, pattern: RegExp): Promise<string> {
   let said = "";
   let isClosed = false;
@@ -49,7 +49,7 @@ async function hears(child: ChildProcess, pattern: RegExp): Promise<string> {
   return said;
 }
 
-test("a client looks at a real mesh, asks an agent, and a stopped mesh ends the server with 69", async () => {
+test("a client inspects a real mesh and asks an agent, and the server exits with 69 when the mesh stops", async () => {
   const mesh = start("start", ...SIZE, "--agent", PUPPETS);
   await hears(mesh, /mesh ready/);
   const transport = new StdioClientTransport({
@@ -81,7 +81,7 @@ test("a client looks at a real mesh, asks an agent, and a stopped mesh ends the 
   assert.deepEqual(await exited, [69, null]);
 });
 
-test("a client over HTTP does the same at the mesh itself, with the token of the printed URL", async () => {
+test("an HTTP client does the same directly against the mesh, with the token from the printed URL", async () => {
   const mesh = start("start", ...SIZE, "--agent", PUPPETS, "--http", "127.0.0.1:0");
   const said = await hears(mesh, /dashboard http\S+\n/);
   const [, origin, token] = /dashboard (http\S+)\/\?token=(\S+)/.exec(said) ?? [];
@@ -102,7 +102,7 @@ test("a client over HTTP does the same at the mesh itself, with the token of the
   await client.close();
 });
 
-test("without a mesh it says so and ends with 69, and writes nothing where the protocol is spoken", async () => {
+test("without a mesh it reports an error, exits with 69, and writes nothing to the protocol stream", async () => {
   const server = start("mcp");
   const exited = once(server, "exit");
   let out = "";

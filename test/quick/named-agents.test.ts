@@ -295,7 +295,7 @@ test("callers that fill every row can still reach the agents that they await", a
   );
 });
 
-test("kinds run beside a fixed topology, whose selections leave them out", async () => {
+test("kinds run alongside a fixed topology, whose selections exclude them", async () => {
   await using mesh = await createMesh({
     ...SMALL,
     agent: agentModule("echo"),

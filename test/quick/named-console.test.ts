@@ -86,7 +86,7 @@ describe("a mesh of kinds", () => {
     await expect(type("scatter raed --select lamp:*")).rejects.toThrow(/expected an action/);
   });
 
-  test("looking at a key that does not exist creates nothing", async () => {
+  test("inspecting a key that does not exist creates nothing", async () => {
     const before = await mesh.named.counts();
     for (const command of ["inspect", "why", "restart", "kill"])
       await expect(type(`${command} lamp:nowhere`)).rejects.toMatchObject({

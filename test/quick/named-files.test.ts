@@ -1,4 +1,4 @@
-// Files that commands write and read, named by somebody who is not at the machine.
+// Files that commands read and write, when a remote caller supplies the path.
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
@@ -40,7 +40,7 @@ describe("whatever the role, no remote client can make the mesh", () => {
     assert.deepInclude(entry, { what: command, outcome: "refused", reason: "role" });
   });
 
-  test("write over a file by MCP, at the control socket either", async () => {
+  test("overwrite a file through MCP, even over the control socket", async () => {
     const args = { to: inData("frozen", "monday.mesh") };
     assert.equal((await world.callTool(await world.mcp(), "freeze", args)).status, 403);
     const call = { id: 1, command: "freeze", arguments: args };
@@ -50,7 +50,7 @@ describe("whatever the role, no remote client can make the mesh", () => {
   });
 });
 
-test("a new file under frozen/ may be written, and frozen meshes of the data folder read", async () => {
+test("a new file under frozen/ may be written, and frozen meshes in the data directory may be read", async () => {
   const token = world.token;
   const to = inData("frozen", "tuesday.mesh");
   assert.equal((await world.run("freeze", { to }, { token })).status, 200);
@@ -58,7 +58,7 @@ test("a new file under frozen/ may be written, and frozen meshes of the data fol
   assert.match((await world.run("diff", args, { token })).message, /found no file/);
 });
 
-test("break-glass stops the mesh, and says nothing of files", async () => {
+test("break-glass can stop the mesh, but cannot name files", async () => {
   const { passphrase, code } = await world.breakGlass();
   const { cookie } = await world.ask("/v1/login/break-glass", {
     body: { passphrase, code: code() },
@@ -77,6 +77,6 @@ test("every path argument of a mesh command is restricted for remote clients, or
       .filter(([, { file, value }]) => file === undefined && /^(file|dir)$/.test(value ?? ""))
       .map(([argument]) => (needs === "mesh" ? `${name} ${argument}` : "")),
   ).filter((each) => each !== "");
-  // The one names settings of a copy and needs a step-up, the other is heard at the machine only.
+  // The first names a fork's settings and needs a step-up. The second is accepted only locally.
   assert.deepEqual(open.sort(), ["fork config", "threats rootSecret"]);
 });

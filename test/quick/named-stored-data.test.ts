@@ -8,7 +8,7 @@ import { readCut } from "../../dist/index.js";
 import { until } from "../support/mesh.ts";
 import { run, startNamed, temporaryDirectory, unloaded } from "../support/named.ts";
 
-test("a backup has the active, unloaded, large and scheduled agents of its moment", async () => {
+test("a backup includes the active, unloaded, large and scheduled agents as of its time", async () => {
   const dataDir = temporaryDirectory();
   await using mesh = await startNamed({ dataDir, workers: 1 });
   await mesh.get("brief", "unloaded").add(1);
@@ -34,7 +34,7 @@ test("a backup has the active, unloaded, large and scheduled agents of its momen
   expect(await restored.get("brief", "alarm").scheduled()).toHaveLength(1);
 });
 
-test("the cut of a frozen mesh without a data directory has its unloaded agents", async () => {
+test("the snapshot of a frozen mesh without a data directory includes its unloaded agents", async () => {
   await using mesh = await startNamed({ workers: 1 });
   await mesh.get("brief", "a").add(3);
   await unloaded(mesh, "brief:a");
@@ -43,7 +43,7 @@ test("the cut of a frozen mesh without a data directory has its unloaded agents"
   expect(await copy.get("brief", "a").read()).toBe(3);
 });
 
-test("a fresh start sets the stored agents aside", async () => {
+test("a fresh start archives the stored agents", async () => {
   const dataDir = temporaryDirectory();
   for (const fresh of [false, true]) {
     await using mesh = await startNamed({ dataDir, fresh, workers: 1 });
@@ -78,7 +78,7 @@ test.skipIf(spawnSync("prlimit", ["--version"]).status !== 0)(
   },
 );
 
-test.each(["data", "frozen.mesh"])("the fixture's %s opens whole", async (name) => {
+test.each(["data", "frozen.mesh"])("the fixture's %s opens intact", async (name) => {
   const fixture = (file) => new URL(`../fixtures/named-agents/${file}`, import.meta.url);
   const dataDir = temporaryDirectory();
   if (name === "data") cpSync(fixture(name), dataDir, { recursive: true });

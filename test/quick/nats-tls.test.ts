@@ -1,4 +1,4 @@
-// A tls:// URL against mock servers that do not speak TLS: they must hear nothing at all.
+// A tls:// URL against mock servers without TLS: they must receive nothing.
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";

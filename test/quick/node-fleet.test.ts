@@ -1,4 +1,4 @@
-// Several nodes in one virtual time where nothing goes wrong: what crosses their lines adds up.
+// Several nodes in shared virtual time, without faults: the traffic between them adds up.
 import { expect, test } from "vitest";
 import { shapeOf } from "../../simulator/shape.ts";
 import { LoadAgents, loadTask } from "../support/load-agents.ts";
@@ -34,7 +34,7 @@ test("nodes receive what was sent, and each message is handled once", async () =
   expect(statuses.map(({ messages }) => messages.inFlight)).toEqual([0, 0, 0]);
 
   const { said, heard } = fleet.traffic();
-  // A word of a link is for one node, and how agents are is for all others.
+  // A link message goes to one node, and agent status goes to all the others.
   expect(heard.link).toEqual(said.link);
   expect(heard.rows.messages).toBe(said.rows.messages * (NODES - 1));
   expect(heard.rows.bytes).toBe(said.rows.bytes * (NODES - 1));
@@ -42,7 +42,7 @@ test("nodes receive what was sent, and each message is handled once", async () =
   expect(said.link.bytes).toBeGreaterThan((TOLD * 256 * (NODES - 1)) / NODES);
 });
 
-test("every node knows how all agents are, also one that has missed some of it", async () => {
+test("every node knows the status of all agents, even a node that missed some updates", async () => {
   const { fleet, errands: loadTasks } = await joined();
   await fleet.pass(5_000);
   const [{ mesh }, { line }] = fleet.nodes;
@@ -56,7 +56,7 @@ test("every node knows how all agents are, also one that has missed some of it",
   line.cut();
   await work();
   line.reconnect();
-  // Until all is done, each has beaten, and it has been said that nothing changes any more.
+  // Wait until all work is done, every agent has sent a heartbeat, and the final status has been gossiped.
   await fleet.pass(20_000);
   const known = fleet.nodes.map((node) => {
     const { processingMs, reliability, state } = node.mesh.mainServices.dispatcher.view.registry;

@@ -1,4 +1,4 @@
-// Agents of two nodes that send each other more than there is room for: none of them waits for ever.
+// Agents on two nodes send each other more than the queues can hold, and none waits forever.
 import { expect, test } from "vitest";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import { REJECTED } from "../../api/actor/receipt.ts";
@@ -10,7 +10,7 @@ import { NodeFleet } from "../support/node-fleet.ts";
 const AGENTS = 20;
 const MIB = 1024 * 1024;
 
-/** So many agents of each node tell so many of the other one so many messages, all in one turn. */
+/** In one turn, a number of agents on each node each send a number of messages to a number of agents on the other. */
 interface Flood {
   readonly custodyBytes: number;
   readonly tellers: number;
@@ -81,14 +81,14 @@ test.each<[string, Flood]>([
   const inFlight = (): number[] =>
     fleet.nodes.map((node) => node.mesh.mainServices.status().messages.inFlight);
   await fleet.pass(1000);
-  // A message that is between two nodes is in flight on neither.
+  // A message between two nodes counts as in flight on neither.
   const count = (log: Log): number => [...log.values()].flat().length;
   const isDone = (): boolean => count(handled) === count(sent) && Math.max(...inFlight()) === 0;
   for (let second = 0; second < 20 && !isDone(); second++) await fleet.pass(1000);
   expect(inFlight()).toEqual([0, 0]);
   expect(sent.size).toBe(2 * flood.tellers * flood.targets);
   expect(handled).toEqual(sent);
-  // Nobody counts as full any more.
+  // No agent is marked as full any more.
   for (const node of fleet.nodes) {
     const { queueDepth } = node.mesh.mainServices.dispatcher.view.registry;
     expect(Math.max(...queueDepth.subarray(0, AGENTS))).toBe(0);

@@ -9,7 +9,7 @@ import { operationPlan, type TwoThreads, twoThreads } from "../support/two-threa
 
 const ALL = Int32Array.from({ length: 8 }, (_, agent) => agent);
 
-/** Sends `payload` to all agents; what became of it stands in the gather. */
+/** Sends `payload` to all agents. The outcomes are in the gather. */
 function scatter(
   { gathers, clock }: TwoThreads,
   payload: unknown,
@@ -24,7 +24,7 @@ function scatter(
   return { gather, ends };
 }
 
-/** What an agent is at until it is told to finish. */
+/** Work that keeps an agent busy until `finish` is called. */
 function openWork(): { readonly work: Promise<void>; readonly finish: () => void } {
   let finish = (): void => {};
   const work = new Promise<void>((resolve) => {
@@ -34,7 +34,7 @@ function openWork(): { readonly work: Promise<void>; readonly finish: () => void
 }
 
 describe("integrity", () => {
-  test("a payload that has changed is a HASH_MISMATCH of all its agents, and no handler sees it", async () => {
+  test("a corrupted payload is a HASH_MISMATCH for all its agents, and no handler sees it", async () => {
     const seen: unknown[] = [];
     const threads = await twoThreads({ receive: (_state, message) => void seen.push(message) });
     const { gather, ends } = scatter(threads, { text: "as it was sent" });
@@ -50,7 +50,7 @@ describe("integrity", () => {
       expect(detail.expected).toMatch(/^[0-9a-f]{64}$/);
       expect(detail.received).not.toBe(detail.expected);
     }
-    // Each is told to main, though the message itself cannot be read.
+    // Each is reported to main, although the message itself cannot be read.
     expect(threads.conflicts.map(({ agent }) => agent)).toEqual([...ALL]);
     for (const { news } of threads.conflicts) {
       expect(news).toMatchObject({ via: "operation", detail: { type: "HASH_MISMATCH" } });
@@ -58,7 +58,7 @@ describe("integrity", () => {
     }
   });
 
-  test("an unchanged one reaches everyone, the same frozen object on a thread", async () => {
+  test("an intact payload reaches every agent, as the same frozen object within a thread", async () => {
     const seen = new Set<unknown>();
     const threads = await twoThreads({ receive: (_state, message) => void seen.add(message) });
     const { gather } = scatter(threads, { text: "as it was sent" });
@@ -77,7 +77,7 @@ describe("integrity", () => {
     expect(threads.conflicts).toMatchObject([{ agent: 3, news: { via: "operation" } }]);
   });
 
-  test("a first agent that is refused at once does not end it for the others", async () => {
+  test("an immediate refusal of the first agent does not end it for the others", async () => {
     const threads = await twoThreads({ capabilities: ["see", "hear"] });
     const { clock, shard } = threads;
     for (const first of [0, 4]) shard.view.registry.capabilitiesLow[first] = 1;
@@ -92,7 +92,7 @@ describe("integrity", () => {
 });
 
 describe("gates", () => {
-  test("nothing goes out before enough sectors have confirmed, and everything at once then", async () => {
+  test("nothing is sent until enough sectors have confirmed, and then everything is sent at once", async () => {
     let turns = 0;
     const threads = await twoThreads({ receive: () => void turns++ });
     const flags = OperationFlag.ROWS | OperationFlag.WAVE;
@@ -101,14 +101,14 @@ describe("gates", () => {
     expect(turns).toBe(0);
     const { gates } = threads.main.view;
     expect(gates.confirmed(gather.gate)).toBe(2);
-    // As a third sector would, on a thread of its own.
+    // Confirm as a third sector on another thread would.
     expect(gates.confirm(gather.gate, gather.operation, 7, 1)).toBe(true);
     threads.settle();
     expect(turns).toBe(8);
     expect(gather.counts.ready).toBe(8);
   });
 
-  test("who waited for a gate in vain takes nothing from the operation that has its place", async () => {
+  test("a part that waited for a gate in vain does not affect the operation that reuses the slot", async () => {
     let turns = 0;
     const threads = await twoThreads({ receive: () => void turns++ });
     const { clock, shard } = threads;
@@ -149,7 +149,7 @@ describe("gates", () => {
 });
 
 describe("time", () => {
-  test("copies go out at T less their lead, results are held, and acts come at T", async () => {
+  test("copies are sent at T minus their lead time, results are held, and agents act at T", async () => {
     const log: string[] = [];
     const threads = await twoThreads({
       receive: (_state, _message, ctx) => void log.push(`receive ${ctx.self}`),
@@ -231,7 +231,7 @@ describe("time", () => {
     expect([asked.toSorted(), acts.toSorted()]).toEqual([[...ALL], [...ALL]]);
   });
 
-  test("what is cancelled before its time is not sent", async () => {
+  test("a copy cancelled before its send time is not sent", async () => {
     let turns = 0;
     const threads = await twoThreads({ receive: () => void turns++ });
     const { clock, shard } = threads;
@@ -244,7 +244,7 @@ describe("time", () => {
     threads.gathers.end(gather, "aborted");
     threads.settle();
     expect(shard.sectorCoordinator.size).toBe(0);
-    // Past their leads, and before the deadline that would keep them from it anyway.
+    // After their send times, but before the deadline that would stop them anyway.
     clock.nowMs = arrivalMs - 50;
     threads.settle();
     expect(turns).toBe(0);
@@ -260,7 +260,7 @@ test.each([
   ["before T", "nobody acts", -10, 0],
   ["after T", "who is READY later does not act", 1, 7],
 ])(
-  "when it is aborted %s %s, and nobody stands in for who is at work",
+  "when it is aborted %s %s, and no backup replaces a busy agent",
   async (_when, _who, atMs, acted) => {
     const slow = 2;
     const asked: number[] = [];
@@ -443,7 +443,7 @@ test("an agent that is READY after T, before its timer fires, is asked once and 
   let asked = 0;
   let arrivalMs = 0;
   const threads = await twoThreads({
-    // T comes while they are at work, and they are READY between two cycles.
+    // T arrives while they are busy, and they become READY between two cycles.
     receive: async () => {
       asked++;
       threads.clock.nowMs = Math.max(threads.clock.nowMs, arrivalMs + 1);

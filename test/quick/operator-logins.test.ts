@@ -1,4 +1,4 @@
-// What somebody who may do it does: in, on, out, and what is known of it afterwards.
+// An authorized operator's session: login, commands, logout, and the audit trail.
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
@@ -60,7 +60,7 @@ test("an authorized operator's command runs, and is logged before and after", as
   assert.notInclude(JSON.stringify(await world.audit()), "hunter2");
 });
 
-test("the cookie is for the browser alone, and no secret is in what anybody may read", async () => {
+test("the cookie is for the browser only, and no publicly readable data contains a secret", async () => {
   const { cookie, key } = await world.enrol("alice", "admin");
   const { json } = await world.ask("/v1/login/options");
   const response = await fetch(new URL("/v1/login", world.server.origin), {
@@ -78,7 +78,7 @@ test("the cookie is for the browser alone, and no secret is in what anybody may 
   assert.notInclude(JSON.stringify(listed), token);
 });
 
-test("what another command does is signed for as that other one, which the refusal names", async () => {
+test("a command run by another command needs its own signature, and the refusal names it", async () => {
   const { key, cookie } = await world.enrol("alice", "admin");
   await world.run("poke", {}, { cookie });
   const { status, json } = await world.run("undo", {}, { cookie });
@@ -88,14 +88,14 @@ test("what another command does is signed for as that other one, which the refus
   const assertion = await world.stepUp(key, cookie, step.command, step.arguments);
   assert.equal((await world.run("undo", {}, { cookie, assertion })).status, 200);
   assert.notInclude(JSON.stringify(world.signs), "bad-signature");
-  // The first undo was an act too, though it came to nothing.
+  // The first undo also counts as an action, although it had no effect.
   assert.deepEqual(
     world.acts.map(({ command }) => command),
     ["poke", "undo", "undo", "kill worker-1"],
   );
 });
 
-test("what one order did is taken back by one signature after the other, and none of them is a bad one", async () => {
+test("a multi-command request is undone one signature at a time, and none counts as a bad signature", async () => {
   const { key, cookie } = await world.enrol("alice", "admin");
   for (const id of [1, 2, 3, 4]) await world.say({ id, command: "poke", order: "one yes" });
   let assertion: unknown;
@@ -132,20 +132,20 @@ test("sessions end even when that cannot be logged", async () => {
   const { cookie } = await world.enrol("alice", "admin");
   world.authorizer.auditLog?.close();
   world.nowMs += 15 * 60_000;
-  // As the server's timer does, where nobody could catch what is thrown.
+  // As the server's timer does, where no caller could catch an exception.
   world.authorizer.logins.sessions.sweep(world.nowMs);
   assert.equal((await world.run("status", {}, { cookie })).status, 401);
   assert.equal(world.signs.at(-1)?.sign, "logout");
 });
 
-test("a login is for the page: models have the token", async () => {
+test("a login is valid only for the page: MCP clients need the token", async () => {
   const { cookie } = await world.enrol("alice", "admin");
   const { status, message } = await world.ask("/mcp", { cookie });
   assert.equal(status, 401);
   assert.match(message, /expected a bearer token, got a login/);
 });
 
-test("a page that was open when its session ended sees nothing more", async () => {
+test("a page that is open when its session ends gets no more data", async () => {
   const { cookie } = await world.enrol("alice", "admin");
   const { origin } = world.server;
   const headers = { cookie, origin };

@@ -19,9 +19,9 @@ import { SMALL_TALK } from "../support/sentences/model-written-small-talk.ts";
 interface Table {
   readonly name: string;
   readonly phrasings: readonly Phrasing[];
-  /** What sounds like a change of the mesh and is none. */
+  /** Sentences that sound like a change to the mesh but are not. */
   readonly idle: readonly string[];
-  /** Share that has to be understood as it was meant. */
+  /** The minimum share that must be understood as intended. */
   readonly least: number;
 }
 
@@ -39,7 +39,7 @@ const TABLES: readonly Table[] = [
   { name: "from on-call work", phrasings: ON_CALL, idle: ON_CALL_IDLE, least: 0.9 },
 ];
 
-test("no table says anything twice, nor what another says", () => {
+test("no sentence appears twice, within or across tables", () => {
   const said = TABLES.flatMap(({ phrasings, idle }) => [
     ...phrasings.map(([words]) => words),
     ...idle,
@@ -52,7 +52,7 @@ test("no table says anything twice, nor what another says", () => {
 
 for (const { name, phrasings, idle, least } of TABLES) {
   describe(`model-written sentences ${name}`, () => {
-    test("are many, and agree on whether they change the mesh", () => {
+    test("are numerous, and agree on whether they change the mesh", () => {
       assert.isAtLeast(phrasings.length, 90);
       assert.isAtLeast(idle.length, 15);
       for (const [words, ...typed] of phrasings) {
@@ -73,14 +73,14 @@ for (const { name, phrasings, idle, least } of TABLES) {
       assert.isEmpty(misread, `${misread.length} of ${idle.length} misread:${list}`);
     });
 
-    test("are never understood as another change than the one that was meant", () => {
+    test("are never understood as a different change from the intended one", () => {
       const misread = phrasings
         .map(outcomeOf)
         .filter(({ got, isMet }) => got?.changes === true && !isMet);
       assert.isEmpty(misread, `${misread.length} are:${listed(misread)}`);
     });
 
-    test(`are understood as they were meant, at least ${least * 100} % of them`, () => {
+    test(`are understood as intended in at least ${least * 100} % of cases`, () => {
       const missed = phrasings.map(outcomeOf).filter(({ isMet }) => !isMet);
       const share = 1 - missed.length / phrasings.length;
       const summary = `${(share * 100).toFixed(1)} % of ${phrasings.length} understood`;

@@ -1,4 +1,4 @@
-// A payload of an operation that did not arrive as it was sent is held, and sent again.
+// An operation payload that was corrupted in transit is held and resent.
 import { expect, test } from "vitest";
 import type { Case, Finding } from "../../conflicts/strategies/conflict-resolver.ts";
 import { strategyHold } from "../../conflicts/strategies/strategy-hold.ts";
@@ -18,7 +18,7 @@ interface Sent {
   readonly payload: { text: string };
 }
 
-/** An operation whose copy in main's memory has changed by a bit; the end of it has been noted. */
+/** An operation whose copy in main's memory has one bit flipped. Its end has been recorded. */
 async function damagedOperation(seen: unknown[], ttlMs = 5000): Promise<Sent> {
   const threads = await twoThreads({ receive: (_state, message) => void seen.push(message) });
   const { gathers, clock, main } = threads;
@@ -39,7 +39,7 @@ function damage({ main }: TwoThreads, gather: Gather): void {
   main.view.custody.bytes[(gather.payload + SLOT_FRAME + FRAME_DATA) * 4 + 5] ^= 1;
 }
 
-/** The strategy over the conflict that the runtime told of the agent `place`s in the order of coming. */
+/** Runs the strategy on the conflict at index `place`, in the order that the runtime reported them. */
 async function resolve({ threads, resends }: Sent, place: number): Promise<Finding> {
   const { agent, news } = threads.conflicts[place];
   const { detail, operationId = "" } = news;
@@ -84,7 +84,7 @@ test("an unchanged payload is resent once, under the same id, to all agents that
   expect(seen).toEqual(new Array(8).fill({ text: "as it was sent" }));
 });
 
-test("what its sender has changed since is not sent, and people decide", async () => {
+test("a payload that its sender has since changed is not resent, and goes to human review", async () => {
   const seen: unknown[] = [];
   const sent = await damagedOperation(seen);
   sent.payload.text = "something else";
@@ -94,7 +94,7 @@ test("what its sender has changed since is not sent, and people decide", async (
   expect(seen).toEqual([]);
 });
 
-test("what is damaged again is not sent a third time", async () => {
+test("a payload that is corrupted again is not sent a third time", async () => {
   const seen: unknown[] = [];
   const sent = await damagedOperation(seen);
   const { threads, resends, gather } = sent;
@@ -110,7 +110,7 @@ test("what is damaged again is not sent a third time", async () => {
   expect(seen).toEqual([]);
 });
 
-test("when its time is over, or nobody knows the operation any more, people decide", async () => {
+test("an expired or unknown operation goes to human review", async () => {
   const seen: unknown[] = [];
   const sent = await damagedOperation(seen, 200);
   sent.threads.clock.nowMs += 300;

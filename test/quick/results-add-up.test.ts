@@ -56,7 +56,7 @@ describe("the default class mix", () => {
 async function disturb(random) {
   const pick = (list) => list[Math.floor(random() * list.length)];
   const reasons = new Map();
-  // Later ones win, as in a result. Sector 1 is spared, so that somebody is always left.
+  // Later reasons win, as in a result. Sector 1 is spared, so that some agents always remain.
   const note = (selection, reason) => {
     for (const address of addressesOf(selection)) reasons.set(address, reason);
   };
@@ -127,7 +127,7 @@ test.each([1, 2, 3, 4])("results add up whichever agents are left out (seed %i)"
   const strategy = seed % 2 === 0 ? "priority-first" : "parallel";
   const first = await mesh.cascade({ payload, at: "now" }, { strategy, ...PATIENT });
   await expect(first.resume()).rejects.toMatchObject({ code: "MESH_NOTHING_LEFT" });
-  // A resume is of the agents that are not done, and still counts those that it cannot reach.
+  // A resume covers the unfinished agents, and still counts those that it cannot reach.
   const failing = await mesh.cascade(
     { payload: { do: "sleep", ms: 60_000 }, at: "now" },
     { strategy, timeoutMs: 20 },

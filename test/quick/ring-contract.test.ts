@@ -1,4 +1,4 @@
-// Our ring and the library's are siblings: what both do is the contract, what ours adds is why it exists.
+// Compares our ring with the library's: their shared behavior is the contract, and our additions are why ours exists.
 import { RingBuffer } from "ringbuf.js";
 import {
   FRAME_BYTES,
@@ -47,7 +47,7 @@ class OwnRing implements ContractRing {
   }
 }
 
-/** The library counts words and knows no frames: one word of length goes before each body. */
+/** The library counts words and has no frames, so each body is prefixed with a length word. */
 class LibraryRing implements ContractRing {
   readonly maxBodyBytes: number;
   readonly #ring: RingBuffer;
@@ -57,15 +57,15 @@ class LibraryRing implements ContractRing {
   constructor(memory: SharedArrayBuffer) {
     this.#ring = new RingBuffer(memory, Uint32Array);
     this.maxBodyBytes = (this.#ring.capacity() - 1) * 4;
-    // Its pop() gives the memory back before a frame is accepted, so reading goes past it: write index,
-    // read index, then the words.
+    // Its pop() frees the memory before a frame is accepted, so read the buffer directly: write index, read index, then
+    // the words.
     this.#indices = new Uint32Array(memory, 0, 2);
     this.#storage = new Uint32Array(memory, 8);
   }
 
   offer(body: Uint8Array): boolean {
     const words = 1 + ((body.length + 3) >>> 2);
-    // When there is less room it would write a part and say how much.
+    // With too little space, it would write a part and return the count.
     if (this.#ring.availableWrite() < words) return false;
     const frame = new Uint32Array(words);
     frame[0] = body.length;

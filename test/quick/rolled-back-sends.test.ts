@@ -86,7 +86,7 @@ test('with onFailure "init" nothing is rolled back, and the send stays sent', as
   expect(await balances(mesh)).toEqual([0, 0, 5]);
 });
 
-test("sends that found no room are dropped too, and those of a good turn wait", async () => {
+test("sends that found no capacity are dropped too, and those of a successful turn wait", async () => {
   await using mesh = await start({ mailbox: { maxMessages: 2 } });
   await mesh.freeze(NEAR);
   const transfer = { to: NEAR, amount: 1, times: 5 };

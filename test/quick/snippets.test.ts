@@ -1,4 +1,4 @@
-// No snippet of README and the guide is left out: each is of a kind that some test takes, and what is typed is run.
+// Every snippet in the README and the guide is covered: some test handles its kind, and its commands are run.
 import {
   existsSync,
   mkdirSync,
@@ -28,7 +28,7 @@ const all = PAGES.flatMap((page) => blocksOf(page).map((block) => ({ page, block
 const ofLanguage = (wanted: string): typeof all =>
   all.filter(({ block }) => block.language === wanted);
 
-/** Which test takes the snippets of a language, and on which page if not on all. */
+/** The test that handles each language's snippets, and its page if it does not cover all pages. */
 const TAKEN_BY: Readonly<Record<string, { readonly test: string; readonly page?: string }>> = {
   sh: { test: "docs.test.ts" },
   js: { test: "docs.test.ts" },
@@ -36,13 +36,13 @@ const TAKEN_BY: Readonly<Record<string, { readonly test: string; readonly page?:
   ini: { test: "deploy.test.ts" },
   json: { test: "mcp-config.test.ts", page: "docs/dashboard.md" },
   typescript: { test: "generated-docs.test.ts", page: "docs/api.md" },
-  // These are looked at below.
+  // These are checked below.
   yaml: { test: "snippets.test.ts" },
   console: { test: "snippets.test.ts" },
   "": { test: "snippets.test.ts" },
 };
 
-/** What has run where a test runs: a clone with all that it installs and builds, by `.ci/run` or by hand. */
+/** Commands that have already run before any test: cloning, installing and building, by `.ci/run` or by hand. */
 const BEFORE_TESTS: ReadonlySet<string> = new Set([
   "git clone <this repository> mesh-30k && cd mesh-30k",
   "npm ci",
@@ -51,14 +51,14 @@ const BEFORE_TESTS: ReadonlySet<string> = new Set([
   "npm run build && npm run plots",
 ]);
 
-/** The snippets that tests take from their pages by `consoleOf`: page and beginning of each. */
+/** The snippets that tests load with `consoleOf`: the page and the beginning of each. */
 const RUN_BY_TESTS = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".test.ts"))
   .flatMap((name) => [
     ...read(`test/${name}`).matchAll(/\bconsoleOf\(\s*"([^"]+)",\s*"([^"]+)",?\s*\)/g),
   ]);
 
-/** Whether some test runs a snippet, word for word. */
+/** Whether some test runs a snippet verbatim. */
 function isRun(page: string, { text }: Block): boolean {
   if (RUN_BY_TESTS.some(([, of, beginning]) => of === page && text.startsWith(beginning)))
     return true;
@@ -69,7 +69,7 @@ function isRun(page: string, { text }: Block): boolean {
   );
 }
 
-/** A folder with the files that a page has, and those that it leaves to its readers. */
+/** Creates a directory with a page's files, and the files that it expects readers to supply. */
 function folderOf(page: string): string {
   const place = join(folder, page.replaceAll(/[/.]/g, "-"));
   if (existsSync(place)) return place;
@@ -85,7 +85,7 @@ function folderOf(page: string): string {
 }
 
 describe("the snippets of README and docs/", () => {
-  test("are each of a kind that a test takes", () => {
+  test("are each of a kind that a test handles", () => {
     const left = all.filter(({ page, block: { language } }) => {
       const taken = TAKEN_BY[language];
       return taken === undefined || (taken.page ?? page) !== page;
@@ -96,7 +96,7 @@ describe("the snippets of README and docs/", () => {
     );
   });
 
-  test("begin with what is typed where they run, and have nothing to type where they are output", () => {
+  test("start with a command if they are run, and contain no command if they are output", () => {
     const wrong = [
       ...ofLanguage("sh").filter(({ block }) => !/^(\$|mesh>) /.test(block.text)),
       ...ofLanguage("").filter(({ block }) =>
@@ -109,7 +109,7 @@ describe("the snippets of README and docs/", () => {
     );
   });
 
-  test("are used where they are files: run, imported, or named to a command", () => {
+  test("that are files are used: run, imported, or passed to a command", () => {
     const unused = all.filter(({ page, block }) => {
       const name = fileName(block)?.replace(/\.ts$/, ".js");
       const others = read(page).replace(block.text, "");
@@ -122,7 +122,7 @@ describe("the snippets of README and docs/", () => {
     );
   });
 
-  test("are settings that `start --config` takes, or alerts on metrics that a mesh has", () => {
+  test("are settings that `start --config` accepts, or alerts on metrics that a mesh exports", () => {
     const fake = new FakeMesh();
     fake.status_ = { store: { reachable: true, waiting: 0, lost: 0 } } as never;
     const metrics = metricsOf(fake.mesh);
@@ -142,7 +142,7 @@ describe("the snippets of README and docs/", () => {
     }
   });
 
-  test("are run by somebody, those of `console` too", () => {
+  test("are all run by some test, including `console` snippets", () => {
     assert.deepEqual(
       ofLanguage("console")
         .filter(({ page, block }) => !isRun(page, block))
@@ -159,7 +159,7 @@ interface Alert {
   readonly for?: string;
 }
 
-/** Fails unless these are alerts of Prometheus, on metrics with labels and values that are among `metrics`. */
+/** Fails unless these are Prometheus alerts whose metrics, labels and values appear in `metrics`. */
 function mustWatch(written: unknown, metrics: string, place: string): void {
   const rules = Array.isArray(written)
     ? written

@@ -67,7 +67,7 @@ test("a worker takes 100,000 children, and the next is an error that does not re
   expect(mesh.status().restarts.agents).toBe(0);
 });
 
-test("a chain of children stops whole however deep it is, with its hooks in order", async () => {
+test("a chain of children of any depth stops completely, with its hooks in order", async () => {
   await using mesh = await createMesh(options);
   for (const [round, chain] of [{ name: "a", depth: 2 }, { depth: 20_000 }].entries()) {
     const ref = await call(mesh, FIRST, { do: "spawn" });
@@ -82,7 +82,7 @@ test("a chain of children stops whole however deep it is, with its hooks in orde
   expect(await call(mesh, FIRST, { do: "fill" })).toMatchObject({ count: 100_000 });
 });
 
-test("a cut holds only the rows in use, and its children keep their refs on fewer workers", async () => {
+test("a snapshot holds only the rows in use, and its children keep their refs on fewer workers", async () => {
   await using first = await createMesh(options);
   await call(first, FIRST, { do: "churn", count: 20_000 });
   const ref = await call(first, SECOND, { do: "spawn", count: 3_000 });

@@ -92,7 +92,7 @@ describe.each(releases)("stored by %s", (release) => {
     expect(await mesh.conflicts.verify()).toMatchObject({ ok: true });
   }
 
-  test("the data directory opens whole, and its logs can be continued", async () => {
+  test("the data directory opens intact, and its logs can be continued", async () => {
     await open("data", { topology, workers: 1 }, async (mesh) => {
       expect(mesh.journal.status().restored.messages).toBe(expected.unfinished);
       await checkConflicts(mesh);
@@ -105,11 +105,11 @@ describe.each(releases)("stored by %s", (release) => {
     await open("data", { topology, workers: 2 });
   });
 
-  test("the frozen file opens whole", async () => {
+  test("the frozen file opens intact", async () => {
     await open("thawed", { from: await readCut(join(copy, "frozen.mesh")), workers: 1 });
   });
 
-  test("the backup opens whole", async () => {
+  test("the backup opens intact", async () => {
     await run("restore backup --data restored");
     const [file] = fs.readdirSync(join(copy, "restored/frozen"));
     const from = await readCut(join(copy, "restored/frozen", file));
@@ -117,7 +117,7 @@ describe.each(releases)("stored by %s", (release) => {
   });
 });
 
-test("a journal with exact values opens whole", async () => {
+test("a journal with exact values opens intact", async () => {
   const copy = fs.mkdtempSync(join(tmpdir(), "mesh-stored-"));
   onTestFinished(() => fs.rmSync(copy, { recursive: true }));
   fs.cpSync(join(FIXTURES, "exact-values"), copy, { recursive: true });

@@ -20,7 +20,7 @@ const start = (dataDir, options = {}) => startMesh("bank", { dataDir, ...SHAPE, 
 const listed = (mesh) => mesh.deadLetters.list({ limit: Infinity }).toReversed();
 const amounts = (mesh) => listed(mesh).map(({ message }) => message.add);
 
-/** Runs a script with `mesh` in a process of its own, which is killed when the journal has what the script did. */
+/** Runs a script with `mesh` in a separate process, which is killed once the script's effects are in the journal. */
 function runAndKill(dataDir, script) {
   const options = { ...SHAPE, agent: agentModule("bank").href, dataDir, log: "silent" };
   const program = `

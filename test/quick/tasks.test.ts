@@ -1,9 +1,9 @@
-// Delegated tasks on their way: what is concluded from them, and giving them to others.
+// Delegated tasks in flight: what is inferred from them, and reassigning them.
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Mesh } from "../../index.ts";
 import { agentModule, createMesh, settled, until } from "../support/mesh.ts";
 
-// The first cluster of each sector has GPUs, the second Pis; all of them are said to do inference.
+// The first cluster of each sector has GPUs, and the second has Pis. All declare the inference capability.
 const GPUS = ["sector-1/cluster-1", "sector-2/cluster-1"];
 const PIS = "CLASS_E_LOCAL";
 const PI = "sector-1/cluster-2/agent-1";
@@ -51,7 +51,7 @@ test("a task that no other agent may take stays, and no cause is inferred withou
   await mesh.restart(PI);
 });
 
-test("all tasks of an agent go to others, those that wait behind the first too; other messages stay", async () => {
+test("all of an agent's tasks are reassigned, including queued ones; other messages stay", async () => {
   for (const cluster of GPUS) mesh.route.avoid(cluster);
   mesh.route.avoid("sector-1/cluster-2/agent-2");
   mesh.route.avoid("sector-2/cluster-2");
@@ -85,7 +85,7 @@ test("all tasks of an agent go to others, those that wait behind the first too; 
   expect(mesh.status().lost).toBe(0);
 });
 
-test("a task that is still on its way to an agent does not get hold of it", async () => {
+test("a task that is reassigned while still in flight does not block its first agent", async () => {
   mesh.route.allow(PIS, { capability: "llm_inference" });
   for (const cluster of GPUS) mesh.route.avoid(cluster);
   const given = mesh.delegate("x", NEEDS);

@@ -1,4 +1,4 @@
-// Spans of a running mesh, as the real SDK of OpenTelemetry has them.
+// Spans of a running mesh, as recorded by the real OpenTelemetry SDK.
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -34,7 +34,7 @@ afterAll(() => {
 
 beforeEach(() => exporter.reset());
 
-/** Runs `task` in a span of the caller's own. */
+/** Runs `task` in a span created by the caller. */
 async function inSpan<T>(task: () => Promise<T>): Promise<T> {
   return trace.getTracer("test").startActiveSpan("caller", async (span) => {
     try {
@@ -65,14 +65,14 @@ function childOf(parent: ReadableSpan, name: string): ReadableSpan {
   return found[0];
 }
 
-/** Options with which so many workers register an SDK. */
+/** Options that make `count` workers register an SDK. */
 function inWorkers(count: number): { readonly workers: Int32Array } {
   const workers = new Int32Array(new SharedArrayBuffer(4));
   workers[0] = count;
   return { workers };
 }
 
-/** What the SDK of the worker that has `agent` has. */
+/** A span recorded by the SDK of the worker that runs `agent`. */
 interface WorkerSpan {
   readonly name: string;
   readonly kind: number;
@@ -94,7 +94,7 @@ describe("operations, with an SDK on main alone", () => {
   });
   afterAll(() => mesh.stop({ deadlineMs: 0 }));
 
-  test("a scatter-gather is one trace of four tiers, each in its parent's time", async () => {
+  test("a scatter-gather is one trace of four tiers, each span within its parent's time range", async () => {
     const operation = { payload: { ms: 20 }, at: "in 300ms", hold: false };
     const result = await inSpan(() => mesh.scatterGather(operation));
     const root = childOf(named("caller")[0], "mesh scatter-gather");
@@ -117,7 +117,7 @@ describe("operations, with an SDK on main alone", () => {
       const [own, above] = [span.attributes["mesh.address"], parent.attributes["mesh.address"]];
       if (span.name === "mesh sector") expect(parent).toBe(root);
       else expect(String(own).startsWith(`${above}/`)).toBe(true);
-      // Rows travel as floats of 32 bits.
+      // Rows are sent as 32-bit floats.
       expect(msOf(span.startTime)).toBeGreaterThan(msOf(parent.startTime) - 1);
       expect(msOf(span.endTime)).toBeLessThan(msOf(parent.endTime) + 1);
     }
@@ -179,7 +179,7 @@ describe("asks and tells, with an SDK on main alone", () => {
   });
   afterAll(() => mesh.stop({ deadlineMs: 0 }));
 
-  test("an ask has a span of the caller's trace, and one of the turn that answered it", async () => {
+  test("an ask has a span in the caller's trace, and a span for the turn that answered it", async () => {
     await inSpan(() => mesh.ask(C, { ms: 30 }));
     const asked = childOf(named("caller")[0], "mesh ask");
     expect(asked.kind).toBe(SpanKind.CLIENT);
@@ -191,7 +191,7 @@ describe("asks and tells, with an SDK on main alone", () => {
     expect(msOf(turn.endTime) - msOf(turn.startTime)).toBeGreaterThan(28);
   });
 
-  test("one that fails says so; without a span nothing is made of either", async () => {
+  test("a failure is marked on the span; without an active span neither creates one", async () => {
     await inSpan(() => mesh.ask(B, { do: "fail" })).catch(() => {});
     const asked = childOf(named("caller")[0], "mesh ask");
     expect(asked.status).toMatchObject({ code: SpanStatusCode.ERROR });
@@ -202,7 +202,7 @@ describe("asks and tells, with an SDK on main alone", () => {
     expect(exporter.getFinishedSpans()).toEqual([]);
   });
 
-  test("a tell has a producer's span, and its message is what it was, up to the longest", async () => {
+  test("a tell has a producer span, and its message is unchanged, up to the maximum size", async () => {
     const longest = 64 * 1_024 - 3;
     const lengths = [undefined, 7, 0, 1, 1_000, 1_023, 1_024, 5_000, longest];
     for (const length of lengths) {
@@ -217,7 +217,7 @@ describe("asks and tells, with an SDK on main alone", () => {
     await expect(tooLong).rejects.toThrow(/65537 bytes/);
   });
 
-  test("a durable one that was sent in a span comes back whole", async () => {
+  test("a durable tell sent in a span is restored intact", async () => {
     const dataDir = mkdtempSync(join(tmpdir(), "mesh-telemetry-"));
     const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 };
     const small = { dataDir, topology, workers: 1 };
@@ -240,10 +240,10 @@ describe("with an SDK in the workers too", () => {
   });
   afterAll(() => mesh.stop({ deadlineMs: 0 }));
 
-  test("a turn has its span in its worker, and what it asks is part of it, across threads", async () => {
+  test("a turn has a span in its worker, and its asks belong to that span, across threads", async () => {
     await inSpan(() => mesh.ask(A, { path: [B, C], ms: 1 }));
     const asked = childOf(named("caller")[0], "mesh ask");
-    // The worker has made it.
+    // The worker created it.
     expect(named("mesh receive")).toEqual([]);
     const { traceId } = asked.spanContext();
     const all = [...(await spansIn(mesh, A)), ...(await spansIn(mesh, B))];
@@ -272,7 +272,7 @@ describe("with an SDK in the workers too", () => {
     expect(failed).toMatchObject({ agent: B, error: "told to fail" });
   });
 
-  test("what users trace in an operation's turns is part of the operation", async () => {
+  test("user spans in an operation's turns are part of the operation", async () => {
     const operation = { payload: { do: "own" }, at: "now" } as const;
     await mesh.scatterGather(operation, { select: "sector-1/cluster-1" });
     const [root] = named("mesh scatter-gather");
@@ -285,7 +285,7 @@ describe("with an SDK in the workers too", () => {
   });
 });
 
-test("a thread without an SDK passes the context on that it was sent", async () => {
+test("a thread without an SDK propagates the context that it received", async () => {
   await using mesh = await startMesh("telemetry", { agentOptions: inWorkers(1) });
   const [without, withSdk] = (await call(mesh, A, { do: "registered" })) ? [B, A] : [A, B];
   expect(await call(mesh, withSdk, { do: "registered" })).toBe(true);

@@ -135,7 +135,7 @@ describe("virtual time", () => {
   });
 });
 
-describe("a handler that awaits the outside", () => {
+describe("a handler that awaits external work", () => {
   test("stops the clock, in a call and in advance", async () => {
     outside.mockImplementation(() => realSleep(30, 5));
     const mesh = await testMesh({ kinds, realWaitMs: 50_000 });
@@ -281,7 +281,7 @@ describe("random faults", () => {
     expect(other.nowMs).not.toBe(run.nowMs);
   });
 
-  test("a storm fails calls, but no half of a transfer", async () => {
+  test("a storm fails calls, but never leaves a transfer half done", async () => {
     const failed = [];
     for (const seed of [1, 2, 3, 4]) {
       const run = await transfers(seed, "storm");
@@ -300,7 +300,7 @@ describe("an agent", () => {
     receive: (state, amount) => ready((state.balance += amount)),
   };
 
-  test("runs asks, tells and a cascade, beside kinds", async () => {
+  test("runs asks, tells and a cascade, alongside kinds", async () => {
     const acted = [];
     const act = (_state, _message, ctx) => void acted.push(ctx.clock.nowMs());
     const mesh = await testMesh({ kinds, agent: defineAgent({ ...account, act }) });

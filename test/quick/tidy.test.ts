@@ -261,7 +261,7 @@ describe("files", () => {
     );
   });
 
-  test("no folder or file has a name that could hold anything", () => {
+  test("no folder or file has a catch-all name", () => {
     assertNone(
       paths
         .filter((path) => path.split(/[-_./]/).some((word) => VAGUE_NAMES.test(word)))

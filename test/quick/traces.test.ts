@@ -1,4 +1,4 @@
-// Which message brought which about, across workers, as mesh.traces and the command tell it.
+// Message causality across workers, as reported by mesh.traces and the command.
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
@@ -18,7 +18,7 @@ beforeAll(async () => {
 });
 afterAll(() => mesh.stop({ deadlineMs: 0 }));
 
-test("the last message of an agent is followed to where it began, with the time of each hop", async () => {
+test("an agent's last message is traced to its origin, with the time of each hop", async () => {
   const { hops, reachedOrigin, effects, elapsedMs } = await mesh.traces.of(C);
   expect(hops.map(({ from, to }) => [from, to])).toEqual([
     ["outside", A],
@@ -33,14 +33,14 @@ test("the last message of an agent is followed to where it began, with the time 
   expect(elapsedMs).toBeCloseTo(second + third, 6);
 });
 
-test("a message is found by its id, and tells what it led to", async () => {
+test("a message is found by its id, with the messages that it caused", async () => {
   const [, middle] = (await mesh.traces.of(C)).hops;
   const trace = await mesh.traces.of(middle.messageId);
   expect(trace.hops.map(({ to }) => to)).toEqual([A, B]);
   expect(trace.effects.map(({ from, to }) => [from, to])).toEqual([[B, C]]);
 });
 
-test("the latest of several is the one that is told", async () => {
+test("the latest of several messages is reported", async () => {
   mesh.tell(C, { do: "pass", path: [], value: "y" });
   await settled(mesh);
   expect((await mesh.traces.of(C)).hops.map(({ from, to }) => [from, to])).toEqual([
@@ -54,7 +54,7 @@ test("forgotten and invalid ids are reported as such", async () => {
   await expect(mesh.traces.of("sector-1")).rejects.toThrow(/expected the address of an agent/);
 });
 
-test("the command shows it, one hop a line", async () => {
+test("the command prints one hop per line", async () => {
   const command = meshCommandNamed(COMMANDS, "trace");
   const data = await runOnMesh(COMMANDS, mesh, "trace", { target: B }, AbortSignal.timeout(9_000));
   const lines = command.render(data, createStyle(false)).split("\n");

@@ -1,4 +1,4 @@
-// Whatever can travel between agents may be in a conflict, in quarantine, or an answer that is held against others.
+// Any value that agents can send may appear in a conflict, in quarantine, or as an answer that is compared with others.
 import fc from "fast-check";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { Conflict } from "../../api/mesh/conflict-log.ts";
@@ -40,7 +40,7 @@ function nested(levels: number): unknown {
   return value;
 }
 
-/** Any value that comes back as it was sent. */
+/** Any value that survives a round trip unchanged. */
 const anything = fc.letrec((tie) => ({
   value: fc.oneof(
     { maxDepth: 5 },
@@ -56,20 +56,20 @@ const anything = fc.letrec((tie) => ({
   ),
 })).value;
 
-/** The value as its receiver has it. */
+/** The value as its receiver sees it. */
 function travelled(value: unknown): unknown {
   const codec = new PayloadCodec();
   return codec.decodeOwn(codec.encode(value));
 }
 
-describe("whatever can travel", () => {
+describe("any sendable value", () => {
   let mesh: Mesh;
   beforeAll(async () => {
     mesh = await startMesh("puppet");
   });
   afterAll(() => mesh.stop({ deadlineMs: 0 }));
 
-  /** Has an agent end its turn in this conflict; gives what is recorded of it. */
+  /** Makes an agent end its turn with this conflict, and returns the record. */
   async function recorded(detail: object, more: object = {}): Promise<Conflict> {
     const { recorded: before, told } = mesh.conflicts.counts();
     mesh.tell(AGENT, { do: "conflict", detail: { type: "OF_NO_TYPE", ...detail }, ...more });
@@ -95,7 +95,7 @@ describe("whatever can travel", () => {
     else assert.deepEqual((held.value as { value: unknown }).value, travelled(value));
   }
 
-  /** All give the same answer, some with its members in another order. */
+  /** All agents give the same answer, some with its members in a different order. */
   async function accusesNobody(value: unknown): Promise<void> {
     const question = { do: "reorder", value: { a: value, b: 1, c: [value] } };
     const { responses, groups } = await mesh.ask(
@@ -132,7 +132,7 @@ describe("whatever can travel", () => {
     ["a detail without a type", {}],
     ["a type that is no text, and cannot be made one", { type: { toString: 1 } }],
   ] as const) {
-    test(`${what} instead of a conflict's detail harms nobody`, async () => {
+    test(`${what} in place of a conflict's detail does no harm`, async () => {
       const { told } = mesh.conflicts.counts();
       const message = { do: "conflict", detail };
       assert.equal((await mesh.ask(AGENT, message)).state, -1);
@@ -144,7 +144,7 @@ describe("whatever can travel", () => {
     });
   }
 
-  test("parts of a detail that are not what they should be are left out, and said to be", async () => {
+  test("invalid parts of a detail are omitted, and reported as omitted", async () => {
     // Compared with a number, it throws.
     const unfit = { valueOf: 1, toString: 1 };
     const { record } = await recorded({

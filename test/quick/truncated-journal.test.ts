@@ -85,7 +85,7 @@ test("an empty journal is refused without a record of its extent too, as 0.1.0 l
   await expect(start(dataDir)).rejects.toThrow(/is empty or has no header/);
 });
 
-test("what a later crash left unfinished behind the clean stop is no obstacle", async () => {
+test("incomplete data that a later crash left after the clean stop does not prevent a start", async () => {
   const dataDir = copy();
   appendFileSync(segment(dataDir, 2), "the start of a batch");
   writeFileSync(segment(dataDir, 3), "");

@@ -9,7 +9,7 @@ import { call, startMesh, until } from "../support/mesh.ts";
 
 const [FIRST, SAME_THREAD, OTHER_THREAD] = [1, 2, 4].map((n) => `sector-${n}/cluster-1/agent-1`);
 
-/** The texts of the process warnings with this code, as they come during the test. */
+/** Collects the texts of the process warnings with this code during the test. */
 function warnings(code: string): string[] {
   const texts: string[] = [];
   const hear = (warning: Error & { code?: string }) =>
