@@ -52,7 +52,7 @@ describe("a mesh restored from a snapshot", () => {
     expect(mesh.circuits.state(LIARS.subject).state).toBe("CLOSED");
   });
 
-  test("keeps a suspended operator read-only until a person lifts the suspension, and runs", () => {
+  test("is running, and keeps a suspended operator read-only until a person lifts the threat", () => {
     const act = { kind: "kill", command: "kill worker-1", target: "worker-1", share: 1 } as const;
     expect(mesh.status().state).toBe("running");
     expect(() => mesh.threats.act({ who: ADA, ...act })).toThrow(/suspended/);

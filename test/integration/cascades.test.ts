@@ -62,7 +62,7 @@ describe("cascades", () => {
     expect(result).toMatchObject({ status: "SUCCESS", ready: 39, transit: 1 });
   });
 
-  test("priority-first runs class by class, records degraded agents, and continues", async () => {
+  test("priority-first runs class by class, records degraded classes, and continues", async () => {
     await using mesh = await start();
     const gpus = mesh.select("CLASS_D_GPU").map((ref) => mesh.address(ref));
     const detail = { type: "CONTEXT_DIVERGENCE" };

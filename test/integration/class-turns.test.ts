@@ -73,7 +73,7 @@ test("a class that no longer has consent is skipped", async () => {
   expect(await turnsOf(mesh, SECOND)).toEqual(each(0));
 });
 
-test("an operation that is no longer valid reaches no further class", async () => {
+test("an operation whose TTL has expired reaches no further class", async () => {
   await using mesh = await start({ topology });
   const { phases } = await cascade(mesh, { ttlMs: 50 });
   expect(phases.map(({ result }) => result.skipped)).toEqual([0, AGENTS / 2]);

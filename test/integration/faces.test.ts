@@ -273,7 +273,7 @@ async function answersEverywhere(name: string): Promise<void> {
     const { data, isError } = await samePage(name, line, pages[index]);
     if (line !== partsOf(name)[1]) continue;
     assert.equal(isError, exit === 1);
-    // A value without members counts as one.
+    // A document that is not an object is wrapped in a single member.
     const isRecord = typeof document === "object" && document !== null && !Array.isArray(document);
     assert.deepEqual(membersOf(isRecord ? data : data.data), membersOf(document));
   }

@@ -88,7 +88,7 @@ test("failing handlers open their cluster's circuit; the mesh reports why", asyn
   await until("the circuit", () => events.length > 0);
   expect(events[0]).toMatchObject({ action: "OPEN", scope: "cluster", targetId: CLUSTER });
   expect(mesh.circuits.state(`${CLUSTER}/agent-3`)).toMatchObject({ state: "OPEN", openings: 1 });
-  // If the sector is isolated as well, the sector's reason is reported.
+  // Only a trip that also isolates the sector is marked as manual.
   expect(mesh.circuits.state(CLUSTER).byHand).toBeUndefined();
   expect((await mesh.circuits.trip(CLUSTER)).byHand).toBeUndefined();
   expect((await mesh.circuits.trip(SECTOR)).byHand).toBe(true);

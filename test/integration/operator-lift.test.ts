@@ -21,7 +21,7 @@ afterEach(async () => {
   rmSync(world.dataDir, { recursive: true });
 });
 
-/** Lifts over the control socket; returns whose threat it is now, or why it stays. */
+/** Lifts over the control socket; returns who lifted the threat, or why it stays. */
 async function liftHere(args: object = {}): Promise<string> {
   const { data, error } = await world.say({
     id: 1,

@@ -54,7 +54,7 @@ describe("a mesh with a reserve", () => {
     await expect(mesh.kill("sector-1/cluster-3/agent-1")).rejects.toThrow(/this slot is vacant/);
     expect(await mesh.restart("sector-1")).toEqual({ restarted: 10 });
 
-    // A dry run reports the plan, and where there is no capacity, and changes nothing.
+    // A dry run reports the plan and changes nothing; a request beyond capacity is rejected.
     const plan = await mesh.scale.add(12, { dryRun: true });
     expect(plan).toMatchObject({ dryRun: true, asked: 12, started: 0, vacant: 40, complete: true });
     expect(plan.clusters).toHaveLength(3);
