@@ -58,7 +58,7 @@ test("a new file under frozen/ may be written, and frozen meshes in the data dir
   assert.match((await world.run("diff", args, { token })).message, /found no file/);
 });
 
-test("break-glass can stop the mesh, but cannot name files", async () => {
+test("break-glass can freeze, but cannot use the file options", async () => {
   const { passphrase, code } = await world.breakGlass();
   const { cookie } = await world.ask("/v1/login/break-glass", {
     body: { passphrase, code: code() },
