@@ -21,8 +21,9 @@
  */
 export interface StoreOptions {
   /**
-   * `postgres://user@host[:port]/database`, with `?sslmode=verify-full&sslrootcert=ca.pem` for TLS. Give the password
-   * in the URL, in `password`, or in the environment variable MESH_STORE_PASSWORD.
+   * `postgres://user@host[:port]/database`, with `?sslmode=verify-full&sslrootcert=ca.pem` for TLS. The TLS
+   * parameters and their `PG*` variables mean what they mean to `psql`. Give the password in the URL, in `password`, or
+   * in the environment variable MESH_STORE_PASSWORD. The server may be behind PgBouncer in transaction mode.
    */
   readonly url: string;
   readonly password?: string;
@@ -31,7 +32,7 @@ export interface StoreOptions {
    * is stored in the `dataDir`, or a new one at each start without a `dataDir`.
    */
   readonly node?: string;
-  /** Read connections, 1 to 100; one more is used for writing. Default 4. */
+  /** Read connections, 1 to 100; one more is used for writing, and behind a pooler one for the node's lock. Default 4. */
   readonly connections?: number;
 }
 

@@ -1,12 +1,16 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import {
-  loadPostgres,
-  type PgClient,
+  CONNECT_MS,
+  isOfServer,
+  NO_TLS,
+  PgClient,
   type PgConfig,
-  type PgPool,
+  type PgFailure,
   type PgRow,
   type PgValue,
 } from "../../platform/postgres.ts";
+import { PgPool } from "../../platform/postgres-pool.ts";
+import { lockNode, type NodeLock } from "./node-lock.ts";
 import {
   migrate,
   SCHEMA_NAME,
@@ -16,23 +20,23 @@ import {
 } from "./postgres-schema.ts";
 import { STORE_PASSWORD, type StorePlan } from "./store-plan.ts";
 
-const CONNECT_MS = 5_000;
 /** Write timeout. The connection is dropped along with the write. */
 const WRITE_MS = 10_000;
 const READ_MS = 60_000;
-const KEEP_ALIVE_MS = 10_000;
 /** Minimum server version that supports the schema. */
 const LEAST_SERVER = 130_000;
-/** How long to wait for the lock of a killed process, which the server may not have noticed yet, ms. */
-const LOCK_MS = 1_000;
-const LOCK_TRY_MS = 100;
+
+const LEFT_IN_POOL =
+  ". If it was a node of version 0.1.0 that has stopped, its lock is still in the pooler: run RECONNECT in PgBouncer";
+const POOL_TOO_SMALL =
+  "the pooler has no free server connection: each node keeps one, so raise its pool size above the number of nodes";
 
 /** Called with the error when the store becomes unreachable, and with undefined when it is back. */
 export type LinkListener = (trouble: MeshError | undefined) => void;
 
 /**
- * The connections to a store: a bounded pool for reads, and one write connection that holds the lock on the node's
- * name. A lost write connection is reopened on demand. Every error names the store and what was expected.
+ * The connections to a store: a bounded pool for reads, and one write connection, which is open only while the
+ * node's name is locked. It is reopened on demand. Every error names the store and what was expected.
  */
 export class PostgresConnections {
   readonly #plan: StorePlan;
@@ -40,6 +44,7 @@ export class PostgresConnections {
   readonly #listener: LinkListener;
   readonly #pool: PgPool;
   #writer: PgClient | undefined;
+  #lock: NodeLock | undefined;
   #closed = false;
   #trouble: MeshError | undefined;
 
@@ -47,9 +52,7 @@ export class PostgresConnections {
     this.#plan = plan;
     this.#node = node;
     this.#listener = listener;
-    this.#pool = new (loadPostgres().Pool)({ ...this.#config(READ_MS), max: plan.connections });
-    // A lost idle connection is replaced on demand. The write connection reports the outage.
-    this.#pool.on("error", () => {});
+    this.#pool = new PgPool(this.#config(READ_MS), plan.connections);
   }
 
   /** The current error while the store is unreachable. */
@@ -60,7 +63,7 @@ export class PostgresConnections {
   /** Runs a query on the pool. */
   async read(text: string, values: readonly PgValue[] = []): Promise<readonly PgRow[]> {
     try {
-      return (await this.#pool.query(numbered(text), values)).rows;
+      return (await this.#pool.use((client) => client.query(numbered(text), values))).rows;
     } catch (error) {
       throw this.#spoken(error);
     }
@@ -73,43 +76,37 @@ export class PostgresConnections {
 
   /** Opens the write connection, migrates the tables and locks the node's name. */
   async connect(): Promise<PgClient> {
+    const config = { ...this.#config(WRITE_MS), isDurable: true };
     let client: PgClient | undefined;
+    let lock: NodeLock;
     try {
-      client = this.#newClient();
-      await client.connect();
-      await this.#prepare(client);
+      client = await PgClient.open(config);
+      await this.#checkServer(client);
+      await migrate(client);
+      lock = await this.#lockName(client, config);
     } catch (error) {
-      if (client !== undefined) destroy(client);
+      client?.destroy();
       const spoken = this.#spoken(error);
       this.#say(spoken);
       throw spoken;
     }
-    if (this.#closed) {
-      destroy(client);
-      throw this.#error("it was closed while connecting");
-    }
     this.#writer = client;
+    this.#lock = lock;
+    if (this.#closed) throw this.drop(this.#error("it was closed while connecting"));
+    void Promise.race([client.ended, lock.lost]).then(() => {
+      if (this.#lock === lock) this.drop(new Error("the connection was lost"));
+    });
     this.#say(undefined);
-    return client;
-  }
-
-  /** Reads certificate files if the URL names any. */
-  #newClient(): PgClient {
-    const client = new (loadPostgres().Client)(this.#config(WRITE_MS));
-    const lost = (): void => {
-      if (this.#writer === client) this.drop(new Error("the connection was lost"));
-    };
-    client.on("error", lost);
-    client.on("end", lost);
     return client;
   }
 
   /** Discards a write connection that is no longer usable. */
   drop(error: unknown): MeshError {
     const spoken = this.#spoken(error);
-    const client = this.#writer;
+    this.#writer?.destroy();
+    this.#lock?.abandon();
     this.#writer = undefined;
-    if (client !== undefined) destroy(client);
+    this.#lock = undefined;
     if (!this.#closed) this.#say(spoken);
     return spoken;
   }
@@ -126,15 +123,15 @@ export class PostgresConnections {
 
   async close(): Promise<void> {
     this.#closed = true;
-    const writer = this.#writer;
+    const ended = Promise.all([this.#writer?.end(), this.#lock?.release(), this.#pool.end()]);
     this.#writer = undefined;
+    this.#lock = undefined;
     // Do not wait long for an unresponsive server, so that the process can exit.
-    const ended = Promise.all([writer?.end(), this.#pool.end()]).catch(() => {});
     await Promise.race([ended, pause(CONNECT_MS)]);
   }
 
-  async #prepare(client: PgClient): Promise<void> {
-    const { encoding, sync, version, replica } = await serverFacts(client);
+  async #checkServer(client: PgClient): Promise<void> {
+    const { encoding, version, replica } = await serverFacts(client);
     if (Number(version) < LEAST_SERVER)
       throw this.#error(
         `expected PostgreSQL 13 or later, got ${Math.floor(Number(version) / 1e4)}`,
@@ -142,31 +139,22 @@ export class PostgresConnections {
     if (encoding !== "UTF8")
       throw this.#error(`expected a database of encoding UTF8, got ${String(encoding)}`);
     if (replica === true) throw this.#error("expected a server that accepts writes, got a replica");
-    // The setting can differ per session. When it is off, a reply does not mean that the data is on disk.
-    if (sync === "off") await client.query("SET synchronous_commit = on");
-    // Keepalives let the server release our session and lock soon after our machine disappears.
-    await client.query(
-      "SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3",
-    );
-    await migrate(client);
-    await this.#lock(client);
   }
 
-  async #lock(client: PgClient): Promise<void> {
-    for (let waited = 0; ; waited += LOCK_TRY_MS) {
-      const { rows } = await client.query(
-        "SELECT pg_try_advisory_lock(hashtextextended($1, 30)) AS got",
-        [`mesh-30k/${this.#node}`],
+  async #lockName(client: PgClient, config: PgConfig): Promise<NodeLock> {
+    const lock = await lockNode(this.#node, client, config);
+    if (lock === undefined)
+      throw new MeshError(
+        "MESH_DATA_IN_USE",
+        `store.node: another process writes as node ${this.#node} to ${this.#plan.shown}; ` +
+          `give each node a unique name${client.isPooled ? LEFT_IN_POOL : ""}`,
       );
-      if (rows[0].got === true) return;
-      if (waited >= LOCK_MS)
-        throw new MeshError(
-          "MESH_DATA_IN_USE",
-          `store.node: another process writes as node ${this.#node} to ${this.#plan.shown}; ` +
-            "give each node a unique name",
-        );
-      await pause(LOCK_TRY_MS);
-    }
+    if (client.isPooled)
+      await client.query("SELECT 1").catch((error) => {
+        lock.abandon();
+        throw /timeout/i.test(error.message) ? this.#error(POOL_TOO_SMALL, error) : error;
+      });
+    return lock;
   }
 
   #say(trouble: MeshError | undefined): void {
@@ -189,15 +177,8 @@ export class PostgresConnections {
 }
 
 /** The settings of a connection that the server lists under `name`. A query is abandoned after `queryMs`. */
-export function connectionConfig({ url }: StorePlan, name: string, queryMs: number): PgConfig {
-  return {
-    connectionString: url,
-    application_name: `mesh-30k ${name}`,
-    connectionTimeoutMillis: CONNECT_MS,
-    query_timeout: queryMs,
-    keepAlive: true,
-    keepAliveInitialDelayMillis: KEEP_ALIVE_MS,
-  };
+export function connectionConfig({ url, tls }: StorePlan, name: string, queryMs: number): PgConfig {
+  return { url, tls, name: `mesh-30k ${name}`, queryMs };
 }
 
 /** Translates an error of the driver or the server into MESH_STORE. A MeshError is returned as it is. */
@@ -207,19 +188,11 @@ export function storeError({ shown, hasPassword }: StorePlan, cause: unknown): M
   return new MeshError("MESH_STORE", `store ${shown}: ${text}`, { cause });
 }
 
-interface PgFailure {
-  readonly code?: string;
-  readonly message: string;
-}
-
 /** SQLSTATE codes for data that cannot be stored, such as text with a NUL or a value too long for an index. */
 const OF_DATA = /^(22|54)[0-9A-Z]{3}$/;
 
-/** Whether the server answered and the session is still usable: the error has a non-fatal SQLSTATE code. */
-function isOfServer(error: unknown): boolean {
-  const { code } = error as PgFailure;
-  return typeof code === "string" && /^[0-9A-Z]{5}$/.test(code) && !/^(08|57P|53|25006)/.test(code);
-}
+/** Node's codes for a certificate that no trusted authority has signed. */
+const UNTRUSTED = /SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)/;
 
 /** Translates connection and server errors into actionable messages. */
 function errorTextFor({ code = "", message }: PgFailure, hasPassword: boolean): string {
@@ -248,12 +221,18 @@ function errorTextFor({ code = "", message }: PgFailure, hasPassword: boolean): 
       return "the server has too many connections (max_connections)";
     case "57P03":
       return "the server is starting or shutting down";
+    case "ERR_TLS_CERT_ALTNAME_INVALID":
+      return `${message}: connect by one of those names, or set sslmode=verify-ca with sslrootcert`;
     case "":
+      if (NO_TLS.test(message))
+        return "the server has no TLS, which sslmode requires: enable ssl there, or set sslmode=prefer";
       if (/password must be a (non-empty )?string/.test(message))
         return `expected a password (${STORE_PASSWORD}), got none`;
       if (/timeout/i.test(message)) return "the server did not answer in time";
       return `the connection broke: ${message}`;
     default:
+      if (UNTRUSTED.test(code))
+        return `${message}: set sslrootcert to the certificate of the server's authority`;
       return message === "" ? code : `${message} (${code})`;
   }
 }
@@ -266,13 +245,6 @@ function numbered(text: string): string {
 
 function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms).unref());
-}
-
-/** Destroys the socket at once, because a hung server would not complete a graceful close. */
-function destroy(client: PgClient): void {
-  const { connection } = client as { connection?: { stream?: { destroy(): void } } };
-  connection?.stream?.destroy();
-  client.end().catch(() => {});
 }
 
 /** For read-only access: rejects with MESH_STORE unless the tables exist in this program's version. */

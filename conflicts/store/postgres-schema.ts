@@ -170,8 +170,7 @@ export async function schemaVersion(
 export async function migrate(db: PgClient, schema: Schema = LOG_SCHEMA): Promise<void> {
   const { name, migrations } = schema;
   if ((await mustKnow(db, schema)) === migrations.length) return;
-  await db.query("BEGIN");
-  try {
+  await db.transaction(async () => {
     await db.query(`SELECT pg_advisory_xact_lock(${MIGRATION_LOCK})`);
     const version = await mustKnow(db, schema);
     if (version === 0) {
@@ -182,11 +181,7 @@ export async function migrate(db: PgClient, schema: Schema = LOG_SCHEMA): Promis
       await db.query(migrations[next - 1]);
       await db.query(`INSERT INTO ${name}.migrations (version) VALUES ($1)`, [next]);
     }
-    await db.query("COMMIT");
-  } catch (error) {
-    await db.query("ROLLBACK").catch(() => {});
-    throw error;
-  }
+  });
 }
 
 async function mustKnow(db: Pick<PgClient, "query">, schema: Schema): Promise<number> {
@@ -199,12 +194,11 @@ async function mustKnow(db: Pick<PgClient, "query">, schema: Schema): Promise<nu
   );
 }
 
-/** The server settings that a store checks: `encoding`, `sync`, `version`, `replica`. */
+/** The server settings that a store checks: `encoding`, `version`, `replica`. */
 export async function serverFacts(db: Pick<PgClient, "query">): Promise<PgRow> {
   const { rows } = await db.query(
     `SELECT current_setting('server_encoding') AS encoding,
-       current_setting('synchronous_commit') AS sync, current_setting('server_version_num') AS version,
-       pg_is_in_recovery() AS replica`,
+       current_setting('server_version_num') AS version, pg_is_in_recovery() AS replica`,
   );
   return rows[0];
 }

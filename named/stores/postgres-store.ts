@@ -3,13 +3,8 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { connectionConfig, storeError } from "../../conflicts/store/postgres-connections.ts";
 import { migrate } from "../../conflicts/store/postgres-schema.ts";
 import type { StorePlan } from "../../conflicts/store/store-plan.ts";
-import {
-  loadPostgres,
-  type PgPool,
-  type PgPoolClient,
-  type PgRow,
-  type PgValue,
-} from "../../platform/postgres.ts";
+import type { PgClient, PgRow, PgValue } from "../../platform/postgres.ts";
+import { PgPool } from "../../platform/postgres-pool.ts";
 import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import type { AgentStore, DueAgent, DueQuery, SharedStore, StoredAgent } from "../store.ts";
 import { type Dump, DumpWriter, readDump } from "./dump.ts";
@@ -22,14 +17,8 @@ const STATEMENT_MS = 60_000;
 const CLOSE_MS = 5_000;
 /** Agents in one page of a dump. */
 const PAGE = 2048;
-/**
- * An answer must mean that the data is on disk. A node that hangs within a transaction must not keep its locks. JIT
- * compilation would take longer than these statements.
- */
-const SESSION = `
-  SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off';
-  SET idle_in_transaction_session_timeout = ${STATEMENT_MS};
-  SET jit = off`;
+/** A node that hangs within a transaction must not keep its locks. JIT compilation would outlast these statements. */
+const SETTINGS = { idle_in_transaction_session_timeout: STATEMENT_MS, jit: "off" };
 
 type Query = (text: string, ...values: PgValue[]) => Promise<readonly PgRow[]>;
 
@@ -48,7 +37,6 @@ export class PostgresStore implements AgentStore, SharedStore {
   isCopied: () => boolean = () => true;
   readonly #options: PostgresStoreOptions;
   readonly #pool: PgPool;
-  readonly #prepared = new WeakSet<PgPoolClient>();
   /** By sector. */
   readonly #tokens = new Map<number, string>();
   /** Settles with the latest write. Later calls wait for it, so that they take effect in order. */
@@ -59,9 +47,7 @@ export class PostgresStore implements AgentStore, SharedStore {
     const { plan, mesh } = options;
     const config = connectionConfig(plan, `${mesh} agents`, STATEMENT_MS);
     this.#options = options;
-    this.#pool = new (loadPostgres().Pool)({ ...config, max: plan.connections });
-    // A lost idle connection is replaced on demand.
-    this.#pool.on("error", () => {});
+    this.#pool = new PgPool({ ...config, settings: SETTINGS, isDurable: true }, plan.connections);
   }
 
   /** Connects, and creates or migrates the tables. */
@@ -128,8 +114,7 @@ export class PostgresStore implements AgentStore, SharedStore {
 
   dump(): Promise<Dump> {
     const writer = new DumpWriter();
-    return this.#inOrder(async (query, client) => {
-      await client.query("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY");
+    return this.#transaction("ISOLATION LEVEL REPEATABLE READ READ ONLY", async (query) => {
       for (let after: PgValue = Buffer.alloc(0), found = PAGE; found === PAGE; ) {
         const rows = await query(SQL.dumpAgents, after, PAGE);
         for (const row of rows) writer.addAgent(agentOfRow(textOf(row.name), row));
@@ -140,14 +125,12 @@ export class PostgresStore implements AgentStore, SharedStore {
         writer.addBody({ name, revision, body: row.body as Buffer });
         [row] = await query(SQL.dumpBody, row.name as Buffer, revision);
       }
-      await client.query("COMMIT");
       return writer.finish();
     });
   }
 
   reset(cut: string | undefined, dump: Dump, isWanted: () => boolean): Promise<void> {
-    return this.#inOrder(async (query, client) => {
-      await client.query("BEGIN");
+    return this.#transaction("", async (query) => {
       await query(SQL.lockSpace);
       const [space] = await query(SQL.space);
       const isDone = cut === undefined ? space.is_used === false : space.cut === cut;
@@ -156,7 +139,6 @@ export class PostgresStore implements AgentStore, SharedStore {
         await query(SQL.newSpace, cut ?? null);
         await this.#fill(query, dump);
       }
-      await client.query("COMMIT");
     });
   }
 
@@ -217,32 +199,23 @@ export class PostgresStore implements AgentStore, SharedStore {
     });
   }
 
-  #inOrder<T>(work: (query: Query, client: PgPoolClient) => Promise<T>): Promise<T> {
+  #transaction<T>(mode: string, work: (query: Query) => Promise<T>): Promise<T> {
+    return this.#inOrder((query, client) => client.transaction(() => work(query), mode));
+  }
+
+  #inOrder<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {
     const result = this.#written.then(() => this.#session(work));
     this.#written = result.catch(() => {});
     return result;
   }
 
-  /** Lends a connection. It is closed after an error, which also rolls back an open transaction. */
-  async #session<T>(work: (query: Query, client: PgPoolClient) => Promise<T>): Promise<T> {
+  async #session<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {
     const { plan, mesh } = this.#options;
-    const client = await this.#pool.connect().catch((error) => {
-      throw storeError(plan, error);
-    });
     try {
-      if (!this.#prepared.has(client)) {
-        this.#prepared.add(client);
-        // The running or the next query gets the error.
-        client.on("error", () => {});
-        await client.query(SESSION);
-      }
-      const query: Query = async (text, ...values) =>
-        (await client.query(text, [mesh, ...values])).rows;
-      const result = await work(query, client);
-      client.release(false);
-      return result;
+      return await this.#pool.use((client) =>
+        work(async (text, ...values) => (await client.query(text, [mesh, ...values])).rows, client),
+      );
     } catch (error) {
-      client.release(true);
       throw storeError(plan, error);
     }
   }

@@ -189,7 +189,8 @@ test("a store that requires certificates accepts only those issued by its CA", a
   assert.match(await opened(own, foreign), /certificate|alert|connection broke/);
   assert.match(await opened(foreign, own), /self-signed|verify/);
   assert.match(await opened(join(root, "none"), own), /no such file .*none\/ca\.pem/);
-  const plain = readStore({ url: server.url(), password: OWNER_PASSWORD }, {}) as StorePlan;
+  const url = `${server.url()}?sslmode=disable`;
+  const plain = readStore({ url, password: OWNER_PASSWORD }, {}) as StorePlan;
   const error = await PostgresLog.open({ store: plain, dataDir: undefined }).catch((e) => e);
   assert.match(error.message, /pg_hba.conf rejected the connection: .*no encryption/);
 }, 60_000);

@@ -40,7 +40,7 @@ export function postgresDirectory(): string {
 }
 
 /** PostgreSQL refuses to run as root, so under root it runs as Debian's user for it, or as `nobody`. */
-function otherUser(): { readonly uid: number; readonly gid: number } | undefined {
+export function otherUser(): { readonly uid: number; readonly gid: number } | undefined {
   if (process.getuid?.() !== 0) return undefined;
   const lines = readFileSync("/etc/passwd", "utf8").split("\n");
   const line = ["postgres", "nobody"].flatMap((name) =>
@@ -185,6 +185,20 @@ export class PostgresServer {
     ])
       appendFileSync(join(this.#data, "postgresql.conf"), `${setting}\n`);
     this.#process?.kill("SIGHUP");
+  }
+
+  /** Restarts the server with these lines as its pg_hba.conf, and with TLS if `pem` has a certificate and its key. */
+  async restartWith(rules: string, pem?: string): Promise<void> {
+    await this.kill();
+    writeFileSync(join(this.#data, "pg_hba.conf"), `${rules}\n`);
+    const file = join(this.#data, "own.pem");
+    writeFileSync(file, pem ?? "", { mode: 0o600 });
+    if (this.#user) chownSync(file, this.#user.uid, this.#user.gid);
+    appendFileSync(
+      join(this.#data, "postgresql.conf"),
+      `ssl = ${pem !== undefined}\nssl_cert_file = 'own.pem'\nssl_key_file = 'own.pem'\n`,
+    );
+    await this.run();
   }
 
   async stop(): Promise<void> {

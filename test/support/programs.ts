@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { type TestAPI, test } from "vitest";
 import { findChromium } from "../../bench/browser.ts";
 import { natsProgram } from "../../bench/nats-server.ts";
+import { pgbouncerProgram } from "./pgbouncer.ts";
 import { postgresDirectory } from "./postgres-server.ts";
 
 export type ProgramName =
@@ -10,6 +11,7 @@ export type ProgramName =
   | "curl"
   | "nats-server"
   | "openssl"
+  | "pgbouncer"
   | "postgresql"
   | "python3"
   | "systemd-analyze";
@@ -27,6 +29,7 @@ const FINDERS: Readonly<Record<ProgramName, () => unknown>> = {
   curl: onPath("curl", "curl"),
   "nats-server": natsProgram,
   openssl: onPath("openssl", "openssl"),
+  pgbouncer: pgbouncerProgram,
   postgresql: postgresDirectory,
   python3: onPath("python3", "python3"),
   "systemd-analyze": onPath("systemd-analyze", "systemd"),

@@ -1,0 +1,81 @@
+import { CONNECT_MS, PgClient, type PgConfig } from "./postgres.ts";
+
+/** An unused connection is closed after this time, ms. */
+const IDLE_MS = 10_000;
+
+/**
+ * A bounded pool of connections, opened on demand. The `pg` package's own pool makes one attempt for each connection,
+ * whereas the TLS modes `prefer` and `allow` need two.
+ */
+export class PgPool {
+  readonly #config: PgConfig;
+  /** Most recently used last, each with the timer that closes it. */
+  readonly #idle = new Map<PgClient, NodeJS.Timeout>();
+  /** Callers that wait for a connection, oldest first. */
+  readonly #waiting = new Set<() => void>();
+  readonly #running = new Set<Promise<unknown>>();
+  #free: number;
+  #isClosed = false;
+
+  constructor(config: PgConfig, connections: number) {
+    this.#config = config;
+    this.#free = connections;
+  }
+
+  /** Lends a connection to `work`, and closes it if that rejects. Also rejects if none becomes free within 5 s. */
+  use<T>(work: (client: PgClient) => Promise<T>): Promise<T> {
+    if (this.#isClosed) return Promise.reject(new Error("it was closed"));
+    const result = this.#reserve().then(() => this.#lend(work).finally(() => this.#release()));
+    const settled = (): boolean => this.#running.delete(result);
+    this.#running.add(result);
+    result.then(settled, settled);
+    return result;
+  }
+
+  /** Waits for the running work and closes the connections. */
+  async end(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.allSettled(this.#running);
+    await Promise.all([...this.#idle.keys()].map((client) => this.#take(client).end()));
+  }
+
+  async #lend<T>(work: (client: PgClient) => Promise<T>): Promise<T> {
+    const idle = [...this.#idle.keys()].findLast((client) => !client.isEnded);
+    const client = idle === undefined ? await PgClient.open(this.#config) : this.#take(idle);
+    try {
+      const result = await work(client);
+      this.#idle.set(client, setTimeout(() => this.#take(client).end(), IDLE_MS).unref());
+      return result;
+    } catch (error) {
+      client.destroy();
+      throw error;
+    }
+  }
+
+  #take(client: PgClient): PgClient {
+    clearTimeout(this.#idle.get(client));
+    this.#idle.delete(client);
+    return client;
+  }
+
+  #reserve(): Promise<void> {
+    if (this.#free > 0) {
+      this.#free--;
+      return Promise.resolve();
+    }
+    return new Promise((resolve, reject) => {
+      const admit = (): void => resolve(clearTimeout(late));
+      const late = setTimeout(() => {
+        this.#waiting.delete(admit);
+        reject(new Error("timeout while all connections were busy"));
+      }, CONNECT_MS);
+      this.#waiting.add(admit);
+    });
+  }
+
+  #release(): void {
+    const [next] = this.#waiting;
+    if (this.#waiting.delete(next)) next();
+    else this.#free++;
+  }
+}
