@@ -1,7 +1,6 @@
 /** The live feed: sends what {@link FeedSource} samples to WebSocket clients. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
-import { WebSocket, WebSocketServer } from "ws";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import {
   CELL_COLUMNS,
@@ -10,6 +9,7 @@ import {
   type FeedMessage,
   type FeedRequest,
 } from "../../dashboard/wire.ts";
+import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
 import { packageVersion } from "../terminal/version.ts";
 import { FeedSource, type FeedViewer } from "./feed-source.ts";
 

@@ -16,6 +16,7 @@ const LAYERS = [
   "simulator",
   "dashboard",
   "runtime",
+  "devices",
   "nodes",
   "named",
   "persistence",
@@ -31,6 +32,7 @@ const LAYERS = [
   "api",
   "coordination",
   "mailbox",
+  "protocol",
 ];
 /** May import anything. Product code never imports them. */
 const NOT_PRODUCT = ["bench", "test", "docs", "examples", "scripts", ".ci"];

@@ -1,0 +1,232 @@
+/**
+ * The JSON frames of the join protocol (docs/join-protocol.md). The client bundles this folder, so it imports nothing
+ * of the runtime or of Node. Times are ms of the device's monotonic clock.
+ */
+
+/** The version that `hello` and `welcome` carry. */
+export const PROTOCOL_VERSION = 1;
+/** Path of the WebSocket on the mesh's server. */
+export const JOIN_PATH = "/join";
+/** Agents of one connection are numbered from 0 to one less than this. */
+export const MAX_AGENTS_PER_CONNECTION = 65_536;
+/** Longest `id` and `instance`, in UTF-16 code units. */
+export const MAX_ID_LENGTH = 64;
+
+/** The text that a device signs, as UTF-8, to prove its key for one name on one connection. */
+export function proofText(challenge: string, kind: string, key: string): string {
+  return `mesh-30k join ${PROTOCOL_VERSION}\n${challenge}\n${kind}\n${key}`;
+}
+
+/** Why the mesh closes a connection or refuses an agent, with the WebSocket close code. */
+export const CLOSE_CODES = {
+  "bad-frame": 4000,
+  "unsupported-version": 4001,
+  "tls-required": 4002,
+  "unknown-kind": 4003,
+  "wrong-token": 4004,
+  "bad-signature": 4005,
+  "wrong-key": 4006,
+  "key-in-use": 4007,
+  revoked: 4008,
+  replaced: 4009,
+  "too-many-devices": 4010,
+  "shutting-down": 4100,
+  busy: 4101,
+  flood: 4102,
+  "slow-reader": 4103,
+  timeout: 4104,
+  "frame-too-large": 4105,
+  unavailable: 4106,
+  "stale-ticket": 4107,
+} as const;
+
+/** A key of {@link CLOSE_CODES}. */
+export type CloseReason = keyof typeof CLOSE_CODES;
+
+/** Whether a device should connect again after a close with this WebSocket code. */
+export function shouldRetry(code: number): boolean {
+  return code < 4000 || code >= 4100;
+}
+
+/** An error as it crosses the connection. */
+export interface WireError {
+  readonly message: string;
+  readonly name?: string | undefined;
+  readonly code?: string | undefined;
+}
+
+/** The first frame of a device. `instance` is random, and the same for all connections of one process run. */
+export interface HelloFrame {
+  readonly type: "hello";
+  readonly version: number;
+  readonly instance: string;
+}
+
+/** Joins one agent, with either `publicKey` and `signature` (hex), or the `ticket` of its last join. */
+export interface JoinFrame {
+  readonly type: "join";
+  readonly agent: number;
+  readonly kind: string;
+  readonly key: string;
+  readonly publicKey?: string | undefined;
+  readonly signature?: string | undefined;
+  readonly ticket?: string | undefined;
+  readonly joinToken?: string | undefined;
+  readonly capabilities?: readonly string[] | undefined;
+}
+
+/** Takes one agent offline. */
+export interface LeaveFrame {
+  readonly type: "leave";
+  readonly agent: number;
+}
+
+/** The device has prepared a message; `value` is its READY answer. */
+export interface ReadyFrame {
+  readonly type: "ready";
+  readonly agent: number;
+  readonly id: string;
+  readonly value?: unknown;
+  readonly processingMs?: number | undefined;
+}
+
+/** The device has acted. `at` is when it began. */
+export interface ActedFrame {
+  readonly type: "acted";
+  readonly agent: number;
+  readonly id: string;
+  readonly at: number;
+  readonly value?: unknown;
+}
+
+/** The device could not prepare a message, or could not act. */
+export interface FailedFrame {
+  readonly type: "failed";
+  readonly agent: number;
+  readonly id: string;
+  readonly error: WireError;
+}
+
+/** Calls an action of a named agent. */
+export interface CallFrame {
+  readonly type: "call";
+  readonly agent: number;
+  readonly id: string;
+  readonly kind: string;
+  readonly key: string;
+  readonly action: string;
+  readonly args?: readonly unknown[] | undefined;
+  readonly timeoutMs?: number | undefined;
+}
+
+/** Replaces the agent's key. The new key makes the signature. */
+export interface RekeyFrame {
+  readonly type: "rekey";
+  readonly agent: number;
+  readonly publicKey: string;
+  readonly signature: string;
+}
+
+/** What a device sends as JSON, singly or in an array. */
+export type DeviceFrame =
+  | HelloFrame
+  | JoinFrame
+  | LeaveFrame
+  | ReadyFrame
+  | ActedFrame
+  | FailedFrame
+  | CallFrame
+  | RekeyFrame;
+
+/** The answer to `hello`. A device that receives nothing for `silenceMs` should connect again. */
+export interface WelcomeFrame {
+  readonly type: "welcome";
+  readonly version: number;
+  readonly challenge: string;
+  readonly heartbeatMs: number;
+  readonly silenceMs: number;
+  readonly maxFrameBytes: number;
+}
+
+/** The agent has joined. `resumed`: the mesh remembers the calls that this instance made for it. */
+export interface JoinedFrame {
+  readonly type: "joined";
+  readonly agent: number;
+  readonly capabilities: readonly string[];
+  readonly ticket: string;
+  readonly resumed: boolean;
+}
+
+/** Why something was refused, and whether to try again. */
+export interface Refusal {
+  readonly reason: CloseReason;
+  readonly message: string;
+  readonly retry: boolean;
+  readonly retryAfterMs?: number | undefined;
+}
+
+/** The agent has not joined, or is no longer joined. */
+export interface RefusedFrame extends Refusal {
+  readonly type: "refused";
+  readonly agent: number;
+}
+
+/** The last frame of a connection. */
+export interface CloseFrame extends Refusal {
+  readonly type: "close";
+}
+
+/** A clock stamp for later heartbeats to echo. With `reply`, the device sends one at once. */
+export interface PingFrame {
+  readonly type: "ping";
+  readonly id: number;
+  readonly reply?: boolean | undefined;
+}
+
+/** A message for an agent. With `act`, the device acts at `at`, and does not begin after `until`. */
+export interface MessageFrame {
+  readonly type: "message";
+  readonly agent: number;
+  readonly id: string;
+  readonly action?: string | undefined;
+  readonly args?: readonly unknown[] | undefined;
+  readonly payload?: unknown;
+  readonly from?: string | undefined;
+  readonly act?: boolean | undefined;
+  readonly at?: number | undefined;
+  readonly until?: number | undefined;
+}
+
+/** The device must not act on this message. */
+export interface CancelFrame {
+  readonly type: "cancel";
+  readonly agent: number;
+  readonly id: string;
+}
+
+/** The outcome of a call. */
+export interface ResultFrame {
+  readonly type: "result";
+  readonly agent: number;
+  readonly id: string;
+  readonly value?: unknown;
+  readonly error?: WireError | undefined;
+}
+
+/** `rotate` asks the device for a new key, and `rekeyed` confirms that it is stored. */
+export interface KeyFrame {
+  readonly type: "rotate" | "rekeyed";
+  readonly agent: number;
+}
+
+/** What the mesh sends, singly or in an array. */
+export type MeshFrame =
+  | WelcomeFrame
+  | JoinedFrame
+  | RefusedFrame
+  | CloseFrame
+  | PingFrame
+  | MessageFrame
+  | CancelFrame
+  | ResultFrame
+  | KeyFrame;

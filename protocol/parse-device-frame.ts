@@ -1,0 +1,175 @@
+/** Parses and checks what a device sends. Only the mesh needs it. */
+import { type DeviceFrame, MAX_AGENTS_PER_CONNECTION, MAX_ID_LENGTH } from "./frames.ts";
+import { HEARTBEAT_HEADER_BYTES, HEARTBEAT_RECORD_BYTES, HeaderAt } from "./heartbeat.ts";
+
+/** Deepest nesting of arrays and objects in a frame. Deeper values would overflow the stack of an encoder. */
+export const MAX_DEPTH = 64;
+/** Most capabilities that one agent may ask for. */
+export const MAX_CAPABILITIES = 64;
+const MAX_TEXT_LENGTH = 512;
+/** Characters of a wrong value that an error shows. */
+const SHOWN = 40;
+
+/** A frame breaks the protocol. The message names the field and is safe to send back. */
+export class FrameError extends Error {
+  override readonly name = "FrameError";
+}
+
+interface Rule {
+  readonly expected: string;
+  readonly test: (value: unknown) => boolean;
+}
+
+const optional = ({ expected, test }: Rule): Rule => ({
+  expected,
+  test: (value) => value === undefined || test(value),
+});
+const text = (most: number): Rule => ({
+  expected: `a string of at most ${most} characters`,
+  test: (value) => typeof value === "string" && value.length <= most,
+});
+const hex = (bytes: number): Rule => ({
+  expected: `${bytes} bytes as lowercase hex`,
+  test: (value) =>
+    typeof value === "string" && value.length === 2 * bytes && /^[0-9a-f]+$/.test(value),
+});
+const number = (expected: string, least: number): Rule => ({
+  expected,
+  test: (value) => Number.isFinite(value) && (value as number) >= least,
+});
+
+const AGENT: Rule = {
+  expected: `a whole number from 0 to ${MAX_AGENTS_PER_CONNECTION - 1}`,
+  test: (value) =>
+    Number.isInteger(value) &&
+    (value as number) >= 0 &&
+    (value as number) < MAX_AGENTS_PER_CONNECTION,
+};
+const ID = text(MAX_ID_LENGTH);
+const TEXT = text(MAX_TEXT_LENGTH);
+const CAPABILITIES: Rule = {
+  expected: `at most ${MAX_CAPABILITIES} strings of at most ${MAX_ID_LENGTH} characters`,
+  test: (value) => Array.isArray(value) && value.length <= MAX_CAPABILITIES && value.every(ID.test),
+};
+const ERROR: Rule = {
+  expected: `{ message, name?, code? } of strings, the last two of at most ${MAX_ID_LENGTH} characters`,
+  test: (value) =>
+    isObject(value) &&
+    typeof value.message === "string" &&
+    [value.name, value.code].every(optional(ID).test),
+};
+
+const FIELDS: Record<DeviceFrame["type"], Record<string, Rule>> = {
+  hello: { version: number("a number", 0), instance: ID },
+  join: {
+    agent: AGENT,
+    kind: TEXT,
+    key: TEXT,
+    publicKey: optional(hex(32)),
+    signature: optional(hex(64)),
+    ticket: optional(ID),
+    joinToken: optional(TEXT),
+    capabilities: optional(CAPABILITIES),
+  },
+  leave: { agent: AGENT },
+  ready: { agent: AGENT, id: ID, processingMs: optional(number("ms from 0 up", 0)) },
+  acted: { agent: AGENT, id: ID, at: number("a time in ms", -Number.MAX_SAFE_INTEGER) },
+  failed: { agent: AGENT, id: ID, error: ERROR },
+  call: {
+    agent: AGENT,
+    id: ID,
+    kind: TEXT,
+    key: TEXT,
+    action: TEXT,
+    args: optional({ expected: "an array", test: Array.isArray }),
+    timeoutMs: optional(number("ms from 1 up", 1)),
+  },
+  rekey: { agent: AGENT, publicKey: hex(32), signature: hex(64) },
+};
+const RULES: ReadonlyMap<unknown, readonly [string, Rule][]> = new Map(
+  Object.entries(FIELDS).map(([type, fields]) => [type, Object.entries(fields)]),
+);
+const decoder = new TextDecoder("utf-8", { fatal: true });
+
+/** The frames of one JSON text. Unknown fields are left as they are. Throws FrameError and nothing else. */
+export function parseDeviceFrames(bytes: Uint8Array): DeviceFrame[] {
+  if (depthOf(bytes) > MAX_DEPTH)
+    throw new FrameError(`frame: expected at most ${MAX_DEPTH} levels of nesting`);
+  let document: unknown;
+  try {
+    document = JSON.parse(decoder.decode(bytes));
+  } catch {
+    throw new FrameError("frame: expected JSON in UTF-8, or a heartbeat frame");
+  }
+  return (Array.isArray(document) ? document : [document]).map(checked);
+}
+
+/**
+ * The number of records of the heartbeat frame in the first `byteLength` bytes of `view`. Throws FrameError if its
+ * length or its stamps are wrong.
+ */
+export function checkHeartbeat(view: DataView, byteLength: number): number {
+  if (byteLength < HEARTBEAT_HEADER_BYTES)
+    throw new FrameError(
+      `heartbeat: expected at least ${HEARTBEAT_HEADER_BYTES} bytes, got ${byteLength}`,
+    );
+  const count = view.getUint32(HeaderAt.COUNT, true);
+  const expected = HEARTBEAT_HEADER_BYTES + count * HEARTBEAT_RECORD_BYTES;
+  if (byteLength !== expected)
+    throw new FrameError(
+      `heartbeat: expected ${expected} bytes for ${count} records, got ${byteLength}`,
+    );
+  if (
+    !(Math.abs(view.getFloat64(HeaderAt.PING_ARRIVED, true)) <= Number.MAX_SAFE_INTEGER) ||
+    !(Math.abs(view.getFloat64(HeaderAt.SENT, true)) <= Number.MAX_SAFE_INTEGER)
+  )
+    throw new FrameError("heartbeat: expected times in ms as clock stamps");
+  return count;
+}
+
+function checked(frame: unknown): DeviceFrame {
+  if (!isObject(frame)) throw wrong("frame", "an object with a type", frame);
+  const rules = RULES.get(frame.type);
+  if (rules === undefined)
+    throw wrong("type", `one of ${[...RULES.keys()].join(", ")}`, frame.type);
+  for (const [field, { expected, test }] of rules) {
+    // Many languages write a missing value as null.
+    if (frame[field] === null) frame[field] = undefined;
+    if (test(frame[field])) continue;
+    // A secret is not repeated, because the message is also logged.
+    const isSecret = field === "joinToken" || field === "ticket";
+    throw wrong(`${frame.type}.${field}`, expected, isSecret ? typeof frame[field] : frame[field]);
+  }
+  const isProved = frame.publicKey !== undefined && frame.signature !== undefined;
+  if (frame.type === "join" && !isProved && frame.ticket === undefined)
+    throw new FrameError("join: expected publicKey and signature, or a ticket");
+  return frame as unknown as DeviceFrame;
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function wrong(field: string, expected: string, value: unknown): FrameError {
+  const shown = JSON.stringify(value) ?? "nothing";
+  const got = shown.length > SHOWN ? `${shown.slice(0, SHOWN)}…` : shown;
+  return new FrameError(`${field}: expected ${expected}, got ${got}`);
+}
+
+const [QUOTE, BACKSLASH] = [0x22, 0x5c];
+/** `{` and `}`. Setting bit 5 turns `[` and `]` into them. */
+const [OPEN, CLOSE, CASE_BIT] = [0x7b, 0x7d, 0x20];
+
+function depthOf(bytes: Uint8Array): number {
+  let depth = 0;
+  let deepest = 0;
+  let isInString = false;
+  for (let i = 0; i < bytes.length; i++) {
+    const byte = bytes[i];
+    if (byte === QUOTE) isInString = !isInString;
+    else if (isInString) i += byte === BACKSLASH ? 1 : 0;
+    else if ((byte | CASE_BIT) === OPEN) deepest = Math.max(deepest, ++depth);
+    else if ((byte | CASE_BIT) === CLOSE) depth--;
+  }
+  return deepest;
+}
