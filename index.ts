@@ -53,6 +53,7 @@ export type { Clock, Log, Random } from "./api/actor/ports.ts";
 export type { Receipt, ReceiptStatus } from "./api/actor/receipt.ts";
 export type { ActorRef, Target } from "./api/actor/ref.ts";
 export { RefusalError, type RefusalReason, refuse } from "./api/actor/refusal.ts";
+export type { Presence, RemoteSystem } from "./api/actor/remote-system.ts";
 export {
   type Answer,
   type Conflict,
@@ -144,6 +145,7 @@ export type { ArrivalTime } from "./coordination/arrival-time.ts";
 export type { Kpi } from "./coordination/kpi.ts";
 export type { Kpis } from "./coordination/kpis.ts";
 export type { QuorumDecision } from "./coordination/quorum.ts";
+export type { RemoteClockReading } from "./coordination/remote-clocks.ts";
 export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
 export type { ValueMode } from "./mailbox/value-rewriter.ts";
 export {

@@ -218,6 +218,7 @@ export class ActorLifecycle implements LifecycleHooks {
     if (this.#cells.cellOf(agent)?.alive === true) return undefined;
     this.#hooks.supervisor.forgive(agent);
     this.#contextIntegrity.forget(agent);
+    this.#thread.remotes.reset(agent);
     seedProfile(view.registry, agent, view.topology.classOf[agent]);
     return this.#start(agent, this.#behaviorOf(agent));
   }
@@ -241,6 +242,7 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#checkpoints.forget(agent);
     registry.capabilitiesLow[agent] = 0;
     registry.capabilitiesHigh[agent] = 0;
+    this.#thread.remotes.reset(agent);
     registry.flags[agent] = 0;
     registry.state[agent] = state;
   }
@@ -640,6 +642,7 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#close(cell, STOPPED, this.stoppedCode, reason);
     if (cell.parent < 0) return;
     this.#cells.removeChild(cell.parent, cell.self);
+    if (cell.extras?.remote !== undefined) this.#thread.remotes.reset(cell.self);
     this.#childSlots.release(cell.self);
   }
 

@@ -12,6 +12,7 @@ import { deadlineError, MeshError } from "../api/actor/errors.ts";
 import type { Clock, Log, Random } from "../api/actor/ports.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../api/actor/ref.ts";
+import type { RemoteSystem } from "../api/actor/remote-system.ts";
 import type { Answer } from "../api/actor/result.ts";
 import { addressOf } from "../coordination/address.ts";
 import { refOf } from "../coordination/child-ref.ts";
@@ -20,6 +21,7 @@ import { FRAME_SEQUENCE_F64 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { seededRandom } from "../platform/clock.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import { CellRemote } from "./cell-remote.ts";
 import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
 import { deadlineOf } from "./current-message.ts";
@@ -38,6 +40,9 @@ export interface CellExtras {
   /** Stop when the current turn is over. */
   stopping?: boolean;
   measured?: { rttMs: number; processingMs: number } | undefined;
+  remote?: RemoteSystem;
+  /** What the open turn gave to `ctx.remote.actedAt`; NaN for no report. */
+  actedMs?: number | undefined;
   waitsFor?: string | undefined;
   /** What the last turn was waiting for when its message timed out; cleared when a later turn ends in time. */
   waitedFor?: string | undefined;
@@ -105,6 +110,7 @@ export function forgetTurn(extras: CellExtras): void {
   if (extras.effects !== undefined) extras.effects = undefined;
   if (extras.envelope !== undefined) extras.envelope = undefined;
   if (extras.measured !== undefined) extras.measured = undefined;
+  if (extras.actedMs !== undefined) extras.actedMs = undefined;
   if (extras.waitsFor !== undefined) extras.waitsFor = undefined;
   if (extras.waitedFor !== undefined) extras.waitedFor = undefined;
 }
@@ -192,6 +198,12 @@ export class AgentCell implements ActorContext {
     const { more } = this;
     more.timers ??= new CellTimers(this);
     return more.timers;
+  }
+
+  get remote(): RemoteSystem {
+    const { more } = this;
+    more.remote ??= new CellRemote(this, this.host.thread.remotes);
+    return more.remote;
   }
 
   get envelope(): Envelope {

@@ -25,6 +25,10 @@ export class ChildContext implements ActorContext {
     return this.#cell.impedanceClass;
   }
 
+  get remote(): ActorContext["remote"] {
+    return this.#cell.remote;
+  }
+
   get envelope(): ActorContext["envelope"] {
     return this.#cell.envelope;
   }

@@ -233,12 +233,10 @@ export interface RoleHooks {
   elect(cluster: number): number;
 }
 
-/** Liveness probes and what they have measured. Implemented by `Heartbeats`. */
+/** Liveness probes. Implemented by `Heartbeats`. */
 export interface Probes {
   /** Probes one agent, if it has a `probe` and is up. */
   probe(agent: number): void;
-  /** The remote system's clock minus the mesh's, ms; 0 while unknown. */
-  clockOffsetMs(agent: number): number;
 }
 
 /** Holds work back while the mesh is frozen. Implemented by `FreezeBarrier`. */

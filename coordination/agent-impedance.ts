@@ -3,8 +3,9 @@
 import { addressOf, clusterAddress, sectorAddress } from "./address.ts";
 import { ACTIVE, type OperationalState, operationalState } from "./agent-state.ts";
 import { type CapabilityTable, capabilitiesOf } from "./capability.ts";
-import { usualScore } from "./heartbeat.ts";
+import { queuedAt, usualScore } from "./heartbeat.ts";
 import { type ImpedanceClass, impedanceClassName } from "./impedance-class.ts";
+import { reportedState } from "./presence.ts";
 import {
   FLAG_DEGRADED,
   FLAG_LATENCY_MEASURED,
@@ -28,6 +29,7 @@ export interface AgentImpedance {
   /** One-way latency, ms. */
   readonly currentLatencyMs: number;
   readonly currentProcessingMs: number;
+  /** Messages waiting, including those that its remote system reports. */
   readonly currentQueueDepth: number;
   /** ISO 8601; null before the first heartbeat. */
   readonly lastHeartbeat: string | null;
@@ -60,8 +62,8 @@ export function readRow(
   const cluster = clusterOf(topology, index);
   const sector = sectorOf(topology, index);
   const contextHash = registry.contextHash[index];
-  const isFlagged =
-    registry.state[index] === ACTIVE && (registry.flags[index] & FLAG_DEGRADED) !== 0;
+  const state = reportedState(registry, index);
+  const isFlagged = state === ACTIVE && (registry.flags[index] & FLAG_DEGRADED) !== 0;
   return {
     agentId,
     agentClass: impedanceClassName(registry.class[index]),
@@ -70,14 +72,14 @@ export function readRow(
     clusterId: cluster < 0 ? "" : clusterAddress(topology, cluster),
     currentLatencyMs: registry.latencyMs[index],
     currentProcessingMs: registry.processingMs[index],
-    currentQueueDepth: registry.queueDepth[index],
+    currentQueueDepth: queuedAt(registry, index),
     lastHeartbeat: isoTime(registry.lastHeartbeatMs[index]),
     impedanceScore: registry.score[index],
     lastingScore,
     usualScore: usualScore(registry, index),
     reliabilityScore: registry.reliability[index],
     driftCoefficient: registry.drift[index],
-    operationalState: isFlagged ? "degraded" : operationalState(registry.state[index]),
+    operationalState: isFlagged ? "degraded" : operationalState(state),
     currentContextHash: contextHash === 0 ? "" : contextHash.toString(16).padStart(8, "0"),
     capabilities: capabilitiesOf(registry, index, capabilities),
   };

@@ -8,6 +8,7 @@
  */
 import { ACTIVE, OFFLINE, QUARANTINED, VACANT_SLOT } from "./agent-state.ts";
 import { heartbeat, isBeating } from "./heartbeat.ts";
+import { reportedState } from "./presence.ts";
 import { p95Needs, p95OfTop } from "./quantile.ts";
 import { FLAG_DEGRADED, FLAG_SPIKING, FLAG_UNSTABLE, type Registry } from "./registry.ts";
 import type { ClusterSummaries, SectorSummaries } from "./summary-columns.ts";
@@ -40,7 +41,7 @@ export function foldCluster(
   cluster: number,
   nowMs: number,
 ): void {
-  const { state: states, score: scores, flags } = registry;
+  const { score: scores, flags } = registry;
   const from = cluster * topology.agentsPerCluster;
   const to = from + topology.agentsPerCluster;
   const kept = p95Needs(topology.agentsPerCluster);
@@ -59,7 +60,7 @@ export function foldCluster(
   let fastest = from;
   let slowest = from;
   for (let row = from; row < to; row++) {
-    const state = states[row];
+    const state = reportedState(registry, row);
     // One unsigned comparison checks both ends of the range.
     if ((state - HAS_SCORE) >>> 0 > SCORED_STATES) {
       if (state === NOBODY) vacant++;

@@ -21,8 +21,9 @@ test("the true offset is within the bound, however asymmetric the latency", () =
         const reading = clock.reading;
         if (reading === undefined) throw new Error("nothing is believed");
         expect(Math.abs(reading.offsetMs - offsetMs)).toBeLessThanOrEqual(reading.boundMs + 0.01);
-        const shortest = Math.min(...exchanges.slice(-8).map(({ there, back }) => there + back));
-        expect(reading.boundMs).toBeCloseTo(shortest / 2, 2);
+        const shortest = Math.min(...exchanges.slice(-4).map(({ there, back }) => there + back));
+        // The bound widens with an exchange's age, by at most 600 ppm.
+        expect(reading.boundMs).toBeLessThanOrEqual(shortest / 2 + 11);
       },
     ),
   );

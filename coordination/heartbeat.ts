@@ -45,7 +45,12 @@ const POINTS_PER_MS: Float64Array = Float64Array.from(
  * best. A row that was never seeded scores 1000.
  */
 export function computeScore(registry: Registry, row: number): number {
-  return scoreOf(registry, row, pointsOf(registry, row, registry.queueDepth[row]));
+  return scoreOf(registry, row, pointsOf(registry, row, queuedAt(registry, row)));
+}
+
+/** Messages that wait for an agent, in its mailbox and at its remote system. */
+export function queuedAt(registry: Registry, row: number): number {
+  return registry.queueDepth[row] + registry.remoteQueueDepth[row];
 }
 
 /** The time until a message is ready, with `queued` messages before it, in points of the agent's class. */
@@ -89,7 +94,7 @@ export function isBeating(state: number): boolean {
  * worker. A spike is a rise in the agent's own time only.
  */
 export function heartbeat(registry: Registry, row: number, nowMs: number): number {
-  const queued = registry.queueDepth[row];
+  const queued = queuedAt(registry, row);
   const ownPoints = pointsOf(registry, row, 0);
   const ownScore = scoreOf(registry, row, ownPoints);
   const score = queued === 0 ? ownScore : computeScore(registry, row);

@@ -45,6 +45,8 @@ export interface Registry {
   readonly drift: Float32Array;
   /** Messages waiting, the running one not counted. */
   readonly queueDepth: Int32Array;
+  /** Messages waiting at the agent's remote system, as it last reported. */
+  readonly remoteQueueDepth: Int32Array;
   /** Bytes of the messages waiting. */
   readonly queueBytes: Int32Array;
   /** The actor whose answer this one awaits, or −1. For display; the wait graph has all edges. */
@@ -67,6 +69,8 @@ export interface Registry {
   readonly capabilitiesHigh: Uint32Array;
   /** {@link AgentStateCode}. */
   readonly state: Uint8Array;
+  /** Whether its remote system can be reached: see `presence.ts`. */
+  readonly presence: Uint8Array;
   /** Impedance class index, 0–5. */
   readonly class: Uint8Array;
   /** 1 where a CLASS_F_HUMAN label does not mean a person: see `timing-class.ts`. Set once, before workers start. */
@@ -126,7 +130,9 @@ export const REGISTRY_LAYOUT: readonly Column<keyof Columns>[] = [
   ["contextHash", "u32"],
   ["capabilitiesLow", "u32"],
   ["capabilitiesHigh", "u32"],
+  ["remoteQueueDepth", "i32"],
   ["state", "u8"],
+  ["presence", "u8"],
   ["class", "u8"],
   ["isProgram", "u8"],
   ["stoppedItself", "u8"],
@@ -187,7 +193,9 @@ export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry 
     contextHash: views.u32("contextHash"),
     capabilitiesLow: views.u32("capabilitiesLow"),
     capabilitiesHigh: views.u32("capabilitiesHigh"),
+    remoteQueueDepth: views.i32("remoteQueueDepth"),
     state: views.u8("state"),
+    presence: views.u8("presence"),
     class: views.u8("class"),
     isProgram: views.u8("isProgram"),
     stoppedItself: views.u8("stoppedItself"),

@@ -9,6 +9,7 @@ import { ACTIVE } from "./agent-state.ts";
 import { type CapabilityTable, hasCapability } from "./capability.ts";
 import { wholeNumber } from "./check.ts";
 import { computeScore } from "./heartbeat.ts";
+import { ABSENT, PRESENT, reportedState } from "./presence.ts";
 import { type Registry, rowsInUse } from "./registry.ts";
 import type { Topology } from "./topology.ts";
 
@@ -53,7 +54,8 @@ export interface FinishPorts {
 
 /**
  * The active, routable agent in `capable` that is predicted to finish first; a tie goes to the first listed. An agent
- * predicted never to finish is chosen if there is no other. Returns −1 if there is none. Allocates nothing.
+ * predicted never to finish, or whose presence is unconfirmed, is chosen if there is no other.
+ * Returns −1 if there is none. Allocates nothing.
  */
 export function earliestToFinish(
   registry: Registry,
@@ -64,8 +66,9 @@ export function earliestToFinish(
   let leastMs = Infinity;
   for (let i = 0; i < capable.length; i++) {
     const row = capable[i];
-    if (registry.state[row] !== ACTIVE || !isRoutable(row)) continue;
-    const finishMs = predictMs(row);
+    const presence = registry.presence[row];
+    if (registry.state[row] !== ACTIVE || presence === ABSENT || !isRoutable(row)) continue;
+    const finishMs = presence === PRESENT ? predictMs(row) : Infinity;
     if (best >= 0 && !(finishMs < leastMs)) continue;
     best = row;
     leastMs = Number.isNaN(finishMs) ? Infinity : finishMs;
@@ -82,7 +85,7 @@ export function countCapable(
   let inactive = 0;
   let routedAround = 0;
   for (let i = 0; i < capable.length; i++) {
-    if (registry.state[capable[i]] !== ACTIVE) inactive++;
+    if (reportedState(registry, capable[i]) !== ACTIVE) inactive++;
     else if (!isRoutable(capable[i])) routedAround++;
   }
   return { capable: capable.length, inactive, routedAround };
@@ -104,7 +107,7 @@ export function findBestAgents(
   wholeNumber("count", count, 0, topology.rows);
   const best = new BestOf(count);
   const able = (row: number): boolean =>
-    registry.state[row] === ACTIVE && hasCapability(registry, row, capabilityBit);
+    reportedState(registry, row) === ACTIVE && hasCapability(registry, row, capabilityBit);
   const scan = (from: number, to: number): void => {
     for (let row = from; row < to; row++) {
       if (!able(row) || !isRoutable(row)) continue;
@@ -132,7 +135,8 @@ export function bestInCluster(
   let best = -1;
   let lowest = Infinity;
   for (let row = from; row < to; row++) {
-    if (registry.state[row] !== ACTIVE || !hasCapability(registry, row, capabilityBit)) continue;
+    if (reportedState(registry, row) !== ACTIVE || !hasCapability(registry, row, capabilityBit))
+      continue;
     const score = computeScore(registry, row);
     if (score < lowest) {
       lowest = score;

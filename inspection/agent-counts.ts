@@ -6,6 +6,7 @@ import {
   STOPPED,
   VACANT_SLOT,
 } from "../coordination/agent-state.ts";
+import { reportedState } from "../coordination/presence.ts";
 import { FLAG_DEGRADED } from "../coordination/registry.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../coordination/routes.ts";
 import { namedRowsOf } from "../coordination/topology.ts";
@@ -13,13 +14,14 @@ import type { ThreadView } from "../thread/memory.ts";
 
 /** Counts the agents of the rows [from, to). */
 export function countAgents(view: ThreadView, from: number, to: number): AgentCounts {
-  const { state: states, flags } = view.registry;
+  const { registry } = view;
+  const { flags } = registry;
   let total = 0;
   let active = 0;
   let degraded = 0;
   let quarantined = 0;
   for (let row = from; row < to; row++) {
-    const state = states[row];
+    const state = reportedState(registry, row);
     // The fast path: nearly all agents are active, and each node counts the agents of all nodes.
     if (state === ACTIVE) {
       active++;

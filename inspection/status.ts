@@ -6,6 +6,7 @@ import { type AgentImpedance, readRow, totalDelayOf } from "../coordination/agen
 import { ACTIVE, DEGRADED, operationalState } from "../coordination/agent-state.ts";
 import type { CapabilityTable } from "../coordination/capability.ts";
 import { LastingScores } from "../coordination/lasting-scores.ts";
+import { reportedState } from "../coordination/presence.ts";
 import { FLAG_DEGRADED, type Registry } from "../coordination/registry.ts";
 import {
   type GlobalStats,
@@ -271,14 +272,11 @@ function matches(
   topology: Topology,
   index: number,
 ): boolean {
+  const state = reportedState(registry, index);
   if (filter.state === "degraded") {
-    const flagged =
-      registry.state[index] === ACTIVE && (registry.flags[index] & FLAG_DEGRADED) !== 0;
-    if (registry.state[index] !== DEGRADED && !flagged) return false;
-  } else if (
-    filter.state !== undefined &&
-    operationalState(registry.state[index]) !== filter.state
-  ) {
+    const flagged = state === ACTIVE && (registry.flags[index] & FLAG_DEGRADED) !== 0;
+    if (state !== DEGRADED && !flagged) return false;
+  } else if (filter.state !== undefined && operationalState(state) !== filter.state) {
     return false;
   }
   const row =

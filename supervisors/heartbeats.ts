@@ -5,7 +5,6 @@ import type { Hooks, Probes } from "../actors/hooks.ts";
 import type { Probe } from "../api/actor/behavior.ts";
 import { ACTIVE } from "../coordination/agent-state.ts";
 import { foldCluster, foldSector } from "../coordination/aggregate.ts";
-import { ClockOffset, type ClockReading } from "../coordination/clock-offset.ts";
 import { storeHeartbeat } from "../coordination/heartbeat.ts";
 import { MODES } from "../coordination/operating-mode.ts";
 import { FRAME_CREATED_F64, FRAME_SOURCE } from "../mailbox/frame.ts";
@@ -59,8 +58,6 @@ export class Heartbeats implements Probes, TimerTarget {
   readonly #contextIntegrity: ContextIntegrity;
   readonly #arrivalPlanner: ArrivalPlanner;
   readonly #supervisionTree: SupervisionTree;
-  /** Clock offsets of agents whose probes report the remote time. */
-  readonly #clocks = new Map<number, ClockOffset>();
   #firstCluster = 0;
   #clusters = 0;
   #next = 0;
@@ -216,22 +213,7 @@ export class Heartbeats implements Probes, TimerTarget {
 
   /** Only the round trip and the remote time are known, so assume that the probe arrived halfway. */
   #observeClock(agent: number, { rttMs = 0 }: Probe, clockMs: number, sentMs: number): void {
-    let clock = this.#clocks.get(agent);
-    if (clock === undefined) {
-      clock = new ClockOffset();
-      this.#clocks.set(agent, clock);
-    }
-    clock.observe(sentMs, clockMs, clockMs, sentMs + rttMs);
-  }
-
-  /** The remote system's clock minus the mesh's, ms; 0 while unknown. */
-  clockOffsetMs(agent: number): number {
-    return this.#clocks.get(agent)?.reading?.offsetMs ?? 0;
-  }
-
-  /** The current estimate of that clock; undefined while unknown. */
-  clockReading(agent: number): ClockReading | undefined {
-    return this.#clocks.get(agent)?.reading;
+    this.#thread.remotes.exchanged(agent, sentMs, clockMs, clockMs, sentMs + rttMs);
   }
 
   /** Handles a HEARTBEAT frame of one remote agent. */

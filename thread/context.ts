@@ -17,6 +17,7 @@ import { ThreadTrust } from "../trust/lanes/thread-trust.ts";
 import type { Session } from "../trust/lanes/trust-plan.ts";
 import type { MainSink } from "./main-sink.ts";
 import type { MeshPlan, ThreadView } from "./memory.ts";
+import { RemoteSystems } from "./remote-systems.ts";
 import { StallLog } from "./stalls.ts";
 import { TimerWheel } from "./timer-wheel.ts";
 import { valuePolicy } from "./value-policy.ts";
@@ -72,6 +73,7 @@ export class ThreadContext {
   readonly counters: CycleCounters;
   readonly mailboxes: Mailboxes;
   readonly runQueue: RunQueue;
+  readonly remotes: RemoteSystems;
   /** Undefined when signing is off. */
   readonly trust: ThreadTrust | undefined;
   /** Logs when this worker falls behind. Undefined on main, whose pauses the watchdog logs. */
@@ -107,6 +109,7 @@ export class ThreadContext {
     this.counters = new CycleCounters(controlDoubles);
     this.mailboxes = new Mailboxes(topology.rows, registry.queueDepth, registry.queueBytes);
     this.runQueue = new RunQueue(topology.rows, this.mailboxes);
+    this.remotes = new RemoteSystems(registry);
     this.stalls = thread === 0 ? undefined : new StallLog(controlDoubles);
     this.lamport = controlDoubles[CONTROL_LAMPORT_F64];
     const at = { thread, threads: plan.threads, topology, lanes, children: plan.children };

@@ -1,6 +1,7 @@
 /** The control requests that threads send each other, and their replies. */
 
 import type { FailureClass } from "../api/mesh/failure-api.ts";
+import type { RemoteClockReading } from "../coordination/remote-clocks.ts";
 
 /** An ask whose caller has aborted it. Sender, number and time identify a message on every node (`origin-id.ts`). */
 export interface AbortRequest {
@@ -108,6 +109,7 @@ export interface InspectReply {
   readonly waitsFor?: string;
   /** What the last turn was waiting for when it timed out. */
   readonly waitedFor?: string;
+  readonly clock?: RemoteClockReading;
   /** The next message in its mailbox. */
   readonly head?: string;
 }

@@ -235,6 +235,9 @@ function contextOf(order: TurnOrder): ActorContext {
     ask,
     waitsFor() {},
     measured() {},
+    get remote() {
+      return missing("remote")();
+    },
   };
   const others = ["spawn", "stop", "watch", "unwatch", "stash", "unstashAll", "become", "passOn"];
   const refused = Object.fromEntries(others.map((name) => [name, missing(name)]));

@@ -4,6 +4,7 @@ import type { MeshMessage, Verb } from "./message.ts";
 import type { Clock, Log, Random } from "./ports.ts";
 import type { Receipt } from "./receipt.ts";
 import type { ActorRef, Target } from "./ref.ts";
+import type { RemoteSystem } from "./remote-system.ts";
 import type { Answer } from "./result.ts";
 
 /**
@@ -141,7 +142,7 @@ export interface OperationEnvelope {
   /** T, when agents should be READY, ms of the mesh clock; undefined means as soon as possible. */
   readonly arrivalMs: number | undefined;
   /**
-   * T on the clock of the remote system that the agent proxies, as estimated from its probes; on the mesh clock if
+   * T on the clock of the remote system that the agent proxies, as estimated from its exchanges; on the mesh clock if
    * there is no estimate. For adapters whose remote side waits for T and acts itself.
    */
   readonly localArrivalMs: number | undefined;
@@ -172,6 +173,8 @@ export interface ActorContext<Message = unknown, State = unknown> {
   readonly random: Random;
   readonly log: Log;
   readonly timers: Timers<Message>;
+  /** For an agent that stands for a remote system: reports its clock, presence and queue, and when it acted. */
+  readonly remote: RemoteSystem;
   /** The agent's state, for timers and callbacks that outlive a turn. */
   readonly state: unknown;
 

@@ -2,6 +2,7 @@ import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 import type { Kpis } from "../../coordination/kpis.ts";
 import type { PredictorKind } from "../../coordination/prediction.ts";
+import type { RemoteClockReading } from "../../coordination/remote-clocks.ts";
 import type { ClusterSummary, GlobalStats, SectorSummary } from "../../coordination/summary.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology.ts";
 import type { ValueMode } from "../../mailbox/value-rewriter.ts";
@@ -163,6 +164,8 @@ export interface Inspection {
   readonly incidents: readonly Incident[];
   /** The agent's state as its shard printed it, or why it is unavailable (its shard is blocked). */
   readonly state: { readonly value: string } | { readonly unavailable: string };
+  /** The clock of the remote system behind the agent, once it has been measured. */
+  readonly clock?: RemoteClockReading;
   readonly cluster?: ClusterSummary;
   readonly sector?: SectorSummary;
   /** The lead of its cluster; `coordinator` is that of its sector. */

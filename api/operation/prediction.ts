@@ -20,6 +20,7 @@ export interface ErrorSummary {
  * - `isolated`: its cluster or sector is sealed off as compromised.
  * - `revoked`: its keys are revoked.
  * - `frozen`, `stopped`, `quarantined`: it is in that state.
+ * - `offline`: the device or process behind it is known to be away.
  * - `scaling`: it is joining or leaving the mesh.
  * - `person`: priority-first has no phase for people; see `peopleTimeoutMs`.
  * - `expired`: the `ttlMs` or `timeoutMs` of the operation ended before its turn, or before T.
@@ -35,6 +36,7 @@ export type SkipReason =
   | "frozen"
   | "stopped"
   | "quarantined"
+  | "offline"
   | "scaling"
   | "person"
   | "expired"

@@ -83,10 +83,18 @@ function rowFacts(found: Inspection, style: Style): [string, string][] {
     ["processing", formatMs(row.currentProcessingMs)],
     ["reliability", formatRatio(row.reliabilityScore)],
     ["drift", formatRatio(row.driftCoefficient)],
+    ...clockFacts(found),
     ["last heartbeat", row.lastHeartbeat ?? "never"],
     ["context hash", row.currentContextHash || "none"],
     ["capabilities", row.capabilities.join(", ") || "none"],
   ];
+}
+
+function clockFacts({ clock }: Inspection): [string, string][] {
+  if (clock === undefined) return [];
+  const { offsetMs, boundMs, driftPpm } = clock;
+  const offset = `${formatMs(Math.abs(offsetMs))} ${offsetMs < 0 ? "behind" : "ahead"}`;
+  return [["clock", `${offset} ± ${formatMs(boundMs)}, drifting ${Math.round(driftPpm)} ppm`]];
 }
 
 function currentOf({ current }: Inspection, style: Style): string {

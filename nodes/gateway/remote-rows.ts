@@ -1,5 +1,7 @@
 import { isOver, NOT_STARTED, OFFLINE, VACANT_SLOT } from "../../coordination/agent-state.ts";
 import { foldCluster, foldSector } from "../../coordination/aggregate.ts";
+import { queuedAt } from "../../coordination/heartbeat.ts";
+import { PRESENT } from "../../coordination/presence.ts";
 import { RouteMark } from "../../coordination/routes.ts";
 import { decodeShort, encodeShort } from "../../coordination/short-float.ts";
 import { coordinatorOf, isNamedRow, sectorOf, type Topology } from "../../coordination/topology.ts";
@@ -8,11 +10,13 @@ import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /**
- * Bytes per agent in {@link SectorRows}: index, state, flags, six 32-bit values, route marks, the agent that it waits
+ * Bytes per agent in {@link SectorRows}: index, state and presence, flags, six 32-bit values, route marks, the agent that it waits
  * for, its handled count, and four 16-bit values with three significant digits.
  */
 const ROW_BYTES = 4 + 2 + 6 * 4 + 2 + 4 + 4 + 4 * 2;
 const ROW_WORDS = ROW_BYTES / 4;
+/** The presence is above the state in its byte. */
+const STATE_BITS = 3;
 /** The route marks set by an agent's host: circuit breakers, partial freezes, and agents joining or leaving. */
 const GOSSIPED_MARKS =
   RouteMark.CLUSTER_CIRCUIT |
@@ -40,7 +44,7 @@ export function readRows({ registry, topology, routes }: ThreadView, sector: num
     const row = from + i;
     const at = i * ROW_BYTES;
     view.setUint32(at, i);
-    bytes[at + 4] = registry.state[row];
+    bytes[at + 4] = registry.state[row] | (registry.presence[row] << STATE_BITS);
     bytes[at + 5] = registry.flags[row];
     view.setFloat32(at + 6, registry.latencyMs[row]);
     view.setFloat32(at + 10, registry.processingMs[row]);
@@ -56,7 +60,7 @@ export function readRows({ registry, topology, routes }: ThreadView, sector: num
     view.setInt16(at + 40, encodeShort(registry.latencySpreadMs[row]));
     view.setInt16(at + 42, encodeShort(registry.processingSpreadMs[row]));
     view.setInt16(at + 44, encodeShort(registry.drift[row]));
-    const queuedMs = registry.queueDepth[row] * registry.processingMs[row];
+    const queuedMs = queuedAt(registry, row) * registry.processingMs[row];
     view.setInt16(at + 46, encodeShort(registry.queuedWorkMs[row] || queuedMs));
   }
   return bytes;
@@ -198,6 +202,8 @@ export class RemoteRows {
     registry.queueDepth.fill(0, from, from + agentsPerSector);
     registry.queueBytes.fill(0, from, from + agentsPerSector);
     registry.queuedWorkMs.fill(0, from, from + agentsPerSector);
+    registry.presence.fill(PRESENT, from, from + agentsPerSector);
+    registry.remoteQueueDepth.fill(0, from, from + agentsPerSector);
     registry.flags.fill(0, from, from + agentsPerSector);
     registry.waitsOn.fill(-1, from, from + agentsPerSector);
     for (let agent = from; agent < from + agentsPerSector; agent++) {
@@ -239,6 +245,7 @@ export class RemoteRows {
         !isNamedRow(topology, row) &&
         (registry.state[row] === VACANT_SLOT) !== (state === VACANT_SLOT);
       registry.state[row] = state;
+      registry.presence[row] = (rows[at + 4] >> STATE_BITS) & 3;
       this.#mark(row, view.getUint16(at + 30));
       registry.flags[row] = rows[at + 5];
       registry.latencyMs[row] = view.getFloat32(at + 6) + latencyMs;

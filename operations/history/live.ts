@@ -22,6 +22,7 @@ import {
   MARK_SKIPPED,
   markIn,
 } from "../../coordination/operation-mark.ts";
+import { reportedState } from "../../coordination/presence.ts";
 import { FLAG_DEGRADED } from "../../coordination/registry.ts";
 import { GroupLoads } from "../../inspection/group-loads.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
@@ -108,7 +109,8 @@ export class LiveMesh implements Live, GatherWatcher {
       case "state":
         for (let row = 0; row < agents; row++) {
           const slow = (registry.flags[row] & FLAG_DEGRADED) !== 0;
-          into[row] = slow && registry.state[row] === ACTIVE ? DEGRADED : registry.state[row];
+          const state = reportedState(registry, row);
+          into[row] = slow && state === ACTIVE ? DEGRADED : state;
         }
         break;
       case "class":
@@ -154,7 +156,7 @@ export class LiveMesh implements Live, GatherWatcher {
   #impedance(into: Uint8Array): void {
     const { registry, topology } = this.#view;
     for (let row = 0; row < topology.agents; row++) {
-      const state = registry.state[row];
+      const state = reportedState(registry, row);
       const step = (registry.score[row] / POINTS_PER_STEP) | 0;
       if (state === ACTIVE || state === DEGRADED) into[row] = step < HIGHEST ? step : HIGHEST;
       else into[row] = state === VACANT_SLOT ? NOBODY : NOT_UP;

@@ -2,6 +2,7 @@ import { proportionOf, type Weighing, weightOf } from "../../api/actor/behavior.
 import type { Forecast } from "../../api/mesh/operation-api.ts";
 import { probabilityAt } from "../../coordination/margin-curve.ts";
 import type { Load, Predictor } from "../../coordination/prediction.ts";
+import { PRESENT, UNCONFIRMED } from "../../coordination/presence.ts";
 import { FLAG_LATENCY_REPORTED, FLAG_PROCESSING_MEASURED } from "../../coordination/registry.ts";
 import {
   agentsFor,
@@ -73,8 +74,8 @@ export class Forecasts {
   }
 
   /**
-   * The earliest T by which `quorum` of the agents are expected to be READY, ms of the mesh clock. People count only if
-   * no other agents are asked.
+   * The earliest T by which `quorum` of the agents are expected to be READY, ms of the mesh clock. People and offline
+   * agents count only if no other agents are asked.
    */
   earliestQuorumMs(question: Question): number {
     return this.#earliest(question, this.#leads(question));
@@ -121,6 +122,10 @@ export class Forecasts {
           wouldNeedMs: isInVain ? availableMs : leads[i],
           availableMs: Math.min(availableMs, question.ttlMs),
         });
+        continue;
+      }
+      if (this.#view.registry.presence[agent] === UNCONFIRMED) {
+        inWindow.push(0);
         continue;
       }
       // It is sent at its lead time, not immediately, so it has only the lead time and the window.
@@ -247,7 +252,8 @@ export class Forecasts {
     const machines = new Float64Array(leads.length);
     let count = 0;
     for (let i = 0; i < leads.length; i++)
-      if (!isPerson(registry, agents[i])) machines[count++] = leads[i];
+      if (!isPerson(registry, agents[i]) && registry.presence[agents[i]] === PRESENT)
+        machines[count++] = leads[i];
     const counted = count > 0 ? machines.subarray(0, count) : leads.slice();
     const dispatchMs = DISPATCH_MS + DISPATCH_MS_AN_AGENT * agents.length;
     // Even with a quorum of 0, choose a T at which one agent can be READY.

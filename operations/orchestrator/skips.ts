@@ -4,6 +4,7 @@ import type { AgentPlan, SkipCounts, SkipReason } from "../../api/mesh/operation
 import { addressOf } from "../../coordination/address.ts";
 import { isOver, QUARANTINED } from "../../coordination/agent-state.ts";
 import { popCount } from "../../coordination/bitmap.ts";
+import { ABSENT } from "../../coordination/presence.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routes.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import { ROW_CONFIDENCE, ROW_FLOATS, ROW_LEAD } from "../../mailbox/operation-frame.ts";
@@ -31,10 +32,10 @@ const REASON_OF_MARKS: readonly (readonly [marks: number, reason: SkipReason])[]
   [CIRCUIT_MARKS, "circuit_open"],
 ];
 
-/** Why an agent takes no more turns; undefined when it does. */
+/** Why an agent takes no turns in operations; undefined when it does. */
 export function endedReason({ registry }: View, agent: number): SkipReason | undefined {
   const state = registry.state[agent];
-  if (!isOver(state)) return undefined;
+  if (!isOver(state)) return registry.presence[agent] === ABSENT ? "offline" : undefined;
   return state === QUARANTINED ? "quarantined" : "stopped";
 }
 

@@ -102,7 +102,8 @@ export function waitsOnlyForWorker(
 
 /** Messages that an agent must finish before it starts another, according to its registry row. */
 export function outstandingWork(registry: Registry, agent: number): number {
-  return registry.queueDepth[agent] + (registry.currentSinceMs[agent] > 0 ? 1 : 0);
+  const running = registry.currentSinceMs[agent] > 0 ? 1 : 0;
+  return registry.queueDepth[agent] + registry.remoteQueueDepth[agent] + running;
 }
 
 /** The predictor input for a message with no queue ahead of it. */

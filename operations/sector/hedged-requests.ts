@@ -78,7 +78,7 @@ export class HedgedRequests implements TimerTarget {
       const agent = part.firstAgent + peer;
       if (
         part.progress.trinary(peer) === 1 &&
-        (!part.holds || !part.progress.isHolding(peer)) &&
+        (!part.holds || !part.isYetToAct(peer)) &&
         !part.hedges.has(peer) &&
         mailboxes.depth[agent] === 0 &&
         !this.#turnRunner.isBusy(agent) &&

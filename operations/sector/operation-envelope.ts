@@ -1,4 +1,3 @@
-import type { Hooks } from "../../actors/hooks.ts";
 import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
 import { hexOf } from "../../actors/messaging/shared-payloads.ts";
 import type { OperationEnvelope } from "../../api/actor/context.ts";
@@ -22,14 +21,12 @@ export class SectorOperationEnvelope implements OperationEnvelope {
   readonly arrivalMs: number | undefined;
   readonly acting: boolean;
   readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "probes">;
   readonly #payloads: SharedPayloads;
   readonly #part: SectorOperation;
   readonly #agent: number;
 
   constructor(
     thread: ThreadContext,
-    hooks: Pick<Hooks, "probes">,
     payloads: SharedPayloads,
     part: SectorOperation,
     agent: number,
@@ -42,7 +39,6 @@ export class SectorOperationEnvelope implements OperationEnvelope {
     this.arrivalMs = part.arrivalMs || undefined;
     this.acting = acting;
     this.#thread = thread;
-    this.#hooks = hooks;
     this.#payloads = payloads;
     this.#part = part;
     this.#agent = agent;
@@ -50,7 +46,7 @@ export class SectorOperationEnvelope implements OperationEnvelope {
 
   get localArrivalMs(): number | undefined {
     if (this.arrivalMs === undefined) return undefined;
-    return this.arrivalMs + this.#hooks.probes.clockOffsetMs(this.#agent);
+    return this.#thread.remotes.clocks.toRemote(this.#agent, this.arrivalMs);
   }
 
   message(): MeshMessage {

@@ -29,14 +29,18 @@ export class OutcomeRecorder {
     this.mark(part, bit, settled);
   }
 
-  /** Agent `bit`, which was READY, has acted. */
-  acted(part: SectorOperation, bit: number): void {
-    const { counters, nowMs } = this.#thread;
+  /** Agent `bit`, which was READY, has acted: now, or at the reported `atMs`. NaN means that no report came. */
+  acted(part: SectorOperation, bit: number, atMs: number = this.#thread.nowMs): void {
+    if (Number.isNaN(atMs)) {
+      part.noteUnreported(bit);
+      return;
+    }
+    const { counters } = this.#thread;
     this.journal(part, bit, 1);
     part.progress.noteActed(bit, counters.cycle);
     part.known?.noteActed(bit);
     this.mark(part, bit, MARK_ACTED);
-    part.row(bit, ROW_ACT_ERROR, nowMs - part.arrivalMs);
+    part.row(bit, ROW_ACT_ERROR, atMs - part.arrivalMs);
     this.#thread.touch();
   }
 

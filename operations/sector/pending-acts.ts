@@ -27,6 +27,11 @@ export class PendingActs {
     return (view.registry.flags[agent] & FLAG_ACTS) !== 0;
   }
 
+  /** What the agent's open turn gave to `ctx.remote.actedAt`, ms: NaN for no report, undefined without a call. */
+  reportOf(agent: number): number | undefined {
+    return this.#cells.cellOf(agent)?.extras?.actedMs;
+  }
+
   /** Whether the holding agent `bit` may still begin to act. */
   mayBegin(part: SectorOperation, bit: number): boolean {
     return !part.closed && !part.isLeftOut(bit) && this.#thread.nowMs < this.endMs(part);
@@ -42,21 +47,32 @@ export class PendingActs {
     return part.holding > 0 && this.#thread.nowMs < this.endMs(part) && this.#waiting(part) > 0;
   }
 
-  /** Leaves out agents that have not begun to act; for another thread's part, all that have not acted. */
+  /**
+   * Leaves out agents that have not begun to act, or still wait for their remote system's report. For another thread's
+   * part, leaves out all that have not acted.
+   */
   giveUp(part: SectorOperation): void {
-    if (part.holds) this.#waiting(part, (bit) => part.leaveOut(bit));
+    if (!part.holds) return;
+    for (let bit = 0; bit < part.agents; bit++) {
+      if (!this.#isPending(part, bit)) continue;
+      const agent = part.firstAgent + bit;
+      if (!this.#isRunning(part, agent) || Number.isNaN(this.reportOf(agent))) part.leaveOut(bit);
+    }
   }
 
   /** Counts the holding agents whose `act` is not running. */
-  #waiting(part: SectorOperation, each?: (bit: number) => void): number {
+  #waiting(part: SectorOperation): number {
     let count = 0;
-    for (let bit = 0; bit < part.agents; bit++) {
-      const agent = part.firstAgent + bit;
-      if (!part.addresses(bit) || !part.progress.isHolding(bit) || !this.has(agent)) continue;
-      if (this.#cells.cellOf(agent)?.slot === part.slot) continue;
-      count++;
-      each?.(bit);
-    }
+    for (let bit = 0; bit < part.agents; bit++)
+      if (this.#isPending(part, bit) && !this.#isRunning(part, part.firstAgent + bit)) count++;
     return count;
+  }
+
+  #isPending(part: SectorOperation, bit: number): boolean {
+    return part.addresses(bit) && part.isYetToAct(bit) && this.has(part.firstAgent + bit);
+  }
+
+  #isRunning(part: SectorOperation, agent: number): boolean {
+    return this.#cells.cellOf(agent)?.slot === part.slot;
   }
 }

@@ -14,6 +14,7 @@ import {
   MARK_SKIPPED,
   markByte,
 } from "../../coordination/operation-mark.ts";
+import { ABSENT } from "../../coordination/presence.ts";
 import { SKIP_MARKS } from "../../coordination/routes.ts";
 import { isNamedRow } from "../../coordination/topology.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
@@ -160,7 +161,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   #takeAll(part: SectorOperation): void {
     const { view, mailboxes, runQueue } = this.#thread;
     const { registry } = view;
-    const { state, mark } = registry;
+    const { state, presence, mark } = registry;
     const { marks } = view.routes;
     const { slot, priority, firstAgent, agents } = part;
     const requires = (part.requiresLow | part.requiresHigh) !== 0;
@@ -168,7 +169,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     for (let bit = 0; bit < agents; bit++) {
       if (!part.addresses(bit)) continue;
       const agent = firstAgent + bit;
-      const isShut = (marks[agent] & SKIP_MARKS) !== 0;
+      const isShut = (marks[agent] & SKIP_MARKS) !== 0 || presence[agent] === ABSENT;
       if (isShut || isOver(state[agent]) || (requires && !part.suits(registry, agent))) {
         this.#take(part, bit);
         continue;
@@ -202,6 +203,11 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.waitFor(bit);
     // Reuse the outcome of an earlier attempt, even if the agent is busy with something else now.
     if (this.#recall(part, bit)) return;
+    if (view.registry.presence[agent] === ABSENT) {
+      part.waitNoMoreFor(bit);
+      this.#noteSkipped(part, bit);
+      return;
+    }
     if (!part.suits(view.registry, agent)) {
       part.standing++;
       this.#conflict(part, agent, {
@@ -308,7 +314,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const part = this.#partOf(slot);
     return new SectorOperationEnvelope(
       this.#thread,
-      this.#hooks,
       this.#payloads,
       part,
       agent,
@@ -414,7 +419,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       if (part.closed) part.late = true;
       part.holding--;
       if (trinary === 1) {
-        this.#outcomes.acted(part, bit);
+        this.#outcomes.acted(part, bit, this.#heldActs.reportOf(agent));
       } else {
         this.#outcomes.done(part, bit, trinary);
         this.#outcomes.journal(part, bit, trinary);
@@ -423,7 +428,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       this.#done(part, bit, trinary);
       if (trinary !== 0) this.#arrivalPlanner.arrived(part, bit, nowMs);
       this.#outcomes.journal(part, bit, trinary === 1 && part.holds ? HELD : trinary);
-      if (trinary === 1 && part.holds) this.#hold(part, bit);
+      if (trinary === 1 && part.holds) this.#hold(part, bit, this.#heldActs.reportOf(agent));
     }
     this.#settle(part);
   }
@@ -441,12 +446,13 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   #onHedgeAnswer(part: SectorOperation, peer: number, hedge: Hedge, trinary: number): void {
     const { straggler } = hedge;
     const counts = trinary === 1 && part.waitsFor(straggler);
-    if (counts && this.#hedges.act(part, peer, hedge)) return;
+    const reportedMs = this.#heldActs.reportOf(part.firstAgent + peer);
+    if (counts && reportedMs === undefined && this.#hedges.act(part, peer, hedge)) return;
     part.hedges.delete(peer);
     if (counts) {
       this.#settleAs(part, straggler, 1);
       // The straggler itself has nothing to act on.
-      if (part.holds) this.#outcomes.acted(part, straggler);
+      if (part.holds) this.#outcomes.acted(part, straggler, reportedMs);
     }
     this.#settle(part);
   }
@@ -483,7 +489,12 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.note(part.slot, agent, -1);
   }
 
-  #hold(part: SectorOperation, bit: number): void {
+  /** `reportedMs` is what `receive` gave to `ctx.remote.actedAt`. */
+  #hold(part: SectorOperation, bit: number, reportedMs?: number): void {
+    if (reportedMs !== undefined) {
+      part.actReports ??= new Map();
+      part.actReports.set(bit, reportedMs);
+    }
     part.holding++;
     // Use the flag, not the clock: if T has passed but its timer has not fired, the timer will run this act.
     if (part.arrived) this.#act(part, bit);
@@ -493,7 +504,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   #act(part: SectorOperation, bit: number): void {
     const agent = part.firstAgent + bit;
     const { view } = this.#thread;
-    const acts = this.#heldActs.has(agent);
+    const reportedMs = part.actReports?.get(bit);
+    const acts = reportedMs === undefined && this.#heldActs.has(agent);
     // Do not act if aborted, or if the agent takes no more turns and would keep the operation open forever.
     const isInVain = !this.isOpen(part) || isOver(view.registry.state[agent]);
     if (acts && !isInVain) {
@@ -501,7 +513,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       return;
     }
     part.holding--;
-    if (!isInVain) this.#outcomes.acted(part, bit);
+    if (!isInVain) this.#outcomes.acted(part, bit, reportedMs);
     else if (acts) part.leaveOut(bit);
   }
 

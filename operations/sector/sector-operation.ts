@@ -107,6 +107,10 @@ export class SectorOperation {
   readonly #waited: Int32Array;
   /** Bitmap of agents that are done but are not reported as done. */
   #leftOut: Int32Array | undefined;
+  /** Agents that no longer hold, although their remote systems have not reported that they acted. */
+  #unreported: Set<number> | undefined;
+  /** By bit: what `receive` gave to `ctx.remote.actedAt`, ms; NaN for no report. These agents have no `act` turn. */
+  actReports: Map<number, number> | undefined;
 
   /**
    * Reads the frame in `slot` of the view's custody. For another thread's custody pass `committed`: the part is then a
@@ -172,7 +176,18 @@ export class SectorOperation {
 
   /** Whether agent `bit` is READY and has yet to act. */
   isHolding(bit: number): boolean {
-    return this.holding > 0 && this.progress.isHolding(bit);
+    return this.holding > 0 && this.isYetToAct(bit);
+  }
+
+  /** {@link isHolding} by the progress alone, which is all that is known of another thread's part. */
+  isYetToAct(bit: number): boolean {
+    return this.progress.isHolding(bit) && this.#unreported?.has(bit) !== true;
+  }
+
+  /** Agent `bit` stays READY without having acted. */
+  noteUnreported(bit: number): void {
+    this.#unreported ??= new Set();
+    this.#unreported.add(bit);
   }
 
   /** Whether the agent's turn is, or would be, an `act`: its own or a straggler's. */

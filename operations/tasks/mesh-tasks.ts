@@ -14,6 +14,7 @@ import { addressOf, indexOfAddress } from "../../coordination/address.ts";
 import { ACTIVE } from "../../coordination/agent-state.ts";
 import { type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
 import { IMPEDANCE_CLASSES, impedanceClassName } from "../../coordination/impedance-class.ts";
+import { reportedState } from "../../coordination/presence.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TaskForecaster } from "./task-forecaster.ts";
@@ -189,7 +190,8 @@ export class MeshTasks implements Tasks {
     const able = IMPEDANCE_CLASSES.map(() => 0);
     const free = IMPEDANCE_CLASSES.map(() => false);
     for (let agent = 0; agent < topology.agents; agent++) {
-      if (registry.state[agent] !== ACTIVE || !hasCapability(registry, agent, bit)) continue;
+      if (reportedState(registry, agent) !== ACTIVE || !hasCapability(registry, agent, bit))
+        continue;
       able[registry.class[agent]]++;
       if (routes.isRoutable(agent, bit)) free[registry.class[agent]] = true;
     }

@@ -2,6 +2,7 @@ import type { TaskForecast, Tasks } from "../../api/mesh/task-api.ts";
 import { addressOf } from "../../coordination/address.ts";
 import { ACTIVE } from "../../coordination/agent-state.ts";
 import { type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
+import { reportedState } from "../../coordination/presence.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";
 import type { Selector } from "../orchestrator/selection.ts";
@@ -57,7 +58,7 @@ export class TaskForecaster {
     for (const agent of selector.able(select, [])) {
       const queued = Math.max(outstandingWork(registry, agent), outAt(agent));
       const queuedMs = queued * registry.processingMs[agent];
-      const isFree = registry.state[agent] === ACTIVE && routes.isRoutable(agent);
+      const isFree = reportedState(registry, agent) === ACTIVE && routes.isRoutable(agent);
       const doneMs = isFree ? forecasts.leadMs(agent, 0.5, 1, nowMs, outAt(agent)) : Infinity;
       all.add(queued, queuedMs);
       if (isFree) all.offer(agent, doneMs);

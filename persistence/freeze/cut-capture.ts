@@ -69,6 +69,8 @@ const PASSING: ReadonlySet<string> = new Set([
   "queuedWorkMs",
   "queueDepth",
   "queueBytes",
+  "remoteQueueDepth",
+  "presence",
   "waitsOn",
   "currentMessage",
   "isProgram",

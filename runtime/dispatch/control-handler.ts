@@ -151,7 +151,7 @@ export class ControlHandler {
       case "look":
         return this.#look(target, request.look);
       case "clock":
-        return { reading: this.#dispatcher.heartbeats.clockReading(target) ?? null };
+        return { reading: this.#dispatcher.thread.remotes.clocks.reading(target) ?? null };
       case "disable": {
         const { registry } = this.#dispatcher.view;
         registry.capabilitiesLow[target] &= ~request.low;
@@ -262,12 +262,14 @@ export class ControlHandler {
     const cell = cells.cellOf(agent);
     const children = cells.childrenOf(agent).map((child) => addressOf(view.topology, child));
     const head = this.#dispatcher.thread.mailboxes.peek(agent);
+    const clock = this.#dispatcher.thread.remotes.clocks.reading(agent);
     return {
       state: printed(cell?.state, MAX_STATE_TEXT),
       children,
       ...(cell !== undefined && cell.slot !== 0 && { message: this.#messageIn(cell.slot) }),
       ...(cell?.extras?.waitsFor !== undefined && { waitsFor: cell.extras.waitsFor }),
       ...(cell?.extras?.waitedFor !== undefined && { waitedFor: cell.extras.waitedFor }),
+      ...(clock !== undefined && { clock }),
       ...(head !== EMPTY && { head: this.#messageIn(head) }),
     };
   }

@@ -83,6 +83,7 @@ export class AdminActions {
         reply === undefined
           ? { unavailable: `${worker} does not answer: it is blocked or restarting` }
           : { value: reply.state },
+      ...(reply?.clock !== undefined && { clock: reply.clock }),
     };
   }
 

@@ -1,0 +1,59 @@
+import type { Presence, RemoteSystem } from "../api/actor/remote-system.ts";
+import { ABSENT, PRESENT, type PresenceCode, UNCONFIRMED } from "../coordination/presence.ts";
+import type { RemoteSystems } from "../thread/remote-systems.ts";
+
+const CODES: ReadonlyMap<Presence, PresenceCode> = new Map<Presence, PresenceCode>([
+  ["present", PRESENT],
+  ["unconfirmed", UNCONFIRMED],
+  ["absent", ABSENT],
+]);
+
+/** What {@link CellRemote} uses of its cell. */
+interface Cell {
+  readonly self: number;
+  readonly alive: boolean;
+  readonly slot: number;
+  readonly more: { actedMs?: number | undefined };
+}
+
+/** The `ctx.remote` of one incarnation. */
+export class CellRemote implements RemoteSystem {
+  readonly #cell: Cell;
+  readonly #remotes: RemoteSystems;
+
+  constructor(cell: Cell, remotes: RemoteSystems) {
+    this.#cell = cell;
+    this.#remotes = remotes;
+  }
+
+  exchanged(sentMs: number, receivedMs: number, answeredMs: number, heardMs: number): boolean {
+    const { alive, self } = this.#cell;
+    return alive && this.#remotes.exchanged(self, sentMs, receivedMs, answeredMs, heardMs);
+  }
+
+  toMeshMs(remoteMs: number): number {
+    return this.#remotes.clocks.toMesh(this.#cell.self, remoteMs);
+  }
+
+  resetTimes(): void {
+    if (this.#cell.alive) this.#remotes.resetTimes(this.#cell.self);
+  }
+
+  setPresence(presence: Presence): void {
+    const code = CODES.get(presence);
+    if (code === undefined) {
+      const expected = [...CODES.keys()].join(", ");
+      throw new RangeError(`presence: expected one of ${expected}, got ${String(presence)}`);
+    }
+    if (this.#cell.alive) this.#remotes.setPresence(this.#cell.self, code);
+  }
+
+  setQueueDepth(depth: number): void {
+    if (this.#cell.alive) this.#remotes.setQueueDepth(this.#cell.self, depth);
+  }
+
+  actedAt(meshMs: number | undefined): void {
+    if (!this.#cell.alive || this.#cell.slot === 0) return;
+    this.#cell.more.actedMs = Number.isFinite(meshMs) ? meshMs : Number.NaN;
+  }
+}
