@@ -28,6 +28,8 @@ const NAMES = [
 
 /** Allowance for the metadata in a frame, bytes. */
 const FRAME_OVERHEAD = 64 * 1024;
+/** A smaller `maxPayloadBytes` is not worth suggesting. */
+const LEAST_PAYLOAD = 1024;
 
 /** The ports that are passed through to {@link Membership}. */
 type PassedPorts = Pick<
@@ -61,10 +63,16 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Me
     frames: options.oneOf("frames", FRAME_TRANSPORTS),
   };
   const bus = await openNatsBus({ ...nodes, name }, mesh, ports.log);
-  if (ports.maxPayloadBytes + FRAME_OVERHEAD > bus.maxBytes / 2) {
+  const { maxBytes } = bus;
+  const neededBytes = 2 * (ports.maxPayloadBytes + FRAME_OVERHEAD);
+  if (maxBytes < neededBytes) {
     await bus.close();
-    const max = Math.floor(bus.maxBytes / 2) - FRAME_OVERHEAD;
-    const expected = `at most ${max}: the NATS server accepts ${bus.maxBytes} bytes (max_payload)`;
+    const accepts = `the NATS server accepts ${maxBytes} bytes (max_payload)`;
+    const max = Math.floor(maxBytes / 2) - FRAME_OVERHEAD;
+    const expected =
+      max < LEAST_PAYLOAD
+        ? `a max_payload of at least ${neededBytes}: ${accepts}`
+        : `at most ${max}, or a max_payload of at least ${neededBytes}: ${accepts}`;
     throw new InvalidOptionError("maxPayloadBytes", ports.maxPayloadBytes, expected);
   }
   const incarnation = Math.floor(ports.random() * 2 ** 48).toString(36);

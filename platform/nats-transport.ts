@@ -24,8 +24,8 @@ export type NatsConnectionOptions = Parameters<Transport["connect"]>[0] & object
 
 /**
  * Connects to one of `servers`, and reconnects indefinitely. Rejects with MESH_NO_NATS if the client is not installed,
- * InvalidOptionError if a file in `access` is unreadable, or else the client's error. In errors, `field` names the
- * options and `packages` what to install. A URL in `servers` may contain a login.
+ * InvalidOptionError for a WebSocket URL or an unreadable file in `access`, or else the client's error. In errors,
+ * `field` names the options and `packages` what to install. A URL in `servers` may contain a login.
  *
  * With `access.tls` or a `tls://` URL every connection uses TLS, including reconnects and servers that a cluster
  * announces. A server without TLS is sent nothing.
@@ -37,6 +37,7 @@ export async function connectNats(
   access: NatsAccess,
   options: NatsConnectionOptions,
 ): Promise<NatsConnection> {
+  refuseWebSocket(field, servers);
   let transport: Transport;
   try {
     transport = await import("@nats-io/transport-node");
@@ -53,6 +54,14 @@ export async function connectNats(
     ...options,
     ...securityOf(field, { ...loginOf(servers, access), tls }, transport),
   });
+}
+
+/** Throws InvalidOptionError for a `ws://` or `wss://` URL, which the client for Node cannot connect to. */
+export function refuseWebSocket(field: string, servers: readonly string[]): void {
+  const url = servers.find((server) => /^\s*wss?:\/\//i.test(server));
+  if (url === undefined) return;
+  const expected = "nats:// or tls:// with the server's client port (4222), not WebSocket";
+  throw new InvalidOptionError(field, withoutLogin(url), expected);
 }
 
 /** Throws MESH_NO_NATS if the client is not installed. */

@@ -9,7 +9,7 @@ import type { AgentHost, NatsAgentOptions } from "../../api/mesh/agent-api.ts";
 import { type BackOff, backOffMs } from "../../platform/back-off.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { withoutLogin } from "../../platform/nats-login.ts";
-import { requireNatsClient } from "../../platform/nats-transport.ts";
+import { refuseWebSocket, requireNatsClient } from "../../platform/nats-transport.ts";
 import { understand } from "../shared/http-answer.ts";
 import { messageBody } from "../shared/message-body.ts";
 import { messageKey } from "../shared/message-key.ts";
@@ -39,7 +39,7 @@ const MAX_POLLS = 1000;
 /** How long the agents of a thread share one probe result, ms. */
 const PROBE_MS = 1000;
 const HOUR_MS = 3_600_000;
-const SERVER = /^(?:nats|tls|ws|wss):\/\/[^\s,]+$/i;
+const SERVER = /^(?:nats|tls):\/\/[^\s,]+$/i;
 const PREFIX = /^[\w-]+(?:\.[\w-]+)*$/;
 
 /** The outcome of one attempt. */
@@ -189,6 +189,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
 function serversOf(read: KindOptions): readonly string[] {
   const value = read.raw("url");
   const servers = typeof value === "string" ? value.split(",") : value;
+  if (Array.isArray(servers)) refuseWebSocket("agent.nats.url", servers.map(String));
   if (
     Array.isArray(servers) &&
     servers.length > 0 &&

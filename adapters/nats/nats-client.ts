@@ -42,6 +42,8 @@ const AGAIN_MS = 250;
 /** The headers in which NATS services report an error. The codes follow HTTP. */
 const ERROR_CODE = "Nats-Service-Error-Code";
 const ERROR = "Nats-Service-Error";
+/** Maximum characters of a service's error that are quoted. */
+const MAX_WHY = 200;
 const PLACE = /^[1-9]\d{0,6}(?:\.[1-9]\d{0,6}){0,2}$/;
 
 export class NatsClient {
@@ -109,13 +111,22 @@ export class NatsClient {
 
   #understood(message: Awaited<ReturnType<NatsConnection["request"]>>): NatsReply {
     const { data, headers } = message;
-    if (data.length > this.#options.maxResponseBytes) {
+    const code = headers?.get(ERROR_CODE) ?? "";
+    const description = headers?.get(ERROR) ?? "";
+    const status = code === "" && description === "" ? 200 : Number(code);
+    const isTooLong = data.length > this.#options.maxResponseBytes;
+    const body = isTooLong ? "" : Buffer.from(data).toString();
+    if (status >= 200 && status <= 299) {
+      if (!isTooLong) return { kind: "reply", status, body };
       const why = `an answer of ${data.length} bytes, more than ${this.#options.maxResponseBytes}`;
       return { kind: "refused", why };
     }
-    const body = Buffer.from(data).toString();
-    const status = Number(headers?.get(ERROR_CODE) || 200);
-    return { kind: "reply", status, body: body || (headers?.get(ERROR) ?? "") };
+    // A service may use any text as its code.
+    if (!(status >= 400 && status <= 599))
+      return { kind: "refused", why: `service error ${code} ${description}`.slice(0, MAX_WHY) };
+    // The body of a conflict may have its details. For any other error the description says more.
+    const isConflict = status === 409 || status === 422;
+    return { kind: "reply", status, body: isConflict ? body || description : description || body };
   }
 
   #begin(): void {

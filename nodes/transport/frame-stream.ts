@@ -1,4 +1,6 @@
-/** Size limit of the stream for all nodes together. The oldest frames are dropped beyond it. */
+import { createUpTo } from "./stream-limits.ts";
+
+/** Size limit of the stream for all nodes together, if the account has room. The oldest frames are dropped beyond it. */
 const STREAM_BYTES = 64 * 1024 * 1024;
 /** Maximum age of a frame in the stream, ms. The sender has resent an older one long before. */
 const FRAME_MS = 10_000;
@@ -52,11 +54,12 @@ export class FrameStream {
       name: this.#name,
       subjects: [this.#prefix + streamedSubject("*", "*")],
       storage: "memory",
-      max_bytes: STREAM_BYTES,
       max_age: FRAME_MS * NS_PER_MS,
       num_replicas: this.#replicas,
     };
-    await streams.info(this.#name).catch(() => streams.add(config));
+    await streams
+      .info(this.#name)
+      .catch(() => createUpTo(STREAM_BYTES, (limit) => streams.add({ ...config, ...limit })));
     await consumers.add(this.#name, {
       durable_name: this.#node,
       filter_subject: this.#prefix + this.subject,

@@ -10,12 +10,14 @@ import {
   connectNats,
   type NatsConnection,
   noClient,
+  refuseWebSocket,
   wordsOf,
 } from "../../platform/nats-transport.ts";
 import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import { FrameStream } from "./frame-stream.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
 import { type RecordVersion, SeenRecords } from "./seen-records.ts";
+import { createWithinLimits, isFull } from "./stream-limits.ts";
 
 type KvModule = typeof import("@nats-io/kv");
 type Kvm = InstanceType<KvModule["Kvm"]>;
@@ -56,6 +58,11 @@ const ENTRIES_AT_ONCE = 1_000;
 /** Garbage per received byte, approximately: the client assembles a message in a buffer that it keeps doubling. */
 const READ_COPIES = 3;
 
+/** The sizes of the streams in an account that requires a size, bytes. */
+const RECORDS_BYTES = 16 * 1024 * 1024;
+const STATES_BYTES = 1024 * 1024 * 1024;
+const LOGS_BYTES = 1024 * 1024 * 1024;
+
 const PACKAGES = "@nats-io/transport-node @nats-io/kv";
 
 async function loadKv(): Promise<KvModule> {
@@ -73,6 +80,7 @@ async function loadKv(): Promise<KvModule> {
 export async function openNatsBus(options: NodeOptions, name: string, log: Log): Promise<NodeBus> {
   const kv = await loadKv();
   const servers = typeof options.join === "string" ? options.join.split(",") : [...options.join];
+  refuseWebSocket("nodes.join", servers);
   let connection: NatsConnection;
   try {
     connection = await connectNats("nodes", PACKAGES, servers, options, {
@@ -116,7 +124,7 @@ function refusedStreams(name: string, { frames }: NodeOptions, cause: unknown): 
   return new MeshError(
     "MESH_JOIN",
     `nodes.join: expected a JetStream account with room for ${streams.length} streams (${streams.join(", ")}), ` +
-      `got: ${wordsOf(cause)}. Check the account's limits, such as max_streams`,
+      `got: ${wordsOf(cause)}. Check the account's limits, such as max_streams and max_file`,
     { cause },
   );
 }
@@ -139,6 +147,10 @@ class NatsBus implements NodeBus {
   /** The bucket's creation time by the server's clock. A different time means a different bucket. */
   #madeMs = Number.NaN;
   #listener: RecordListener | undefined;
+  /** The server's `max_payload` as last seen; the client forgets it while it has no connection. */
+  #maxBytes = 1024 * 1024;
+  /** Whether the last append found the log stream full. */
+  #isFull = false;
   #connected = true;
   #closed = false;
   /** Generation of the current watch. Earlier watches stop. */
@@ -167,7 +179,8 @@ class NatsBus implements NodeBus {
   }
 
   get maxBytes(): number {
-    return this.#connection.info?.max_payload ?? 1024 * 1024;
+    this.#maxBytes = this.#connection.info?.max_payload ?? this.#maxBytes;
+    return this.#maxBytes;
   }
 
   async open(): Promise<void> {
@@ -193,7 +206,7 @@ class NatsBus implements NodeBus {
     const known = await bucket.status().catch((error) => {
       if (!isMissing(error)) throw error;
     });
-    if (known === undefined) bucket = await manager.create(this.#name, this.#bucketOptions);
+    if (known === undefined) bucket = await this.#createBucket(this.#name, RECORDS_BYTES);
     const { streamInfo } = known ?? (await bucket.status());
     const madeMs = Date.parse(streamInfo.created);
     const isAnother = madeMs !== this.#madeMs;
@@ -210,11 +223,30 @@ class NatsBus implements NodeBus {
   async #makeLogs(manager: Kvm): Promise<void> {
     const { streams } = await manager.js.jetstreamManager();
     this.#streams = streams;
-    const logs = { name: this.#logs, subjects: [this.#subjectOf("*")] };
+    const logs = {
+      name: this.#logs,
+      subjects: [this.#subjectOf("*")],
+      num_replicas: this.#replicas,
+      // A full stream must refuse new entries. By default it would drop the oldest, which a takeover needs.
+      discard: "new" as const,
+    };
     // The first node creates the stream, and its server count sets the replicas.
     await streams
       .info(this.#logs)
-      .catch(() => streams.add({ ...logs, num_replicas: this.#replicas }));
+      .catch(() => this.#create(LOGS_BYTES, (limit) => streams.add({ ...logs, ...limit })));
+  }
+
+  /** Opens a bucket, and creates it if it is missing. */
+  #createBucket(name: string, wantedBytes: number): Promise<Bucket> {
+    const manager = new this.#kv.Kvm(this.#connection);
+    return this.#create(wantedBytes, (limit) =>
+      manager.create(name, { ...this.#bucketOptions, ...limit }),
+    );
+  }
+
+  #create<T>(wantedBytes: number, create: (limit: object) => Promise<T>): Promise<T> {
+    const { js } = new this.#kv.Kvm(this.#connection);
+    return createWithinLimits(() => js.jetstreamManager(), wantedBytes, this.#replicas, create);
   }
 
   /** Reopens the bucket on every reconnect, because the server may be a different one or may have lost its data. */
@@ -436,8 +468,7 @@ class NatsBus implements NodeBus {
 
   /** States use a separate, unwatched bucket. A sector's handoff stays there until the next one replaces it. */
   async #withStates<T>(act: (bucket: Bucket) => Promise<T>): Promise<T> {
-    const manager = new this.#kv.Kvm(this.#connection);
-    this.#opened ??= manager.create(`${this.#name}-states`, this.#bucketOptions);
+    this.#opened ??= this.#createBucket(`${this.#name}-states`, STATES_BYTES);
     try {
       return await act(await this.#opened);
     } catch (error) {
@@ -467,9 +498,17 @@ class NatsBus implements NodeBus {
     const expect = after === undefined ? {} : { expect: { lastSubjectSequence: after } };
     try {
       const options = { ...expect, timeout: WRITE_MS };
-      return { ok: true, revision: (await js.publish(this.#subjectOf(log), bytes, options)).seq };
+      const { seq } = await js.publish(this.#subjectOf(log), bytes, options);
+      this.#isFull = false;
+      return { ok: true, revision: seq };
     } catch (error) {
       if (isConflict(error)) return { ok: false, why: "conflict" };
+      if (isFull(error) && !this.#isFull)
+        this.#log.error(
+          { stream: this.#logs, error: wordsOf(error) },
+          "the stream of journal copies is full: raise its max_bytes, or the account's storage",
+        );
+      this.#isFull = isFull(error);
       this.#log.debug({ log, error: wordsOf(error) }, "could not append a log entry");
       return { ok: false, why: "unknown" };
     }

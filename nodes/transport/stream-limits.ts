@@ -1,0 +1,74 @@
+/** Creates JetStream streams and buckets within the limits of the account and the server. */
+
+const MIB = 1024 * 1024;
+
+/** JetStream error code of an account with `max_bytes_required`, as hosted ones have. */
+const MAX_BYTES_REQUIRED = 10_113;
+/** JetStream error codes for a `max_bytes` that does not fit: no server, memory, storage, and the limit per stream. */
+const NO_ROOM: ReadonlySet<unknown> = new Set([10_005, 10_023, 10_028, 10_047, 10_122]);
+
+interface Limits {
+  readonly limits: { readonly max_storage: number; readonly storage_max_stream_bytes: number };
+}
+
+/** The part of the NATS client's JetStream manager that describes the account. Negative limits mean none. */
+export interface JetStreamAccount {
+  getAccountInfo(): Promise<Limits & { readonly tiers?: Partial<Record<`R${number}`, Limits>> }>;
+  readonly streams: {
+    list(): AsyncIterable<{
+      readonly config: { max_bytes: number; num_replicas: number; storage: string };
+    }>;
+  };
+}
+
+/** Creates a stream with these settings added to its own. */
+type Create<T> = (limit: { max_bytes?: number }) => Promise<T>;
+
+/**
+ * Creates a stream on disk, without a size limit if the account allows that. Otherwise the limit is `wantedBytes`, but
+ * at most half of the account's unreserved storage, so that the next stream fits too. Rejects with the server's error.
+ */
+export async function createWithinLimits<T>(
+  account: () => Promise<JetStreamAccount>,
+  wantedBytes: number,
+  replicas: number,
+  create: Create<T>,
+): Promise<T> {
+  try {
+    return await create({});
+  } catch (error) {
+    if ((error as { code?: number }).code !== MAX_BYTES_REQUIRED) throw error;
+  }
+  return createUpTo(Math.min(wantedBytes, await allowedBytes(await account(), replicas)), create);
+}
+
+/** Creates a stream of `bytes`, or of half as many for as long as the server has no room, down to 1 MiB. */
+export async function createUpTo<T>(bytes: number, create: Create<T>): Promise<T> {
+  for (let tried = Math.floor(bytes); ; tried = Math.floor(tried / 2)) {
+    try {
+      return await create({ max_bytes: Math.max(tried, MIB) });
+    } catch (error) {
+      if (tried <= MIB || !NO_ROOM.has((error as { code?: number }).code)) throw error;
+    }
+  }
+}
+
+async function allowedBytes(account: JetStreamAccount, replicas: number): Promise<number> {
+  const info = await account.getAccountInfo();
+  const tier = info.tiers?.[`R${replicas}`];
+  const { max_storage, storage_max_stream_bytes } = (tier ?? info).limits;
+  const perStream = storage_max_stream_bytes > 0 ? storage_max_stream_bytes : Infinity;
+  if (max_storage < 0) return perStream;
+  let free = max_storage;
+  // Servers before 2.10 do not report the reserved storage. A tier counts its own streams, and each of them once.
+  for await (const { config } of account.streams.list()) {
+    if (config.storage !== "file" || (tier && config.num_replicas !== replicas)) continue;
+    free -= Math.max(config.max_bytes, 0) * (tier ? 1 : config.num_replicas);
+  }
+  return Math.min(perStream, free / 2 / (tier ? 1 : replicas));
+}
+
+/** Whether a write failed because its stream or the account is full. */
+export function isFull(error: unknown): boolean {
+  return /maximum bytes exceeded|resource limits exceeded/.test((error as Error).message);
+}
