@@ -22,23 +22,23 @@ metadata:
   name: mesh-config
   namespace: mesh-30k
 data:
+  # Environment variables override this file, including the image's: MESH_DATA, MESH_HTTP, MESH_HTTP_NAME,
+  # MESH_HTTP_PLAIN and MESH_HTTP_TOKEN_FILE. Change those under env in the StatefulSet.
   mesh.yaml: |
     sectors: 100
     workers: 2
-    http: 0.0.0.0:7300
-    http-token-file: /data/http.token
-    # Terminate TLS at an ingress (put its host name in http-name), or use kubectl port-forward to localhost.
-    http-plain: true
-    http-name: localhost
     token-role: observe
     store: postgres://mesh_writer@postgres.mesh-30k.svc/mesh
     drain: 20s
-    # For several nodes: raise replicas below, run a NATS server, and mount the certificates as a secret at /certs.
+    # For several nodes: raise replicas below, run a NATS server, and put the certificates in the secret mesh-certs.
     # join: tls://nats.mesh-30k.svc:4222
     # nodes: 2
     # join-ca: /certs/ca.pem
     # join-cert: /certs/node.pem
     # join-key: /certs/node.pem
+    # To serve TLS from the pod: put both files in the secret mesh-certs, and add scheme: HTTPS to the three probes.
+    # tls-cert: /certs/tls.crt
+    # tls-key: /certs/tls.key
 ---
 apiVersion: v1
 kind: Service
@@ -48,9 +48,8 @@ metadata:
   labels:
     app: mesh-30k
 spec:
-  # Gives each pod its own DNS name: mesh-0.mesh.mesh-30k.svc
+  # Gives each ready pod its own DNS name: mesh-0.mesh.mesh-30k.svc. Nodes reach each other through NATS.
   clusterIP: None
-  publishNotReadyAddresses: true
   selector:
     app: mesh-30k
   ports:
@@ -77,6 +76,8 @@ spec:
     spec:
       terminationGracePeriodSeconds: 45
       automountServiceAccountToken: false
+      # Kubernetes would turn a service named mesh into MESH_* variables.
+      enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -90,6 +91,9 @@ spec:
           image: mesh-30k:latest
           args: [start, --no-repl, --config, /etc/mesh/mesh.yaml]
           env:
+            # The host name of your ingress, which terminates TLS. With kubectl port-forward it is localhost.
+            - name: MESH_HTTP_NAME
+              value: localhost
             # A pod keeps its name with its volume, and so keeps its chain in the conflict log.
             - name: MESH_NODE
               valueFrom:
@@ -144,12 +148,21 @@ spec:
             - name: config
               mountPath: /etc/mesh
               readOnly: true
+            - name: certs
+              mountPath: /certs
+              readOnly: true
             - name: tmp
               mountPath: /tmp
       volumes:
         - name: config
           configMap:
             name: mesh-config
+        - name: certs
+          secret:
+            secretName: mesh-certs
+            optional: true
+            # Mode 0440. A private key with the default, 0644, is refused.
+            defaultMode: 288
         - name: tmp
           emptyDir: {}
   volumeClaimTemplates:

@@ -1,8 +1,9 @@
 /** Locates a data directory's control socket and keeps the directory private to its owner. */
 import { createHash } from "node:crypto";
-import { chmodSync, lstatSync, mkdirSync, readdirSync } from "node:fs";
+import { chmodSync, lstatSync, mkdirSync, readdirSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { isGroupDirectory } from "../../platform/private-file.ts";
 import { ConsoleError, EXIT, errorMessageOf } from "../terminal/exit.ts";
 
 /** Longest portable socket path in bytes: Linux allows 107, macOS 103. */
@@ -58,8 +59,11 @@ function runtimeFolder(env: Readonly<Record<string, string | undefined>>): strin
 function makePrivate(folder: string): void {
   try {
     mkdirSync(folder, { recursive: true, mode: OWNER_ONLY });
-    // Do not change the mode of a directory that holds other files. The socket's own mode protects it there.
-    if (readdirSync(folder).length === 0) chmodSync(folder, OWNER_ONLY);
+    // Do not change the mode of a directory that holds other files, or of a volume that belongs to another user or is
+    // shared with a group. The modes of the socket and the files protect them there.
+    const { uid, mode } = statSync(folder);
+    const isOwn = uid === (process.geteuid?.() ?? uid) && !isGroupDirectory(mode);
+    if (isOwn && readdirSync(folder).length === 0) chmodSync(folder, OWNER_ONLY);
   } catch (error) {
     throw new ConsoleError(
       "CONSOLE_DATA",

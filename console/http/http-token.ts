@@ -1,7 +1,8 @@
 /** The HTTP access token: generated at each start, or kept in a file. */
 import { randomBytes } from "node:crypto";
-import { closeSync, fstatSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isDiskFull } from "../../platform/disk-full.ts";
+import { exposedMode, privateFileFix } from "../../platform/private-file.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 
 const TOKEN_BYTES = 32;
@@ -31,11 +32,11 @@ export function tokenFromFile(path: string): string {
     }
     return token;
   }
-  if ((found.mode & 0o077) !== 0 && process.platform !== "win32") {
+  if (found.exposed !== undefined) {
     throw new ConsoleError(
       "CONSOLE_TOKEN",
       `http-token-file: expected a file that only its owner can read, got mode ` +
-        `${(found.mode & 0o777).toString(8)} (chmod 600 ${path})`,
+        `${found.exposed.toString(8)} (${privateFileFix(path)})`,
     );
   }
   const token = found.text.trim();
@@ -49,7 +50,9 @@ export function tokenFromFile(path: string): string {
   return token;
 }
 
-function readIfThere(path: string): { readonly text: string; readonly mode: number } | undefined {
+function readIfThere(
+  path: string,
+): { readonly text: string; readonly exposed: number | undefined } | undefined {
   let file: number;
   try {
     file = openSync(path, "r");
@@ -59,7 +62,7 @@ function readIfThere(path: string): { readonly text: string; readonly mode: numb
   }
   try {
     // Stat the open file, not the path, which may have been replaced.
-    return { text: readFileSync(file, "utf8"), mode: fstatSync(file).mode };
+    return { text: readFileSync(file, "utf8"), exposed: exposedMode(file, path) };
   } finally {
     closeSync(file);
   }

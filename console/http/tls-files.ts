@@ -1,7 +1,8 @@
 /** Loads the HTTP server's certificate and key, and reloads them after a renewal. */
 
-import { readFileSync, statSync } from "node:fs";
+import { closeSync, openSync, readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
+import { exposedMode, privateFileFix } from "../../platform/private-file.ts";
 import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 
 /** Interval between checks for renewed files, ms. */
@@ -56,12 +57,17 @@ export function readTls(certPath: string, keyPath: string): TlsFiles {
 }
 
 function refuseOpenKey(path: string): void {
-  const { mode } = statSync(path);
-  if ((mode & 0o077) === 0 || process.platform === "win32") return;
-  throw new ConfigError([
-    "tls-key: expected a file that only its owner can read, got mode " +
-      `${(mode & 0o777).toString(8)} (chmod 600 ${path})`,
-  ]);
+  const file = openSync(path, "r");
+  try {
+    const mode = exposedMode(file, path);
+    if (mode === undefined) return;
+    throw new ConfigError([
+      "tls-key: expected a file that only its owner can read, got mode " +
+        `${mode.toString(8)} (${privateFileFix(path)})`,
+    ]);
+  } finally {
+    closeSync(file);
+  }
 }
 
 function stateOf(...paths: readonly string[]): string {

@@ -376,7 +376,9 @@ describe("the Kubernetes manifest", () => {
     mustBeVariables(container.env.map(({ name }: Any) => name));
     const file = join(folder, "mesh.yaml");
     writeFileSync(file, kind("ConfigMap").data["mesh.yaml"]);
-    const { settings } = readConfig({ flags: {}, env: {}, cwd: folder, file });
+    const ofImage = read("deploy/Dockerfile").matchAll(/^ +(MESH_\w+)=(\S+)/gm);
+    const env = Object.fromEntries([...ofImage].map(([, name, value]) => [name, value]));
+    const { settings } = readConfig({ flags: {}, env, cwd: folder, file });
     const { port } = settings.http as { port: number };
     assert.equal(container.ports[0].containerPort, port);
     const mounted = container.volumeMounts.map(({ mountPath }: Any) => mountPath);

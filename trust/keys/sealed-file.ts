@@ -1,6 +1,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, scryptSync } from "node:crypto";
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { MeshError } from "../../api/actor/errors.ts";
+import { exposedMode, privateFileFix } from "../../platform/private-file.ts";
 
 /**
  * Encryption of secrets at rest: AES-256-GCM with a key derived from a passphrase (scrypt) or a key file (HKDF).
@@ -125,7 +126,7 @@ export function readKeyFile(path: string): Uint8Array {
   throw new MeshError("MESH_KEYS_SEALED", `${path}: expected 32 bytes, got ${key.length}`);
 }
 
-/** Reads a secret file. Throws MESH_KEYS_SEALED if it is missing, open to other users, or owned by another user. */
+/** Reads a secret file. Throws MESH_KEYS_SEALED if it is missing, open to other users, or of another user than root. */
 export function readOwnFile(path: string): Uint8Array {
   let file: number;
   try {
@@ -135,16 +136,17 @@ export function readOwnFile(path: string): Uint8Array {
     throw new MeshError("MESH_KEYS_SEALED", `${path}: expected a key file, got ${why}`);
   }
   try {
-    const { mode, uid } = fstatSync(file);
-    if ((mode & 0o077) !== 0) {
-      const written = (mode & 0o777).toString(8).padStart(4, "0");
+    const mode = exposedMode(file, path);
+    if (mode !== undefined) {
+      const written = mode.toString(8).padStart(4, "0");
       throw new MeshError(
         "MESH_KEYS_SEALED",
-        `${path}: expected mode 0600 or less, got ${written}: others can read it`,
+        `${path}: expected mode 0600 or less, got ${written}: others can read it (${privateFileFix(path)})`,
       );
     }
+    const { uid } = fstatSync(file);
     const own = process.getuid?.();
-    if (own !== undefined && own !== 0 && uid !== own)
+    if (own !== undefined && own !== 0 && uid !== own && uid !== 0)
       throw new MeshError(
         "MESH_KEYS_SEALED",
         `${path}: expected a file of user ${own}, got ${uid}'s`,
