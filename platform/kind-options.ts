@@ -1,6 +1,11 @@
 /** Option validation for the built-in adapters. Each error names the field, its value and what was expected. */
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { Secret } from "../api/mesh/agent-api.ts";
+import { maskLogin } from "./mask-login.ts";
+
+/** RFC 9110, 5.1 and 5.5. */
+const HEADER_NAME = /^[!#$%&'*+.^_`|~\w-]+$/;
+const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 
 /** Reads and validates the options of one adapter, such as `http` or `llm`, field by field. */
 export class KindOptions {
@@ -53,15 +58,26 @@ export class KindOptions {
     return readSecret(`${this.#field}.${name}`, this.#options[name]);
   }
 
-  /** An http or https URL; undefined if absent. */
+  /** An http or https URL; undefined if absent. Errors do not show its login. */
   url(name: string): string | undefined {
+    const given = this.#options[name];
+    if (given instanceof URL)
+      throw new InvalidOptionError(`${this.#field}.${name}`, "a URL object", "text: use its href");
     const value = this.text(name);
-    // Fill in template placeholders before validating the URL.
-    const filled = value?.replaceAll(/\{(?:address|sector|cluster|agent)\}/g, "1");
-    if (filled === undefined || /^https?:$/.test(protocolOf(filled))) return value;
+    if (value === undefined || /^https?:$/.test(protocolOf(filled(value)))) return value;
     const expected =
       "an http or https URL; {address}, {sector}, {cluster}, {agent} may be used as placeholders";
-    throw new InvalidOptionError(`${this.#field}.${name}`, value, expected);
+    throw new InvalidOptionError(`${this.#field}.${name}`, maskLogin(value), expected);
+  }
+
+  /** Throws InvalidOptionError if the URL `name` has a login although another option sets Authorization. */
+  oneLogin(name: string, hasOtherAuthorization: boolean): void {
+    const value = this.url(name);
+    if (value === undefined || !hasOtherAuthorization) return;
+    const { username, password } = new URL(filled(value));
+    if (username === "" && password === "") return;
+    const expected = "a URL without a login, because another option sets the Authorization header";
+    throw new InvalidOptionError(`${this.#field}.${name}`, maskLogin(value), expected);
   }
 
   /** A required http or https URL. */
@@ -84,20 +100,29 @@ export class KindOptions {
     return this.names(name, []).map((value) => {
       if (/^https?:$/.test(protocolOf(value))) return new URL(value).origin;
       const expected = "origins such as https://api.example";
-      throw new InvalidOptionError(`${this.#field}.${name}`, value, expected);
+      throw new InvalidOptionError(`${this.#field}.${name}`, maskLogin(value), expected);
     });
   }
 
-  /** HTTP headers by name, with their secrets resolved. */
+  /** HTTP headers by lower-case name, with their secrets resolved. Errors do not show their values. */
   headers(name: string): Readonly<Record<string, string>> {
     const value = this.#options[name] ?? {};
     if (typeof value !== "object" || value === null || Array.isArray(value))
-      throw new InvalidOptionError(`${this.#field}.${name}`, value, "headers by name");
+      throw new InvalidOptionError(
+        `${this.#field}.${name}`,
+        Array.isArray(value) ? "a list" : typeof value,
+        "headers by name",
+      );
     return Object.fromEntries(
-      Object.entries(value).map(([header, secret]) => [
-        header,
-        readSecret(`${this.#field}.${name}.${header}`, secret) ?? "",
-      ]),
+      Object.entries(value).map(([header, secret]) => {
+        if (!HEADER_NAME.test(header))
+          throw new InvalidOptionError(`${this.#field}.${name}`, header, "valid header names");
+        const field = `${this.#field}.${name}.${header}`;
+        // A secret that was read from a file often ends in a line break.
+        const text = readSecret(field, secret)?.trim() ?? "";
+        if (HEADER_VALUE.test(text)) return [header.toLowerCase(), text];
+        throw new InvalidOptionError(field, "other characters", "one line of Latin-1 text");
+      }),
     );
   }
 
@@ -127,6 +152,11 @@ function readSecret(field: string, value: unknown): string | undefined {
   const found = process.env[env];
   if (found) return found;
   throw new InvalidOptionError(field, `{ env: ${env} }`, "a variable that is set");
+}
+
+/** Fills in a template's placeholders, so that it parses as a URL. */
+function filled(url: string): string {
+  return url.replaceAll(/\{(?:address|sector|cluster|agent)\}/g, "1");
 }
 
 function protocolOf(url: string): string {

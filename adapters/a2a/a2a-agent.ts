@@ -124,7 +124,9 @@ export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavio
     connections: CONNECTIONS,
     maxResponseBytes: read.number("maxResponseBytes", 1_048_576, 1, 67_108_864),
   });
-  const peers = new A2aPeers(pool, read.headers("headers"), read.origins("origins"));
+  const headers = read.headers("headers");
+  read.oneLogin("url", "authorization" in headers);
+  const peers = new A2aPeers(pool, headers, read.origins("origins"));
   requireA2a();
   const { url, skill, timeoutMs } = settings;
   return defineAgent<null, unknown, unknown>({

@@ -7,7 +7,9 @@ import type { ConflictDetail } from "../../coordination/conflict.ts";
 import { retryAfterMs } from "../../platform/back-off.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import { detailOf } from "../shared/http-answer.ts";
-import { type HttpPool, isTooLong, originOf } from "../shared/http-pool.ts";
+import { splitLogin } from "../shared/http-headers.ts";
+import { type HttpPool, originOf } from "../shared/http-pool.ts";
+import { isRetryableError, isRetryableStatus } from "../shared/http-retry.ts";
 import { etaIn, outcomeIn, tellsImpedance } from "./a2a-impedance.ts";
 import { partsOf, textIn, valueIn } from "./a2a-parts.ts";
 import {
@@ -87,7 +89,6 @@ const PROBE_MS = 2000;
 /** Maximum number of cached cards; the oldest is evicted first. */
 const MAX_CARDS = 1000;
 const MAX_WHY = 200;
-const PASSING: ReadonlySet<number> = new Set([408, 425, 429, 500, 502, 503, 504]);
 const TOO_MANY = 429;
 /** The JSON-RPC code for an internal server error. */
 const INTERNAL = -32_603;
@@ -99,7 +100,7 @@ export class A2aPeers {
   readonly #origins: readonly string[];
   readonly #cards = new Map<string, KnownCard>();
 
-  /** `origins` lists where a card may direct messages and `headers`, in addition to the card's own origin. */
+  /** `origins` lists where a card may direct messages, `headers` and the login, in addition to the card's own origin. */
   constructor(
     pool: HttpPool,
     headers: Readonly<Record<string, string>>,
@@ -150,11 +151,11 @@ export class A2aPeers {
           why: `${originOf(url)}: ${trouble.why}`,
           waitMs: trouble.waitMs,
         };
-      const { message, code } = error as { message?: string; code?: unknown };
+      const { message, envelopeCode } = error as { message?: string; envelopeCode?: unknown };
       const why = `${originOf(url)}: ${String(message).slice(0, MAX_WHY)}`;
       if (taskId !== undefined && /^TaskNotFound/.test(String((error as Error).name)))
         return { kind: "forgotten", why };
-      return { kind: code === INTERNAL ? "again" : "refused", why };
+      return { kind: envelopeCode === INTERNAL ? "again" : "refused", why };
     }
   }
 
@@ -215,18 +216,19 @@ export class A2aPeers {
     trouble: Trouble,
   ): typeof fetch {
     const allowed = [originOf(named), ...this.#origins];
+    const own = { ...splitLogin(named).headers, ...this.#headers };
     return async (input, init = {}) => {
       const url = input instanceof Request ? input.url : String(input);
       // The card is untrusted: it must not redirect our secrets elsewhere or make us call internal hosts.
       if (!allowed.includes(originOf(url)))
         throw new Error(`its card names ${originOf(url)}, which is not among \`origins\``);
-      const headers = { ...Object.fromEntries(new Headers(init.headers)), ...this.#headers };
+      const headers = { ...Object.fromEntries(new Headers(init.headers)), ...own };
       const method = init.method === "POST" ? "POST" : "GET";
       const body = typeof init.body === "string" ? { body: init.body } : {};
       const asked = { method, url, headers, timeoutMs, signal, ...body } as const;
       try {
         const reply = await this.#pool.send(asked);
-        if (PASSING.has(reply.status)) {
+        if (isRetryableStatus(reply.status)) {
           trouble.why = `status ${reply.status}`;
           trouble.isCrowd = reply.status === TOO_MANY;
           trouble.waitMs = retryAfterMs(reply.retryAfter, clock.nowMs());
@@ -237,16 +239,16 @@ export class A2aPeers {
         });
       } catch (error) {
         const { code, message } = error as NodeJS.ErrnoException;
-        if (!isTooLong(error)) trouble.why = message || String(code);
+        if (isRetryableError(error)) trouble.why = message || String(code);
         throw error;
       }
     };
   }
 }
 
-/** Adds a trailing slash, so that the card's path resolves below the URL. */
+/** Adds a trailing slash, so that the card's path resolves below the URL. Drops the login: the SDK quotes the URL. */
 function folderOf(url: string): string {
-  const folder = new URL(url);
+  const folder = new URL(splitLogin(url).url);
   if (!folder.pathname.endsWith("/")) folder.pathname += "/";
   return folder.href;
 }

@@ -8,7 +8,8 @@ import type { AgentHost, HttpAgentOptions } from "../../api/mesh/agent-api.ts";
 import { type BackOff, backOffMs, retryAfterMs } from "../../platform/back-off.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { understand } from "../shared/http-answer.ts";
-import { HttpPool, type HttpReply, isTooLong, originOf } from "../shared/http-pool.ts";
+import { HttpPool, type HttpReply, originOf } from "../shared/http-pool.ts";
+import { isRetryableError } from "../shared/http-retry.ts";
 import { messageBody } from "../shared/message-body.ts";
 import { messageKey } from "../shared/message-key.ts";
 import { OneWayTimes } from "../shared/one-way.ts";
@@ -109,9 +110,9 @@ class HttpEndpoint {
     try {
       reply = await this.#post(url, key, body, sentMs, ctx);
     } catch (error) {
-      // Do not retry if the turn has ended (possibly just after this attempt failed) or the response is too long.
+      // Do not retry if the turn has ended (possibly just after this attempt failed) or the error is permanent.
       ctx.signal.throwIfAborted();
-      if (isTooLong(error)) throw error;
+      if (!isRetryableError(error)) throw error;
       const { message, code } = error as NodeJS.ErrnoException;
       return { kind: "again", why: message || String(code), waitMs: undefined };
     }
@@ -199,6 +200,7 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
     },
     probeUrl: read.url("probeUrl"),
   };
+  for (const name of ["url", "probeUrl"]) read.oneLogin(name, "authorization" in settings.headers);
   const pool = new HttpPool({
     connections: read.number("connections", 64, 1, 10_000),
     maxResponseBytes: read.number("maxResponseBytes", 65_536, 1, 67_108_864),

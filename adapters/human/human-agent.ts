@@ -217,9 +217,11 @@ function readSettings(options: HumanAgentOptions): HumanSettings {
 function readNotify(read: KindOptions | undefined): NoticeTarget | undefined {
   if (read === undefined) return undefined;
   const secret = read.secret("secret");
+  const headers = read.headers("headers");
+  read.oneLogin("url", "authorization" in headers);
   return {
     url: read.required("url"),
-    headers: read.headers("headers"),
+    headers,
     sign: secret === undefined ? undefined : createSigner("agent.human.notify.secret", secret),
   };
 }

@@ -2,6 +2,7 @@
 import { conflict, type Result, ready } from "../../api/actor/result.ts";
 import { CONFLICT_TYPES, type ConflictDetail } from "../../coordination/conflict.ts";
 import type { HttpReply } from "./http-pool.ts";
+import { isRetryableStatus } from "./http-retry.ts";
 
 /** When the server received and answered the request, in Unix ms by its own clock. */
 export interface Stamps {
@@ -18,8 +19,6 @@ export type Understood =
   | { readonly kind: "again" }
   | { readonly kind: "refused"; readonly why: string };
 
-/** Retryable status codes. */
-const PASSING: ReadonlySet<number> = new Set([408, 425, 429, 500, 502, 503, 504]);
 const ACCEPTED = 202;
 /** Statuses for a valid request that contradicts the server's state. */
 const CONFLICTS: ReadonlySet<number> = new Set([409, 422]);
@@ -34,20 +33,22 @@ const MAX_WHY = 200;
  *
  * - 2xx with `{ state: 1 | -1 | 0, value | conflict }` gives the result explicitly.
  * - 202 is TRANSIT. Any other 2xx is READY, with its JSON as the value.
- * - 409 and 422 are CONFLICT.
- * - 408, 425, 429, 500, 502, 503 and 504 are retried.
+ * - 409 and 422 are CONFLICT, also with a body that is plain text.
+ * - 408, 425, 429 and every 5xx except 501 and 505 are retried.
  * - Any other status is a refusal.
  */
 export function understand({ status, body }: HttpReply, isRepeated = false): Understood {
-  if (PASSING.has(status)) return { kind: "again" };
+  if (isRetryableStatus(status)) return { kind: "again" };
   if (status === ACCEPTED) return { kind: "transit" };
-  if ((status < 200 || status > 299) && !CONFLICTS.has(status))
+  if (!carriesResult(status))
     return { kind: "refused", why: refusalOf(status, body.slice(0, MAX_WHY)) };
   let said: unknown;
   try {
     said = body === "" ? undefined : JSON.parse(body);
   } catch {
-    return { kind: "refused", why: `${status} with a body that is not JSON` };
+    if (!CONFLICTS.has(status))
+      return { kind: "refused", why: `${status} with a body that is not JSON` };
+    said = body.slice(0, MAX_WHY);
   }
   const { state, value, conflict: detail } = Object(said) as Record<string, unknown>;
   if (status === OUTSTANDING && isRepeated && state !== -1 && !isDetail(detail ?? said))
@@ -57,6 +58,11 @@ export function understand({ status, body }: HttpReply, isRepeated = false): Und
     return { kind: "result", result: conflict(detailOf(detail ?? said)), stamps };
   if (state === 0) return { kind: "transit" };
   return { kind: "result", result: ready(state === 1 ? value : said), stamps };
+}
+
+/** Whether the body of a response with this status is a result, as opposed to an error page. */
+export function carriesResult(status: number): boolean {
+  return (status >= 200 && status <= 299) || CONFLICTS.has(status);
 }
 
 /** The human-readable text of a refusal. */

@@ -1,13 +1,17 @@
 /** HTTP keep-alive connection pool, with limits on connections, request time and response size. */
-import type { Agent, Dispatcher } from "undici";
 import { MeshError } from "../../api/actor/errors.ts";
+import { carriesResult } from "./http-answer.ts";
+import { HttpConnections, type Incoming, type Outgoing } from "./http-connections.ts";
+import { TOO_LONG } from "./http-retry.ts";
 import { Semaphore } from "./semaphore.ts";
+
+export { isTooLong } from "./http-retry.ts";
 
 /** Limits of a pool. */
 export interface PoolBounds {
   /** Maximum connections per origin. */
   readonly connections: number;
-  /** Maximum response body size, bytes. */
+  /** Maximum size of a response body that carries a result, bytes. */
   readonly maxResponseBytes: number;
 }
 
@@ -33,6 +37,14 @@ export interface HttpReply {
   readonly body: string;
 }
 
+/** Limits of one `fetch`. */
+export interface FetchBounds {
+  /** Time until the end of the response, ms. Default: no limit. */
+  readonly timeoutMs?: number | undefined;
+  /** Default: the pool's. */
+  readonly maxResponseBytes?: number | undefined;
+}
+
 /** A response that is read as it arrives. */
 export interface HttpStream {
   readonly status: number;
@@ -41,65 +53,86 @@ export interface HttpStream {
   readonly chunks: AsyncIterable<Uint8Array>;
 }
 
-/** How long an idle connection is kept, ms. */
-const KEEP_ALIVE_MS = 30_000;
+/** A response whose `chunks` obey the request's limits. `finish` must be called, whether or not they were read. */
+interface OpenResponse {
+  readonly status: number;
+  readonly headers: Incoming["headers"];
+  readonly chunks: AsyncGenerator<Uint8Array, void>;
+  finish(): void;
+}
+
 /** Time allowed for draining the rest of a response after the reader has finished, ms. */
 const END_MS = 500;
-
-/** Error code for an oversized response, which is not worth retrying. */
-const TOO_LONG = "MESH_REMOTE_TOO_LONG";
-
-/** Whether a request failed because its response was too long. */
-export function isTooLong(error: unknown): boolean {
-  return (error as { code?: string }).code === TOO_LONG;
-}
+/** An error page is cut after this many bytes, or this long after its headers, ms. Its status is what matters. */
+const ERROR_PAGE_BYTES = 65_536;
+const ERROR_PAGE_MS = 2_000;
+/** Statuses for which a `Response` must not have a body. */
+const BODILESS: ReadonlySet<number> = new Set([204, 205, 304]);
 
 /** The connection pool of one agent module on one thread. */
 export class HttpPool {
   readonly #bounds: PoolBounds;
-  #agent: Agent | undefined;
+  readonly #connections: HttpConnections;
   /** A semaphore per origin, so that a request's timeout does not run while it waits for a connection. */
   readonly #lines = new Map<string, Semaphore>();
 
   constructor(bounds: PoolBounds) {
     this.#bounds = bounds;
+    this.#connections = new HttpConnections(bounds.connections);
   }
 
-  /** Sends a request and reads the whole response. Rejects on timeout or if the response is too long. */
+  /** Sends a request and reads the whole response. Rejects on timeout or if a result is too long. */
   async send(wanted: HttpRequest): Promise<HttpReply> {
     const { url, signal } = wanted;
     const leave = signal && (await this.enter(url, signal));
-    const deadline = new RequestDeadline(wanted);
+    let response: OpenResponse | undefined;
     try {
-      const { statusCode, headers, body } = await this.#request(wanted, deadline.signal);
-      return { status: statusCode, retryAfter: oneOf(headers), body: await body.text() };
-    } catch (error) {
-      throw this.#reasonOf(error, wanted, deadline);
+      response = await this.#open(wanted, wanted, signal);
+      const pieces: Uint8Array[] = [];
+      for await (const chunk of response.chunks) pieces.push(chunk);
+      const body = new TextDecoder().decode(Buffer.concat(pieces));
+      return { status: response.status, retryAfter: retryAfterOf(response), body };
     } finally {
-      deadline.clear();
+      response?.finish();
       leave?.();
     }
   }
 
   /** Sends a request and streams the response to `read`. The caller must first await {@link enter}. */
   async stream<T>(wanted: HttpRequest, read: (answer: HttpStream) => Promise<T>): Promise<T> {
-    const deadline = new RequestDeadline(wanted);
+    const response = await this.#open(wanted, wanted, wanted.signal);
     try {
-      const { statusCode, headers, body } = await this.#request(wanted, deadline.signal);
-      try {
-        const contentType = String(headers["content-type"] ?? "");
-        const retryAfter = oneOf(headers);
-        const chunks = body.iterator({ destroyOnReturn: false });
-        return await read({ status: statusCode, retryAfter, contentType, chunks });
-      } finally {
-        // Drain the body to keep the connection reusable, but close it if the server keeps sending.
-        const late = AbortSignal.timeout(END_MS);
-        body.dump({ limit: Number.MAX_SAFE_INTEGER, signal: late }).catch(() => {});
-      }
-    } catch (error) {
-      throw this.#reasonOf(error, wanted, deadline);
+      const { status, headers, chunks } = response;
+      const contentType = String(headers["content-type"] ?? "");
+      return await read({ status, retryAfter: retryAfterOf(response), contentType, chunks });
     } finally {
-      deadline.clear();
+      response.finish();
+    }
+  }
+
+  /**
+   * A `fetch` for client libraries: text bodies only, and no redirects. The signal and `bounds` also apply while the
+   * body is read. It does not wait for {@link enter}.
+   */
+  async fetch(
+    input: string | URL | Request,
+    init: RequestInit = {},
+    bounds: FetchBounds = {},
+  ): Promise<Response> {
+    const { method = "GET", body, signal } = init;
+    if (
+      input instanceof Request ||
+      (body !== undefined && body !== null && typeof body !== "string")
+    )
+      throw new TypeError("expected a URL and a text body");
+    const headers = Object.fromEntries(new Headers(init.headers));
+    const outgoing = { method, url: String(input), headers, body: body ?? undefined };
+    const response = await this.#open(outgoing, bounds, signal ?? undefined);
+    try {
+      return webResponse(response);
+    } catch (error) {
+      response.finish();
+      throw error;
     }
   }
 
@@ -112,50 +145,128 @@ export class HttpPool {
     return () => line.leave();
   }
 
-  #reasonOf(error: unknown, { url }: HttpRequest, deadline: RequestDeadline): unknown {
-    if ((error as NodeJS.ErrnoException).code !== "UND_ERR_RES_EXCEEDED_MAX_SIZE")
-      return deadline.reasonOf(error);
-    const most = this.#bounds.maxResponseBytes;
-    const message = `${originOf(url)} answers with more than ${most} bytes (maxResponseBytes)`;
-    return new MeshError(TOO_LONG, message);
+  /** Closes all connections and fails their requests. */
+  close(): Promise<void> {
+    return this.#connections.close();
   }
 
-  async close(): Promise<void> {
-    await this.#agent?.destroy();
-    this.#agent = undefined;
+  async #open(
+    outgoing: Outgoing,
+    { timeoutMs, maxResponseBytes = this.#bounds.maxResponseBytes }: FetchBounds,
+    signal: AbortSignal | undefined,
+  ): Promise<OpenResponse> {
+    const deadline = new RequestDeadline(outgoing.url, timeoutMs, signal);
+    try {
+      const incoming = await this.#connections.request(outgoing, deadline.signal);
+      const { statusCode: status, headers, body } = incoming;
+      // Errors reach the reader through the iterator, but there may be no reader yet.
+      body.on("error", () => {});
+      const chunks = carriesResult(status)
+        ? resultChunks(body, maxResponseBytes, outgoing.url, deadline)
+        : errorPageChunks(body, signal);
+      const finish = (): void => {
+        deadline.clear();
+        // Drain the body to keep the connection reusable, but close it if the server keeps sending.
+        if (body.destroyed || body.readableEnded) return;
+        const late = AbortSignal.timeout(END_MS);
+        body.dump({ limit: Number.MAX_SAFE_INTEGER, signal: late }).catch(() => {});
+      };
+      return { status, headers, chunks, finish };
+    } catch (error) {
+      deadline.clear();
+      throw deadline.reasonOf(error);
+    }
   }
+}
 
-  async #request(
-    { method, url, headers, body }: HttpRequest,
-    signal: AbortSignal,
-  ): Promise<Dispatcher.ResponseData> {
-    // Loaded lazily: main only validates options, and this import takes as long as starting Node.
-    const { Agent, request } = await import("undici");
-    this.#agent ??= new Agent({
-      connections: this.#bounds.connections,
-      maxResponseSize: this.#bounds.maxResponseBytes,
-      keepAliveTimeout: KEEP_ALIVE_MS,
-      // One deadline covers the whole request. undici's own timers have a resolution of one second.
-      headersTimeout: 0,
-      bodyTimeout: 0,
-    });
-    return request(url, { method, headers, body: body ?? null, signal, dispatcher: this.#agent });
+/** A body that is needed whole. Throws MESH_REMOTE_TOO_LONG after `most` bytes. */
+async function* resultChunks(
+  body: Incoming["body"],
+  most: number,
+  url: string,
+  deadline: RequestDeadline,
+): AsyncGenerator<Uint8Array, void> {
+  let bytes = 0;
+  try {
+    for await (const chunk of body.iterator({ destroyOnReturn: false })) {
+      bytes += chunk.length;
+      if (bytes > most) {
+        const message = `${originOf(url)} answers with more than ${most} bytes (maxResponseBytes)`;
+        throw new MeshError(TOO_LONG, message);
+      }
+      yield chunk;
+    }
+  } catch (error) {
+    body.destroy();
+    throw deadline.reasonOf(error);
   }
+}
+
+/** The beginning of an error page. A page that is long, slow or broken ends early, so that its status still counts. */
+async function* errorPageChunks(
+  body: Incoming["body"],
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Uint8Array, void> {
+  const late = setTimeout(() => body.destroy(), ERROR_PAGE_MS);
+  let left = ERROR_PAGE_BYTES;
+  try {
+    for await (const chunk of body) {
+      yield chunk.subarray(0, left);
+      left -= chunk.length;
+      if (left <= 0) return;
+    }
+  } catch {
+    signal?.throwIfAborted();
+  } finally {
+    clearTimeout(late);
+  }
+}
+
+function webResponse({ status, headers, chunks, finish }: OpenResponse): Response {
+  const init = { status, headers: new Headers() };
+  for (const [name, value] of Object.entries(headers))
+    for (const one of [value ?? []].flat()) init.headers.append(name, one);
+  if (BODILESS.has(status)) {
+    finish();
+    return new Response(null, init);
+  }
+  let isCancelled = false;
+  const body = new ReadableStream<Uint8Array>({
+    async pull(controller) {
+      try {
+        const { done, value } = await chunks.next();
+        if (isCancelled) return;
+        if (!done) return controller.enqueue(value);
+        controller.close();
+      } catch (error) {
+        controller.error(error);
+      }
+      finish();
+    },
+    cancel() {
+      isCancelled = true;
+      // Queued behind a pending read, which ends when `finish` has drained or closed the connection.
+      void chunks.return();
+      finish();
+    },
+  });
+  return new Response(body, init);
 }
 
 /** Aborts a request at its deadline, or earlier if its turn ends. */
 class RequestDeadline {
   readonly #controller = new AbortController();
   readonly #turn: AbortSignal | undefined;
-  readonly #timer: NodeJS.Timeout;
+  readonly #timer: NodeJS.Timeout | undefined;
   readonly #onTurnEnded = (): void => this.#controller.abort(this.#turn?.reason);
 
-  constructor({ timeoutMs, signal, url }: HttpRequest) {
+  constructor(url: string, timeoutMs: number | undefined, signal: AbortSignal | undefined) {
     this.#turn = signal;
-    this.#timer = setTimeout(() => {
-      const message = `${originOf(url)} has not answered within ${timeoutMs} ms`;
-      this.#controller.abort(new MeshError("MESH_REMOTE_TIMEOUT", message));
-    }, timeoutMs);
+    if (timeoutMs !== undefined)
+      this.#timer = setTimeout(() => {
+        const message = `${originOf(url)} has not answered within ${timeoutMs} ms`;
+        this.#controller.abort(new MeshError("MESH_REMOTE_TIMEOUT", message));
+      }, timeoutMs);
     if (signal?.aborted) this.#onTurnEnded();
     else signal?.addEventListener("abort", this.#onTurnEnded, { once: true });
   }
@@ -175,12 +286,12 @@ class RequestDeadline {
   }
 }
 
-/** The part of a URL that is safe to log. Paths and queries may contain secrets. */
+/** The part of a URL that is safe to log. Logins, paths and queries may contain secrets. */
 export function originOf(url: string): string {
   return new URL(url).origin;
 }
 
-function oneOf(headers: Dispatcher.ResponseData["headers"]): string | undefined {
+function retryAfterOf({ headers }: OpenResponse): string | undefined {
   const value = headers["retry-after"];
   return Array.isArray(value) ? value[0] : value;
 }

@@ -9,8 +9,8 @@ import {
 } from "../../adapters/a2a/a2a-impedance.ts";
 import type { AgentCard } from "../../adapters/a2a/a2a-sdk.ts";
 import type { TaskForecast, Tasks } from "../../api/mesh/task-api.ts";
+import { packageVersion } from "../../platform/version.ts";
 import { formatNumber } from "../terminal/format.ts";
-import { packageVersion } from "../terminal/version.ts";
 
 /** Agents accept and return text and JSON. */
 const MODES = ["text/plain", "application/json"];

@@ -11,6 +11,7 @@
  */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { maskLogin } from "../../platform/mask-login.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller, Need, Role } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
@@ -371,7 +372,7 @@ export function checkArguments(
       continue;
     }
     const problem = read.error.issues[0].message;
-    const got = given[name] === undefined ? "nothing" : briefly(given[name]);
+    const got = given[name] === undefined ? "nothing" : rejectedValue(given[name]);
     throw new UsageError(`${command.name}: ${name}: ${problem}, got ${got}`, command.name, name);
   }
   command.check?.(args);
@@ -396,6 +397,11 @@ export function briefly(value: unknown): string {
   }
   const text = written ?? String(value);
   return text.length > 80 ? `${text.slice(0, 79)}…` : text;
+}
+
+/** A rejected argument or setting for an error message: brief, and without the login of a URL. */
+export function rejectedValue(value: unknown): string {
+  return briefly(typeof value === "string" && value.includes("://") ? maskLogin(value) : value);
 }
 
 /** JSON Schema of a command's arguments, for help and for machines. */

@@ -14,7 +14,7 @@ import { MAX_AGENTS, shapeFor } from "../../coordination/shape.ts";
 import { namedTopology } from "../../runtime/config/named-topology.ts";
 import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";
-import { briefly } from "./command.ts";
+import { briefly, rejectedValue } from "./command.ts";
 import {
   flagOf,
   NOT_SHARED,
@@ -193,7 +193,7 @@ function checkTraces(folder: unknown, source: string, problems: string[]): void 
 }
 
 function problem(key: string, expected: string, written: Written, more = ""): string {
-  return `${flagOf(key)}: ${expected}, got ${briefly(written.value)} (${written.source})${more}`;
+  return `${flagOf(key)}: ${expected}, got ${rejectedValue(written.value)} (${written.source})${more}`;
 }
 
 /** A mesh of kinds alone gets its shape from `maxActive`, so the settings of a fixed topology would have no effect. */

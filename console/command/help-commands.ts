@@ -1,9 +1,9 @@
 /** Commands about the console itself: help, version. */
 
 import { didYouMean } from "../../coordination/nearest.ts";
+import { packageVersion } from "../../platform/version.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { facts } from "../terminal/table.ts";
-import { packageVersion } from "../terminal/version.ts";
 import { argumentsSchema, type Command, type FrontEndCommand, frontEndCommand } from "./command.ts";
 import { helpOf, overview } from "./help.ts";
 import { text } from "./values.ts";

@@ -6,12 +6,12 @@
 import { chmodSync, unlinkSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { packageVersion } from "../../platform/version.ts";
 import type { Command } from "../command/command.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import { makeFolders, pidPath, socketPath } from "../command/socket-path.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { ConsoleError, errorMessageOf, NoMeshError } from "../terminal/exit.ts";
-import { packageVersion } from "../terminal/version.ts";
 import { ControlClient } from "./control-client.ts";
 import { ControlConnection } from "./control-connection.ts";
 import { withLock } from "./lock.ts";

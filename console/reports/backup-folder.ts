@@ -29,9 +29,9 @@ import { VACANT_SLOT } from "../../coordination/agent-state.ts";
 import { createTopology } from "../../coordination/topology.ts";
 import { frozenFile, readCut, writeCut } from "../../persistence/freeze/cut-file.ts";
 import { makeFolder } from "../../platform/make-directory.ts";
+import { packageVersion } from "../../platform/version.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
-import { packageVersion } from "../terminal/version.ts";
 
 const STATE = "state.mesh";
 const MANIFEST = "manifest.json";

@@ -1,0 +1,49 @@
+/** The retry policy of every HTTP client of the mesh: which statuses and errors may pass. */
+
+/** Error code for a successful response that is longer than its limit. */
+export const TOO_LONG = "MESH_REMOTE_TOO_LONG";
+/** Error code for a proxy that refuses the request, or a proxy variable that is not a URL. */
+export const PROXY_REFUSED = "MESH_PROXY_REFUSED";
+/** Error code for a proxy that could not open a tunnel this time. */
+export const PROXY_UNAVAILABLE = "MESH_PROXY_UNAVAILABLE";
+
+/** Request Timeout, Too Early and Too Many Requests. */
+const RETRYABLE_4XX: ReadonlySet<number> = new Set([408, 425, 429]);
+/** Not Implemented and HTTP Version Not Supported: the same request gets the same answer. */
+const PERMANENT_5XX: ReadonlySet<number> = new Set([501, 505]);
+/** Errors of name resolution, connecting, tunneling and certificate checks. */
+const UNSENT =
+  /^(?:ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|UND_ERR_PRX_\w+|MESH_PROXY_\w+)$|CERT|^UNABLE_TO_VERIFY/;
+/** Limits the walk along `cause`, which may be circular. */
+const MAX_CAUSES = 8;
+
+/** Whether a response with this status is worth retrying: 408, 425, 429, and every 5xx except 501 and 505. */
+export function isRetryableStatus(status: number): boolean {
+  return status >= 500 && status <= 599 ? !PERMANENT_5XX.has(status) : RETRYABLE_4XX.has(status);
+}
+
+/** Whether a request that failed without a usable response is worth retrying. */
+export function isRetryableError(error: unknown): boolean {
+  return !codesOf(error).some((code) => code === TOO_LONG || code === PROXY_REFUSED);
+}
+
+/** Whether a request failed because its response was too long. */
+export function isTooLong(error: unknown): boolean {
+  return codesOf(error).includes(TOO_LONG);
+}
+
+/** Whether a request failed before any of it could reach the server. */
+export function wasNeverSent(error: unknown): boolean {
+  return codesOf(error).some((code) => UNSENT.test(code));
+}
+
+/** The codes of an error and its causes. Client libraries wrap the errors of their `fetch`. */
+function codesOf(error: unknown): string[] {
+  const codes: string[] = [];
+  for (let depth = 0, at = error; at !== undefined && depth < MAX_CAUSES; depth++) {
+    const { code, cause } = Object(at) as { code?: unknown; cause?: unknown };
+    if (typeof code === "string") codes.push(code);
+    at = cause;
+  }
+  return codes;
+}
