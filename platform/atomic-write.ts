@@ -56,6 +56,8 @@ function writePart(path: string, bytes: Uint8Array): string {
 
 /** Syncs a directory, which makes the names of new files durable. */
 export function syncFolder(path: string): void {
+  // Windows cannot sync a directory, and devices that keep their keys with these functions may run on it.
+  if (process.platform === "win32") return;
   const folder = openSync(path, "r");
   try {
     fsyncSync(folder);

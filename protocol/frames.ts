@@ -11,6 +11,12 @@ export const JOIN_PATH = "/join";
 export const MAX_AGENTS_PER_CONNECTION = 65_536;
 /** Longest `id` and `instance`, in UTF-16 code units. */
 export const MAX_ID_LENGTH = 64;
+/** Longest kind, key, action and join token, in UTF-16 code units. */
+export const MAX_TEXT_LENGTH = 512;
+/** Deepest nesting of arrays and objects in a frame. Deeper values would overflow the stack of an encoder. */
+export const MAX_DEPTH = 64;
+/** Most capabilities that one agent may ask for. */
+export const MAX_CAPABILITIES = 64;
 
 /** The text that a device signs, as UTF-8, to prove its key for one name on one connection. */
 export function proofText(challenge: string, kind: string, key: string): string {

@@ -1,12 +1,14 @@
 /** Parses and checks what a device sends. Only the mesh needs it. */
-import { type DeviceFrame, MAX_AGENTS_PER_CONNECTION, MAX_ID_LENGTH } from "./frames.ts";
+import {
+  type DeviceFrame,
+  MAX_AGENTS_PER_CONNECTION,
+  MAX_CAPABILITIES,
+  MAX_DEPTH,
+  MAX_ID_LENGTH,
+  MAX_TEXT_LENGTH,
+} from "./frames.ts";
 import { HEARTBEAT_HEADER_BYTES, HEARTBEAT_RECORD_BYTES, HeaderAt } from "./heartbeat.ts";
 
-/** Deepest nesting of arrays and objects in a frame. Deeper values would overflow the stack of an encoder. */
-export const MAX_DEPTH = 64;
-/** Most capabilities that one agent may ask for. */
-export const MAX_CAPABILITIES = 64;
-const MAX_TEXT_LENGTH = 512;
 /** Characters of a wrong value that an error shows. */
 const SHOWN = 40;
 

@@ -8,10 +8,13 @@ import { build } from "rolldown";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
+/** Packages stay imports, except the compiler's runtime helpers. */
+const PACKAGES = /^(?!@oxc-project)[@\w]/;
+
 /** The package's entry points: what users import, and what the package starts or imports by URL. */
 function doors() {
   const { files } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));
-  const names = files.map((path) => /^dist\/(?!chunks\/)(.+)\.js$/.exec(path)?.[1]);
+  const names = files.map((path) => /^dist\/(?!chunks\/|client\/)(.+)\.js$/.exec(path)?.[1]);
   return Object.fromEntries(names.filter(Boolean).map((name) => [name, `${name}.ts`]));
 }
 
@@ -71,6 +74,30 @@ export async function bundle() {
     all.filter(([name]) => APART.has(name)),
     [],
   );
+  await bundleClient();
+}
+
+/** Each entry of the client is one file that shares no chunk with the runtime. */
+async function bundleClient() {
+  const one = (input, name, options, output) =>
+    build({
+      cwd: root,
+      input: `client/${input}.ts`,
+      transform: { target: "es2022" },
+      ...options,
+      output: {
+        file: `dist/client/${name}.js`,
+        format: "esm",
+        comments: { legal: true },
+        ...output,
+      },
+    });
+  await Promise.all([
+    one("index", "index", { platform: "neutral", external: PACKAGES }),
+    one("node", "node", { platform: "node", external: PACKAGES }),
+    // For pages without a bundler, so it includes its one dependency.
+    one("index", "standalone", { platform: "browser" }, { minify: true }),
+  ]);
 }
 
 async function bundleDoors(entries, groups) {
@@ -78,8 +105,7 @@ async function bundleDoors(entries, groups) {
     cwd: root,
     input: Object.fromEntries(entries),
     platform: "node",
-    // Bundle the compiler's runtime helpers, but no other packages.
-    external: /^(?!@oxc-project)[@\w]/,
+    external: PACKAGES,
     transform: { target: "node20", inject: REAL_TIMERS },
     plugins: [ownAddress],
     checks: { ineffectiveDynamicImport: false },

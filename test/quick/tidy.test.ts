@@ -28,6 +28,7 @@ const LAYERS = [
   "thread",
   "trust",
   "adapters",
+  "client",
   "platform",
   "api",
   "coordination",
@@ -52,6 +53,8 @@ const PURE_EXCEPTIONS = [
 const MACHINE_MODULES =
   /^(node:(worker_threads|timers|fs|net|tls|dgram|dns|https?|http2|child_process|cluster|process|readline|repl|tty)|piscina|pino)(\/|$)/;
 const CLOCK = "platform/clock.ts";
+/** The client also runs in browsers, so it cannot use the clock of Node. */
+const CLIENT_CLOCK = "client/timers.ts";
 
 const VAGUE_NAMES = /^(utils?|helpers?|commons?|managers?|misc)$/i;
 // In pieces, so that this file does not find itself.
@@ -248,7 +251,7 @@ describe("ports", () => {
   });
 
   test(`only ${CLOCK} reads a clock`, () => {
-    const others = product.filter(({ path }) => path !== CLOCK);
+    const others = product.filter(({ path }) => path !== CLOCK && path !== CLIENT_CLOCK);
     const reads = /^(Date\.now|performance\.now|new Date|process\.hrtime)$/;
     assertNone(usesOf(others, reads, "take the time as an argument"));
   });

@@ -1,0 +1,122 @@
+/** The public types of `mesh-30k/client`. */
+// Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
+/// <reference lib="esnext.disposable" preserve="true" />
+import type { Clock } from "../api/actor/ports.ts";
+import type { GroupHandle, KindAt, KindName, UntypedKinds } from "../api/named/handle.ts";
+import type { KeyStore } from "./key-store.ts";
+import type { Transport } from "./transport.ts";
+
+/** What a handler knows about its message. */
+export interface DeviceContext {
+  readonly kind: string;
+  readonly key: string;
+  /** The message's id. The client runs the handlers once for each id. */
+  readonly id: string;
+  /** The agent that sent the message; undefined if it came from outside the mesh. */
+  readonly from: string | undefined;
+  /** T on the device's clock, ms; undefined if the message has no T. */
+  readonly atMs: number | undefined;
+  /** In `act`: what `receive` returned. */
+  readonly prepared: unknown;
+  /** Aborts when the mesh cancels the message or the link closes. */
+  readonly signal: AbortSignal;
+}
+
+/** An action of a device. A function runs at T; `prepare` runs before T, and `act` gets its result at T. */
+export type DeviceAction =
+  | ((ctx: DeviceContext, ...args: never[]) => unknown)
+  | {
+      prepare(ctx: DeviceContext, ...args: never[]): unknown;
+      act(ctx: DeviceContext, prepared: never): unknown;
+    };
+
+/** `offline`: the client is reconnecting. `closed`: it never will again. */
+export type LinkStatus = "online" | "offline" | "closed";
+
+/** How to reach the mesh. */
+export interface GatewayOptions {
+  /** `ws://127.0.0.1:7300/join`. The server's `http` or `https` origin works too. Required without `transport`. */
+  readonly url?: string | URL | undefined;
+  /** Takes the place of `url`. */
+  readonly transport?: Transport | undefined;
+  /** In Node: the certificates to trust instead of the default ones, in PEM. */
+  readonly ca?: string | Uint8Array | undefined;
+  /** The kind's join token. It is needed only until the agent's key is enrolled. */
+  readonly joinToken?: string | undefined;
+  /** Where keys are kept. By default in files in Node, and in `localStorage` in a browser. */
+  readonly keyStore?: KeyStore | undefined;
+  /**
+   * How long to retry a mesh that has never answered, ms. Default 3,000; Infinity for a device that may start before
+   * its mesh. Once the mesh has answered, the client retries without end.
+   */
+  readonly connectTimeoutMs?: number | undefined;
+  /** The device's monotonic clock. It may be wrong by any amount. Default `performance`. */
+  readonly clock?: Clock | undefined;
+}
+
+/** One agent. Arguments and results of its handlers are JSON, and a handler that throws fails only its message. */
+export interface AgentOptions<Message = unknown> {
+  /** One of the mesh's `remoteKinds`. */
+  readonly kind: string;
+  /** The agent is `kind:key`. */
+  readonly key: string;
+  /** Overrides the gateway's. */
+  readonly joinToken?: string | undefined;
+  /** The capabilities to ask for. */
+  readonly capabilities?: readonly string[] | undefined;
+  /** Handles the calls of `mesh.get` and `mesh.all`, and messages of the form `[action, ...args]`. */
+  readonly actions?: Readonly<Record<string, DeviceAction>> | undefined;
+  /** Prepares any other message; a call arrives as `[action, ...args]`. Its result is the READY answer. */
+  receive?(message: Message, ctx: DeviceContext): unknown;
+  /** Runs at T, for a cascade or `mesh.all`. Without `receive`, it also handles the other messages. */
+  act?(message: Message, ctx: DeviceContext): unknown;
+  /** Work that waits in the device's own queues, for heartbeats. */
+  queueDepth?(): number;
+  /** Called when the link's status changes. Without it, an error that closes the link goes to `console.error`. */
+  onStatus?(status: LinkStatus, error?: Error): void;
+  /** Gives up joining, or closes the link. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Options of `joinMesh`. */
+export interface JoinOptions<Message = unknown> extends GatewayOptions, AgentOptions<Message> {}
+
+/** Options of `link.get`. */
+export interface LinkCallOptions {
+  /** The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000. */
+  readonly timeoutMs?: number | undefined;
+  /** Rejects the call with the signal's reason; its action may still run. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A joined agent. `Kinds` is the type of the mesh's `kinds` module. */
+export interface Link<Kinds = UntypedKinds> extends AsyncDisposable {
+  /** `kind:key` */
+  readonly address: string;
+  /** In hex. */
+  readonly publicKey: string;
+  /** The capabilities that the mesh granted. */
+  readonly capabilities: readonly string[];
+  readonly status: LinkStatus;
+  /** Resolves when the link has closed: to the error, unless the device closed it. */
+  readonly closed: Promise<Error | undefined>;
+  /**
+   * A handle of a named agent. A call waits while the link is offline, and runs at most once. It rejects with what the
+   * action threw, with MESH_FORBIDDEN, or with MESH_CALL_UNCERTAIN if the mesh restarted meanwhile.
+   */
+  get<Name extends KindName<Kinds>>(
+    kind: Name,
+    key: string,
+    options?: LinkCallOptions,
+  ): GroupHandle<KindAt<Kinds, Name>, "one">;
+  /** Leaves the mesh, and drops the acts that wait for T. The agent's key stays enrolled. */
+  close(): Promise<void>;
+}
+
+/** Many agents on one connection, which is open while there are any. */
+export interface Gateway<Kinds = UntypedKinds> extends AsyncDisposable {
+  /** Joins an agent, as `joinMesh` does. A refusal affects no other agent. */
+  join<Message = unknown>(options: AgentOptions<Message>): Promise<Link<Kinds>>;
+  /** Closes all links. */
+  close(): Promise<void>;
+}

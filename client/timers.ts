@@ -1,0 +1,83 @@
+/** The device's clock, and timers that are punctual in Node, in hidden browser tabs and in edge runtimes. */
+import type { Clock } from "../api/actor/ports.ts";
+
+/** Stops a timer. */
+export type Cancel = () => void;
+
+/** `setTimeout` has a resolution of 1 ms and may fire that much early, so the last part of a wait is a busy loop. */
+const SPIN_MS = 1.5;
+/** Some runtimes do not advance the clock while code runs. */
+const MAX_SPINS = 100_000;
+const MAX_DELAY_MS = 2 ** 31 - 1;
+
+const originMs = performance.timeOrigin || 0;
+
+/** Monotonic ms since the epoch. Setting the system time does not move it. */
+export const deviceClock: Clock = { nowMs: () => originMs + performance.now() };
+
+interface TimerWorker {
+  postMessage(timer: [id: number, delayMs?: number]): void;
+  onmessage: (event: { data: number }) => void;
+}
+
+const WORKER_SOURCE = `const timers = new Map();
+onmessage = ({ data: [id, ms] }) => {
+  clearTimeout(timers.get(id));
+  timers.delete(id);
+  if (ms !== undefined) timers.set(id, setTimeout(() => postMessage(id), ms));
+};`;
+
+const workerTimers = new Map<number, () => void>();
+let lastId = 0;
+let worker: TimerWorker | null | undefined;
+
+/** Browsers delay the timers of a hidden tab by up to a minute, but not those of its workers. Null outside a page. */
+function startWorker(): TimerWorker | null {
+  const page = globalThis as { document?: unknown; Worker?: new (url: string) => TimerWorker };
+  if (!page.document || !page.Worker) return null;
+  try {
+    const source = new Blob([WORKER_SOURCE], { type: "text/javascript" });
+    const started = new page.Worker(URL.createObjectURL(source));
+    started.onmessage = ({ data }) => workerTimers.get(data)?.();
+    return started;
+  } catch {
+    // The page's Content-Security-Policy forbids it.
+    return null;
+  }
+}
+
+/** Calls `run` once, after about `delayMs`. */
+export function after(delayMs: number, run: () => void): Cancel {
+  if (worker === undefined) worker = startWorker();
+  const id = ++lastId;
+  const ms = Math.min(delayMs, MAX_DELAY_MS);
+  const cancel = (): void => {
+    clearTimeout(timer);
+    if (workerTimers.delete(id)) worker?.postMessage([id]);
+  };
+  const fire = (): void => {
+    cancel();
+    run();
+  };
+  // Both are set and the first wins, because a worker can fail to start without throwing.
+  const timer = setTimeout(fire, ms);
+  if (worker !== null) {
+    workerTimers.set(id, fire);
+    worker.postMessage([id, ms]);
+  }
+  return cancel;
+}
+
+/** Calls `run` once, as soon as `clock` has reached `atMs` and never before. */
+export function at(clock: Clock, atMs: number, run: () => void): Cancel {
+  const leftMs = (): number => atMs - clock.nowMs();
+  // A long wait ends 1% early and is measured again, because timers and `clock` may run at different rates.
+  const wait = (): Cancel => after(Math.max(0, Math.floor(leftMs() * 0.99 - 0.5)), check);
+  const check = (): void => {
+    if (leftMs() <= SPIN_MS) for (let spins = 0; spins < MAX_SPINS && leftMs() > 0; spins++);
+    if (leftMs() > 0) cancel = wait();
+    else run();
+  };
+  let cancel = wait();
+  return () => cancel();
+}

@@ -1,0 +1,25 @@
+/** How the client reaches a mesh. The frames are those of docs/join-protocol.md. */
+
+/** Opens connections to one mesh. A connection keeps the order of its frames, and may be lost at any time. */
+export interface Transport {
+  /** Names the mesh in error messages. */
+  readonly name: string;
+  /** Starts a connection, and is called again for each reconnect. Must not call `events` before it has returned. */
+  connect(events: ChannelEvents): Channel;
+}
+
+/** One connection. */
+export interface Channel {
+  send(frame: string | Uint8Array<ArrayBuffer>): void;
+  /** `isLeaving`: the device ends the connection for good, instead of giving up on a broken one. */
+  close(isLeaving: boolean): void;
+}
+
+/** What a connection reports. Events after its end are ignored. */
+export interface ChannelEvents {
+  /** It can send. */
+  open(): void;
+  frame(text: string): void;
+  /** It failed or ended. `isFinal`: another attempt would end the same way. */
+  close(message: string, isFinal?: boolean): void;
+}

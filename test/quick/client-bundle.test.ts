@@ -1,0 +1,102 @@
+// `mesh-30k/client` as a user's bundler and compiler see it.
+import { spawnSync } from "node:child_process";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build } from "rolldown";
+import { expect, test } from "vitest";
+import { temporaryDirectory } from "../support/named.ts";
+
+const ROOT = fileURLToPath(new URL("../../", import.meta.url));
+const MAX_BYTES = 30_000;
+
+/** A project that has the package installed, and these files. */
+function project(files) {
+  const directory = temporaryDirectory();
+  mkdirSync(join(directory, "node_modules"));
+  symlinkSync(ROOT, join(directory, "node_modules/mesh-30k"), "dir");
+  for (const [name, text] of Object.entries({ "package.json": '{"type":"module"}', ...files }))
+    writeFileSync(join(directory, name), text);
+  return directory;
+}
+
+async function bundle(input, options) {
+  const { output } = await build({ input, ...options, write: false, output: { minify: true } });
+  return output[0];
+}
+
+test.each([
+  ["a browser", { platform: "browser" }],
+  [
+    "an edge runtime",
+    { platform: "neutral", resolve: { conditionNames: ["workerd", "node"], mainFields: ["main"] } },
+  ],
+])("bundled for %s, it is under 30 kB and imports nothing", async (_, options) => {
+  const directory = project({ "main.js": 'export * from "mesh-30k/client";' });
+  const { code, imports, exports } = await bundle(join(directory, "main.js"), options);
+  expect(exports).toContain("joinMesh");
+  expect(imports).toEqual([]);
+  expect(Buffer.byteLength(code)).toBeLessThan(MAX_BYTES);
+});
+
+test("the file for pages without a bundler is under 30 kB, and keeps its dependency's licence", () => {
+  const code = readFileSync(join(ROOT, "dist/client/standalone.js"), "utf8");
+  expect(Buffer.byteLength(code)).toBeLessThan(MAX_BYTES);
+  expect(code).toMatch(/noble-ed25519 - MIT License/);
+});
+
+test("it contains nothing of the runtime", async () => {
+  const input = join(ROOT, "client/node.ts");
+  const { moduleIds } = await bundle(input, { platform: "node", external: /^[@\w]/ });
+  const paths = moduleIds.map((id) => relative(ROOT, id));
+  // Each of these imports no other file of the project.
+  expect(paths.filter((path) => !/^(client|protocol)\//.test(path)).sort()).toEqual([
+    "api/actor/errors.ts",
+    "coordination/bounded-map.ts",
+    "platform/atomic-write.ts",
+    "platform/back-off.ts",
+    "platform/pending-requests.ts",
+    "platform/websocket.ts",
+  ]);
+  for (const entry of ["index", "node"])
+    expect(readFileSync(join(ROOT, `dist/client/${entry}.js`), "utf8")).not.toMatch(/from "\./);
+});
+
+const TYPED_PAGE = `
+import type { Kind } from "mesh-30k/client";
+import { joinMesh } from "mesh-30k/client";
+
+type Kinds = { room: Kind<unknown, { report(ctx: never, celsius: number): string }> };
+const link = await joinMesh<Kinds>({
+  url: "ws://127.0.0.1:7300/join", kind: "lamp", key: "porch",
+  actions: {
+    flash: (ctx, color: string) => ctx.key + color,
+    fade: { prepare: (ctx, to: number) => [ctx.id, to], act: (ctx, prepared: unknown[]) => prepared },
+  },
+  receive: (message: { color: string }) => message.color,
+});
+export const noted: string = await link.get("room", "hall").report(20);
+// @ts-expect-error the argument is a number
+link.get("room", "hall").report("warm");
+// @ts-expect-error there is no such action
+link.get("room", "hall").heat();
+// @ts-expect-error there is no such kind
+link.get("cellar", "hall");
+(await joinMesh({ kind: "lamp", key: "untyped" })).get("any", "key").action(1);
+`;
+
+test("its calls are typed, in a project without Node's types", () => {
+  const compilerOptions = {
+    ...{ strict: true, noEmit: true, types: [], lib: ["es2022", "dom"] },
+    ...{ target: "es2022", module: "esnext", moduleResolution: "bundler" },
+  };
+  const directory = project({
+    "page.ts": TYPED_PAGE,
+    "tsconfig.json": JSON.stringify({ compilerOptions }),
+  });
+  const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
+  const { status, stdout } = spawnSync(process.execPath, [tsc, "-p", directory], {
+    encoding: "utf8",
+  });
+  expect([status, stdout]).toEqual([0, ""]);
+});
