@@ -117,6 +117,7 @@ export type {
   AllSkipReason,
   KindDelegateOptions,
 } from "./api/named/all.ts";
+export type * from "./api/named/devices.ts";
 export type {
   AgentHandle,
   CallOptions,

@@ -21,6 +21,7 @@ import { loadAllowlist } from "./operator/authenticator-allowlist.ts";
 import { Authorizer } from "./operator/authorizer.ts";
 import { ownerOf } from "./operator/role.ts";
 import { Repl } from "./repl.ts";
+import { joinLines } from "./reports/join-lines.ts";
 import { kindsOf } from "./reports/kind-counts.ts";
 import { type StatusDocument, statusDocument } from "./reports/status.ts";
 import { runLines } from "./run-lines.ts";
@@ -158,12 +159,13 @@ export class RunningMesh {
     const [s, c, a, total] = [sectors, clusters, agents, sectors * clusters * agents].map((count) =>
       formatNumber(count),
     );
-    const { kinds } = this.#settings;
+    const { kinds, remoteKinds } = this.#settings;
     const parts = [
       ...(hasOnlyKinds(this.#settings)
         ? []
         : [`${s} sectors × ${c} clusters × ${a} agents = ${total} agents`]),
       ...(kinds === undefined ? [] : [`the kinds of ${escapeControls(basename(kinds))}`]),
+      ...Object.keys(remoteKinds ?? {}).map((kind) => `the remote kind ${escapeControls(kind)}`),
     ];
     say(this.#frontEnd, `starting ${parts.join(", and ")}`);
     const progress = new Progress(this.#frontEnd.stderr);
@@ -211,6 +213,7 @@ export class RunningMesh {
     if (restored !== undefined) say(this.#frontEnd, restored);
     if (this.#from !== undefined) say(this.#frontEnd, thawMessage(this.#from, agents.total));
     if (http !== undefined) say(this.#frontEnd, http.sentence);
+    for (const line of joinLines(mesh, this.#settings, http?.server.url)) say(this.#frontEnd, line);
     const repl = this.#settings.repl
       ? new Repl(
           this.#frontEnd,

@@ -36,7 +36,7 @@ export const startCommand: FrontEndCommand = frontEndCommand({
   details:
     "Every option except --config, --run, --fresh, --beside, --no-repl and --no-http can also be set by a " +
     "variable (--log-file is MESH_LOG_FILE) or a key in the --config YAML file (log-file). Flags override " +
-    "variables, and variables override the file. Without --agent or --kinds, the agents replay measured latencies. On a " +
+    "variables, and variables override the file. Without --agent, --kinds or --remote-kind, the agents replay measured latencies. On a " +
     "terminal, leaving the REPL (.exit, Ctrl-D) stops the mesh. From a pipe, commands are read line by line, and " +
     "the end of input stops the mesh unless --for is given; /dev/null never stops it. The mesh resumes with the " +
     "states and messages in its data folder (--fresh sets them aside). SIGINT and SIGTERM stop it gracefully " +
@@ -53,6 +53,7 @@ export const startCommand: FrontEndCommand = frontEndCommand({
     "start",
     "start --sectors 10 --clusters 10 --agents 30 --agent ./my-agent.js",
     "start --kinds ./kinds.ts",
+    "start --remote-kind lamp",
     "start --config mesh.yaml --no-repl",
     "start --for 10s --no-repl --json",
     "start --thaw .mesh-30k/frozen/2026-11-24T19-55-50.728Z.mesh --workers 8",
@@ -92,10 +93,11 @@ async function start(
   return new RunningMesh(frontEnd, sizedLike(from, config), typed, { ...begin, from }).run();
 }
 
-/** The HTTP settings. With `--run`, HTTP is off unless an address is given. */
+/** The HTTP settings. With `--run`, HTTP is off unless an address is given or devices have to join. */
 function httpPlan(settings: Settings, isNamed: boolean, isScript: boolean): HttpPlan | undefined {
   const { http, httpTokenFile, httpName } = settings;
-  if (http === "off" || (isScript && !isNamed)) return undefined;
+  if (http === "off" || (isScript && !isNamed && settings.remoteKinds === undefined))
+    return undefined;
   const tls = tlsOf(settings, http);
   return { address: http, tokenFile: httpTokenFile, isNamed, name: httpName, tls };
 }
@@ -153,6 +155,12 @@ function startParameters(): Record<string, Parameter> {
     if (alias !== undefined)
       parameters[alias] = { schema, help: `alias of --${flagOf(key)}`, value };
   }
+  parameters.remoteKind = {
+    schema: lines("kinds").optional(),
+    help: "alias of --remote-kinds; can be repeated",
+    value: "kind",
+    repeats: true,
+  };
   parameters.run = {
     schema: lines("commands").optional(),
     help: "run a command on the new mesh; can be repeated",

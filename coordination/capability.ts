@@ -14,21 +14,33 @@ export interface CapabilityTable {
   bitOf(name: string): number;
 }
 
+/** A table that takes the names which joined agents bring. */
+export interface GrowingCapabilityTable extends CapabilityTable {
+  /** Gives a new name the next bit. RangeError for an empty name and for the 65th. */
+  add(name: string): void;
+}
+
 /** Makes a table of the distinct names, in order. RangeError for an empty name and for the 65th. */
-export function createCapabilityTable(names: Iterable<string>): CapabilityTable {
+export function createCapabilityTable(names: Iterable<string>): GrowingCapabilityTable {
   const bits = new Map<string, number>();
-  for (const name of names) {
+  let list: readonly string[] = Object.freeze([]);
+  const add = (name: string): void => {
     if (name === "") throw new RangeError("capability: expected a name, got an empty string");
-    if (bits.has(name)) continue;
+    if (bits.has(name)) return;
     if (bits.size === MAX_CAPABILITIES) {
       throw new RangeError(
         `capabilities: expected at most ${MAX_CAPABILITIES} names in a mesh, got a 65th: ${JSON.stringify(name)}`,
       );
     }
     bits.set(name, bits.size);
-  }
+    list = Object.freeze([...list, name]);
+  };
+  for (const name of names) add(name);
   return Object.freeze({
-    names: Object.freeze([...bits.keys()]),
+    get names() {
+      return list;
+    },
+    add,
     bitOf: (name: string) => bits.get(name) ?? -1,
   });
 }

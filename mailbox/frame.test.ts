@@ -17,8 +17,6 @@ import {
   framePriority,
   frameTrinary,
   frameType,
-  HEARTBEAT_ROW_WORDS,
-  HEARTBEATS_COUNT,
   MAX_FRAME_KIND,
   NOBODY,
 } from "./frame.ts";
@@ -30,8 +28,6 @@ const INLINE = FrameFlag.NOTHING | FrameFlag.NUMBER | FrameFlag.REFERENCE;
 const WITHOUT_PAYLOAD: readonly number[] = [
   FrameKind.PADDING,
   FrameKind.BATCH,
-  FrameKind.HEARTBEAT,
-  FrameKind.HEARTBEATS,
   FrameKind.ACK,
   FrameKind.CONTROL,
 ];
@@ -53,12 +49,6 @@ function write({ kind, length, payload, target, source, flags, trinary }: Header
   words[AT + FRAME_TARGET] = target;
   words[AT + FRAME_SOURCE] = source;
   words[AT + FRAME_PAYLOAD] = payload;
-  if (kind === FrameKind.HEARTBEATS) {
-    words[AT + HEARTBEATS_COUNT] = Math.floor(payload / (HEARTBEAT_ROW_WORDS * 4));
-    words[AT + FRAME_SOURCE] = Math.max(0, Math.min(source, ROWS - words[AT + HEARTBEATS_COUNT]));
-  } else if (kind === FrameKind.HEARTBEAT) {
-    words[AT + FRAME_SOURCE] = Math.max(0, source);
-  }
   return words;
 }
 
@@ -95,14 +85,6 @@ function expectSafe(words: Int32Array): void {
   expect([-1, 0, 1, 2]).toContain(frameTrinary(type));
   if (kind === FrameKind.ANSWER || kind === FrameKind.ACK) {
     expect([-1, 0, 1]).toContain(frameTrinary(type));
-  }
-  if (kind === FrameKind.HEARTBEAT) expect(source).toBeGreaterThanOrEqual(0);
-  if (kind === FrameKind.HEARTBEATS) {
-    const count = words[AT + HEARTBEATS_COUNT];
-    expect(count).toBeGreaterThanOrEqual(0);
-    expect(source).toBeGreaterThanOrEqual(0);
-    expect(source + count).toBeLessThanOrEqual(ROWS);
-    expect(FRAME_BYTES + count * HEARTBEAT_ROW_WORDS * 4).toBeLessThanOrEqual(length);
   }
   if (!WITHOUT_PAYLOAD.includes(kind) && (frameFlags(type) & INLINE) === 0) {
     const payload = words[AT + FRAME_PAYLOAD];
@@ -183,6 +165,7 @@ describe("the header of a frame", () => {
 
   test.each([
     ["kind 0", { kind: 0 }, "unknown kind 0"],
+    ["an unused kind", { kind: 3 }, "unknown kind 3"],
     ["a kind after the last", { kind: MAX_FRAME_KIND + 1 }, `unknown kind ${MAX_FRAME_KIND + 1}`],
     ["a length short of a header", { length: 63, payload: 0 }, "length 63 is less than a header"],
     ["a negative length", { length: -64, payload: 0 }, "length -64 is less than a header"],
@@ -198,27 +181,8 @@ describe("the header of a frame", () => {
     ["a negative payload", { payload: -1 }, "payload of -1 bytes in a frame of 100"],
     ["a payload past its end", { payload: 37 }, "payload of 37 bytes in a frame of 100"],
     ["a fourth trinary state", { kind: FrameKind.ACK, trinary: 2 }, "a trinary state of 2"],
-    [
-      "more rows of heartbeats than it has room for",
-      { kind: FrameKind.HEARTBEATS, payload: 48 },
-      "3 rows of heartbeats in a frame of 100",
-    ],
   ])("is rejected with %s, and the error says so", (_name, change, sentence) => {
     expect(frameFault(write({ ...valid, ...change }), AT, ROWS)).toBe(sentence);
-  });
-
-  test("is refused when its heartbeats run past the last agent or begin before the first", () => {
-    const words = write({ ...valid, kind: FrameKind.HEARTBEATS, length: 64 + 160, payload: 160 });
-    expect(words[AT + HEARTBEATS_COUNT]).toBe(10);
-    words[AT + FRAME_SOURCE] = 990;
-    expect(frameFault(words, AT, ROWS)).toBeUndefined();
-    words[AT + FRAME_SOURCE] = 991;
-    expect(frameFault(words, AT, ROWS)).toBe("heartbeats of 10 agents from 991 on, outside 0..999");
-    words[AT + FRAME_SOURCE] = NOBODY;
-    expect(frameFault(words, AT, ROWS)).toBe("heartbeats of 10 agents from -1 on, outside 0..999");
-    words[AT + FRAME_SOURCE] = 0;
-    words[AT + HEARTBEATS_COUNT] = -1;
-    expect(frameFault(words, AT, ROWS)).toBe("heartbeats of -1 agents from 0 on, outside 0..999");
   });
 
   test("ignores the payload length of a message that has no payload", () => {

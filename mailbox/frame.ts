@@ -30,9 +30,6 @@ export const FRAME_HASH = 15;
 export const FRAME_DATA = 16;
 /** Length of a BATCH frame, bytes (`batch.ts`). */
 export const BATCH_BYTES = 128;
-/** HEARTBEATS frames (`heartbeat.ts`): word offset of the row count, and the words in a row. */
-export const HEARTBEATS_COUNT = 4;
-export const HEARTBEAT_ROW_WORDS = 4;
 
 /** Float64 offsets. */
 export const FRAME_OPERATION_F64 = 2;
@@ -45,9 +42,7 @@ export const FrameKind = {
   PADDING: 1,
   /** Header of the frames that are published together: see `batch.ts`. */
   BATCH: 2,
-  HEARTBEAT: 3,
-  /** Rows of one cluster's agents: see `heartbeat.ts`. */
-  HEARTBEATS: 4,
+  // 3 and 4 are unused. The numbers are in journals and go to other nodes.
   TELL: 5,
   ASK: 6,
   /** Answers an ASK: `operation` is the ask's id, the trinary state is in `priority`. */
@@ -152,7 +147,11 @@ export function frameFault(words: Int32Array, at: number, rows: number): string 
   const length = words[at + FRAME_LENGTH];
   const type = words[at + FRAME_TYPE];
   const kind = type & 0xff;
-  if (kind < FrameKind.PADDING || kind > MAX_FRAME_KIND) return `unknown kind ${kind}`;
+  const isKnown =
+    kind >= FrameKind.TELL
+      ? kind <= MAX_FRAME_KIND
+      : kind === FrameKind.PADDING || kind === FrameKind.BATCH;
+  if (!isKnown) return `unknown kind ${kind}`;
   if (length < FRAME_BYTES) return `length ${length} is less than a header`;
   if (kind === FrameKind.BATCH) {
     return length === BATCH_BYTES
@@ -163,10 +162,6 @@ export function frameFault(words: Int32Array, at: number, rows: number): string 
   if (target < 0 || target >= rows) return `target ${target} is outside 0..${rows - 1}`;
   const source = words[at + FRAME_SOURCE];
   if (source < NOBODY || source >= rows) return `source ${source} is outside -1..${rows - 1}`;
-  if (kind === FrameKind.HEARTBEAT || kind === FrameKind.HEARTBEATS) {
-    const count = kind === FrameKind.HEARTBEAT ? 1 : words[at + HEARTBEATS_COUNT];
-    return heartbeatFault(kind, source, count, length, rows);
-  }
   if (saysOutcome(kind) && ((type >>> 10) & 3) === 3) {
     return "a trinary state of 2";
   }
@@ -179,22 +174,6 @@ export function frameFault(words: Int32Array, at: number, rows: number): string 
     if (payload < 0 || payload > length - FRAME_BYTES) {
       return `payload of ${payload} bytes in a frame of ${length}`;
     }
-  }
-  return undefined;
-}
-
-function heartbeatFault(
-  kind: number,
-  first: number,
-  count: number,
-  length: number,
-  rows: number,
-): string | undefined {
-  if (first < 0 || count < 0 || count > rows - first) {
-    return `heartbeats of ${count} agents from ${first} on, outside 0..${rows - 1}`;
-  }
-  if (kind === FrameKind.HEARTBEATS && count * HEARTBEAT_ROW_WORDS * 4 > length - FRAME_BYTES) {
-    return `${count} rows of heartbeats in a frame of ${length}`;
   }
   return undefined;
 }

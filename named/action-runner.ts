@@ -8,7 +8,7 @@ import { ready } from "../api/actor/result.ts";
 import { FRAME_TYPE, FrameKind, frameKind } from "../mailbox/frame.ts";
 import { SLOT_DEATHS, SLOT_FRAME } from "../mailbox/layout.ts";
 import type { NameTable } from "../thread/name-table.ts";
-import { hashOf, sectorOfHash } from "../thread/names.ts";
+import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
 import type { Activation } from "./activation.ts";
 import { type Call, errorReply, isCall, resultReply } from "./calls.ts";
 import type { KindEntry } from "./catalog.ts";
@@ -17,6 +17,7 @@ import { ActionContext, type ContextParts } from "./context.ts";
 import type { Loader } from "./loader.ts";
 import { OperationTurns } from "./operation-turns.ts";
 import { DESTROYED, Verb } from "./protocol.ts";
+import type { DeviceHost } from "./remote/device-host.ts";
 import { afterFailure, afterRun, isRetried } from "./schedule-table.ts";
 import { StateResets } from "./state-resets.ts";
 import type { StreamHost } from "./stream-host.ts";
@@ -37,6 +38,8 @@ export interface RunnerParts extends ContextParts {
   readonly wakeups: Wakeups;
   readonly streams: StreamHost;
   readonly table: NameTable;
+  /** Only in a mesh with remote kinds. */
+  readonly devices: DeviceHost | undefined;
 }
 
 /**
@@ -63,6 +66,8 @@ export class ActionRunner implements Steps {
   receive(activation: Activation, message: unknown, cell: AgentCell): unknown {
     const { kind, name } = activation;
     this.#parts.committer.endRead(activation, cell);
+    if (kind?.outline.remote === true && !this.#isForOther(name, message, cell))
+      return this.#parts.devices?.receive(activation, message, cell);
     if (!isCall(message))
       return refuse("MESH_NOT_A_CALL", `${name} takes only calls: use mesh.get`);
     if (kind === undefined || (message[0] !== name && message[0] !== kind.name))
@@ -82,6 +87,14 @@ export class ActionRunner implements Steps {
       },
       (error) => this.#unloadable(activation, message, cell, error),
     );
+  }
+
+  /** A joined agent takes any message, except a call that names another agent. */
+  #isForOther(name: string, message: unknown, cell: AgentCell): boolean {
+    if (!isCall(message) || this.#frameKind(cell) === FrameKind.OPERATION) return false;
+    const [wanted] = message;
+    const isName = wanted.includes(":") && this.#parts.catalog.find(kindOfName(wanted));
+    return Boolean(isName) && wanted !== name;
   }
 
   /** A call that was sent to a row, such as a replayed dead letter, may find another agent there. */

@@ -3,13 +3,13 @@ import { isGenerator, isKind, type Kind } from "../api/named/kind.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
-import { MAX_KIND_BYTES } from "../thread/names.ts";
+import { isKindName, MAX_KIND_BYTES } from "../thread/names.ts";
 import { ActionContext } from "./context.ts";
+import type { RemoteKindSettings } from "./remote/protocol.ts";
 import type { StateCodec } from "./state-codec.ts";
 import { streamNeedsReader } from "./stream-reader.ts";
 
 const DEFAULT_IDLE_MS = 60_000;
-const KIND_NAME = /^[\p{L}_$][\p{L}\p{N}_$-]*$/u;
 /** Issues of one validation that its error lists. */
 const LISTED_ISSUES = 5;
 
@@ -39,19 +39,28 @@ export interface KindEntry {
   readonly usualState: Uint8Array | undefined;
 }
 
-/** The kinds of a module. */
+/** The kinds of a module, followed by the remote kinds. */
 export class Catalog {
   readonly entries: readonly KindEntry[];
   readonly #byName = new Map<string, KindEntry>();
   readonly #byDefinition = new Map<unknown, KindEntry>();
 
   /** Ignores exports that are not kinds. Throws MESH_KINDS_MODULE if there is none, or one has no usable name. */
-  constructor(exports: object, codec: StateCodec) {
-    const kinds = Object.entries(exports).filter(([, value]) => isKind(value));
-    if (kinds.length === 0)
+  constructor(
+    exports: object | undefined,
+    codec: StateCodec,
+    remoteKinds: readonly RemoteKindSettings[] = [],
+  ) {
+    const kinds = Object.entries(exports ?? {}).filter(([, value]) => isKind(value));
+    if (kinds.length === 0 && exports !== undefined)
       throw invalid("it exports no kind; write `export const lamp = defineKind({ … })`");
-    this.entries = kinds.map(([name, kind], index) => entryOf(name, index, kind, codec));
+    this.entries = [
+      ...kinds.map(([name, kind], index) => entryOf(name, index, kind, codec)),
+      ...remoteKinds.map((kind, index) => remoteEntryOf(kind, kinds.length + index, codec)),
+    ];
     for (const entry of this.entries) {
+      if (this.#byName.has(entry.name))
+        throw invalid(`it exports ${entry.name}, which is also in remoteKinds; rename one`);
       const twin = this.#byDefinition.get(entry.definition);
       if (twin !== undefined)
         throw invalid(`${twin.name} and ${entry.name} are one kind; call defineKind for each`);
@@ -69,7 +78,7 @@ export class Catalog {
 function entryOf(name: string, index: number, definition: Kind, codec: StateCodec): KindEntry {
   if (name === "default")
     throw invalid("a default export has no name; write `export const lamp = defineKind({ … })`");
-  if (!KIND_NAME.test(name) || Buffer.byteLength(name) > MAX_KIND_BYTES)
+  if (!isKindName(name))
     throw invalid(`${JSON.stringify(name)} is not an identifier of up to ${MAX_KIND_BYTES} bytes`);
   const { version = 1, idleMs = DEFAULT_IDLE_MS } = definition;
   const given = definition.actions as Record<string, ActionFunction | ActionObject>;
@@ -109,6 +118,16 @@ function entryOf(name: string, index: number, definition: Kind, codec: StateCode
     outline,
     usualState,
   };
+}
+
+/** A remote kind has no state or actions here. */
+function remoteEntryOf(
+  { name, idleMs }: RemoteKindSettings,
+  index: number,
+  codec: StateCodec,
+): KindEntry {
+  const entry = entryOf(name, index, { state: () => null, actions: {}, idleMs }, codec);
+  return { ...entry, outline: { ...entry.outline, remote: true } };
 }
 
 /** An action that is not a plain function, as `defineKind` has checked it. */

@@ -7,6 +7,7 @@ import type {
   StoredQuery,
 } from "../api/named/named-agents.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
+import { PRESENT } from "../coordination/presence.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
 import { NameTable } from "../thread/name-table.ts";
 import { keyOfName, kindOfName } from "../thread/names.ts";
@@ -105,13 +106,17 @@ export class NamedClient implements NamedAgents {
         name.includes(":") ? kindOfName(name) : `${name}:`,
         this.kinds.map((kind) => kind.name),
       );
-    if (!Object.hasOwn(outline.actions, action)) throw unknownAction(outline, action);
-    if (outline.actions[action].stream) throw streamNeedsReader(outline.name, action);
+    if (outline.remote !== true) {
+      if (!Object.hasOwn(outline.actions, action)) throw unknownAction(outline, action);
+      if (outline.actions[action].stream) throw streamNeedsReader(outline.name, action);
+    }
     const handle: Record<string, (...args: unknown[]) => unknown> = this.get(
       outline.name,
       keyOfName(name),
       options,
     );
+    if (action === "constructor" || typeof handle[action] !== "function")
+      throw unknownAction(outline, action);
     return handle[action](...args);
   }
 
@@ -129,20 +134,27 @@ export class NamedClient implements NamedAgents {
 
   async counts(): Promise<Record<string, KindCounts>> {
     const stored = new Map(Object.entries(await this.store.counts()));
-    const { topology } = this.#main.thread.view;
+    const { topology, registry } = this.#main.thread.view;
     const active = this.kinds.map(() => 0);
+    const offline = this.kinds.map(() => 0);
     for (let sector = 0; sector < topology.sectors; sector++) {
       const { from, to } = namedRowsOf(topology, sector);
       for (let row = from; row < to; row++) {
         const kind = this.table.kindOf(row);
-        if (kind >= 0) active[kind]++;
+        if (kind < 0) continue;
+        const isOffline = this.kinds[kind].remote === true && registry.presence[row] !== PRESENT;
+        (isOffline ? offline : active)[kind]++;
       }
     }
     return Object.fromEntries([
       ...[...stored].map(([name, count]) => [name, { active: 0, stored: count }]),
-      ...this.kinds.map(({ name }, i) => [
+      ...this.kinds.map(({ name, remote }, i) => [
         name,
-        { active: active[i], stored: stored.get(name) ?? 0 },
+        {
+          active: active[i],
+          ...(remote && { offline: offline[i] }),
+          stored: stored.get(name) ?? 0,
+        },
       ]),
     ]);
   }

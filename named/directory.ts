@@ -256,6 +256,17 @@ export class Directory {
     return true;
   }
 
+  /** Gives an agent a row without a call, if its sector runs here. Returns the sector's rows if none is free. */
+  ensure(name: string): SectorRows | undefined {
+    const { view, lifecycle } = this.#thread;
+    const rows = this.#sectors.get(sectorOfHash(hashOf(name), view.topology.sectors));
+    if (rows === undefined || !this.#isHere(rows.sector) || this.#rows.has(name)) return undefined;
+    if (lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return undefined;
+    if (rows.free.length === 0) return rows;
+    this.#admitOne(rows, name, rows.free);
+    return undefined;
+  }
+
   #isHere(sector: number): boolean {
     const { placement, topology, thread } = this.#thread.view;
     return placement[coordinatorOf(topology, sector)] === thread;

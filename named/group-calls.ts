@@ -2,6 +2,7 @@
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import { streamNeedsReader } from "./stream-reader.ts";
+import { anyActions } from "./stubs.ts";
 
 const OPTIONS = {
   all: "at stored quorum windowMs timeoutMs readyBy priority signal forecast".split(" "),
@@ -30,7 +31,7 @@ export interface TaskCall {
 /** A handle with a method for each action. Throws InvalidOptionError for an unknown option. */
 export function groupHandle(
   verb: GroupCall["verb"],
-  { name: kind, actions }: KindOutline,
+  { name: kind, actions, remote }: KindOutline,
   options: object = {},
   send: (call: GroupCall) => Promise<unknown>,
 ): object {
@@ -47,8 +48,9 @@ export function groupHandle(
   const method =
     (action: string) =>
     async (...args: unknown[]): Promise<unknown> => {
-      if (actions[action].stream) throw streamNeedsReader(kind, action);
+      if (remote !== true && actions[action].stream) throw streamNeedsReader(kind, action);
       return send({ verb, kind, action, args, options: Object.fromEntries(given) });
     };
+  if (remote === true) return anyActions(method);
   return Object.fromEntries(Object.keys(actions).map((action) => [action, method(action)]));
 }

@@ -15,6 +15,8 @@ import type { GroupRequest } from "./group-rpc.ts";
 import { KindLeases } from "./listing.ts";
 import { Loader } from "./loader.ts";
 import { Profiles } from "./profiles.ts";
+import { DeviceHost } from "./remote/device-host.ts";
+import type { DeviceRequest, RemoteKindSettings } from "./remote/protocol.ts";
 import { StateCodec } from "./state-codec.ts";
 import type { StoreAccess } from "./store.ts";
 import { StreamHost } from "./stream-host.ts";
@@ -27,13 +29,15 @@ import { WriteBehind } from "./write-behind.ts";
 
 /** What one worker needs to run named agents. */
 export interface NamedHostOptions {
-  /** The exports of the kinds' module, or any object of kinds by name. */
-  readonly kinds: object;
+  /** The exports of the kinds' module, or any object of kinds by name; undefined if there are only remote kinds. */
+  readonly kinds: object | undefined;
+  /** They need `callMain`, and a `table` of `withConnectionTableBytes`. */
+  readonly remoteKinds?: readonly RemoteKindSettings[] | undefined;
   readonly store: StoreAccess;
   /** The mesh's `NameTable`: `nameTableBytes` long, zeroed at first, and the same for all threads. */
   readonly table: SharedArrayBuffer;
   /** Reaches `NamedClient.serve`, for `ctx.all` and `ctx.delegate`. Without it they reject. */
-  readonly callMain?: (request: GroupRequest) => Promise<unknown>;
+  readonly callMain?: (request: GroupRequest | DeviceRequest) => Promise<unknown>;
 }
 
 /** The behavior of named rows, and the last of a mesh's behaviors. A shard calls `attach` before any agent starts. */
@@ -63,13 +67,14 @@ export class NamedHost implements NamedRouter {
   #committer!: Committer;
   #runner!: ActionRunner;
   #leases!: KindLeases;
+  #devices: DeviceHost | undefined;
 
   /** Throws MESH_KINDS_MODULE if `kinds` has no usable kind. */
   constructor(options: NamedHostOptions) {
     this.#options = options;
-    this.#catalog = new Catalog(options.kinds, this.#codec);
+    this.#catalog = new Catalog(options.kinds, this.#codec, options.remoteKinds);
     this.behavior = {
-      init: ({ self }) => this.#directory.begin(self),
+      init: ({ self }) => this.#init(self),
       restore: (snapshot, { self }) => this.#restore(self, snapshot as Uint8Array),
       // The context of a topology agent is its cell.
       receive: (state, message, ctx) =>
@@ -107,6 +112,7 @@ export class NamedHost implements NamedRouter {
     const isNeeded = (activation: Activation): boolean =>
       streams.has(activation) ||
       leases.has(activation) ||
+      this.#devices?.isOnline(activation) === true ||
       thread.sectorCoordinator.isAddressed(activation.row);
     this.#leases = leases;
     this.#thread = thread;
@@ -116,7 +122,10 @@ export class NamedHost implements NamedRouter {
     this.#writeBehind = writeBehind;
     this.#committer = committer;
     this.#unloader = new Unloader({ thread, catalog, directory, writeBehind, wakeups, isNeeded });
-    this.#runner = new ActionRunner({ ...shared, loader, committer, wakeups, streams, table });
+    const devices = this.#openDevices(table, callMain);
+    this.#devices = devices;
+    const runnerParts = { ...shared, loader, committer, wakeups, streams, table, devices };
+    this.#runner = new ActionRunner(runnerParts);
     parts.hooks.named = this;
     const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
     for (let sector = from; sector < to; sector++)
@@ -126,13 +135,29 @@ export class NamedHost implements NamedRouter {
     this.#begin();
   }
 
+  #openDevices(
+    table: NameTable,
+    callMain: (request: DeviceRequest) => Promise<unknown>,
+  ): DeviceHost | undefined {
+    const { remoteKinds = [], table: shared } = this.#options;
+    if (remoteKinds.length === 0) return undefined;
+    const [thread, directory, unloader] = [this.#thread, this.#directory, this.#unloader];
+    return new DeviceHost({ thread, directory, unloader, table, shared, callMain });
+  }
+
   #begin(): void {
     this.#unloader.watch(false);
     this.#wakeups.rescan();
   }
 
-  #restore(row: number, snapshot: Uint8Array): Activation {
+  #init(row: number): Activation {
     const activation = this.#directory.begin(row);
+    this.#devices?.begin(activation);
+    return activation;
+  }
+
+  #restore(row: number, snapshot: Uint8Array): Activation {
+    const activation = this.#init(row);
     this.#loader.restore(activation, snapshot);
     this.#committer.watchDisk(activation);
     this.#wakeups.arm(activation);

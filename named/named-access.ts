@@ -7,11 +7,15 @@ import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import type { AskGroups } from "../api/mesh/operation-api.ts";
 import { coordinatorOfName, isName, rowIn } from "../thread/addresses.ts";
 import { checkKey, keyOfName, kindOfName } from "../thread/names.ts";
-import { type Call, resultOf, withName } from "./calls.ts";
+import { type Call, isCall, resultOf, withName } from "./calls.ts";
 import { NamedAdmin, type NamedAdminParts } from "./named-admin.ts";
+import { Verb } from "./protocol.ts";
 import { unknownAction, unknownKind } from "./stubs.ts";
 
-/** `parts.rows` with names as addresses. A message to a name is `"action"` or `["action", ...args]`. */
+/**
+ * `parts.rows` with names as addresses. A message to a name is `"action"` or `["action", ...args]`. A joined agent
+ * takes any other value too.
+ */
 export function withNames(parts: NamedAdminParts): ActorAccess {
   const { view, client, rows } = parts;
   const admin = new NamedAdmin(parts);
@@ -24,6 +28,8 @@ export function withNames(parts: NamedAdminParts): ActorAccess {
         client.kinds.map((each) => each.name),
       );
     checkKey(keyOfName(name));
+    if (kind.remote === true)
+      return isCall(message) ? [name, ...message] : [name, Verb.MESSAGE, message];
     const [action, ...args] = Array.isArray(message) ? message : [message];
     if (typeof action !== "string" || !Object.hasOwn(kind.actions, action))
       throw unknownAction(kind, action);

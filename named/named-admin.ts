@@ -21,6 +21,7 @@ import { NOT_LOADED } from "./activation.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf } from "./calls.ts";
 import type { NamedClient } from "./client.ts";
 import { readHead, withBody } from "./record.ts";
+import type { LocalDevices } from "./remote/hub.ts";
 import { StateCodec } from "./state-codec.ts";
 import { MAX_RESETS, RESET, UNDO_RESET } from "./state-resets.ts";
 import { unknownKind } from "./stubs.ts";
@@ -32,6 +33,8 @@ const BATCH = 256;
 export interface NamedAdminParts {
   readonly view: ThreadView;
   readonly client: NamedClient;
+  /** Only in a mesh with remote kinds. */
+  readonly devices?: Pick<LocalDevices, "kinds" | "clockOf"> | undefined;
   /** The same actions by the addresses of rows. */
   readonly rows: ActorAccess;
   readonly status: StatusReader;
@@ -66,11 +69,15 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     if (live === undefined && stored === undefined) throw this.#missing(name);
     // Clusters and leads say nothing about an agent that takes any free row.
     const { cluster, sector, lead, coordinator, ...own } = found;
+    const clock = this.#parts.devices?.clockOf(name);
     return {
       ...own,
       address: name,
       incidents: this.#parts.incidentsOf(name),
-      state: stored?.state ?? found.state,
+      ...(clock && { clock }),
+      state: this.#isRemote(name)
+        ? { unavailable: "it is on the device" }
+        : (stored?.state ?? found.state),
       named: { ...named, ...(stored && { stored: stored.facts }) },
     };
   }
@@ -101,7 +108,8 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     if (order.verb === "undo-restart") return this.#undo(name, order.restore);
     const names = await this.#selected(name);
     const restarted = await countOf(names, (each) => this.#restartRow(each));
-    if (order.verb !== "restart" || names.length === 0) return { restarted };
+    if (order.verb !== "restart" || names.length === 0 || this.#isRemote(name))
+      return { restarted };
     const resetId = `reset-${randomUUID().slice(0, 13)}`;
     this.#resets.set(resetId, names);
     if (this.#resets.size > MAX_RESETS) this.#resets.delete([...this.#resets.keys()][0]);
@@ -224,10 +232,19 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     if (!known.includes(kindOfName(name))) return unknownKind(kindOfName(name), known);
     if (keyOfName(name) === "*")
       return new InvalidOptionError("address", name, "one agent; `agents` lists those of a kind");
+    if (this.#isRemote(name))
+      return new UnknownActorError(
+        name,
+        "a device that has joined, and has not been away for idleMs",
+      );
     return new UnknownActorError(
       name,
       "an agent that is active or stored; its first call creates it",
     );
+  }
+
+  #isRemote(name: string): boolean {
+    return this.#parts.devices?.kinds.has(kindOfName(name)) === true;
   }
 
   #sectorOf(name: string): number {

@@ -5,37 +5,48 @@ import type { Topology } from "../coordination/topology.ts";
 import { importUserModule } from "../platform/user-module.ts";
 import { nameTableBytes } from "../thread/name-table.ts";
 import { NamedHost } from "./host.ts";
+import { withConnectionTableBytes } from "./remote/connection-table.ts";
+import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { remoteStore } from "./store-rpc.ts";
 
 /** The module's options. */
 export interface NamedModuleOptions {
   /** The URL of the kinds' module. */
-  readonly kinds: string;
+  readonly kinds: string | undefined;
+  readonly remoteKinds: readonly RemoteKindSettings[];
 }
 
-let imported: object = {};
+let imported: object | undefined;
 
-/** The name table. */
-export function sharedBytes(_options: unknown, topology: Topology): number {
-  return nameTableBytes(topology);
+/** The name table, and with remote kinds the connection table. */
+export function sharedBytes(options: unknown, topology: Topology, threads: number): number {
+  const { remoteKinds } = options as NamedModuleOptions;
+  return remoteKinds.length === 0
+    ? nameTableBytes(topology)
+    : withConnectionTableBytes(topology, threads);
 }
 
 /** Imports the kinds; only workers do. */
 export async function configure(options: unknown): Promise<void> {
   // Seen by `createMesh`, whichever copy of the package the module imports.
   Reflect.set(globalThis, Symbol.for("mesh-30k.worker"), true);
-  imported = await importUserModule((options as NamedModuleOptions).kinds, "kinds");
+  const { kinds } = options as NamedModuleOptions;
+  if (kinds !== undefined) imported = await importUserModule(kinds, "kinds");
 }
 
 /** The behavior of the imported kinds. */
-export function createAgent(_options: unknown, host: AgentHost): Behavior {
-  return namedBehavior(imported, host);
+export function createAgent(options: unknown, host: AgentHost): Behavior {
+  return namedBehavior(imported, host, (options as NamedModuleOptions).remoteKinds);
 }
 
 /** The behavior of named rows on one thread. On main, which runs no agents, it only has its settings. */
-export function namedBehavior(kinds: object, host: AgentHost): Behavior {
+export function namedBehavior(
+  kinds: object | undefined,
+  host: AgentHost,
+  remoteKinds?: readonly RemoteKindSettings[],
+): Behavior {
   if (host.thread === 0) return { init: () => undefined, receive: () => undefined };
   const callMain = (request: unknown): Promise<unknown> => host.call(request);
   const store = remoteStore(callMain);
-  return new NamedHost({ kinds, store, table: host.shared, callMain }).behavior;
+  return new NamedHost({ kinds, remoteKinds, store, table: host.shared, callMain }).behavior;
 }

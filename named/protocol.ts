@@ -14,6 +14,8 @@ export const Verb = {
   LOAD: 5,
   /** `listedMs, action, ...args`: an operation for the agents that had their rows at `listedMs[sector]`. */
   LISTED: 6,
+  /** `message`: a message for a joined agent that is no call of an action. */
+  MESSAGE: 7,
 } as const;
 
 /** How one step of a generator ended. */

@@ -41,8 +41,15 @@ class Stub {
   }
 
   /** A class with a method for each action. A Proxy would cost more than the rest of a call. */
-  static classFor({ name, actions }: KindOutline): typeof Stub {
+  static classFor({ name, actions, remote }: KindOutline): typeof Stub {
     class AgentHandle extends Stub {}
+    if (remote === true) {
+      const method = (action: string) =>
+        function (this: Stub, ...args: unknown[]): unknown {
+          return this.#send([this.#name, action, ...args]);
+        };
+      Object.setPrototypeOf(AgentHandle.prototype, anyActions(method));
+    }
     for (const action of Object.keys(actions)) {
       function value(this: Stub, ...args: unknown[]): unknown {
         const name = this.#name;
@@ -68,6 +75,22 @@ class Stub {
       (error) => Promise.reject(withName(error, call[0])),
     );
   }
+}
+
+/** Names that the language and its tools look for on any object. */
+const NO_ACTIONS: readonly string[] = ["then", "toJSON", "constructor", "__proto__"];
+
+/** An object with a method for any action: only a device knows its own. */
+export function anyActions(methodOf: (action: string) => unknown): object {
+  return new Proxy(
+    {},
+    {
+      get: (plain, action) =>
+        typeof action === "string" && !NO_ACTIONS.includes(action)
+          ? methodOf(action)
+          : Reflect.get(plain, action),
+    },
+  );
 }
 
 function withDefaults(options: GetOptions): AskOptions & { readonly oneWay?: boolean } {

@@ -7,6 +7,8 @@ import type { Outbox } from "../actors/messaging/outbox.ts";
 import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { ReplyRouter } from "../actors/messaging/reply-router.ts";
 import type { TurnRunner } from "../actors/turn-runner.ts";
+import type { GrowingCapabilityTable } from "../coordination/capability.ts";
+import type { ArrivalPlanner } from "../operations/sector/arrival-planner.ts";
 import type { SectorCoordinator } from "../operations/sector/sector-coordinator.ts";
 import type { FreezeBarrier } from "../persistence/freeze/freeze-barrier.ts";
 import type { ThreadJournal } from "../persistence/journal/thread-journal.ts";
@@ -26,6 +28,8 @@ export interface ThreadParts {
   readonly lifecycle: ActorLifecycle;
   readonly turnRunner: TurnRunner;
   readonly sectorCoordinator: SectorCoordinator;
+  readonly arrivalPlanner: ArrivalPlanner;
+  readonly capabilities: GrowingCapabilityTable;
   readonly journal: ThreadJournal | undefined;
   readonly freezeBarrier: FreezeBarrier;
 }
@@ -48,6 +52,7 @@ export function namedThread(parts: ThreadParts): NamedThread {
     ...{ context, cycle: hooks.cycle, plan, view, ports, codec, wheel, counters, mailboxes },
     ...{ inbox, payloadReader, checkpoints, outbox, replyRouter, deadLetterRouter },
     ...{ lifecycle, turnRunner, journal, freezeBarrier, sectorCoordinator },
+    ...{ arrivalPlanner: parts.arrivalPlanner, capabilities: parts.capabilities },
   };
 }
 

@@ -24,7 +24,7 @@ export interface UnloaderParts {
   readonly directory: Directory;
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
-  /** Whether a stream or an operation needs the agent to stay in its row. */
+  /** Whether a stream, an operation or a device needs the agent to stay in its row. */
   readonly isNeeded: (activation: Activation) => boolean;
 }
 
@@ -60,7 +60,7 @@ export class Unloader implements TimerTarget {
     if (timer === Timer.SWEEP) this.#sweep(nowMs);
     let isWaiting = false;
     for (const rows of directory.sectors) {
-      if (rows.waiting.size > rows.free.length) this.#evict(rows);
+      if (rows.waiting.size > rows.free.length) this.#evict(rows, rows.waiting.size);
       directory.admit(rows);
       isWaiting ||= rows.waiting.size > 0;
     }
@@ -90,9 +90,14 @@ export class Unloader implements TimerTarget {
     }
   }
 
-  #evict({ sector, free, waiting }: SectorRows): void {
+  /** Frees a row for an agent that has no waiting call. That takes until later if its occupant has to be saved. */
+  makeRoom(rows: SectorRows): void {
+    this.#evict(rows, rows.waiting.size + 1);
+  }
+
+  #evict({ sector, free }: SectorRows, needed: number): void {
     const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
-    let wanted = waiting.size - free.length;
+    let wanted = needed - free.length;
     const idle: Activation[] = [];
     for (let row = from; row < to; row++) {
       const activation = this.#parts.directory.at(row);

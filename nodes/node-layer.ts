@@ -2,11 +2,13 @@
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../api/mesh/node-api.ts";
+import type { LocalDevices } from "../named/remote/hub.ts";
 import { isolatedIn } from "../persistence/freeze/isolated-parts.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
 import { systemSeed } from "../platform/clock.ts";
 import { systemLater } from "../platform/scheduler.ts";
 import type { NodeTrust } from "../trust/authority/node-trust.ts";
+import { DistributedDevices } from "./devices/distributed-devices.ts";
 import { NodeEndpoint, type NodeEndpointPorts } from "./gateway/node-endpoint.ts";
 import { openNode } from "./join-nodes.ts";
 import type { CutStart } from "./replication/cut-start.ts";
@@ -32,6 +34,8 @@ export function createSeam(): NodeSeam {
 export interface NodeLayerPorts {
   readonly options: NodeOptions;
   readonly local: LocalServices;
+  /** Only with remote kinds. */
+  readonly devices?: LocalDevices | undefined;
   readonly peers: DistributedPeers;
   readonly endpoint: NodeEndpoint;
   readonly journal: MeshJournal | undefined;
@@ -52,6 +56,7 @@ export interface NodeLayerPorts {
 export class NodeLayer implements Nodes {
   /** The mesh-wide services, which take the place of the local ones. */
   readonly services: DistributedServices;
+  readonly devices: DistributedDevices | undefined;
   readonly #ports: NodeLayerPorts;
   readonly #nodes: NodeClient;
   /** Listeners for broadcasts from other nodes, by broadcast name. */
@@ -63,6 +68,9 @@ export class NodeLayer implements Nodes {
     this.services = new DistributedServices({ ...ports, origin, later: systemLater });
     this.#nodes = this.services.nodes;
     this.#nodes.handle({ hear: (name, message) => this.#listeners.get(name)?.(message) });
+    const { devices: local, endpoint } = ports;
+    this.devices =
+      local && new DistributedDevices({ local, endpoint, nodes: this.#nodes, later: systemLater });
     ports.peers.bind(this.services);
   }
 
@@ -135,6 +143,7 @@ export class NodeLayer implements Nodes {
     this.services.freezer.tick();
     this.services.circuits.tick(node.isLeader);
     this.services.operations.tick();
+    this.devices?.tick();
     this.#publishKeyOrders();
     void this.services.handover.publish();
     this.services.inbox.catchUpWith(node.others).catch((error) => {

@@ -8,6 +8,7 @@ import { systemClock } from "../platform/clock.ts";
 import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
 import { withNamedRows } from "./config/named-topology.ts";
 import { readOptions, withRowsFor } from "./config/options.ts";
+import { hasKinds, readRemoteKinds } from "./config/remote-kinds.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
 import { ThreadedMesh } from "./mesh.ts";
 import { surveyModules } from "./modules/module-survey.ts";
@@ -35,8 +36,8 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
 
 /** The options with the named rows of the mesh that wrote the journal, whose entries refer to them. */
 function withStoredRows(options: MeshOptions): MeshOptions | undefined {
-  const { kinds, agent, dataDir, topology } = options;
-  const stored = kinds === undefined ? undefined : sizeOfJournal(dataDir as string);
+  const { agent, dataDir, topology } = options;
+  const stored = hasKinds(options) ? sizeOfJournal(dataDir as string) : undefined;
   if (stored?.named === undefined || (agent === undefined) !== (stored.clustersPerSector === 0))
     return undefined;
   return {
@@ -56,7 +57,7 @@ async function boot(given: MeshOptions): Promise<Mesh> {
   );
   const behaviors = modules.map(({ behavior }) => behavior);
   const capabilities = createCapabilityTable(
-    behaviors.flatMap((behavior) => behavior.capabilities ?? []),
+    [...behaviors, ...readRemoteKinds(options)].flatMap((each) => each.capabilities ?? []),
   );
   // On demand, so that a single-node mesh does not load the multi-node code.
   const multiNode =
@@ -70,7 +71,7 @@ async function boot(given: MeshOptions): Promise<Mesh> {
     // After opening the journal, whose lock guarantees that no other mesh is using the keys.
     if (settings.trust !== "off" && settings.dataDir !== undefined)
       await renewEndedKeys(settings.dataDir, process.env, systemClock.nowMs());
-    if (options.kinds !== undefined)
+    if (hasKinds(options))
       named = await (await import("./named-agents.ts")).openNamed(settings, options, modules);
     mesh = new ThreadedMesh(withRowsFor(journal?.cut, settings, options), all, {
       modules: named?.modules ?? modules,

@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { workerData } from "node:worker_threads";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
+import type { DeviceHub } from "../api/named/devices.ts";
 import type { UntypedKinds } from "../api/named/handle.ts";
 import { codeUrl } from "../platform/package-files.ts";
 
@@ -16,7 +17,20 @@ import { codeUrl } from "../platform/package-files.ts";
  * await using mesh = await createMesh({ agent: new URL("./counter.js", import.meta.url), topology: { sectors: 10 } });
  * const answer = await mesh.ask("sector-1/cluster-1/agent-1", { add: 2 });
  */
-export function createMesh(options: MeshOptions & { readonly kinds?: undefined }): Promise<Mesh>;
+export function createMesh(
+  options: MeshOptions & { readonly kinds?: undefined; readonly remoteKinds?: undefined },
+): Promise<Mesh>;
+/**
+ * Starts a mesh that devices can join once `serveMesh` serves it. `DeviceKind` types their actions.
+ *
+ * @example
+ * await using mesh = await createMesh({ remoteKinds: { lamp: { joinToken } } });
+ * await serveMesh(mesh, { port: 7300 });
+ * await mesh.all("lamp", { at: "in 500ms" }).flash("red");
+ */
+export function createMesh<Kinds = UntypedKinds>(
+  options: MeshOptions & { readonly remoteKinds: object },
+): Promise<MeshWithKinds<Kinds> & { readonly devices: DeviceHub }>;
 /**
  * Starts a mesh with named agents. Give it the type of their module, and calls are checked and their results inferred.
  * Rejects with MESH_KINDS_MODULE if the module cannot be loaded or exports no kind.

@@ -1,6 +1,7 @@
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import type { NamedClient } from "../named/client.ts";
 import { withNames } from "../named/named-access.ts";
+import type { LocalDevices } from "../named/remote/hub.ts";
 import type { LocalServices } from "../nodes/node-layer.ts";
 import { WhyReader } from "../supervisors/healing/why.ts";
 import { isName, rowAddressOf } from "../thread/addresses.ts";
@@ -10,6 +11,7 @@ import type { MainServices } from "./main-services.ts";
 export function localServices(
   main: MainServices,
   client?: NamedClient,
+  devices?: LocalDevices,
 ): Omit<LocalServices, "reloads"> {
   const { conflicts, guards, interventions, incidents, ingress } = main;
   const { plan, view } = main.dispatcher;
@@ -38,7 +40,7 @@ export function localServices(
       client === undefined
         ? rows
         : withNames({
-            ...{ view, client, rows, status: main.statusReader },
+            ...{ view, client, devices, rows, status: main.statusReader },
             incidentsOf: (address) => incidents.of(address),
             mustGo: (what) => main.freezer.mustGo(what),
           }),

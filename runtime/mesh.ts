@@ -5,11 +5,13 @@ import type { MeshServices } from "../api/mesh/mesh-services.ts";
 import type { ReloadOptions } from "../api/mesh/reload-api.ts";
 import type { AuditStore } from "../api/mesh/store-api.ts";
 import type { Trust } from "../api/mesh/trust-api.ts";
+import type { DeviceHub } from "../api/named/devices.ts";
 import { addressOf } from "../coordination/address.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
 import type { NamedClient } from "../named/client.ts";
+import type { LocalDevices } from "../named/remote/hub.ts";
 import type * as MultiNode from "../nodes/node-layer.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
@@ -50,7 +52,7 @@ export interface MeshParts {
   readonly modules: readonly MainModule[];
   readonly capabilities: readonly string[];
   readonly journal: MeshJournal | undefined;
-  /** Only with `options.kinds`. */
+  /** Only with `options.kinds` or `options.remoteKinds`. */
   readonly named: NamedParts | undefined;
   /** The multi-node code; loaded only if `options.nodes` is set. */
   readonly multiNode: typeof MultiNode | undefined;
@@ -65,6 +67,8 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   readonly audits: AuditStore | undefined;
   readonly journal: MeshJournal | undefined;
   readonly named: NamedClient | undefined;
+  readonly devices: DeviceHub | undefined;
+  readonly #localDevices: LocalDevices | undefined;
   readonly #plan: MeshPlan;
   readonly #recentLog = recentLogMemory();
   readonly #mainServices: MainServices;
@@ -111,9 +115,10 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     const log = createLog({ ...logOptions, thread: "main" });
     this.#adapterServices = new AdapterServices(modules, settings.moduleOptions, log, systemClock);
     const seam = multiNode?.createSeam();
+    const capabilityTable = createCapabilityTable(capabilities);
     this.#mainServices = new MainServices({
       plan: this.#plan,
-      capabilities: createCapabilityTable(capabilities),
+      capabilities: capabilityTable,
       clock: systemClock,
       later: systemLater,
       dataDir: settings.dataDir,
@@ -136,7 +141,9 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     trust?.nodes.revoked.lead(this.#mainServices.dispatcher.view.routes);
     const { losses, conflicts, nodes: endpoint } = this.#mainServices;
     this.audits = conflicts.audits;
-    this.named = named?.client(this.#mainServices);
+    const { client, devices } = named?.connect(this.#mainServices, capabilityTable) ?? {};
+    this.named = client;
+    this.#localDevices = devices;
     const versions = new ModuleVersions(settings.modules, settings.dataDir, log);
     this.#pool = new ShardPool(
       this.#plan,
@@ -164,11 +171,12 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       },
       versions,
     );
-    const local = { ...localServices(this.#mainServices, this.named), reloads: this.#reloads };
+    const local = { ...localServices(this.#mainServices, client, devices), reloads: this.#reloads };
     if (multiNode && seam && endpoint && options.nodes !== undefined)
       this.nodes = new multiNode.NodeLayer({
         options: options.nodes,
         local,
+        devices,
         peers: seam.peers,
         endpoint,
         journal,
@@ -180,6 +188,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         log,
       });
     this.#services = this.nodes?.services ?? local;
+    this.devices = this.nodes?.devices ?? devices;
     this.connect(this.#mainServices, this.#services);
     this.#watchdog = this.#newWatchdog(settings.watchdogMs);
   }
@@ -292,6 +301,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   async #stop(deadlineMs: number): Promise<void> {
     this.#mainServices.become("stopping");
     this.#mainServices.guards.close();
+    this.#localDevices?.beginStop();
     await this.nodes?.leave(deadlineMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
     if (!this.#mainServices.freezer.isPaused) {
@@ -299,6 +309,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       await drain(this.#mainServices, endMs);
       if (this.dataDir !== undefined) await this.named?.stop(endMs - systemClock.nowMs());
     }
+    this.#localDevices?.close();
     // Before the shards stop: a waiting message that found capacity now would be accepted but never handled.
     this.#mainServices.dispatcher.outbox.abandon();
     this.#signal?.removeEventListener("abort", this.#abort);

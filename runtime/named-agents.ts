@@ -1,7 +1,10 @@
-/** Main's side of named agents. Loaded only by a mesh with `kinds`. */
+/** Main's side of named agents. Loaded only by a mesh with `kinds` or `remoteKinds`. */
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import type { GrowingCapabilityTable } from "../coordination/capability.ts";
 import { NamedClient } from "../named/client.ts";
 import type { GroupRequest } from "../named/group-rpc.ts";
+import { LocalDevices } from "../named/remote/hub.ts";
+import { isDeviceRequest } from "../named/remote/protocol.ts";
 import type { AgentStore } from "../named/store.ts";
 import { serveStore } from "../named/store-rpc.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
@@ -10,6 +13,8 @@ import { systemClock } from "../platform/clock.ts";
 import { systemLater } from "../platform/scheduler.ts";
 import { openStore } from "./agent-store.ts";
 import type { Settings } from "./config/options.ts";
+import { readRemoteKinds } from "./config/remote-kinds.ts";
+import { withJoinTokens } from "./join-tokens.ts";
 import type { MainServices } from "./main-services.ts";
 import type { MainModule } from "./modules/behavior-modules.ts";
 
@@ -18,7 +23,15 @@ export interface NamedParts {
   readonly store: AgentStore;
   /** The mesh's modules, of which the named rows' one now serves the store to the workers. */
   readonly modules: readonly MainModule[];
-  client(main: MainServices): NamedClient;
+  /** `capabilities` is the table that `main` was given. */
+  connect(main: MainServices, capabilities: GrowingCapabilityTable): NamedServices;
+}
+
+/** What main offers of named agents. */
+export interface NamedServices {
+  readonly client: NamedClient;
+  /** Only with `remoteKinds`. */
+  readonly devices: LocalDevices | undefined;
 }
 
 /** Opens the store. Call it with the data directory locked. The named rows' module is the last of `modules`. */
@@ -27,20 +40,31 @@ export async function openNamed(
   options: MeshOptions,
   modules: readonly MainModule[],
 ): Promise<NamedParts> {
+  const kinds = withJoinTokens(readRemoteKinds(options), settings.dataDir);
   const store = await openStore(settings, options);
   const own = modules[modules.length - 1];
   let client: NamedClient;
-  const call = (request: unknown): Promise<unknown> =>
-    Array.isArray(request) ? serveStore(store, request) : client.serve(request as GroupRequest);
+  let devices: LocalDevices | undefined;
+  const call = async (request: unknown): Promise<unknown> => {
+    if (Array.isArray(request)) return serveStore(store, request);
+    if (isDeviceRequest(request)) return devices?.serve(request);
+    return client.serve(request as GroupRequest);
+  };
   const attend = () => ({ call });
   return {
     store,
     modules: modules.with(-1, { ...own, module: { attend } }),
-    client: (main) => {
+    connect: (main, capabilities) => {
       connectStore(main, store);
       const confirm = main.nodes && callConfirmer(main.nodes, systemClock, systemLater);
       client = new NamedClient({ main, table: own.shared, store, confirm });
-      return client;
+      if (kinds.size > 0)
+        devices = new LocalDevices({
+          ...{ thread: main.thread, kinds, shared: own.shared, named: client },
+          capabilities: [capabilities, main.dispatcher.capabilities],
+          ...{ later: systemLater, soon: setImmediate },
+        });
+      return { client, devices };
     },
   };
 }

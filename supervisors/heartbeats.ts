@@ -5,17 +5,8 @@ import type { Hooks, Probes } from "../actors/hooks.ts";
 import type { Probe } from "../api/actor/behavior.ts";
 import { ACTIVE } from "../coordination/agent-state.ts";
 import { foldCluster, foldSector } from "../coordination/aggregate.ts";
-import { storeHeartbeat } from "../coordination/heartbeat.ts";
 import { MODES } from "../coordination/operating-mode.ts";
-import { FRAME_CREATED_F64, FRAME_SOURCE } from "../mailbox/frame.ts";
-import {
-  HEARTBEAT_ROW,
-  HEARTBEAT_ROW_WORDS,
-  HEARTBEATS_COUNT,
-  HEARTBEATS_ROWS,
-} from "../mailbox/heartbeat.ts";
 import { Count } from "../mailbox/layout.ts";
-import type { FrameMemory } from "../mailbox/ring.ts";
 import type { ArrivalPlanner } from "../operations/sector/arrival-planner.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
@@ -33,9 +24,6 @@ const AGENTS_PER_PART = 3_000;
 
 /** While the mode suspends background work, agents are probed once in this many rounds: every 30 s by default. */
 const SPARSE_ROUNDS = 6;
-
-const rowFloats = new Float32Array(3);
-const rowWords = new Int32Array(rowFloats.buffer);
 
 /** The collaborators of {@link Heartbeats}. */
 export interface HeartbeatsParts {
@@ -214,38 +202,5 @@ export class Heartbeats implements Probes, TimerTarget {
   /** Only the round trip and the remote time are known, so assume that the probe arrived halfway. */
   #observeClock(agent: number, { rttMs = 0 }: Probe, clockMs: number, sentMs: number): void {
     this.#thread.remotes.exchanged(agent, sentMs, clockMs, clockMs, sentMs + rttMs);
-  }
-
-  /** Handles a HEARTBEAT frame of one remote agent. */
-  onHeartbeat(ring: FrameMemory, word: number): void {
-    this.#row(ring.words, word + HEARTBEAT_ROW, ring.words[word + FRAME_SOURCE]);
-    this.#count(1, ring, word);
-  }
-
-  /** Handles a HEARTBEATS frame of a cluster's remote agents. */
-  onHeartbeats(ring: FrameMemory, word: number): void {
-    const rows = ring.words[word + HEARTBEATS_COUNT];
-    const first = ring.words[word + FRAME_SOURCE];
-    for (let i = 0; i < rows; i++) {
-      this.#row(ring.words, word + HEARTBEATS_ROWS + i * HEARTBEAT_ROW_WORDS, first + i);
-    }
-    this.#count(rows, ring, word);
-  }
-
-  #row(words: Int32Array, at: number, agent: number): void {
-    rowWords[0] = words[at];
-    rowWords[1] = words[at + 1];
-    rowWords[2] = words[at + 2];
-    const { registry } = this.#thread.view;
-    storeHeartbeat(registry, agent, rowFloats[0], rowFloats[1], rowFloats[2], words[at + 3]);
-  }
-
-  #count(rows: number, ring: FrameMemory, word: number): void {
-    const { counters, view } = this.#thread;
-    const measuredMs = ring.doubles[(word >>> 1) + FRAME_CREATED_F64];
-    const agent = ring.words[word + FRAME_SOURCE];
-    for (let i = 0; i < rows; i++) view.registry.lastHeartbeatMs[agent + i] = measuredMs;
-    counters.counts[Count.HEARTBEATS] += rows;
-    this.#thread.touch();
   }
 }

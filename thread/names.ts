@@ -8,9 +8,15 @@ export const MAX_KIND_BYTES = 63;
 /** Longest name, bytes of UTF-8. */
 export const MAX_NAME_BYTES: number = MAX_KIND_BYTES + 1 + MAX_KEY_BYTES;
 
+const KIND_NAME = /^[\p{L}_$][\p{L}\p{N}_$-]*$/u;
 const HASHES = 2 ** 32;
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
+
+/** Whether a kind can have this name: an identifier of at most 63 bytes, which may contain hyphens. */
+export function isKindName(name: string): boolean {
+  return KIND_NAME.test(name) && Buffer.byteLength(name) <= MAX_KIND_BYTES;
+}
 
 /** Throws InvalidOptionError unless `key` is Unicode text of at most 512 bytes. */
 export function checkKey(key: unknown): asserts key is string {

@@ -10,6 +10,7 @@ import type { AskOptions, SendOptions, TellOptions } from "../actor/context.ts";
 import type { Receipt } from "../actor/receipt.ts";
 import type { ActorRef, Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
+import type { DeviceHub, RemoteKindOptions } from "../named/devices.ts";
 import type { NamedAccess, UntypedKinds } from "../named/handle.ts";
 import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
@@ -291,8 +292,10 @@ export interface Mesh extends AsyncDisposable {
   readonly modules: readonly string[];
   /** The options that the modules were configured with. */
   readonly agentOptions: unknown;
-  /** Its named agents; absent without `kinds`. */
+  /** Its named agents; absent without `kinds` and `remoteKinds`. */
   readonly named?: NamedAgents | undefined;
+  /** Its remote kinds and their join tokens; absent without `remoteKinds`. */
+  readonly devices?: DeviceHub | undefined;
   /** The mesh-wide status, on any node. With `node`, only this node's counts, for callers that sum over nodes. */
   status(of?: "mesh" | "node"): MeshStatus;
   stats(): GlobalStats;
@@ -499,7 +502,7 @@ export interface MeshOptions {
   /**
    * The agents' code: the URL or path of a module whose default export is a behavior, a built-in kind (`{ http: { url }
    * }`), one of these per class (`{ CLASS_A_EDGE: …, default: … }`), or a function that returns one for an address.
-   * Required unless there are `kinds`.
+   * Required unless there are `kinds` or `remoteKinds`.
    */
   readonly agent?:
     | AgentSource
@@ -508,6 +511,8 @@ export interface MeshOptions {
     | undefined;
   /** Named agents: the URL or path of a module whose exports are made by `defineKind`. */
   readonly kinds?: string | URL | undefined;
+  /** Kinds of named agents that join from outside with `joinMesh`, by name: `{ lamp: { joinToken } }`. */
+  readonly remoteKinds?: Readonly<Record<string, RemoteKindOptions>> | undefined;
   /**
    * Named agents that can be in memory at once, 1 to 1,000,000; the mesh adds some rows because names spread unevenly.
    * When they are all in use, the least recently used agent is unloaded. Default 30,000.

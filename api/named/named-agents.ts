@@ -13,12 +13,16 @@ export interface KindOutline {
   readonly name: string;
   readonly version: number;
   readonly actions: Readonly<Record<string, ActionOutline>>;
+  /** Its agents join from outside. They take any action, so `actions` is empty. */
+  readonly remote?: true;
 }
 
 /** The agents of one kind. An agent that was loaded from the store is in both counts. */
 export interface KindCounts {
-  /** In memory on this node. */
+  /** In memory on this node; of a remote kind, only those that are online. */
   readonly active: number;
+  /** Only for a remote kind: the agents that are listed on this node, and offline. */
+  readonly offline?: number;
   /** In the store. A new agent gets there when it is unloaded, or by `flush`. */
   readonly stored: number;
 }

@@ -13,7 +13,7 @@ import {
   tellOptions,
   timeoutParameter,
 } from "../command/message.ts";
-import { askNamed, callIn, isNameIn } from "../command/named-call.ts";
+import { askNamed, isNameIn, messageFor } from "../command/named-call.ts";
 import { SELECT } from "../command/operation-arguments.ts";
 import { text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
@@ -107,11 +107,15 @@ export const askCommand: MeshCommand = meshCommand({
     };
     const select = /^[^:]+:\*$/.test(address ?? "") ? address : args.select;
     if (isNameIn(mesh, select))
-      return mesh.ask(selectionOf({ ...args, select }), callIn("ask", message), options);
+      return mesh.ask(
+        selectionOf({ ...args, select }),
+        messageFor(mesh, select, "ask", message),
+        options,
+      );
     if (address === undefined) return mesh.ask(selectionOf(args), message, options);
     const startedMs = systemClock.nowMs();
     const answer = isNameIn(mesh, address)
-      ? await askNamed(mesh, address, callIn("ask", message), options)
+      ? await askNamed(mesh, address, messageFor(mesh, address, "ask", message), options)
       : await mesh.ask(address, message, options);
     const elapsedMs = systemClock.nowMs() - startedMs;
     return { address, ...answer, elapsedMs };

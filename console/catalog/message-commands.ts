@@ -10,7 +10,7 @@ import {
   tellOptions,
   timeoutParameter,
 } from "../command/message.ts";
-import { callIn, isNameIn } from "../command/named-call.ts";
+import { isNameIn, messageFor } from "../command/named-call.ts";
 import { SELECT } from "../command/operation-arguments.ts";
 import { share } from "../command/values.ts";
 import { skipReasons } from "../reports/operation-page.ts";
@@ -50,7 +50,7 @@ export const tellCommand: MeshCommand = meshCommand({
   ],
   changes: true,
   run: async ({ mesh, signal }, { address, message, priority, ttl }): Promise<TellOutcome> => {
-    const sent = isNameIn(mesh, address) ? callIn("tell", message) : message;
+    const sent = isNameIn(mesh, address) ? messageFor(mesh, address, "tell", message) : message;
     const receipt = mesh.tell(address, sent, tellOptions(priority, ttl));
     return { address, status: await settled(receipt, signal) };
   },

@@ -4,7 +4,7 @@ import type { Priority } from "../../api/actor/context.ts";
 import { ready } from "../../api/actor/result.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { DelegationResult, PipelineResult } from "../../api/mesh/operation-api.ts";
-import { type Call, resultOf } from "../../named/calls.ts";
+import { type Call, isCall, resultOf } from "../../named/calls.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE,
@@ -75,7 +75,7 @@ export const delegateCommand: MeshCommand = meshCommand({
       signal,
     });
     const isNamed = mesh.named?.kinds.some(({ name }) => to?.startsWith(`${name}:`)) === true;
-    return isNamed ? namedDelegation(mesh, result, task as Call) : result;
+    return isNamed && isCall(task) ? namedDelegation(mesh, result, task) : result;
   },
   render: renderDelegation,
   failed: ({ answer }) => answer.state === 0,

@@ -31,6 +31,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
   return {
     ...(!hasOnlyKinds(settings) && fixedAgents(settings, boot)),
     ...(settings.kinds !== undefined && { kinds: pathToFileURL(settings.kinds) }),
+    ...(settings.remoteKinds !== undefined && { remoteKinds: settings.remoteKinds }),
     ...(settings.maxActive !== undefined && { maxActive: settings.maxActive }),
     ...(boot.from !== undefined && { from: boot.from }),
     mailbox,

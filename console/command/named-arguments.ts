@@ -1,7 +1,7 @@
 /** How commands that were made for a fixed topology apply to named agents. */
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { UsageError } from "../terminal/exit.ts";
-import { callIn, isNameIn } from "./named-call.ts";
+import { callIn, isDevicePayload, isNameIn } from "./named-call.ts";
 
 type Given = Readonly<Record<string, unknown>>;
 
@@ -40,18 +40,26 @@ export function forNamedAgents(mesh: Mesh, command: string, args: Given): Given 
   if (alone !== undefined)
     refuse(
       "message",
-      `the action is missing; ${alone.name} has ${Object.keys(alone.actions).join(", ")}`,
+      alone.remote === true
+        ? "the action or message is missing"
+        : `the action is missing; ${alone.name} has ${Object.keys(alone.actions).join(", ")}`,
     );
 
   const field = command === "ask" && args.address === undefined ? "select" : SELECTED_BY[command];
   if (field === undefined) return args;
-  if (hasOnlyKinds && !isNameIn(mesh, args[field])) {
-    const example = `${command} ${Object.keys(kinds[0].actions)[0]} --${field} '${kinds[0].name}:*'`;
+  // Devices can be selected by capability too.
+  const mayBeCapability =
+    mesh.devices !== undefined && (args[field] ?? args.capability) !== undefined;
+  if (hasOnlyKinds && !mayBeCapability && !isNameIn(mesh, args[field])) {
+    const [action = "ACTION"] = Object.keys(kinds[0].actions);
+    const example = `${command} ${action} --${field} '${kinds[0].name}:*'`;
     refuse(field, `this mesh has only named agents, so give an action and a kind: ${example}`);
   }
   const kind = kindOf(args[field]);
   if (kind === undefined || command === "ask") return args;
   const sent = command === "delegate" ? "task" : "message";
+  if (isDevicePayload(mesh, kind.name, args[sent])) return args;
+  if (kind.remote === true) return { ...args, [sent]: [kind.name, ...callIn(command, args[sent])] };
   const given = args[sent] === undefined ? [] : [args[sent]];
   // An action with the name of a verb has been read as the verb.
   const isVerb = Object.hasOwn(kind.actions, String(args.verb));

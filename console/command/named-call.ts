@@ -3,7 +3,8 @@
 import type { AskOptions } from "../../api/actor/context.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { keyOfName } from "../../thread/names.ts";
+import { isCall } from "../../named/calls.ts";
+import { keyOfName, kindOfName } from "../../thread/names.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { messageOf } from "./message.ts";
 import { wordsOf } from "./words.ts";
@@ -30,14 +31,25 @@ export function callIn(command: string, message: unknown): readonly unknown[] {
   throw new UsageError(`${command}: message: expected ${expected}`, command, "message");
 }
 
+/** The message for `kind:key` or `kind:*`: a call, or for a device also any other JSON value. */
+export function messageFor(mesh: Mesh, name: string, command: string, message: unknown): unknown {
+  return isDevicePayload(mesh, name, message) ? message : callIn(command, message);
+}
+
+/** Whether a message goes to the devices of a name as it is. */
+export function isDevicePayload(mesh: Mesh, name: string, message: unknown): boolean {
+  if (mesh.devices?.kinds.has(kindOfName(name)) !== true) return false;
+  return typeof message !== "string" && !isCall(message);
+}
+
 /** Asks a named agent. The answer of a stream is its first items, with `truncated` if it had not ended. */
 export async function askNamed(
   mesh: Mesh,
   name: string,
-  call: readonly unknown[],
+  call: unknown,
   options: AskOptions,
 ): Promise<Answer & { readonly truncated?: true }> {
-  const [action, ...args] = call as [string, ...unknown[]];
+  const [action, ...args] = isCall(call) ? call : [""];
   const kind = mesh.named?.kinds.find((each) => name.startsWith(`${each.name}:`));
   if (kind?.actions[action]?.stream !== true)
     return mesh.ask(name, call, options) as Promise<Answer>;

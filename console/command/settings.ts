@@ -11,6 +11,7 @@ import {
   type FrameTransport,
 } from "../../api/mesh/node-api.ts";
 import type { RestartType } from "../../api/mesh/supervision.ts";
+import type { RemoteKindOptions } from "../../api/named/devices.ts";
 import type { ClassShares } from "../../coordination/class-mix.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction.ts";
 import { MAX_AGENTS } from "../../coordination/shape.ts";
@@ -29,6 +30,7 @@ import {
   hostName,
   httpUrl,
   listenAddress,
+  remoteKinds,
   text,
   type ValueType,
   wholeNumber,
@@ -51,6 +53,7 @@ export interface Settings {
   readonly agent: string | AgentKind | AgentsByClass | undefined;
   /** Path of the module of named agents' kinds. */
   readonly kinds: string | undefined;
+  readonly remoteKinds: Readonly<Record<string, RemoteKindOptions>> | undefined;
   readonly maxActive: number | undefined;
   readonly traces: string | undefined;
   /** File of a frozen mesh to start from. */
@@ -175,6 +178,14 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
       text("the path of a module"),
     ),
     path: "file",
+  },
+  remoteKinds: {
+    ...setting(
+      "kinds of agents that join from outside: names, or options by name as JSON; a join token is generated and printed",
+      "kind",
+      remoteKinds(),
+    ),
+    alias: "remoteKind",
   },
   maxActive: setting(
     "named agents that can be in memory at once (default: 30,000)",
@@ -436,8 +447,12 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
 });
 
 /** Whether the mesh has named agents and no fixed topology. */
-export function hasOnlyKinds({ kinds, agent }: Pick<Settings, "kinds" | "agent">): boolean {
-  return kinds !== undefined && agent === undefined;
+export function hasOnlyKinds({
+  kinds,
+  remoteKinds: remote,
+  agent,
+}: Pick<Settings, "kinds" | "remoteKinds" | "agent">): boolean {
+  return (kinds ?? remote) !== undefined && agent === undefined;
 }
 
 /** Settings that two meshes cannot share. With `--beside` they are not read from variables or the config file. */

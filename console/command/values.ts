@@ -276,6 +276,32 @@ export function agentSource(): ValueType<string | object> {
   );
 }
 
+/** Reads remote kinds: their names, or their options by name (also as JSON text), which the mesh validates later. */
+export function remoteKinds(): ValueType<Readonly<Record<string, object>>> {
+  const names = words("names", Number.MAX_SAFE_INTEGER);
+  const camelCased = (options: unknown): unknown =>
+    typeof options !== "object" || Array.isArray(options)
+      ? options
+      : Object.fromEntries(
+          Object.entries(options ?? {}).map(([key, each]) => [
+            key.replaceAll(/-([a-z])/g, (_, letter: string) => letter.toUpperCase()),
+            each,
+          ]),
+        );
+  return value(
+    'names of kinds, or their options by name, such as {"lamp": {"capabilities": ["light"]}}',
+    { type: ["string", "array", "object"] },
+    (raw): Record<string, object> | undefined => {
+      const given = agentSource().safeParse(Array.isArray(raw) ? raw.join(",") : raw).data;
+      const entries =
+        typeof given === "object"
+          ? Object.entries(given).map(([name, options]) => [name, camelCased(options)])
+          : names.safeParse(given).data?.map((name) => [name, {}]);
+      return entries && Object.fromEntries(entries);
+    },
+  );
+}
+
 /** Reads each impedance class's share of the mesh: an object, or its JSON text. */
 export function classShares(): ValueType<ClassShares> {
   const names = IMPEDANCE_CLASSES.map(({ name }) => name);

@@ -4,7 +4,10 @@ import { formatNumber } from "../terminal/format.ts";
 
 /** By kind. `stored` is null while the store does not answer. */
 export type KindTable = Readonly<
-  Record<string, { readonly active: number; readonly stored: number | null }>
+  Record<
+    string,
+    { readonly active: number; readonly offline?: number; readonly stored: number | null }
+  >
 >;
 
 /** How long a status waits for the store, ms. */
@@ -35,7 +38,9 @@ export function kindLines(kinds: KindTable = {}): string[] {
   const lines = Object.keys(kinds)
     .sort()
     .map((kind) => {
-      const { active, stored } = kinds[kind];
+      const { active, offline, stored } = kinds[kind];
+      if (offline !== undefined)
+        return `Kind ${kind}: ${formatNumber(active)} online, ${formatNumber(offline)} offline`;
       const kept = stored === null ? "store does not answer" : `${formatNumber(stored)} stored`;
       return `Kind ${kind}: ${formatNumber(active)} active, ${kept}`;
     });

@@ -69,6 +69,8 @@ export class NodeEndpoint {
   /** Grows when another node has taken a sector from this one, and when that sector has stopped here. */
   losses = 0;
   readonly rpc: NodeRpc;
+  /** By link key. */
+  readonly #offsets = new Map<string, number>();
   readonly topology: Topology;
   readonly operations: RelayedOperations;
   readonly #thread: ThreadContext;
@@ -307,6 +309,7 @@ export class NodeEndpoint {
     this.gateway.gone(node);
     this.gossip?.gone(node);
     this.rpc.gone(node);
+    this.#offsets.delete(node);
     this.operations.gone(node);
     const { sectors } = this.topology;
     for (let sector = 0; sector < sectors; sector++) {
@@ -315,9 +318,15 @@ export class NodeEndpoint {
     }
   }
 
+  /** A node's clock minus ours, as of its last message, ms. */
+  offsetOf(node: string): number {
+    return this.#offsets.get(node) ?? 0;
+  }
+
   /** Handles a node's messages in order. `offsetMs` is its clock minus ours. */
   receive(node: string, messages: readonly NodeMessage[], offsetMs: number): void {
     this.#now();
+    this.#offsets.set(node, offsetMs);
     for (const message of messages) {
       if (this.operations.receive(node, message, offsetMs)) continue;
       switch (message[0]) {

@@ -20,6 +20,7 @@ import type {
   ShrinkResult,
 } from "../../api/mesh/scale-api.ts";
 import type { Hop, RecordedOperation, Trace } from "../../api/mesh/trace-api.ts";
+import type { FromDevice, ToDevice } from "../devices/relay-protocol.ts";
 import type { KnownOperation } from "../gateway/operation-records.ts";
 
 /** How an inbox item was decided. */
@@ -76,6 +77,17 @@ export interface Calls {
   "conflicts.get": Mesh["conflicts"]["get"];
   "conflicts.verify": Mesh["conflicts"]["verify"];
   "conflicts.resolve": Mesh["conflicts"]["resolve"];
+
+  /** `from` is the link key of the caller. */
+  "devices.attach"(
+    from: string,
+    link: number,
+    kind: string,
+    key: string,
+    claimed: readonly string[],
+  ): void;
+  "devices.from"(from: string, items: readonly FromDevice[]): void;
+  "devices.to"(from: string, items: readonly ToDevice[]): void;
 
   /** Waits until the node has paused for this revision of the shared configuration. */
   "freeze.stands"(revision: number): FreezeResult;

@@ -67,6 +67,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #arrivalPlanner: ArrivalPlanner;
   /** The custody slots of the parts. */
   readonly slots: OperationSlots;
+  /** Called when a part closes, while its frame can still be read. */
+  onClosed: ((part: SectorOperation) => void) | undefined;
   readonly #reports: SectorReports;
   readonly #hedges: HedgedRequests;
   readonly #gates: OperationGates;
@@ -610,6 +612,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   #close(part: SectorOperation): void {
     part.closed = true;
+    this.onClosed?.(part);
     const { wheel } = this.#thread;
     if (!part.hasLeft) this.#arrivalPlanner.closed(part);
     if (part.holding > 0) this.#heldActs.giveUp(part);

@@ -11,6 +11,7 @@ import {
 } from "../../coordination/impedance-class.ts";
 import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology.ts";
 import { codeUrl } from "../../platform/package-files.ts";
+import { hasKinds, readRemoteKinds } from "./remote-kinds.ts";
 
 /** Built-in agent kinds; `adapters/` has a module for each. */
 const KINDS: readonly string[] = ["a2a", "http", "human", "llm", "nats", "trace"];
@@ -39,10 +40,13 @@ interface Module {
   readonly options: unknown;
 }
 
-/** Parses the `agent` and `kinds` options. Throws InvalidOptionError when one names no module. */
+/** Parses the `agent`, `kinds` and `remoteKinds` options. Throws InvalidOptionError when one names no module. */
 export function readModules(options: MeshOptions, topology: Topology): AgentModules {
-  if (options.kinds === undefined) return readFixedModules(options, topology);
-  const named = { kinds: moduleUrl(options.kinds, "kinds") };
+  if (!hasKinds(options)) return readFixedModules(options, topology);
+  const named = {
+    kinds: options.kinds === undefined ? undefined : moduleUrl(options.kinds, "kinds"),
+    remoteKinds: readRemoteKinds(options).map(({ name, idleMs }) => ({ name, idleMs })),
+  };
   if (topology.startingClusters === 0)
     return { modules: [namedUrl()], moduleOptions: [named], moduleOf: undefined };
   const fixed = readFixedModules(options, topology);

@@ -1,6 +1,7 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { createTopology, type TopologyOptions } from "../../coordination/topology.ts";
+import { hasKinds } from "./remote-kinds.ts";
 
 /** Default of `maxActive`, and its upper limit. */
 const DEFAULT_MAX_ACTIVE = 30_000;
@@ -19,10 +20,11 @@ const SPARE_DEVIATIONS = 5;
 export function withNamedRows(options: MeshOptions): MeshOptions {
   const { kinds, agent, maxActive, topology, from } = options;
   const given = topology ?? from?.topology;
-  if (kinds === undefined && (maxActive ?? given?.named) !== undefined)
+  const isNamed = hasKinds(options);
+  if (!isNamed && (maxActive ?? given?.named) !== undefined)
     throw new InvalidOptionError("kinds", kinds, "a module of kinds, for a mesh with named agents");
-  if (kinds !== undefined && options.nodes !== undefined) checkSharedStore(options);
-  if (kinds === undefined || given?.named !== undefined) return options;
+  if (isNamed && options.nodes !== undefined) checkSharedStore(options);
+  if (!isNamed || given?.named !== undefined) return options;
   if (agent === undefined && given !== undefined)
     throw new InvalidOptionError(
       "agent",

@@ -15,6 +15,8 @@ interface NameTree {
 const NAMES: Names<MeshOptions> = {
   agent: true,
   kinds: true,
+  // An unknown name in a kind is an error.
+  remoteKinds: true,
   maxActive: true,
   agentOptions: true,
   topology: {

@@ -25,7 +25,7 @@ import { Stashes } from "../../actors/stashes.ts";
 import { StopHooks } from "../../actors/stop-hooks.ts";
 import { TurnRunner } from "../../actors/turn-runner.ts";
 import { ConflictReporter } from "../../conflicts/conflict-reporter.ts";
-import type { CapabilityTable } from "../../coordination/capability.ts";
+import type { GrowingCapabilityTable } from "../../coordination/capability.ts";
 import { createCapabilityTable } from "../../coordination/capability.ts";
 import { FRAME_TYPE, FrameKind, frameFault, frameKind } from "../../mailbox/frame.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
@@ -69,7 +69,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
   readonly thread: ThreadContext;
   readonly hooks: Hooks;
   readonly cells: CellTable;
-  readonly capabilities: CapabilityTable;
+  readonly capabilities: GrowingCapabilityTable;
   readonly payloads: SharedPayloads;
   readonly payloadReader: PayloadReader;
   readonly spans: Spans;
@@ -487,12 +487,6 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
         if (this.hooks.gateway !== undefined) return this.inbox.accept(ring, word, end, this.#lane);
         this.#controlHandler.onControl(ring, word);
         this.#lastOrderCycle = this.thread.counters.cycle;
-        return true;
-      case FrameKind.HEARTBEAT:
-        this.heartbeats.onHeartbeat(ring, word);
-        return true;
-      case FrameKind.HEARTBEATS:
-        this.heartbeats.onHeartbeats(ring, word);
         return true;
       default:
         if (!tellMain(this, kind, ring, word))

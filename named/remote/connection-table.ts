@@ -1,0 +1,67 @@
+import type { Topology } from "../../coordination/topology.ts";
+import { nameTableBytes } from "../../thread/name-table.ts";
+
+/** Words of a row's entry. */
+const CONNECTION = 0;
+const HASH = 1;
+const CAPABILITIES_LOW = 2;
+const CAPABILITIES_HIGH = 3;
+const ENTRY_WORDS = 4;
+
+/** An online device, as its row's entry describes it. */
+export interface Connection {
+  /** Above 0, and new each time that a device comes online. */
+  readonly connection: number;
+  /** The hash of its name, as a signed word. */
+  readonly hash: number;
+  readonly capabilityBits: readonly [low: number, high: number];
+}
+
+function offsetOf(topology: Topology): number {
+  return Math.ceil(nameTableBytes(topology) / 8) * 8;
+}
+
+/** Bytes of the named rows' shared memory, with a {@link ConnectionTable} after the name table. */
+export function withConnectionTableBytes(topology: Topology, threads: number): number {
+  return offsetOf(topology) + threads * 8 + topology.agents * ENTRY_WORDS * 4;
+}
+
+/**
+ * Which rows have an online device, in shared memory. Main writes the entries and the row's worker reads them, so a
+ * replacement worker knows at once who is there. An entry counts only while its row has the agent with that hash.
+ */
+export class ConnectionTable {
+  /** By thread: the heartbeats that it has applied to rows. Each worker writes its own. */
+  readonly heartbeats: Float64Array;
+  readonly #words: Int32Array;
+
+  constructor(memory: SharedArrayBuffer, topology: Topology, threads: number) {
+    const at = offsetOf(topology);
+    this.heartbeats = new Float64Array(memory, at, threads);
+    this.#words = new Int32Array(memory, at + threads * 8, topology.agents * ENTRY_WORDS);
+  }
+
+  set(row: number, { connection, hash, capabilityBits }: Connection): void {
+    const at = row * ENTRY_WORDS;
+    this.#words[at + HASH] = hash;
+    this.#words.set(capabilityBits, at + CAPABILITIES_LOW);
+    Atomics.store(this.#words, at + CONNECTION, connection);
+  }
+
+  /** Empties an entry, unless another connection has it by now. */
+  clear(row: number, connection: number): void {
+    Atomics.compareExchange(this.#words, row * ENTRY_WORDS + CONNECTION, connection, 0);
+  }
+
+  /** The connection of the agent with this hash; 0 if it is offline. */
+  connectionOf(row: number, hash: number): number {
+    const at = row * ENTRY_WORDS;
+    const connection = Atomics.load(this.#words, at + CONNECTION);
+    return this.#words[at + HASH] === hash ? connection : 0;
+  }
+
+  capabilityBitsOf(row: number): readonly [low: number, high: number] {
+    const at = row * ENTRY_WORDS;
+    return [this.#words[at + CAPABILITIES_LOW], this.#words[at + CAPABILITIES_HIGH]];
+  }
+}

@@ -1,0 +1,126 @@
+import type { AgentCell } from "../../actors/cell.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import type { NameTable } from "../../thread/name-table.ts";
+import type { Activation } from "../activation.ts";
+import type { Directory } from "../directory.ts";
+import { type NamedThread, thawed } from "../thread.ts";
+import type { Unloader } from "../unloader.ts";
+import { ConnectionTable } from "./connection-table.ts";
+import { DeviceRows } from "./device-rows.ts";
+import { DeviceTurns } from "./device-turns.ts";
+import { HeartbeatReader } from "./heartbeat-ring.ts";
+import { OpenMessages } from "./open-messages.ts";
+import type { DeviceRequest, Outgoing, Updates } from "./protocol.ts";
+
+/** The dependencies of {@link DeviceHost}. */
+export interface DeviceHostParts {
+  readonly thread: NamedThread;
+  readonly directory: Directory;
+  readonly unloader: Pick<Unloader, "makeRoom">;
+  readonly table: NameTable;
+  /** The named rows' shared memory. */
+  readonly shared: SharedArrayBuffer;
+  /** Reaches the hub. */
+  readonly callMain: (request: DeviceRequest) => Promise<unknown>;
+}
+
+/** A worker's side of joined agents: polls the hub on main, and applies its updates to rows and turns. */
+export class DeviceHost {
+  readonly #parts: DeviceHostParts;
+  readonly #rows: DeviceRows;
+  readonly #messages: OpenMessages;
+  readonly #turns: DeviceTurns;
+  #ring: HeartbeatReader | undefined;
+
+  constructor(parts: DeviceHostParts) {
+    const { thread, directory, table, shared } = parts;
+    const connections = new ConnectionTable(shared, thread.view.topology, thread.plan.threads);
+    const rows = new DeviceRows(thread, table, connections);
+    const messages = new OpenMessages((batch) => this.#send(batch));
+    this.#parts = parts;
+    this.#rows = rows;
+    this.#messages = messages;
+    this.#turns = new DeviceTurns({ thread, directory, rows, messages });
+    thread.sectorCoordinator.onClosed = (part) => this.#turns.onClosed(part);
+    void this.#poll();
+  }
+
+  /** An incarnation of any named agent begins. */
+  begin(activation: Activation): void {
+    const { row, kind } = activation;
+    this.#turns.abandon(row);
+    this.#rows.forget(row);
+    if (kind?.outline.remote !== true) return;
+    // It has nothing in the store.
+    activation.isLoaded = true;
+    this.#rows.refresh(row);
+  }
+
+  /** The `receive` and `act` of a joined agent. */
+  receive(activation: Activation, message: unknown, cell: AgentCell): unknown {
+    return this.#turns.run(activation, message, cell);
+  }
+
+  /** An agent keeps its row while its device is online. */
+  isOnline({ row }: Activation): boolean {
+    return this.#rows.isOnline(row);
+  }
+
+  #send(messages: readonly Outgoing[]): void {
+    this.#parts.callMain({ devices: "send", messages }).catch((error) => {
+      // One message that cannot be copied to main must not hold up the others.
+      if (messages.length > 1) {
+        for (const message of messages) this.#send([message]);
+        return;
+      }
+      const [[name, delivery]] = messages;
+      if (typeof delivery === "string") return;
+      const message = `the message cannot be sent to ${name}: ${thrownMessage(error, 500)}`;
+      const failure = { code: "MESH_UNSUPPORTED_VALUE", message };
+      this.#messages.take({ type: "failed", name, id: delivery.id, error: failure });
+    });
+  }
+
+  async #poll(): Promise<void> {
+    const { thread, callMain } = this.#parts;
+    for (let isFirst = true; ; isFirst = false) {
+      const updates = await callMain({ devices: "poll", thread: thread.view.thread, isFirst });
+      await thawed(thread);
+      thread.context.refreshClock();
+      this.#apply(updates as Updates, isFirst);
+      thread.context.nudge();
+    }
+  }
+
+  #apply(updates: Updates, isFirst: boolean): void {
+    const { thread, directory, unloader } = this.#parts;
+    for (const name of updates.capabilities) thread.capabilities.add(name);
+    if (updates.ring !== undefined) this.#ring = new HeartbeatReader(updates.ring);
+    for (const name of updates.joining) {
+      const full = directory.ensure(name);
+      if (full === undefined) continue;
+      unloader.makeRoom(full);
+      directory.ensure(name);
+    }
+    // The last changes may have gone to the previous worker.
+    const changed = isFirst ? Array.from(directory.activations, ({ row }) => row) : updates.changed;
+    for (const row of changed) this.#refresh(row);
+    for (const report of updates.reports) this.#messages.take(report);
+    if (this.#ring !== undefined) this.#rows.absorb(this.#ring);
+    if (updates.isStopping && !this.#turns.isStopping) {
+      this.#turns.isStopping = true;
+      this.#messages.notify();
+    }
+  }
+
+  #refresh(row: number): void {
+    const activation = this.#parts.directory.at(row);
+    if (activation?.kind?.outline.remote !== true) this.#rows.forget(row);
+    else if (this.#rows.refresh(row)) {
+      activation.usedMs = this.#parts.thread.context.nowMs;
+      activation.isLeaving = false;
+      if (this.#rows.isOnline(row)) this.#messages.resend(activation.name);
+      this.#messages.notify(activation.name);
+    }
+  }
+}

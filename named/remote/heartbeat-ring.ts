@@ -1,0 +1,65 @@
+/** Carries devices' heartbeats from the thread that has the sockets to one worker, as fixed-size records. */
+import { RingBuffer } from "ringbuf.js";
+
+/** The fields of a record, each a 32-bit float, which is exact for any row. */
+export const Beat = { ROW: 0, LATENCY_MS: 1, PROCESSING_MS: 2, QUEUE_DEPTH: 3, FLOATS: 4 } as const;
+
+/** Records in a ring. */
+const CAPACITY = 65_536;
+/** Records that are copied into or out of the ring at once, so that they share its atomic operations. */
+const BATCH = 1024;
+const BATCH_FLOATS = BATCH * Beat.FLOATS;
+
+/** The writing end. It owns the ring's memory, which outlives a worker. */
+export class HeartbeatWriter {
+  readonly memory: SharedArrayBuffer;
+  readonly #ring: RingBuffer;
+  readonly #batch = new Float32Array(BATCH_FLOATS);
+  #length = 0;
+
+  constructor() {
+    this.memory = RingBuffer.getStorageForCapacity(CAPACITY * Beat.FLOATS, Float32Array);
+    this.#ring = new RingBuffer(this.memory, Float32Array);
+  }
+
+  /** Adds a record. True if the ring is now so full that its reader should be woken. */
+  write(row: number, latencyMs: number, processingMs: number, queueDepth: number): boolean {
+    const batch = this.#batch;
+    const at = this.#length;
+    batch[at + Beat.ROW] = row;
+    batch[at + Beat.LATENCY_MS] = latencyMs;
+    batch[at + Beat.PROCESSING_MS] = processingMs;
+    batch[at + Beat.QUEUE_DEPTH] = queueDepth;
+    this.#length = at + Beat.FLOATS;
+    if (this.#length < BATCH_FLOATS) return false;
+    this.flush();
+    return this.#ring.availableRead() >= (CAPACITY * Beat.FLOATS) / 8;
+  }
+
+  /** Makes the records visible to the reader. Those that do not fit are dropped: the next heartbeat replaces them. */
+  flush(): void {
+    if (this.#length > 0) this.#ring.push(this.#batch, this.#length);
+    this.#length = 0;
+  }
+}
+
+/** The reading end. */
+export class HeartbeatReader {
+  readonly #ring: RingBuffer;
+  /** The records of the last {@link read}. */
+  readonly batch: Float32Array = new Float32Array(BATCH_FLOATS);
+
+  constructor(memory: SharedArrayBuffer) {
+    this.#ring = new RingBuffer(memory, Float32Array);
+  }
+
+  /** The number of floats that wait. */
+  get length(): number {
+    return this.#ring.availableRead();
+  }
+
+  /** Moves the next records into {@link batch}, and returns the number of their floats. */
+  read(): number {
+    return this.#ring.pop(this.batch);
+  }
+}

@@ -1,0 +1,96 @@
+import type {
+  DeviceError,
+  DeviceLink,
+  DeviceSession,
+  RemoteKind,
+} from "../../api/named/devices.ts";
+import { hashOf } from "../../thread/names.ts";
+import type { Connection } from "./connection-table.ts";
+import type { Report } from "./protocol.ts";
+import { SessionOutbox } from "./session-outbox.ts";
+import type { WorkerChannel } from "./worker-channel.ts";
+
+/** What a link asks of its hub. */
+export interface LinkOwner {
+  /** The link has no row, and its device has been heard. */
+  revive(link: Link): void;
+  detach(link: Link): void;
+  call(link: Link, ...call: Parameters<DeviceLink["call"]>): Promise<unknown>;
+}
+
+/** Who a link is for. */
+export interface LinkFacts {
+  readonly name: string;
+  readonly kind: RemoteKind;
+  readonly capabilities: readonly string[];
+  readonly capabilityBits: readonly [low: number, high: number];
+  readonly session: DeviceSession;
+  /** The worker that has the agent's sector. */
+  readonly channel: WorkerChannel;
+}
+
+/** One attached session, on the node that has its agent's sector. */
+export class Link implements DeviceLink, Connection {
+  readonly name: string;
+  readonly hash: number;
+  readonly kind: RemoteKind;
+  readonly capabilities: readonly string[];
+  readonly capabilityBits: readonly [low: number, high: number];
+  readonly session: DeviceSession;
+  readonly channel: WorkerChannel;
+  readonly outbox: SessionOutbox;
+  readonly #owner: LinkOwner;
+  /** Its agent's row; −1 while the device is offline. */
+  row = -1;
+  connection = 0;
+  /** Presence checks since the device was last heard. Counting them spares a heartbeat the clock. */
+  silentChecks = 0;
+  /** It is being given a row. */
+  isBinding = false;
+  isDetached = false;
+
+  constructor(owner: LinkOwner, facts: LinkFacts) {
+    this.#owner = owner;
+    this.name = facts.name;
+    this.hash = hashOf(facts.name) | 0;
+    this.kind = facts.kind;
+    this.capabilities = facts.capabilities;
+    this.capabilityBits = facts.capabilityBits;
+    this.session = facts.session;
+    this.channel = facts.channel;
+    this.outbox = new SessionOutbox(facts.session, (id, error) => this.failed(id, error));
+  }
+
+  heartbeat(latencyMs: number, processingMs: number, queueDepth: number): void {
+    this.silentChecks = 0;
+    if (this.row >= 0) this.channel.heartbeat(this.row, latencyMs, processingMs, queueDepth);
+    else this.#owner.revive(this);
+  }
+
+  ready(id: string, value: unknown, processingMs: number = Number.NaN): void {
+    this.#report({ type: "ready", name: this.name, id, value, processingMs });
+  }
+
+  acted(id: string, atMs: number, value: unknown): void {
+    this.#report({ type: "acted", name: this.name, id, value, atMs });
+  }
+
+  failed(id: string, error: DeviceError): void {
+    this.#report({ type: "failed", name: this.name, id, error });
+  }
+
+  #report(report: Report): void {
+    if (this.isDetached) return;
+    this.silentChecks = 0;
+    this.channel.report(report);
+    if (this.row < 0) this.#owner.revive(this);
+  }
+
+  call(...call: Parameters<DeviceLink["call"]>): Promise<unknown> {
+    return this.#owner.call(this, ...call);
+  }
+
+  detach(): void {
+    this.#owner.detach(this);
+  }
+}

@@ -1,0 +1,105 @@
+import type { Delivery, DeviceLink, DeviceSession } from "../../api/named/devices.ts";
+import type { FromDevice, ToDevice } from "./relay-protocol.ts";
+import { RelayQueue } from "./relay-queue.ts";
+
+/** A device's clock estimate, which only `inspect` reads, goes with one heartbeat in this many. */
+const HEARTBEATS_PER_CLOCK = 4;
+
+/** The part of a link that goes to the sector's node. */
+export type Uplink = Omit<DeviceLink, "capabilities" | "call">;
+
+/** A session, and what to do when its relay has broken. */
+export interface RelayedSession extends DeviceSession {
+  lost(): void;
+}
+
+/** The calls to the sector's node. */
+export interface RelayCalls {
+  /** A number that no link of this process has had. */
+  newId(): number;
+  attach(id: number, kind: string, key: string, claimed: readonly string[]): Promise<unknown>;
+  send(items: readonly FromDevice[]): Promise<unknown>;
+}
+
+/** The socket's end of a relay: this node's devices whose sectors are on one other node. */
+export class RelayedLinks {
+  readonly #calls: RelayCalls;
+  readonly #queue: RelayQueue<FromDevice>;
+  readonly #sessions = new Map<number, RelayedSession>();
+
+  constructor(calls: RelayCalls) {
+    this.#calls = calls;
+    this.#queue = new RelayQueue({
+      send: calls.send,
+      onRefused: (item, { code, message }) => {
+        if (item[0] === "ready" || item[0] === "acted")
+          this.#queue.push(["failed", item[1], item[2], { code, message }]);
+      },
+      onBroken: () => this.close(),
+    });
+  }
+
+  async attach(
+    kind: string,
+    key: string,
+    claimed: readonly string[],
+    session: RelayedSession,
+  ): Promise<Uplink> {
+    const id = this.#calls.newId();
+    const link = this.#linkOf(id, session);
+    this.#sessions.set(id, session);
+    try {
+      await this.#calls.attach(id, kind, key, claimed);
+    } catch (error) {
+      // It may succeed after the timeout.
+      link.detach();
+      throw error;
+    }
+    return link;
+  }
+
+  #linkOf(id: number, session: DeviceSession): Uplink {
+    const queue = this.#queue;
+    let heartbeats = 0;
+    return {
+      heartbeat: (latencyMs, processingMs, queueDepth) => {
+        queue.push(["heartbeat", id, latencyMs, processingMs, queueDepth]);
+        const clock = heartbeats++ % HEARTBEATS_PER_CLOCK === 0 ? session.clock() : undefined;
+        if (clock !== undefined) queue.push(["clock", id, clock]);
+      },
+      ready: (message, value, processingMs = Number.NaN) =>
+        queue.push(["ready", id, message, value, processingMs]),
+      acted: (message, atMs, value) => queue.push(["acted", id, message, value, atMs]),
+      failed: (message, error) => queue.push(["failed", id, message, error]),
+      detach: () => {
+        this.#sessions.delete(id);
+        queue.push(["detach", id]);
+      },
+    };
+  }
+
+  /** `offsetMs` is the other node's clock minus this one's. */
+  receive(items: readonly ToDevice[], offsetMs: number): void {
+    for (const item of items) {
+      const session = this.#sessions.get(item[1]);
+      if (session === undefined) continue;
+      if (item[0] === "deliver") session.deliver(shifted(item[2], -offsetMs));
+      else if (item[0] === "cancel") session.cancel(item[2]);
+      else {
+        this.#sessions.delete(item[1]);
+        session[item[0]]();
+      }
+    }
+  }
+
+  close(): void {
+    const sessions = [...this.#sessions.values()];
+    this.#sessions.clear();
+    for (const session of sessions) session.lost();
+  }
+}
+
+function shifted(delivery: Delivery, byMs: number): Delivery {
+  const { atMs, untilMs } = delivery;
+  return { ...delivery, atMs: atMs && atMs + byMs, untilMs: untilMs && untilMs + byMs };
+}

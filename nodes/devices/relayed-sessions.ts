@@ -1,0 +1,73 @@
+import type { DeviceClock, DeviceHub, DeviceLink, DeviceSession } from "../../api/named/devices.ts";
+import type { FromDevice, ToDevice } from "./relay-protocol.ts";
+import { RelayQueue } from "./relay-queue.ts";
+
+interface Relayed {
+  link?: DeviceLink;
+  clock?: DeviceClock;
+}
+
+/** The sector's end of a relay: the devices that are connected to one other node, as sessions of the local hub. */
+export class RelayedSessions {
+  readonly #hub: Pick<DeviceHub, "attach">;
+  readonly #queue: RelayQueue<ToDevice>;
+  readonly #devices = new Map<number, Relayed>();
+
+  constructor(
+    hub: Pick<DeviceHub, "attach">,
+    send: (items: readonly ToDevice[]) => Promise<unknown>,
+  ) {
+    this.#hub = hub;
+    this.#queue = new RelayQueue({
+      send,
+      onRefused: (item, { code, message }) => {
+        if (item[0] === "deliver")
+          this.#devices.get(item[1])?.link?.failed(item[2].id, { code, message });
+      },
+      onBroken: () => this.close(),
+    });
+  }
+
+  async attach(id: number, kind: string, key: string, claimed: readonly string[]): Promise<void> {
+    const device: Relayed = {};
+    const session: DeviceSession = {
+      deliver: (delivery) => this.#queue.push(["deliver", id, delivery]),
+      cancel: (message) => this.#queue.push(["cancel", id, message]),
+      replaced: () => {
+        this.#devices.delete(id);
+        this.#queue.push(["replaced", id]);
+      },
+      clock: () => device.clock,
+    };
+    this.#devices.set(id, device);
+    try {
+      device.link = await this.#hub.attach(kind, key, claimed, session);
+    } catch (error) {
+      this.#devices.delete(id);
+      throw error;
+    }
+    if (!this.#devices.has(id)) device.link.detach();
+  }
+
+  /** `offsetMs` is the other node's clock minus this one's. */
+  receive(items: readonly FromDevice[], offsetMs: number): void {
+    for (const item of items) {
+      const device = this.#devices.get(item[1]);
+      if (item[0] === "detach") {
+        device?.link?.detach();
+        this.#devices.delete(item[1]);
+      } else if (device?.link === undefined) this.#queue.push(["lost", item[1]]);
+      else if (item[0] === "heartbeat") device.link.heartbeat(item[2], item[3], item[4]);
+      else if (item[0] === "clock") device.clock = item[2];
+      else if (item[0] === "ready") device.link.ready(item[2], item[3], item[4]);
+      else if (item[0] === "acted") device.link.acted(item[2], item[4] - offsetMs, item[3]);
+      else device.link.failed(item[2], item[3]);
+    }
+  }
+
+  /** Takes all these devices offline. If their node is still there, their next heartbeats make it attach them again. */
+  close(): void {
+    for (const { link } of this.#devices.values()) link?.detach();
+    this.#devices.clear();
+  }
+}

@@ -1,0 +1,71 @@
+/** Reads the `remoteKinds` option. */
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { RemoteKind, RemoteKindOptions } from "../../api/named/devices.ts";
+import { isKindName, MAX_KIND_BYTES } from "../../thread/names.ts";
+
+const FIELDS: readonly (keyof RemoteKindOptions)[] = [
+  "joinToken",
+  "capabilities",
+  "calls",
+  "idleMs",
+  "maxDevices",
+];
+const DEFAULT_IDLE_MS = 600_000;
+const LEAST_IDLE_MS = 100;
+const MOST_IDLE_MS = 24 * 86_400_000;
+
+/** A remote kind that may still lack its join token. */
+export type RemoteKindPlan = Omit<RemoteKind, "joinToken"> & Pick<RemoteKindOptions, "joinToken">;
+
+/** Whether a mesh has named agents of any sort. */
+export function hasKinds({ kinds, remoteKinds }: MeshOptions): boolean {
+  return kinds !== undefined || remoteKinds !== undefined;
+}
+
+/** The remote kinds, ordered by name so that all nodes number them alike. Throws InvalidOptionError. */
+export function readRemoteKinds({ remoteKinds, nodes }: MeshOptions): RemoteKindPlan[] {
+  if (remoteKinds === undefined) return [];
+  if (!isRecord(remoteKinds) || Object.keys(remoteKinds).length === 0) {
+    const expected = "an object with at least one kind, such as { lamp: {} }";
+    throw new InvalidOptionError("remoteKinds", remoteKinds, expected);
+  }
+  return Object.keys(remoteKinds)
+    .sort()
+    .map((name) => readKind(name, remoteKinds[name] ?? {}, nodes !== undefined));
+}
+
+function readKind(name: string, options: RemoteKindOptions, hasNodes: boolean): RemoteKindPlan {
+  if (!isKindName(name))
+    throw new InvalidOptionError(
+      "remoteKinds",
+      name,
+      `a name that is an identifier of up to ${MAX_KIND_BYTES} bytes`,
+    );
+  const at = `remoteKinds.${name}`;
+  // Types instead of values, which could be tokens.
+  if (!isRecord(options))
+    throw new InvalidOptionError(at, typeof options, `an object with ${FIELDS.join(", ")}`);
+  const unknown = Object.keys(options).find((field) => !FIELDS.some((known) => known === field));
+  if (unknown !== undefined)
+    throw new InvalidOptionError(at, unknown, `one of ${FIELDS.join(", ")}`);
+  const { joinToken, maxDevices = 1, idleMs = DEFAULT_IDLE_MS } = options;
+  if (joinToken === undefined && hasNodes)
+    throw new InvalidOptionError(`${at}.joinToken`, joinToken, "the same token on every node");
+  if (joinToken !== undefined && (typeof joinToken !== "string" || joinToken === ""))
+    throw new InvalidOptionError(`${at}.joinToken`, typeof joinToken, "a string that is not empty");
+  if (typeof idleMs !== "number" || !(idleMs >= LEAST_IDLE_MS && idleMs <= MOST_IDLE_MS))
+    throw new InvalidOptionError(`${at}.idleMs`, idleMs, `${LEAST_IDLE_MS} to ${MOST_IDLE_MS} ms`);
+  if (!Number.isInteger(maxDevices) || maxDevices < 1)
+    throw new InvalidOptionError(`${at}.maxDevices`, maxDevices, "a whole number from 1 up");
+  for (const field of ["capabilities", "calls"] as const) {
+    const names = options[field] ?? [];
+    if (!Array.isArray(names) || names.some((each) => typeof each !== "string" || each === ""))
+      throw new InvalidOptionError(`${at}.${field}`, names, "a list of names");
+  }
+  return { ...options, name, idleMs };
+}
+
+function isRecord(value: unknown): boolean {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

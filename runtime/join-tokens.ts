@@ -1,0 +1,37 @@
+/** The join tokens of remote kinds that were given none. */
+import { randomBytes } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { MeshError } from "../api/actor/errors.ts";
+import type { RemoteKind } from "../api/named/devices.ts";
+import { makeFile } from "../platform/atomic-write.ts";
+import type { RemoteKindPlan } from "./config/remote-kinds.ts";
+
+const TOKEN_BYTES = 24;
+
+/** The file that has a kind's generated token. */
+export function joinTokenFile(dataDir: string, kind: string): string {
+  return join(dataDir, `join-token-${kind}`);
+}
+
+/** The kinds by name. A missing token is read from the data directory, or generated and kept there. */
+export function withJoinTokens(
+  kinds: readonly RemoteKindPlan[],
+  dataDir: string | undefined,
+): Map<string, RemoteKind> {
+  const tokenOf = ({ name, joinToken }: RemoteKindPlan): string =>
+    joinToken ?? (dataDir === undefined ? newToken() : storedToken(joinTokenFile(dataDir, name)));
+  return new Map(kinds.map((kind) => [kind.name, { ...kind, joinToken: tokenOf(kind) }]));
+}
+
+function newToken(): string {
+  // Hexadecimal, because a leading dash would read as a flag.
+  return randomBytes(TOKEN_BYTES).toString("hex");
+}
+
+function storedToken(path: string): string {
+  if (!existsSync(path)) makeFile(path, Buffer.from(`${newToken()}\n`));
+  const token = readFileSync(path, "utf8").trim();
+  if (token !== "") return token;
+  throw new MeshError("MESH_JOIN_TOKEN", `${path} is empty; delete it to get a new join token`);
+}
