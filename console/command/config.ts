@@ -203,9 +203,10 @@ function applyKinds(
   problems: string[],
 ): void {
   const isGiven = (key: string): boolean => sources[key] !== "default";
-  if (isGiven("maxActive") && !isGiven("kinds"))
+  const hasKinds = isGiven("kinds") || isGiven("remoteKinds");
+  if (isGiven("maxActive") && !hasKinds)
     problems.push(`max-active: requires --kinds, got none (${sources.maxActive})`);
-  if (!isGiven("kinds") || isGiven("agent")) return;
+  if (!hasKinds || isGiven("agent")) return;
   for (const key of OF_TOPOLOGY.filter(isGiven))
     problems.push(
       `${key}: requires --agent; the size of a mesh of kinds is set by --max-active (${sources[key]})`,
@@ -291,7 +292,9 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
   }
   const known = KEYS.flatMap(namesOf).map(flagOf);
   for (const pair of document.contents.items) {
-    const key = isScalar(pair.key) ? String(pair.key.value) : String(pair.key);
+    const name = isScalar(pair.key) ? String(pair.key.value) : String(pair.key);
+    // Its value is that of createMesh's option, so it may have that name too.
+    const key = name === "remoteKinds" ? flagOf(name) : name;
     const place = `${path}:${lineOf(pair.key as ParsedNode, lines)}`;
     const value = toValue(pair.value, document, problems, key, place);
     if (!known.includes(key)) {
