@@ -17,7 +17,7 @@ import { type GroupRequest, GroupServer } from "./group-rpc.ts";
 import { GroupRunner } from "./group-runner.ts";
 import { KindSelections } from "./kind-selections.ts";
 import type { NamedMain } from "./main.ts";
-import type { AgentStore } from "./store.ts";
+import { type AgentStore, RESERVED_PREFIX } from "./store.ts";
 import { callIds, streamNeedsReader } from "./stream-reader.ts";
 import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./stubs.ts";
 
@@ -133,7 +133,8 @@ export class NamedClient implements NamedAgents {
   }
 
   async counts(): Promise<Record<string, KindCounts>> {
-    const stored = new Map(Object.entries(await this.store.counts()));
+    const all = Object.entries(await this.store.counts());
+    const stored = new Map(all.filter(([kind]) => !kind.startsWith(RESERVED_PREFIX)));
     const { topology, registry } = this.#main.thread.view;
     const active = this.kinds.map(() => 0);
     const offline = this.kinds.map(() => 0);

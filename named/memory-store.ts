@@ -1,7 +1,8 @@
 import { MeshError } from "../api/actor/errors.ts";
 import { kindOfName } from "../thread/names.ts";
-import type { AgentStore, DueAgent, DueQuery, StoredAgent } from "./store.ts";
+import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 import { type Dump, DumpWriter } from "./stores/dump.ts";
+import { agentOfSwap, matchSwaps } from "./stores/rows.ts";
 
 /** Default capacity, bytes. */
 const MAX_BYTES = 1024 ** 3;
@@ -38,6 +39,13 @@ export class MemoryStore implements AgentStore {
     );
     for (const agent of newer) this.#put(agent);
     return [];
+  }
+
+  async swap(swaps: readonly Swap[]): Promise<readonly boolean[]> {
+    const found = swaps.map(({ name }) => this.#get(name));
+    const matches = matchSwaps(swaps, found);
+    await this.save(swaps.filter((_, i) => matches[i]).map(agentOfSwap));
+    return matches;
   }
 
   async saveBody(name: string, _hash: number, revision: number, body: Uint8Array): Promise<void> {

@@ -16,6 +16,16 @@ export interface StoredAgent {
   readonly profile: Uint8Array | undefined;
 }
 
+/** No kind begins with this. Such names are the mesh's own records, such as the keys of devices. */
+export const RESERVED_PREFIX = "#";
+
+/** A compare-and-set of a record with a reserved name. Undefined stands for no record, in at most one field. */
+export interface Swap {
+  readonly name: string;
+  readonly expected: Uint8Array | undefined;
+  readonly record: Uint8Array | undefined;
+}
+
 /** An entry of the index of scheduled calls. */
 export interface DueAgent {
   readonly name: string;
@@ -54,6 +64,11 @@ export interface StoreAccess {
 export interface AgentStore extends StoreAccess {
   /** Up to `limit` names of a kind that follow `after`, in the store's order of names. */
   names(kind: string, after: string | undefined, limit: number): Promise<readonly string[]>;
+  /**
+   * Durably replaces each record that is as expected, and resolves to which were. Any node may, without a fence. Of
+   * several swaps of one name, at most the first takes effect.
+   */
+  swap(swaps: readonly Swap[]): Promise<readonly boolean[]>;
   /** Stored agents by kind, without a scan. */
   counts(): Promise<Record<string, number>>;
   /** All agents and bodies as of this call. Rejects with MESH_STORE_TOO_LARGE above `MAX_DUMP_BYTES`. */

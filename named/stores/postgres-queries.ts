@@ -15,7 +15,7 @@ const OWNED = `
   ORDER BY sector FOR UPDATE`;
 
 type Statement =
-  | ("load" | "loadBody" | "due" | "names" | "counts" | "save" | "saveBody")
+  | ("load" | "loadBody" | "due" | "names" | "counts" | "save" | "swap" | "saveBody")
   | ("fence" | "moveFence" | "lockSpace" | "space" | "newSpace" | "setAside" | "leaveCut")
   | ("dumpAgents" | "dumpBody");
 
@@ -61,6 +61,31 @@ export const SQL: Readonly<Record<Statement, string>> = {
       WHERE change <> 0 GROUP BY space, sector, kind
       ON CONFLICT (space, sector, kind) DO UPDATE SET agents = c.agents + excluded.agents)
     SELECT sector FROM owned`,
+  /** From `$2` on, {@link columnsOf} the records, and the expected ones. Returns the names that were swapped. */
+  swap: `
+    WITH given AS (
+      SELECT ${SPACE} AS space, g.*
+      FROM unnest($2::int[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bigint[], $7::float8[], $8::bytea[],
+        $9::bytea[], $10::bytea[]) AS g (sector, kind, ${COLUMNS}, expected)),
+    inserted AS (
+      INSERT INTO ${AGENTS}.agents (space, ${COLUMNS})
+      SELECT space, ${COLUMNS} FROM given WHERE expected IS NULL AND record IS NOT NULL ORDER BY name
+      ON CONFLICT DO NOTHING RETURNING name, 1 AS change),
+    updated AS (
+      UPDATE ${AGENTS}.agents a SET record = g.record FROM given g
+      WHERE g.record IS NOT NULL AND (a.space, a.name, a.record) = (g.space, g.name, g.expected)
+      RETURNING a.name, 0 AS change),
+    deleted AS (
+      DELETE FROM ${AGENTS}.agents a USING given g
+      WHERE g.record IS NULL AND (a.space, a.name, a.record) = (g.space, g.name, g.expected)
+      RETURNING a.name, -1 AS change),
+    changes AS (SELECT * FROM inserted UNION ALL SELECT * FROM updated UNION ALL SELECT * FROM deleted),
+    counted AS (
+      INSERT INTO ${AGENTS}.counts AS c (space, sector, kind, agents)
+      SELECT space, sector, kind, sum(change) FROM changes JOIN given USING (name)
+      WHERE change <> 0 GROUP BY space, sector, kind ORDER BY sector, kind
+      ON CONFLICT (space, sector, kind) DO UPDATE SET agents = c.agents + excluded.agents)
+    SELECT name FROM changes`,
   saveBody: `
     WITH owned AS (${OWNED}),
     written AS (

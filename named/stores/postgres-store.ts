@@ -6,11 +6,11 @@ import type { StorePlan } from "../../conflicts/store/store-plan.ts";
 import type { PgClient, PgRow, PgValue } from "../../platform/postgres.ts";
 import { PgPool } from "../../platform/postgres-pool.ts";
 import { hashOf, sectorOfHash } from "../../thread/names.ts";
-import type { AgentStore, DueAgent, DueQuery, SharedStore, StoredAgent } from "../store.ts";
+import type { AgentStore, DueAgent, DueQuery, SharedStore, StoredAgent, Swap } from "../store.ts";
 import { type Dump, DumpWriter, readDump } from "./dump.ts";
 import { columnsOf, SQL } from "./postgres-queries.ts";
 import { AGENTS_SCHEMA } from "./postgres-schema.ts";
-import { agentOfRow, bytesOf, kindRange, textOf } from "./rows.ts";
+import { agentOfRow, agentOfSwap, bytesOf, kindRange, textOf } from "./rows.ts";
 
 /** Timeout of a statement, and the longest wait for the connections to close, ms. */
 const STATEMENT_MS = 60_000;
@@ -82,6 +82,21 @@ export class PostgresStore implements AgentStore, SharedStore {
     const columns = columnsOf(agents, sectors);
     const owned = await this.#write(SQL.save, columns[0] as number[], columns);
     return agents.flatMap(({ name, hash }) => (owned.has(sectorOfHash(hash, sectors)) ? [] : name));
+  }
+
+  async swap(swaps: readonly Swap[]): Promise<readonly boolean[]> {
+    const firsts = [...new Map(swaps.toReversed().map((swap) => [swap.name, swap])).values()];
+    const columns = columnsOf(firsts.map(agentOfSwap), this.#options.sectors);
+    const rows = await this.#inOrder(async (query) => {
+      await this.#leaveCut(query);
+      return query(
+        SQL.swap,
+        ...columns,
+        firsts.map(({ expected }) => expected ?? null),
+      );
+    });
+    const swapped = new Set(rows.map((row) => textOf(row.name)));
+    return swaps.map(({ name }) => swapped.delete(name));
   }
 
   async saveBody(name: string, hash: number, revision: number, body: Uint8Array): Promise<void> {
@@ -192,8 +207,7 @@ export class PostgresStore implements AgentStore, SharedStore {
     const held = [...new Set(sectors)].filter((sector) => this.#tokens.has(sector));
     const tokens = held.map((sector) => this.#tokens.get(sector) as string);
     return this.#inOrder(async (query) => {
-      if (!this.#hasWritten) await query(SQL.leaveCut);
-      this.#hasWritten = true;
+      await this.#leaveCut(query);
       const rows = await query(text, held, tokens, ...values);
       return new Set(rows.map(({ sector }) => sector as number));
     });
@@ -201,6 +215,11 @@ export class PostgresStore implements AgentStore, SharedStore {
 
   #transaction<T>(mode: string, work: (query: Query) => Promise<T>): Promise<T> {
     return this.#inOrder((query, client) => client.transaction(() => work(query), mode));
+  }
+
+  async #leaveCut(query: Query): Promise<void> {
+    if (!this.#hasWritten) await query(SQL.leaveCut);
+    this.#hasWritten = true;
   }
 
   #inOrder<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {

@@ -1,5 +1,6 @@
-/** Conversions that the SQL stores share. Their drivers differ in the types of blobs and large integers. */
-import type { StoredAgent } from "../store.ts";
+/** Conversions that the stores share. The SQL drivers differ in the types of blobs and large integers. */
+import { hashOf } from "../../thread/names.ts";
+import type { StoredAgent, Swap } from "../store.ts";
 
 /** A blob in memory of its own, so that posting it to a thread does not copy a whole pool. */
 export function bytesOf(blob: unknown): Uint8Array {
@@ -22,6 +23,25 @@ export function agentOfRow(name: string, row: Readonly<Record<string, unknown>>)
     record: bytesOf(row.record),
     profile: row.profile === null ? undefined : bytesOf(row.profile),
   };
+}
+
+/** Whether each swap is the first of its name, and expects the record in `found`. */
+export function matchSwaps(
+  swaps: readonly Swap[],
+  found: readonly (Pick<StoredAgent, "record"> | undefined)[],
+): boolean[] {
+  const seen = new Set<string>();
+  return swaps.map(({ name, expected }, i) => {
+    const record = found[i]?.record;
+    if (seen.has(name)) return false;
+    seen.add(name);
+    return record && expected ? Buffer.compare(record, expected) === 0 : record === expected;
+  });
+}
+
+/** What a swap stores. */
+export function agentOfSwap({ name, record }: Swap): StoredAgent {
+  return { name, hash: hashOf(name), revision: 1, dueMs: undefined, profile: undefined, record };
 }
 
 /** The names [from, to) of a kind that follow `after`, in byte order. A semicolon follows the colon. */

@@ -2,9 +2,9 @@ import { closeSync, openSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncFolder } from "../../platform/atomic-write.ts";
 import { openSqlite, type SqliteDatabase, type SqliteStatement } from "../../platform/sqlite.ts";
-import type { DueAgent, DueQuery, StoredAgent } from "../store.ts";
+import type { DueAgent, DueQuery, StoredAgent, Swap } from "../store.ts";
 import { type Dump, DumpWriter } from "./dump.ts";
-import { agentOfRow, bytesOf, kindRange, textOf } from "./rows.ts";
+import { agentOfRow, agentOfSwap, bytesOf, kindRange, matchSwaps, textOf } from "./rows.ts";
 
 /** The file's format, in `PRAGMA user_version`. */
 const FORMAT = 1;
@@ -91,6 +91,12 @@ export class SqliteAgents {
       for (const agent of agents) this.#put(agent, hasBodies);
     });
     return [];
+  }
+
+  swap(swaps: readonly Swap[]): boolean[] {
+    const matches = matchSwaps(swaps, this.load(swaps.map(({ name }) => name)));
+    this.save(swaps.filter((_, i) => matches[i]).map(agentOfSwap));
+    return matches;
   }
 
   #put({ name, hash, revision, dueMs, profile, record }: StoredAgent, hasBodies: boolean): void {

@@ -2,7 +2,7 @@ import { Worker } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { PendingRequests } from "../../platform/pending-requests.ts";
-import type { AgentStore, DueAgent, DueQuery, StoredAgent } from "../store.ts";
+import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "../store.ts";
 import type { Dump } from "./dump.ts";
 import type { SqliteAgents } from "./sqlite-database.ts";
 
@@ -57,6 +57,10 @@ export class SqliteStore implements AgentStore {
 
   save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
     return this.#call("save", agents);
+  }
+
+  swap(swaps: readonly Swap[]): Promise<readonly boolean[]> {
+    return this.#call("swap", swaps);
   }
 
   saveBody(name: string, hash: number, revision: number, body: Uint8Array): Promise<void> {

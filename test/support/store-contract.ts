@@ -53,6 +53,32 @@ export function storeContract(open, declare = test) {
     expect(await recordsOf(store, "a:3")).toEqual(["new"]);
   });
 
+  withStore("swaps a record only if it is as expected", async (store) => {
+    const swap = (name, expected, record) => ({
+      name,
+      expected: expected && bytes(expected),
+      record: record && bytes(record),
+    });
+    const created = [swap("#a:1", undefined, "one"), swap("#a:1", undefined, "twin")];
+    expect(await store.swap([...created, swap("#a:2", undefined, "two")])).toEqual([
+      true,
+      false,
+      true,
+    ]);
+    const stale = [
+      swap("#a:1", undefined, "x"),
+      swap("#a:2", "one", undefined),
+      swap("#a:3", "one", "x"),
+    ];
+    expect(await store.swap(stale)).toEqual([false, false, false]);
+    expect(await store.swap([swap("#a:1", "one", "new"), swap("#a:2", "two", undefined)])).toEqual([
+      true,
+      true,
+    ]);
+    expect(await recordsOf(store, "#a:1", "#a:2", "#a:3")).toEqual(["new", undefined, undefined]);
+    expect(await store.counts()).toEqual({ "#a": 1 });
+  });
+
   withStore("deletes only the bodies below a saved revision", async (store) => {
     const bodies = () =>
       Promise.all([1, 2, 3].map(async (revision) => text(await store.loadBody("a:1", revision))));
