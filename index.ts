@@ -117,6 +117,7 @@ export type {
   AllSkipReason,
   KindDelegateOptions,
 } from "./api/named/all.ts";
+export type * from "./api/named/device-access.ts";
 export type * from "./api/named/devices.ts";
 export type {
   AgentHandle,
@@ -156,4 +157,5 @@ export {
   type MessageChange,
 } from "./persistence/freeze/cut-diff.ts";
 export { readCut, writeCut } from "./persistence/freeze/cut-file.ts";
+export type { CloseReason } from "./protocol/frames.ts";
 export { createMesh } from "./runtime/create-mesh.ts";

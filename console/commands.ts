@@ -15,6 +15,7 @@ import { certsCommand } from "./catalog/certs-command.ts";
 import { circuitsCommand } from "./catalog/circuits-command.ts";
 import { conflictsCommand } from "./catalog/conflicts-command.ts";
 import { deadLettersCommand } from "./catalog/dead-letter-commands.ts";
+import { devicesCommand } from "./catalog/devices-command.ts";
 import { doctorCommand } from "./catalog/doctor-command.ts";
 import { forkCommand } from "./catalog/fork-command.ts";
 import { diffCommand, freezeCommand, thawCommand } from "./catalog/freeze-commands.ts";
@@ -115,6 +116,7 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
     auditCommand,
     threatsCommand,
     keysCommand,
+    devicesCommand,
     tokensCommand,
     certsCommand,
     evidenceCommand,

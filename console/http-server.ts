@@ -1,6 +1,6 @@
 /**
- * The HTTP server of a mesh: commands, the live feed, health, metrics, MCP, A2A and the dashboard. By default it
- * listens on loopback and requires the token.
+ * The HTTP server of a mesh: commands, the live feed, health, metrics, MCP, A2A, devices and the dashboard. By default
+ * it listens on loopback and requires the token.
  *
  * connection limit ─▶ Host, Origin ─▶ rate ─▶ route ─▶ token ─▶ body ─▶ command
  */
@@ -11,6 +11,7 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { systemClock } from "../platform/clock.ts";
+import { JOIN_PATH } from "../protocol/frames.ts";
 import { A2aHttp, type A2aPlace, a2aPlaceOf } from "./a2a/a2a-http.ts";
 import {
   argumentsSchema,
@@ -32,6 +33,7 @@ import {
 } from "./http/http-answer.ts";
 import { HttpCommands } from "./http/http-commands.ts";
 import { tokenOf } from "./http/http-guard.ts";
+import { JoinRoute } from "./http/join-route.ts";
 import { isLoginPath, LoginRoutes } from "./http/login-routes.ts";
 import { openapiOf } from "./http/openapi.ts";
 import { BACKGROUND_HEADER } from "./http/principal.ts";
@@ -44,8 +46,10 @@ import { authorizerMetrics, metricsOf } from "./reports/metrics.ts";
 import { statusDocument } from "./reports/status.ts";
 import { ConsoleError, errorMessageOf } from "./terminal/exit.ts";
 
-/** Maximum concurrent connections; further ones are closed. */
+/** Maximum concurrent connections besides those of devices; further ones are closed. */
 const MAX_CONNECTIONS = 128;
+/** Connections that may wait to be accepted. Many devices connect at once after an outage. */
+const BACKLOG = 4_096;
 /** Timeouts for receiving the headers and (below) the whole request, ms. */
 const HEADERS_MS = 5_000;
 const REQUEST_MS = 15_000;
@@ -84,6 +88,7 @@ export class HttpServer {
   readonly #nowMs: () => number;
   #mesh: Mesh | undefined;
   #feed: Feed | undefined;
+  #join: JoinRoute | undefined;
   #renewals: NodeJS.Timeout | undefined;
   /** Expires sessions even when no requests arrive. */
   readonly #sweeping: NodeJS.Timeout;
@@ -125,7 +130,16 @@ export class HttpServer {
     this.#server =
       tls === undefined
         ? createServer(limits, onRequest)
-        : createTlsServer({ ...limits, cert: tls.cert, key: tls.key, ...TLS_VERSIONS }, onRequest);
+        : createTlsServer(
+            {
+              ...limits,
+              handshakeTimeout: REQUEST_MS,
+              cert: tls.cert,
+              key: tls.key,
+              ...TLS_VERSIONS,
+            },
+            onRequest,
+          );
     if (tls !== undefined) this.#renewals = this.#renew(tls);
     this.#server.maxConnections = MAX_CONNECTIONS;
     this.#server.on("upgrade", (request, socket, head) => this.#onUpgrade(request, socket, head));
@@ -138,6 +152,10 @@ export class HttpServer {
         this.#mesh = mesh;
         authorizer.watchedBy(mesh);
         this.#feed = new Feed(mesh, this.#nowMs);
+        if (mesh.devices === undefined) return;
+        const { endpoint } = mesh.devices;
+        this.#join = new JoinRoute(endpoint);
+        this.#server.maxConnections += endpoint.status().maxConnections;
       },
       // The caller that starts the mesh reports the failure.
       () => {},
@@ -161,7 +179,7 @@ export class HttpServer {
           ),
         );
       });
-      made.#server.listen(port, host, () => resolve());
+      made.#server.listen(port, host, BACKLOG, () => resolve());
     });
     made.#authorizer.loginOrigin = made.loginOrigin;
     return made;
@@ -205,6 +223,7 @@ export class HttpServer {
     this.#mcp.close();
     this.#a2a.close();
     this.#feed?.close();
+    this.#join?.close();
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     // Give responses in progress a moment to finish, then close the remaining connections.
     const late = setTimeout(() => this.#server.closeAllConnections(), 500);
@@ -268,6 +287,7 @@ export class HttpServer {
         this.#auth.principal(request, query);
         sendJson(response, 200, this.#table());
         return;
+      case JOIN_PATH:
       case "/v1/feed":
         throw new HttpError(426, "CONSOLE_UPGRADE", "expected a WebSocket", "upgrade", {
           upgrade: "websocket",
@@ -359,6 +379,13 @@ export class HttpServer {
     // A client that disconnects during the handshake must not crash the process.
     socket.on("error", () => socket.destroy());
     try {
+      if (request.url?.split("?", 1)[0] === JOIN_PATH) {
+        this.#running();
+        const none = "no device can join: the mesh has no remote kind (start --remote-kind NAME)";
+        if (this.#join === undefined) throw new HttpError(404, "CONSOLE_NOT_FOUND", none);
+        this.#join.accept(request, socket, head);
+        return;
+      }
       const { path, query } = this.#auth.admit(request);
       if (path !== "/v1/feed") {
         throw new HttpError(404, "CONSOLE_NOT_FOUND", `no WebSocket at ${path.slice(0, 100)}`);

@@ -5,7 +5,7 @@ import type { MeshServices } from "../api/mesh/mesh-services.ts";
 import type { ReloadOptions } from "../api/mesh/reload-api.ts";
 import type { AuditStore } from "../api/mesh/store-api.ts";
 import type { Trust } from "../api/mesh/trust-api.ts";
-import type { DeviceHub } from "../api/named/devices.ts";
+import type { Devices } from "../api/named/device-access.ts";
 import { addressOf } from "../coordination/address.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import type { Topology } from "../coordination/topology.ts";
@@ -67,7 +67,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   readonly audits: AuditStore | undefined;
   readonly journal: MeshJournal | undefined;
   readonly named: NamedClient | undefined;
-  readonly devices: DeviceHub | undefined;
+  readonly devices: Devices | undefined;
   readonly #localDevices: LocalDevices | undefined;
   readonly #plan: MeshPlan;
   readonly #recentLog = recentLogMemory();
@@ -188,7 +188,8 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         log,
       });
     this.#services = this.nodes?.services ?? local;
-    this.devices = this.nodes?.devices ?? devices;
+    const hub = this.nodes?.devices ?? devices;
+    this.devices = hub && named?.openDevices(hub, log);
     this.connect(this.#mainServices, this.#services);
     this.#watchdog = this.#newWatchdog(settings.watchdogMs);
   }

@@ -1,5 +1,9 @@
 /** Main's side of named agents. Loaded only by a mesh with `kinds` or `remoteKinds`. */
+
+import type { Log } from "../api/actor/ports.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import type { Devices } from "../api/named/device-access.ts";
+import type { DeviceHub } from "../api/named/devices.ts";
 import type { GrowingCapabilityTable } from "../coordination/capability.ts";
 import { NamedClient } from "../named/client.ts";
 import type { GroupRequest } from "../named/group-rpc.ts";
@@ -25,6 +29,8 @@ export interface NamedParts {
   readonly modules: readonly MainModule[];
   /** `capabilities` is the table that `main` was given. */
   connect(main: MainServices, capabilities: GrowingCapabilityTable): NamedServices;
+  /** Adds keys and the join endpoint to the mesh's hub. Only with `remoteKinds`. */
+  openDevices(hub: DeviceHub, log: Log): Devices | undefined;
 }
 
 /** What main offers of named agents. */
@@ -41,6 +47,7 @@ export async function openNamed(
   modules: readonly MainModule[],
 ): Promise<NamedParts> {
   const kinds = withJoinTokens(readRemoteKinds(options), settings.dataDir);
+  const joining = kinds.size > 0 ? await import("../devices/open-devices.ts") : undefined;
   const store = await openStore(settings, options);
   const own = modules[modules.length - 1];
   let client: NamedClient;
@@ -54,6 +61,7 @@ export async function openNamed(
   return {
     store,
     modules: modules.with(-1, { ...own, module: { attend } }),
+    openDevices: (hub, log) => joining?.openDevices(hub, store, options.nodes !== undefined, log),
     connect: (main, capabilities) => {
       connectStore(main, store);
       const confirm = main.nodes && callConfirmer(main.nodes, systemClock, systemLater);

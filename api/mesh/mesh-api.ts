@@ -10,7 +10,8 @@ import type { AskOptions, SendOptions, TellOptions } from "../actor/context.ts";
 import type { Receipt } from "../actor/receipt.ts";
 import type { ActorRef, Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
-import type { DeviceHub, RemoteKindOptions } from "../named/devices.ts";
+import type { Devices } from "../named/device-access.ts";
+import type { RemoteKindOptions } from "../named/devices.ts";
 import type { NamedAccess, UntypedKinds } from "../named/handle.ts";
 import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
@@ -294,8 +295,8 @@ export interface Mesh extends AsyncDisposable {
   readonly agentOptions: unknown;
   /** Its named agents; absent without `kinds` and `remoteKinds`. */
   readonly named?: NamedAgents | undefined;
-  /** Its remote kinds and their join tokens; absent without `remoteKinds`. */
-  readonly devices?: DeviceHub | undefined;
+  /** Its remote kinds with their join tokens, and the keys of its devices; absent without `remoteKinds`. */
+  readonly devices?: Devices | undefined;
   /** The mesh-wide status, on any node. With `node`, only this node's counts, for callers that sum over nodes. */
   status(of?: "mesh" | "node"): MeshStatus;
   stats(): GlobalStats;

@@ -1,0 +1,222 @@
+/** `devices`: lists the devices that have enrolled, and revokes, rotates and forgets their keys. */
+import { UnknownActorError } from "../../api/actor/errors.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type {
+  DeviceEndpointStatus,
+  DeviceKey,
+  Devices,
+  OnlineDevice,
+} from "../../api/named/device-access.ts";
+import { kindOfName } from "../../thread/names.ts";
+import { type MeshCommand, meshCommand } from "../command/command.ts";
+import { choice, text, wholeNumber } from "../command/values.ts";
+import { UsageError } from "../terminal/exit.ts";
+import { formatCount, formatDay, formatMs, formatNumber } from "../terminal/format.ts";
+import type { Style } from "../terminal/style.ts";
+import { type Column, table } from "../terminal/table.ts";
+import { escapeControls } from "../terminal/text-width.ts";
+
+const ACTIONS = ["list", "revoke", "rotate", "forget"] as const;
+type Action = (typeof ACTIONS)[number];
+
+const DEFAULT_LIMIT = 50;
+const MOST_LISTED = 10_000;
+/** Hex digits of a key that the table shows. */
+const KEY_SHOWN = 16;
+const COLUMNS: readonly Column[] = [
+  { heading: "DEVICE" },
+  { heading: "STATE" },
+  { heading: "LATENCY", align: "right" },
+  { heading: "CLOCK OFFSET", align: "right" },
+  { heading: "KEY" },
+  { heading: "ENROLLED" },
+];
+
+interface Listed extends DeviceKey {
+  readonly presence: "online" | "offline" | "revoked";
+  /** One way; null unless it is online, like `offsetMs`. */
+  readonly latencyMs: number | null;
+  readonly offsetMs: number | null;
+}
+
+/** What `devices --json` prints. */
+interface Outcome {
+  readonly action: Action;
+  /** The enrolled devices that were asked for, and those of them that are online at this node. */
+  readonly total: number;
+  readonly online: number;
+  /** Online ones first. */
+  readonly devices: readonly Listed[];
+  /** Null without remote kinds. */
+  readonly endpoint: DeviceEndpointStatus | null;
+}
+
+/** `devices [list [KIND|DEVICE] | revoke DEVICE | rotate DEVICE | forget DEVICE]`. */
+export const devicesCommand: MeshCommand = meshCommand({
+  name: "devices",
+  help: "List the devices that have joined, or revoke, rotate or forget the key of one.",
+  details:
+    "revoke disconnects a device, and blocks its key and its name. rotate asks a device for a new key, now or at " +
+    "its next join; with --public-key it replaces the key at once, also a revoked one. forget frees the name, so " +
+    "that the join token can enrol it again. Keys are shared by all nodes, but only devices that are connected to " +
+    "this node are shown as online.",
+  parameters: {
+    action: {
+      schema: choice(ACTIONS).optional(),
+      help: "list (default), revoke, rotate or forget",
+      place: "word",
+      complete: ACTIONS,
+    },
+    device: {
+      schema: text("a device such as lamp:porch").optional(),
+      help: "a device; list also takes a kind",
+      place: "positional",
+      complete: "address",
+    },
+    publicKey: {
+      schema: text("an Ed25519 public key as hex").optional(),
+      help: "rotate: the new key",
+      value: "hex",
+    },
+    limit: {
+      schema: wholeNumber(1, MOST_LISTED).optional(),
+      help: `list: the most devices to show (default: ${DEFAULT_LIMIT})`,
+      value: "N",
+    },
+  },
+  examples: [
+    "devices",
+    "devices list lamp",
+    "devices revoke lamp:porch",
+    "devices rotate lamp:porch",
+  ],
+  changes: ({ action = "list" }) => action !== "list",
+  destroys: true,
+  touches: () => null,
+  check: ({ action = "list", device, publicKey }) => {
+    if (action !== "list" && device?.includes(":") !== true)
+      throw new UsageError(
+        `devices: ${action} needs a device, such as lamp:porch`,
+        "devices",
+        "device",
+      );
+    if (action !== "rotate" && publicKey !== undefined)
+      throw new UsageError("devices: --public-key applies only to rotate", "devices", "publicKey");
+  },
+  find: (mesh, { device }) => keyOf(devicesOf(mesh), device as string),
+  run: async (
+    { mesh },
+    { action = "list", device, publicKey, limit = DEFAULT_LIMIT },
+  ): Promise<Outcome> => {
+    if (action === "list" && mesh.devices === undefined)
+      return { action, total: 0, online: 0, devices: [], endpoint: null };
+    const devices = devicesOf(mesh);
+    if (action === "list" && (device === undefined || !/:(?!\*$)/.test(device)))
+      return list(devices, device && kindOfName(device), limit);
+    const address = device as string;
+    const key = await (action === "list"
+      ? keyOf(devices, address)
+      : action === "rotate"
+        ? devices.keys.rotate(address, { publicKey })
+        : devices.keys[action](address));
+    const isKept = action === "list" || (action === "rotate" && publicKey === undefined);
+    const online = [...devices.endpoint.online()].find(
+      (each) => isKept && each.address === address,
+    );
+    const endpoint = devices.endpoint.status();
+    return { action, total: 1, online: online ? 1 : 0, devices: [listed(key, online)], endpoint };
+  },
+  render,
+});
+
+function devicesOf({ devices }: Mesh): Devices {
+  if (devices !== undefined) return devices;
+  throw new UsageError(
+    "devices: this mesh has no remote kind: start it with --remote-kind",
+    "devices",
+  );
+}
+
+async function keyOf({ keys }: Devices, address: string): Promise<DeviceKey> {
+  const key = await keys.get(address);
+  if (key !== undefined) return key;
+  throw new UnknownActorError(address, "a device that has enrolled; `devices` lists them");
+}
+
+async function list(
+  { keys, endpoint, kinds }: Devices,
+  kind: string | undefined,
+  limit: number,
+): Promise<Outcome> {
+  const all = Object.entries(await keys.counts());
+  const counts = all.filter(([name]) => name === (kind ?? name));
+  if (kind !== undefined && counts.length === 0 && !kinds.has(kind)) {
+    const expected = `${ACTIONS.join(", ")}, a device or a remote kind (${[...kinds.keys()].join(", ")})`;
+    throw new UsageError(
+      `devices: expected ${expected}, got ${JSON.stringify(kind)}`,
+      "devices",
+      "device",
+    );
+  }
+  const shown = new Map<string, OnlineDevice>();
+  let online = 0;
+  for (const each of endpoint.online())
+    if ((kind === undefined || kindOfName(each.address) === kind) && online++ < limit)
+      shown.set(each.address, each);
+  const first = await Promise.all([...shown.keys()].sort().map((address) => keys.get(address)));
+  const devices = first.flatMap((key) => (key ? listed(key, shown.get(key.address)) : []));
+  for (const [name] of counts) {
+    if (devices.length >= limit) break;
+    const others = (await keys.list(name, { limit })).filter(({ address }) => !shown.has(address));
+    devices.push(...others.map((key) => listed(key, undefined)));
+  }
+  const total = counts.reduce((sum, [, count]) => sum + count, 0);
+  return {
+    action: "list",
+    total,
+    online,
+    devices: devices.slice(0, limit),
+    endpoint: endpoint.status(),
+  };
+}
+
+function listed(key: DeviceKey, online: OnlineDevice | undefined): Listed {
+  return {
+    ...key,
+    presence: key.state === "revoked" ? "revoked" : online === undefined ? "offline" : "online",
+    latencyMs: online?.latencyMs ?? null,
+    offsetMs: online?.clock?.offsetMs ?? null,
+  };
+}
+
+function render({ action, total, online, devices, endpoint }: Outcome, style: Style): string {
+  if (endpoint === null) return "no devices: start the mesh with --remote-kind NAME";
+  if (action !== "list")
+    return escapeControls(`${devices[0].address}: ${resultOf(action, devices[0])}`);
+  const rows = devices.map(({ address, presence, state, latencyMs, offsetMs, ...key }) => [
+    escapeControls(address),
+    state === "rotating" ? `${presence}, rotating` : presence,
+    formatMs(latencyMs),
+    offsetMs === null
+      ? formatMs(null)
+      : `${offsetMs < 0 ? "-" : "+"}${formatMs(Math.abs(offsetMs))}`,
+    key.publicKey.slice(0, KEY_SHOWN),
+    formatDay(key.enrolledMs),
+  ]);
+  const refusals = Object.entries(endpoint.refusals).map(
+    ([reason, count]) => `${formatNumber(count)} ${reason}`,
+  );
+  const more =
+    total > rows.length ? `; ${formatNumber(total - rows.length)} not shown (--limit)` : "";
+  return [
+    table(COLUMNS, rows, "no device has enrolled", style),
+    `${formatNumber(online)} of ${formatNumber(total)} online, ${formatCount(endpoint.connections, "connection")}${more}`,
+    ...(refusals.length > 0 ? [`refused since the start: ${refusals.join(", ")}`] : []),
+  ].join("\n");
+}
+
+function resultOf(action: Action, { state }: Listed): string {
+  if (action === "revoke") return "revoked; its key and its name are blocked";
+  if (action === "forget") return "forgotten; the join token can enrol this name again";
+  return state === "rotating" ? "asked for a new key" : "its key is replaced";
+}

@@ -1,0 +1,119 @@
+/** The WebSocket at `/join`, through which devices reach the mesh's join endpoint. */
+import type { IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import type {
+  DeviceConnection,
+  DeviceEndpoint,
+  DeviceTransport,
+} from "../../api/named/device-access.ts";
+import { MAX_FRAME_BYTES } from "../../devices/limits.ts";
+import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
+import { CLOSE_CODES, type CloseReason } from "../../protocol/frames.ts";
+import { isLoopback } from "../command/listen-address.ts";
+import { clientAddress } from "../operator/client-address.ts";
+
+/** The code with which `ws` ends a connection whose frame is too large (RFC 6455). */
+const TOO_BIG = 1009;
+/** Time that a device gets to read its close reason, and (when the server closes) to answer it, ms. */
+const CLOSE_MS = 30_000;
+const SHUTDOWN_MS = 500;
+/** A flooding device is not read for the first time, and is cut off after the second, ms. */
+const [FLOOD_PAUSE_MS, FLOOD_CLOSE_MS] = [1000, 3000];
+/** Pieces in which one frame may arrive. Each costs memory, however small it is. */
+const [MAX_FRAGMENTS, MAX_CHUNKS] = [256, 4096];
+
+/**
+ * Whether nobody on the network can read the request: it came over TLS, from this machine, or from a proxy that says
+ * that it terminated TLS. The header could be forged, but only by a client that exposes its own token.
+ */
+export function isPrivate({
+  socket,
+  headers,
+}: Pick<IncomingMessage, "socket" | "headers">): boolean {
+  const forwarded = headers["x-forwarded-proto"];
+  if (typeof forwarded === "string") return /^(https|wss)\b/i.test(forwarded);
+  return "encrypted" in socket || isLoopback(clientAddress(socket.remoteAddress ?? "") ?? "");
+}
+
+/** A socket that is its own transport, and whose listeners are shared: there may be 100,000 of them. */
+class DeviceSocket extends WebSocket implements DeviceTransport {
+  connection: DeviceConnection | undefined;
+
+  get bufferedBytes(): number {
+    return this.bufferedAmount;
+  }
+
+  override close(code?: number, reason?: string | Buffer): void {
+    // `ws` gives no reason of its own. Its code stays, because WebSocket clients know it.
+    if (code === TOO_BIG && reason === undefined)
+      this.connection?.close("frame-too-large", `frame: expected at most ${MAX_FRAME_BYTES} bytes`);
+    super.close(code === CLOSE_CODES["frame-too-large"] ? TOO_BIG : code, reason);
+    if (code !== CLOSE_CODES.flood || reason !== ("flood" satisfies CloseReason)) return;
+    // Cutting it off at once would discard the reason before the device has read it.
+    this.pause();
+    setTimeout(() => this.resume(), FLOOD_PAUSE_MS).unref();
+    setTimeout(() => this.terminate(), FLOOD_CLOSE_MS).unref();
+  }
+}
+
+function onMessage(this: WebSocket, data: unknown): void {
+  (this as DeviceSocket).connection?.receive(data as Buffer);
+}
+
+/** An empty batch, so that WebSocket pings and pongs count toward the rate limit. */
+const NO_FRAMES = Buffer.from("[]");
+
+function onControlFrame(this: WebSocket): void {
+  (this as DeviceSocket).connection?.receive(NO_FRAMES);
+}
+
+/** After an error, `ws` closes the socket with the fitting code. */
+function onEnd(this: WebSocket): void {
+  (this as DeviceSocket).connection?.closed();
+}
+
+/** Accepts devices from any origin: they prove a key, and no cookie or address grants them anything. */
+export class JoinRoute {
+  readonly #endpoint: DeviceEndpoint;
+  readonly #server = new WebSocketServer<typeof DeviceSocket>({
+    noServer: true,
+    WebSocket: DeviceSocket,
+    maxPayload: MAX_FRAME_BYTES,
+    maxFragments: MAX_FRAGMENTS,
+    maxBufferedChunks: MAX_CHUNKS,
+    // The parser checks it.
+    skipUTF8Validation: true,
+    perMessageDeflate: false,
+    ...{ closeTimeout: CLOSE_MS },
+  });
+
+  constructor(endpoint: DeviceEndpoint) {
+    this.#endpoint = endpoint;
+  }
+
+  /** Completes an upgrade request. */
+  accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
+    const isAllowed = isPrivate(request);
+    this.#server.handleUpgrade(request, socket, head, (device) => {
+      device.on("message", onMessage).on("ping", onControlFrame).on("pong", onControlFrame);
+      device.on("error", onEnd).on("close", onEnd);
+      device.connection = this.#endpoint.open(device);
+      if (!isAllowed)
+        device.connection.close(
+          "tls-required",
+          "beyond loopback, connect with wss://, or through a proxy that terminates TLS and sets X-Forwarded-Proto",
+        );
+    });
+  }
+
+  /** Closes the devices of this server, and cuts off those that do not answer. */
+  close(): void {
+    const { clients } = this.#server;
+    for (const device of clients)
+      device.connection?.close("shutting-down", "the server is closing");
+    this.#server.close();
+    setTimeout(() => {
+      for (const device of clients) device.terminate();
+    }, SHUTDOWN_MS).unref();
+  }
+}

@@ -1,0 +1,66 @@
+import type { DeviceClock } from "../api/named/devices.ts";
+import type { RemoteClocks } from "../coordination/remote-clocks.ts";
+import type { PingFrame } from "../protocol/frames.ts";
+
+/** The clock and latency of one connection, from pings and the stamps of heartbeats. One ping is open at a time. */
+export class ConnectionClock {
+  /** Id of the last ping, and when it was sent. */
+  pingId = 0;
+  pingMs = 0;
+  /** What the last ping waits for. */
+  awaits: "nothing" | "heartbeat" | "reply" = "nothing";
+  /** Echoes whose stamps were possible. */
+  exchanges = 0;
+  /** One way: the median of the last three heartbeats, ms. NaN before the first exchange. */
+  latencyMs: number = Number.NaN;
+  #lastMs = Number.NaN;
+  #beforeLastMs = Number.NaN;
+  readonly #clocks: RemoteClocks;
+  /** Its row in the table of clocks. */
+  readonly row: number;
+
+  constructor(clocks: RemoteClocks, row: number) {
+    this.#clocks = clocks;
+    this.row = row;
+    clocks.reset(row);
+  }
+
+  /** The next ping, which must be sent at once. */
+  ping(nowMs: number, reply: boolean): PingFrame {
+    this.pingMs = nowMs;
+    this.awaits = reply ? "reply" : "heartbeat";
+    return { type: "ping", id: ++this.pingId, reply: reply || undefined };
+  }
+
+  /** Takes the stamps of a heartbeat. Returns whether it is the first to echo the last ping. */
+  observe(pingId: number, pingArrivedMs: number, sentMs: number, nowMs: number): boolean {
+    const isEcho = this.awaits !== "nothing" && pingId === this.pingId;
+    if (isEcho) {
+      this.awaits = "nothing";
+      if (this.#clocks.observe(this.row, this.pingMs, pingArrivedMs, sentMs, nowMs))
+        this.exchanges++;
+    }
+    if (this.exchanges === 0) return isEcho;
+    const a = Math.max(0, nowMs - this.toMesh(sentMs));
+    const b = this.#lastMs;
+    const c = this.#beforeLastMs;
+    this.latencyMs = Number.isNaN(c) ? a : Math.max(Math.min(a, b), Math.min(Math.max(a, b), c));
+    this.#beforeLastMs = b;
+    this.#lastMs = a;
+    return isEcho;
+  }
+
+  /** Undefined for no time, and for an infinite one. */
+  toDevice(meshMs: number | undefined): number | undefined {
+    if (meshMs === undefined || !Number.isFinite(meshMs)) return undefined;
+    return this.#clocks.toRemote(this.row, meshMs);
+  }
+
+  toMesh(deviceMs: number): number {
+    return this.#clocks.toMesh(this.row, deviceMs);
+  }
+
+  reading(): DeviceClock | undefined {
+    return this.#clocks.reading(this.row);
+  }
+}

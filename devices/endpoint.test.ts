@@ -1,0 +1,189 @@
+// The endpoint in virtual time, with a hub that accepts every agent.
+import { expect, test } from "vitest";
+import { MemoryStore } from "../named/memory-store.ts";
+import { seededRandom } from "../platform/clock.ts";
+import { proofText } from "../protocol/frames.ts";
+import { encodeHeartbeat } from "../protocol/heartbeat.ts";
+import { nativeSignatures } from "../trust/crypto/native-signatures.ts";
+import { JoinEndpoint } from "./endpoint.ts";
+import { KeyRegistry } from "./key-registry.ts";
+
+const settle = () => new Promise((resolve) => setImmediate(resolve));
+
+function createNode({ store = new MemoryStore(), maxConnections = 100 } = {}) {
+  const timers = new Set();
+  const clock = { ms: 1e12, nowMs: () => clock.ms };
+  const later = (delayMs, act) => {
+    const timer = { dueMs: clock.ms + delayMs, act };
+    timers.add(timer);
+    return () => timers.delete(timer);
+  };
+  const errors = [];
+  const log = { warn() {}, error: (fields) => errors.push(fields) };
+  const ignore = () => {};
+  const hub = {
+    kinds: new Map([["bulb", { name: "bulb", joinToken: "token" }]]),
+    heartbeatMs: 5000,
+    onStop: ignore,
+    attach: async () => ({
+      ...{ capabilities: [], heartbeat: ignore, ready: ignore, acted: ignore, failed: ignore },
+      ...{ detach: ignore, call: async () => 1 },
+    }),
+  };
+  const keys = new KeyRegistry(store, clock);
+  const endpoint = new JoinEndpoint({
+    hub,
+    keys,
+    isShared: true,
+    maxConnections,
+    clock,
+    later,
+    log,
+  });
+
+  /** Runs the timers that are due within `ms`. */
+  async function advance(ms) {
+    const endMs = clock.ms + ms;
+    for (;;) {
+      await settle();
+      const [timer] = [...timers].sort((a, b) => a.dueMs - b.dueMs);
+      if (timer === undefined || timer.dueMs > endMs) break;
+      timers.delete(timer);
+      clock.ms = Math.max(clock.ms, timer.dueMs);
+      timer.act();
+    }
+    clock.ms = endMs;
+  }
+
+  /** A device whose frames take `delayMs()` each way. */
+  function connect({ delayMs = () => 1, deviceMs = (ms) => ms } = {}) {
+    const device = { frames: [], isReading: true, stamps: { pingId: 0, pingArrivedMs: 0 } };
+    const onFrame = (frame) => {
+      if (!device.isReading) return;
+      device.frames.push(frame);
+      if (frame.type !== "ping") return;
+      device.stamps = { pingId: frame.id, pingArrivedMs: deviceMs(clock.ms) };
+      device.heartbeat();
+    };
+    device.connection = endpoint.open({
+      send: (text) => later(delayMs(), () => [JSON.parse(text)].flat().forEach(onFrame)),
+      close: (_code, reason) => Object.assign(device, { reason }),
+      ...{ bufferedBytes: 0, pause: ignore, resume: ignore },
+    });
+    device.send = (frame) => device.connection.receive(Buffer.from(JSON.stringify(frame)));
+    device.heartbeat = () => {
+      const record = { agent: 0, processingMs: 1, queueDepth: 0 };
+      const bytes = encodeHeartbeat({ ...device.stamps, sentMs: deviceMs(clock.ms) }, [record]);
+      later(delayMs(), () => device.connection.receive(bytes));
+    };
+    device.find = (type) => device.frames.find((frame) => frame.type === type);
+    device.join = async (key) => {
+      device.send({ type: "hello", version: 1, instance: key });
+      while (!device.find("welcome")) await advance(10);
+      const signer = nativeSignatures.signer(Buffer.alloc(32, key));
+      const signature = signer.sign(
+        Buffer.from(proofText(device.find("welcome").challenge, "bulb", key)),
+      );
+      const hex = (bytes) => Buffer.from(bytes).toString("hex");
+      const proof = { publicKey: hex(signer.publicKey), signature: hex(signature) };
+      device.send({ type: "join", agent: 0, kind: "bulb", key, joinToken: "token", ...proof });
+      // The signature is checked in real time.
+      while ((await keys.get(`bulb:${key}`)) === undefined) await settle();
+      while (!device.find("joined")) await advance(10);
+      return device;
+    };
+    return device;
+  }
+  return { endpoint, keys, clock, errors, advance, connect };
+}
+
+test("measures a slow, jittery link and a wrong clock at the join, and follows its drift", async () => {
+  const { endpoint, clock, advance, connect } = createNode();
+  const random = seededRandom(1);
+  const deviceMs = (ms) => ms + 5000 + (ms - 1e12) * 100e-6;
+  await connect({ delayMs: () => 70 + 10 * random.next(), deviceMs }).join("a");
+  expect(clock.ms - 1e12).toBeLessThan(1500);
+  for (const waitMs of [0, 300_000]) {
+    await advance(waitMs);
+    const [{ latencyMs, clock: reading }] = endpoint.online();
+    expect(Math.abs(latencyMs - 75)).toBeLessThan(8);
+    expect(Math.abs(reading.offsetMs - (deviceMs(clock.ms) - clock.ms))).toBeLessThan(3);
+    if (waitMs > 0) expect(Math.abs(reading.driftPpm - 100)).toBeLessThan(25);
+  }
+});
+
+test("closes connections that are silent, never join or never read, but not for a pause of the mesh", async () => {
+  const { clock, advance, connect } = createNode();
+  const [healthy, deaf, silent] = [
+    await connect().join("a"),
+    await connect().join("b"),
+    await connect().join("c"),
+  ];
+  const idle = connect();
+  idle.send({ type: "hello", version: 1, instance: "idle" });
+  clock.ms += 600_000;
+  await advance(2000);
+  expect([healthy, deaf, silent, idle].filter(({ reason }) => reason)).toEqual([]);
+  deaf.isReading = silent.isReading = false;
+  for (let beat = 0; beat < 8; beat++) {
+    deaf.heartbeat();
+    await advance(5000);
+  }
+  const reasons = [healthy, deaf, silent, idle].map(({ reason }) => reason);
+  expect(reasons).toEqual([undefined, "slow-reader", "timeout", "timeout"]);
+});
+
+test("a full endpoint refuses a connection, unless an old one has no agent", async () => {
+  const { advance, connect } = createNode({ maxConnections: 2 });
+  const [joined, idle] = [await connect().join("a"), connect()];
+  expect(connect().reason).toBe("busy");
+  await advance(5000);
+  expect([connect().reason, idle.reason, joined.reason]).toEqual([undefined, "busy", undefined]);
+});
+
+test("a revocation on one node reaches a device on another, also after an outage of the store", async () => {
+  const store = new MemoryStore();
+  let isDown = false;
+  const flaky = {
+    ...{ swap: store.swap.bind(store), counts: store.counts.bind(store) },
+    load: (names) => (isDown ? Promise.reject(new Error("down")) : store.load(names)),
+  };
+  const [here, there] = [createNode({ store: flaky }), createNode({ store })];
+  const [revoked, other] = [await here.connect().join("a"), await here.connect().join("b")];
+  isDown = true;
+  await there.keys.revoke("bulb:a");
+  await here.advance(3000);
+  isDown = false;
+  await here.advance(3000);
+  expect([revoked.reason, other.reason]).toEqual(["revoked", undefined]);
+});
+
+test("fuzz: no sequence of frames makes the endpoint fail or keep anything", async () => {
+  const { endpoint, errors, advance, connect } = createNode();
+  const random = seededRandom(Number(process.env.SEED ?? 1));
+  const pick = (...values) => values[Math.floor(random.next() * values.length)];
+  const bystander = await connect().join("bystander");
+  const frame = () => ({
+    type: pick("join", "join", "leave", "ready", "acted", "failed", "call", "rekey"),
+    ...{ agent: pick(0, 0, 1, 2, 3, 65_535), id: pick("1", "2"), at: pick(0, -1e15, 1e300) },
+    ...{ kind: pick("bulb", "bulb", "#", ""), key: pick("bystander", "x", "\0", "é".repeat(400)) },
+    ...{
+      action: "a",
+      error: { message: "m" },
+      joinToken: pick("token", ""),
+      ticket: pick("", "t"),
+    },
+    ...{ publicKey: pick("00", "ab").repeat(32), signature: pick("00", "ff").repeat(64) },
+  });
+  for (let round = 0; round < 150; round++) {
+    const device = await connect().join(`d${round}`);
+    for (let step = 0; step < 20; step++) {
+      if (random.next() < 0.9) device.send(pick(frame(), [frame(), frame()]));
+      else await advance(pick(1, 300));
+    }
+    device.connection.closed();
+  }
+  await advance(1000);
+  expect([errors, bystander.reason]).toEqual([[], undefined]);
+  expect(endpoint.status()).toMatchObject({ connections: 1, agents: 1 });
+});

@@ -1,0 +1,170 @@
+import { thrownMessage } from "../api/actor/error-details.ts";
+import type { Clock, Log } from "../api/actor/ports.ts";
+import type {
+  DeviceEndpoint,
+  DeviceEndpointStatus,
+  DeviceTransport,
+  OnlineDevice,
+} from "../api/named/device-access.ts";
+import type { DeviceHub } from "../api/named/devices.ts";
+import { RemoteClocks } from "../coordination/remote-clocks.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
+import type { CloseReason } from "../protocol/frames.ts";
+import { Connection, type ConnectionHost } from "./connection.ts";
+import { ConnectionClock } from "./connection-clock.ts";
+import { JoinQueue } from "./join-queue.ts";
+import type { KeyRegistry } from "./key-registry.ts";
+import { MAX_PING_INTERVAL_MS } from "./limits.ts";
+import { Roster } from "./roster.ts";
+
+/** Each second is cut into this many ticks, of which each serves a share of the connections. */
+const SLICES = 5;
+const MISSED_HEARTBEATS = 3;
+const PINGS_PER_SECOND = 200;
+/** The burst of pings is shorter while more than `CROWD` connections are joining. */
+const [BURST_PINGS, CROWDED_BURST_PINGS, CROWD] = [8, 3, 256];
+/** A full endpoint closes a connection that has gone this long without joining, to take a new one, ms. */
+const EVICTION_MS = 5000;
+/** Each reason is logged at most once in this time, ms. */
+const LOG_INTERVAL_MS = 10_000;
+
+/** The dependencies of {@link JoinEndpoint}. */
+export interface JoinEndpointParts {
+  readonly hub: DeviceHub;
+  readonly keys: KeyRegistry;
+  /** Whether other nodes can change the keys. */
+  readonly isShared: boolean;
+  readonly maxConnections: number;
+  readonly clock: Clock;
+  readonly later: Scheduler;
+  readonly log: Log;
+}
+
+/** The device connections of one node, over all transports. It runs on the main thread. */
+export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
+  readonly hub: DeviceHub;
+  readonly clock: Clock;
+  readonly roster: Roster;
+  readonly joins: JoinQueue = new JoinQueue();
+  readonly #parts: JoinEndpointParts;
+  readonly #clocks = new RemoteClocks();
+  /** By the row of their clocks. */
+  readonly #connections: (Connection | undefined)[] = [];
+  readonly #freeRows: number[] = [];
+  /** Connections on which no agent has joined yet, oldest first. */
+  readonly #anonymous = new Set<Connection>();
+  readonly #refusals: Partial<Record<CloseReason, number>> = {};
+  readonly #loggedMs = new Map<string, number>();
+  #serial = 0;
+  #slice = 0;
+  #cancelTick: (() => void) | undefined;
+  #isStopped = false;
+
+  constructor(parts: JoinEndpointParts) {
+    this.#parts = parts;
+    this.hub = parts.hub;
+    this.clock = parts.clock;
+    this.roster = new Roster(parts.hub, parts.keys);
+    parts.hub.onStop(() => this.#stop());
+  }
+
+  get burstPings(): number {
+    return this.#anonymous.size > CROWD ? CROWDED_BURST_PINGS : BURST_PINGS;
+  }
+
+  get leastPingMs(): number {
+    return Math.min(MAX_PING_INTERVAL_MS, (this.#size * 1000) / PINGS_PER_SECOND);
+  }
+
+  open(transport: DeviceTransport): Connection {
+    const { maxConnections, clock } = this.#parts;
+    if (this.#size >= maxConnections) {
+      const [oldest] = this.#anonymous;
+      if (oldest !== undefined && clock.nowMs() - oldest.openedMs >= EVICTION_MS)
+        oldest.close("busy", "the mesh is full, and no agent has joined on this connection");
+    }
+    const row = this.#freeRows.pop() ?? this.#connections.length;
+    const ownClock = new ConnectionClock(this.#clocks, row);
+    const connection = new Connection(this, transport, ownClock, ++this.#serial);
+    this.#connections[row] = connection;
+    this.#anonymous.add(connection);
+    if (this.#isStopped) connection.close("shutting-down", "the mesh has stopped");
+    else if (this.#size > maxConnections)
+      connection.close("busy", `this node has ${maxConnections} connections, which is its limit`);
+    else if (this.#cancelTick === undefined) this.#schedule();
+    return connection;
+  }
+
+  status(): DeviceEndpointStatus {
+    const { maxConnections } = this.#parts;
+    const refusals = { ...this.#refusals };
+    return { connections: this.#size, maxConnections, agents: this.roster.size, refusals };
+  }
+
+  *online(): Iterable<OnlineDevice> {
+    const sinceMs = this.clock.nowMs() - MISSED_HEARTBEATS * this.hub.heartbeatMs;
+    for (const agent of this.roster.joined()) {
+      if (agent.heardMs < sinceMs) continue;
+      const latencyMs = agent.line?.clock.latencyMs as number;
+      yield { address: agent.address, latencyMs, clock: agent.clock() };
+    }
+  }
+
+  onJoined(connection: Connection): void {
+    this.#anonymous.delete(connection);
+  }
+
+  onClosed(connection: Connection): void {
+    this.#anonymous.delete(connection);
+    this.#connections[connection.clock.row] = undefined;
+    this.#freeRows.push(connection.clock.row);
+  }
+
+  onRefusal(reason: CloseReason, message: string): void {
+    const total = (this.#refusals[reason] ?? 0) + 1;
+    this.#refusals[reason] = total;
+    if (reason !== "shutting-down" && this.#mayLog(reason))
+      this.#parts.log.warn({ reason, detail: message, total }, "a device was refused");
+  }
+
+  onError(error: unknown): void {
+    if (!this.#isStopped && this.#mayLog("error"))
+      this.#parts.log.error({ error: thrownMessage(error, 500) }, "a device could not be served");
+  }
+
+  get #size(): number {
+    return this.#connections.length - this.#freeRows.length;
+  }
+
+  #mayLog(topic: string): boolean {
+    const nowMs = this.clock.nowMs();
+    if (nowMs - (this.#loggedMs.get(topic) ?? -LOG_INTERVAL_MS) < LOG_INTERVAL_MS) return false;
+    this.#loggedMs.set(topic, nowMs);
+    return true;
+  }
+
+  #schedule(): void {
+    this.#cancelTick = this.#parts.later(1000 / SLICES, () => this.#tick());
+  }
+
+  #tick(): void {
+    const nowMs = this.clock.nowMs();
+    const connections = this.#connections;
+    this.#slice = (this.#slice + 1) % SLICES;
+    for (let row = this.#slice; row < connections.length; row += SLICES)
+      connections[row]?.tick(nowMs);
+    if (this.#slice === 0) {
+      this.roster.expire(nowMs);
+      if (this.#parts.isShared) void this.roster.sync();
+    }
+    if (this.#size > 0 || !this.roster.isEmpty) this.#schedule();
+    else this.#cancelTick = undefined;
+  }
+
+  #stop(): void {
+    this.#isStopped = true;
+    this.#cancelTick?.();
+    for (const connection of this.#connections)
+      connection?.close("shutting-down", "the mesh is stopping");
+  }
+}

@@ -1,0 +1,38 @@
+/** The limits of the join endpoint. docs/join-protocol.md lists them. */
+
+/** Largest frame from a device, and to one, bytes. The second fits the defaults of NATS and of WebSocket libraries. */
+export const MAX_FRAME_BYTES: number = 256 * 1024;
+export const MAX_SENT_BYTES = 1_000_000;
+
+/** Frames a second that a connection may send, and more for each joined agent. Twice as many may come at once. */
+export const FRAMES_PER_SECOND = 2000;
+export const FRAMES_PER_AGENT = 20;
+/** This many bytes count as one more frame. */
+export const JSON_BYTES_PER_FRAME = 1024;
+export const HEARTBEAT_BYTES_PER_FRAME = 4096;
+
+/** Unsent bytes at which a connection is closed, and more for each joined agent. */
+export const MAX_BUFFERED_BYTES: number = 8 * 1024 * 1024;
+export const BUFFERED_BYTES_PER_AGENT: number = 16 * 1024;
+
+/** Seconds that a connection may go without a joined agent, without a frame, and without echoing a ping. */
+export const JOIN_SECONDS = 30;
+export const SILENCE_SECONDS = 30;
+export const ECHO_SECONDS = 20;
+/** The longest time between two pings, and the silence after which a device should reconnect, ms. */
+export const MAX_PING_INTERVAL_MS = 30_000;
+export const DEVICE_SILENCE_MS = 45_000;
+
+/** Joins of one connection that may be refused before one has succeeded. */
+export const MAX_REFUSED_JOINS = 256;
+/** How long a ticket and the results of calls are kept after a connection is lost, ms. */
+export const RESUME_MS = 120_000;
+
+/** Calls of one agent that are running or whose results it has not confirmed, and the size of those results. */
+export const MAX_OPEN_CALLS = 1024;
+export const MAX_RESULT_BYTES: number = 4 * 1024 * 1024;
+/** Longest timeout of a call, ms. */
+export const MAX_CALL_MS = 600_000;
+
+/** Default of a kind's `maxDevices`. */
+export const DEFAULT_MAX_DEVICES = 100_000;
