@@ -6,7 +6,7 @@ import {
   STOPPED,
   VACANT_SLOT,
 } from "../coordination/agent-state.ts";
-import { reportedState } from "../coordination/presence.ts";
+import { PRESENT, reportedState } from "../coordination/presence.ts";
 import { FLAG_DEGRADED } from "../coordination/registry.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../coordination/routes.ts";
 import { namedRowsOf } from "../coordination/topology.ts";
@@ -54,13 +54,16 @@ export function countFreeNamedRows({ registry, topology }: ThreadView): number {
   return free;
 }
 
-/** Counts the agents of the mesh that have finished their work and stopped themselves. */
-export function countFinished(view: ThreadView): number {
-  const { state, stoppedItself } = view.registry;
-  let finished = 0;
-  for (let row = 0; row < view.topology.agents; row++)
-    if (state[row] === STOPPED && stoppedItself[row] !== 0 && isMember(view, row)) finished++;
-  return finished;
+/** Counts the agents that are not active through no fault of the mesh: they stopped themselves, or their device is away. */
+export function countExcused(view: ThreadView): number {
+  const { state, presence, stoppedItself } = view.registry;
+  let excused = 0;
+  for (let row = 0; row < view.topology.agents; row++) {
+    const isAway = state[row] === ACTIVE && presence[row] !== PRESENT;
+    const hasFinished = state[row] === STOPPED && stoppedItself[row] !== 0;
+    if ((isAway || hasFinished) && isMember(view, row)) excused++;
+  }
+  return excused;
 }
 
 /** Whether an inactive agent counts as a member. A joining agent that is not up yet does not count as missing. */

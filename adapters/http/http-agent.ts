@@ -1,20 +1,22 @@
 // Adapter for HTTP agents. Each message is a signed, timed JSON POST, retried with the same idempotency key until it is
 // answered. The remote system waits for T and acts on its own; it receives T in terms of its own clock.
-import { type Behavior, defineAgent, type Probe } from "../../api/actor/behavior.ts";
+import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ActorContext } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Result } from "../../api/actor/result.ts";
 import type { AgentHost, HttpAgentOptions } from "../../api/mesh/agent-api.ts";
 import { type BackOff, backOffMs, retryAfterMs } from "../../platform/back-off.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
+import { ActReports, type Answered } from "../shared/act-reports.ts";
 import { understand } from "../shared/http-answer.ts";
 import { HttpPool, type HttpReply, originOf } from "../shared/http-pool.ts";
 import { isRetryableError } from "../shared/http-retry.ts";
 import { messageBody } from "../shared/message-body.ts";
 import { messageKey } from "../shared/message-key.ts";
-import { OneWayTimes } from "../shared/one-way.ts";
+import { RemoteAgents, type Systems } from "../shared/remote-agents.ts";
 import { createSigner, type Signer } from "../shared/request-signature.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
+import { HttpProbes } from "./http-probes.ts";
 
 const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
   "url",
@@ -33,13 +35,11 @@ const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
 /** Maximum attempts, including polls after 202 or 429, for a message without a deadline. */
 const MAX_POLLS = 1000;
 const TOO_MANY = 429;
-/** How long the agents of a thread share one probe result, ms. */
-const PROBE_MS = 1000;
 const HOUR_MS = 3_600_000;
 
 /** The outcome of one attempt. `waitMs` is the delay that the server requested. */
 type Heard =
-  | { readonly kind: "result"; readonly result: Result }
+  | ({ readonly kind: "result" } & Answered)
   | { readonly kind: "refused"; readonly why: string }
   | {
       readonly kind: "again" | "transit";
@@ -57,33 +57,43 @@ interface HttpSettings {
   readonly probeUrl: string | undefined;
 }
 
-/** The endpoint shared by a thread's agents. Keeps no per-message state, so any thread can take a message over. */
+/** The endpoint shared by a thread's agents. Any thread can take a message over. */
 class HttpEndpoint {
   readonly #settings: HttpSettings;
   readonly #pool: HttpPool;
-  readonly #times = new OneWayTimes();
-  /** The URL is a template, so each agent has its own endpoint. */
-  readonly #isOwn: boolean;
-  #probed: { readonly atMs: number; readonly probe: Promise<Probe> } | undefined;
+  readonly #agents: RemoteAgents;
+  readonly #acts: ActReports;
 
-  constructor(settings: HttpSettings, pool: HttpPool) {
+  constructor(settings: HttpSettings, pool: HttpPool, agents: RemoteAgents) {
     this.#settings = settings;
     this.#pool = pool;
-    this.#isOwn = isTemplate(settings.url);
+    this.#agents = agents;
+    this.#acts = new ActReports(agents);
   }
 
-  /** Retries the current message until it is answered. Rejects at the deadline, which the caller sees as TRANSIT. */
-  async exchange(message: unknown, ctx: ActorContext): Promise<Result> {
+  async receive(message: unknown, ctx: ActorContext): Promise<Result> {
+    const key = messageKey(ctx);
+    const body = messageBody(key, message, ctx, this.#agents.arrivalMs(ctx));
+    const answer = await this.#send(key, body, ctx);
+    this.#agents.answered(ctx, answer);
+    this.#acts.answered(ctx, key, answer);
+    return answer.result;
+  }
+
+  act(ctx: ActorContext): Promise<Result> {
+    return this.#acts.collect(ctx, messageKey(ctx), (key, body) => this.#send(key, body, ctx));
+  }
+
+  /** Retries until the request is answered. Rejects at the deadline, which the caller sees as TRANSIT. */
+  async #send(key: string, body: string, ctx: ActorContext): Promise<Answered> {
     const { attempts, backOff } = this.#settings;
     const url = addressed(this.#settings.url, ctx.address);
-    const key = messageKey(ctx);
-    const body = messageBody(key, message, ctx);
     const isBound = Number.isFinite(ctx.envelope.deadlineMs);
     let isRepeated = ctx.envelope.redelivered;
     for (let attempt = 1, failed = 0; ; attempt++) {
       const heard = await this.#attempt(url, key, body, isRepeated, ctx);
       isRepeated = true;
-      if (heard.kind === "result") return heard.result;
+      if (heard.kind === "result") return heard;
       if (heard.kind === "refused")
         throw new MeshError("MESH_REMOTE_REFUSED", `${originOf(url)}: ${heard.why}`);
       if (heard.kind === "again") failed++;
@@ -97,7 +107,7 @@ class HttpEndpoint {
     }
   }
 
-  /** Makes one attempt, and records its timing if it yields a result. Rejects if the turn has ended. */
+  /** Makes one attempt. Rejects if the turn has ended. */
   async #attempt(
     url: string,
     key: string,
@@ -113,17 +123,14 @@ class HttpEndpoint {
       // Do not retry if the turn has ended (possibly just after this attempt failed) or the error is permanent.
       ctx.signal.throwIfAborted();
       if (!isRetryableError(error)) throw error;
+      this.#agents.missed(ctx);
       const { message, code } = error as NodeJS.ErrnoException;
       return { kind: "again", why: message || String(code), waitMs: undefined };
     }
+    const heardMs = ctx.clock.nowMs();
+    this.#agents.reached(ctx);
     const understood = understand(reply, isRepeated);
-    if (understood.kind === "result") {
-      const { result, stamps } = understood;
-      const system = this.#isOwn ? ctx.self : 0;
-      const times = this.#times.measure(system, sentMs, ctx.clock.nowMs(), stamps);
-      ctx.measured(times.rttMs, times.processingMs);
-      return { kind: "result", result };
-    }
+    if (understood.kind === "result") return { ...understood, sentMs, heardMs, isRepeated };
     if (understood.kind === "refused") return understood;
     const waitMs = retryAfterMs(reply.retryAfter, ctx.clock.nowMs());
     // Under load most requests get 429, repeatedly. They are waiting, so this does not count as a failure.
@@ -156,31 +163,6 @@ class HttpEndpoint {
       },
     });
   }
-
-  /** Measures the latency to the endpoint. Agents on this thread with the same endpoint share one probe. */
-  probe(url: string, ctx: ActorContext): Promise<Probe> {
-    if (this.#isOwn || isTemplate(url)) return this.#probe(url, ctx);
-    const nowMs = ctx.clock.nowMs();
-    if (this.#probed === undefined || nowMs - this.#probed.atMs > PROBE_MS)
-      this.#probed = { atMs: nowMs, probe: this.#probe(url, ctx) };
-    return this.#probed.probe;
-  }
-
-  async #probe(url: string, ctx: ActorContext): Promise<Probe> {
-    const { headers, timeoutMs } = this.#settings;
-    const sentMs = ctx.clock.nowMs();
-    const asked = { url: addressed(url, ctx.address), headers, timeoutMs };
-    const reply = await this.#pool.send({ method: "GET", ...asked });
-    const understood = understand(reply);
-    if (understood.kind !== "result")
-      throw new MeshError("MESH_REMOTE_UNAVAILABLE", `probe: status ${reply.status}`);
-    const { stamps } = understood;
-    const system = this.#isOwn ? ctx.self : 0;
-    const times = this.#times.measure(system, sentMs, ctx.clock.nowMs(), stamps);
-    return stamps === undefined
-      ? { rttMs: times.processingMs }
-      : { ...times, clockMs: stamps.receivedMs };
-  }
 }
 
 /** Creates the HTTP behavior. Throws InvalidOptionError for a bad option. */
@@ -205,12 +187,25 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
     connections: read.number("connections", 64, 1, 10_000),
     maxResponseBytes: read.number("maxResponseBytes", 65_536, 1, 67_108_864),
   });
-  const endpoint = new HttpEndpoint(settings, pool);
-  const { probeUrl } = settings;
+  const { probeUrl, headers, timeoutMs } = settings;
+  const agents = new RemoteAgents(systemsOf(settings));
+  const endpoint = new HttpEndpoint(settings, pool, agents);
+  const get = (at: string) => pool.send({ method: "GET", url: at, headers, timeoutMs });
+  const probes = probeUrl === undefined ? undefined : new HttpProbes(probeUrl, agents, get);
   return defineAgent<null, unknown, unknown>({
     capabilities: read.names("capabilities", ["http"]),
-    init: () => null,
-    receive: (_state, message, ctx) => endpoint.exchange(message, ctx),
-    ...(probeUrl !== undefined && { probe: (_state, ctx) => endpoint.probe(probeUrl, ctx) }),
+    init(ctx) {
+      agents.add(ctx, "present");
+      return null;
+    },
+    receive: (_state, message, ctx) => endpoint.receive(message, ctx),
+    act: (_state, _message, ctx) => endpoint.act(ctx),
+    ...(probes && { probe: (_state, ctx) => probes.probe(ctx) }),
   }) as Behavior;
+}
+
+/** Paths of one server may or may not lead to different devices. */
+function systemsOf({ url, probeUrl = "" }: HttpSettings): Systems {
+  if (isTemplate(url.split("/")[2] ?? "")) return "each";
+  return isTemplate(url) || isTemplate(probeUrl) ? "unknown" : "one";
 }

@@ -1,7 +1,7 @@
 // Adapter for NATS agents. Each message is a timed request on the agent's subject, retried with the same id until it is
 // answered. Any process that serves the subjects can be the responder. While the server or the responder is down, the
 // agents wait and do not fail.
-import { type Behavior, defineAgent, type Probe } from "../../api/actor/behavior.ts";
+import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ActorContext } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Result } from "../../api/actor/result.ts";
@@ -10,11 +10,14 @@ import { type BackOff, backOffMs } from "../../platform/back-off.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { withoutLogin } from "../../platform/nats-login.ts";
 import { refuseWebSocket, requireNatsClient } from "../../platform/nats-transport.ts";
+import { ActReports, type Answered } from "../shared/act-reports.ts";
 import { understand } from "../shared/http-answer.ts";
 import { messageBody } from "../shared/message-body.ts";
 import { messageKey } from "../shared/message-key.ts";
-import { OneWayTimes } from "../shared/one-way.ts";
-import { NatsClient } from "./nats-client.ts";
+import { RemoteAgents } from "../shared/remote-agents.ts";
+import { NatsClient, type NatsReply } from "./nats-client.ts";
+import { NatsPresence } from "./nats-presence.ts";
+import { NatsProbes } from "./nats-probes.ts";
 
 const MEMBERS: readonly (keyof NatsAgentOptions)[] = [
   "url",
@@ -36,15 +39,13 @@ const MEMBERS: readonly (keyof NatsAgentOptions)[] = [
 
 /** Maximum polls of an accepted but unfinished message that has no deadline. */
 const MAX_POLLS = 1000;
-/** How long the agents of a thread share one probe result, ms. */
-const PROBE_MS = 1000;
 const HOUR_MS = 3_600_000;
 const SERVER = /^(?:nats|tls):\/\/[^\s,]+$/i;
 const PREFIX = /^[\w-]+(?:\.[\w-]+)*$/;
 
 /** The outcome of one attempt. */
 type Heard =
-  | { readonly kind: "result"; readonly result: Result }
+  | ({ readonly kind: "result" } & Answered)
   | { readonly kind: "refused" | "again" | "transit" | "away"; readonly why: string };
 
 interface NatsSettings {
@@ -55,27 +56,59 @@ interface NatsSettings {
   readonly backOff: BackOff;
 }
 
-/** The endpoint shared by a thread's agents. Keeps no per-message state, so any thread can take a message over. */
+/** The endpoint shared by a thread's agents. Any thread can take a message over. */
 class NatsEndpoint {
   readonly #settings: NatsSettings;
   readonly #line: NatsClient;
-  readonly #times = new OneWayTimes();
-  #probed: { readonly atMs: number; readonly probe: Promise<Probe | undefined> } | undefined;
+  readonly #agents: RemoteAgents;
+  readonly #presence: NatsPresence | undefined;
+  readonly #acts: ActReports;
 
-  constructor(settings: NatsSettings, line: NatsClient) {
+  constructor(
+    settings: NatsSettings,
+    line: NatsClient,
+    agents: RemoteAgents,
+    presence: NatsPresence | undefined,
+  ) {
     this.#settings = settings;
     this.#line = line;
+    this.#agents = agents;
+    this.#presence = presence;
+    this.#acts = new ActReports(agents);
   }
 
-  /** Retries until the message is answered. Rejects at the deadline, which the caller sees as TRANSIT. */
-  async exchange(message: unknown, ctx: ActorContext): Promise<Result> {
+  /** Registers an agent's new incarnation. */
+  add(ctx: ActorContext): null {
+    if (this.#presence === undefined) this.#agents.add(ctx, "present");
+    else this.#presence.add(ctx, placeOf(ctx.address));
+    this.#line.open();
+    return null;
+  }
+
+  async receive(message: unknown, ctx: ActorContext): Promise<Result> {
+    const key = messageKey(ctx);
+    const answer = await this.#send(
+      messageBody(key, message, ctx, this.#agents.arrivalMs(ctx)),
+      ctx,
+    );
+    this.#agents.answered(ctx, answer);
+    this.#acts.answered(ctx, key, answer);
+    return answer.result;
+  }
+
+  act(ctx: ActorContext): Promise<Result> {
+    return this.#acts.collect(ctx, messageKey(ctx), (_id, body) => this.#send(body, ctx));
+  }
+
+  /** Retries until the request is answered. Rejects at the deadline, which the caller sees as TRANSIT. */
+  async #send(body: string, ctx: ActorContext): Promise<Answered> {
     const { attempts, backOff } = this.#settings;
     const place = placeOf(ctx.address);
-    const body = messageBody(messageKey(ctx), message, ctx);
     const isBound = Number.isFinite(ctx.envelope.deadlineMs);
     for (let attempt = 1, failed = 0, polls = 0; ; attempt++) {
       const heard = await this.#attempt(place, body, ctx);
-      if (heard.kind === "result") return heard.result;
+      if (heard.kind === "result")
+        return { ...heard, isRepeated: failed + polls > 0 || ctx.envelope.redelivered };
       if (heard.kind === "refused") throw new MeshError("MESH_REMOTE_REFUSED", heard.why);
       if (heard.kind === "again") failed++;
       if (heard.kind === "transit") polls++;
@@ -91,23 +124,20 @@ class NatsEndpoint {
 
   async #attempt(place: string, body: string, ctx: ActorContext): Promise<Heard> {
     const { prefix, presenceMs, timeoutMs } = this.#settings;
-    if (presenceMs !== undefined && !this.#line.isHere(place, presenceMs)) {
+    if (this.#presence?.isHere(ctx) === false) {
       const silence = `no presence announcement on ${prefix}.here for ${presenceMs} ms`;
       return { kind: "away", why: this.#line.trouble ?? silence };
     }
     const subject = `${prefix}.ask.${place}`;
     const sentMs = ctx.clock.nowMs();
     const reply = await this.#line.request({ subject, body, timeoutMs, signal: ctx.signal });
+    if (this.#presence === undefined) this.#notePresence(reply, ctx);
     if (reply.kind === "silent") return { kind: "again", why: reply.why };
     if (reply.kind !== "reply") return reply;
     const understood = understand({ ...reply, retryAfter: undefined });
     switch (understood.kind) {
-      case "result": {
-        const { result, stamps } = understood;
-        const times = this.#times.measure(0, sentMs, ctx.clock.nowMs(), stamps);
-        ctx.measured(times.rttMs, times.processingMs);
-        return { kind: "result", result };
-      }
+      case "result":
+        return { ...understood, sentMs, heardMs: ctx.clock.nowMs() };
       case "refused":
         return { kind: "refused", why: `${subject}: ${understood.why}` };
       default:
@@ -115,34 +145,17 @@ class NatsEndpoint {
     }
   }
 
-  /** Measures the latency to the responder, once for all agents. No reply gives undefined and is not a failure. */
-  probe(ctx: ActorContext): Promise<Probe | undefined> {
-    const nowMs = ctx.clock.nowMs();
-    if (this.#probed === undefined || nowMs - this.#probed.atMs > PROBE_MS)
-      this.#probed = { atMs: nowMs, probe: this.#probe(ctx) };
-    return this.#probed.probe;
-  }
-
-  async #probe({ clock }: ActorContext): Promise<Probe | undefined> {
-    const { prefix, timeoutMs } = this.#settings;
-    const sentMs = clock.nowMs();
-    const { signal } = new AbortController();
-    const asked = { subject: `${prefix}.probe`, body: "", timeoutMs, signal };
-    const reply = await this.#line.request(asked);
-    const heard =
-      reply.kind === "reply" ? understand({ ...reply, retryAfter: undefined }) : undefined;
-    if (heard?.kind !== "result") return undefined;
-    const times = this.#times.measure(0, sentMs, clock.nowMs(), heard.stamps);
-    return heard.stamps === undefined
-      ? { rttMs: times.processingMs }
-      : { ...times, clockMs: heard.stamps.receivedMs };
+  /** Without announcements, requests show whether an agent is there. */
+  #notePresence({ kind }: NatsReply, ctx: ActorContext): void {
+    if (kind === "reply") this.#agents.reached(ctx);
+    else if (kind !== "refused" && this.#line.trouble === undefined) this.#agents.missed(ctx);
   }
 }
 
 /** Creates the NATS behavior. Throws InvalidOptionError for a bad option, or MESH_NO_NATS if the client is missing. */
 export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavior {
   const read = new KindOptions("agent.nats", options, MEMBERS);
-  const { topology, clock } = host;
+  const { clock } = host;
   const prefix = prefixOf(read);
   const presenceMs =
     read.raw("presenceMs") === undefined ? undefined : read.number("presenceMs", 0, 10, HOUR_MS);
@@ -157,6 +170,9 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
     },
   };
   const tls = read.within("tls", ["ca", "cert", "key"]);
+  const agents = new RemoteAgents("unknown");
+  const presence =
+    presenceMs === undefined ? undefined : new NatsPresence(presenceMs, agents, clock);
   const line = new NatsClient(
     {
       servers: serversOf(read),
@@ -168,21 +184,35 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
         tls: tls && { ca: tls.text("ca"), cert: tls.text("cert"), key: tls.text("key") },
       },
       maxResponseBytes: read.number("maxResponseBytes", 65_536, 1, 67_108_864),
-      presence: presenceMs === undefined ? undefined : `${prefix}.here`,
-      // Upper bound on the number of agents, clusters and sectors, plus the whole mesh.
-      places: 3 * topology.agents + 1,
+      presence: presence && {
+        subject: `${prefix}.here`,
+        heard: (place, body) => presence.heard(place, body),
+      },
+      onServer: (isUp) => {
+        if (presence !== undefined) return;
+        if (isUp) agents.changeAll("unconfirmed", "present");
+        else agents.changeAll("present", "unconfirmed");
+      },
     },
-    clock,
     host.log,
   );
   const isProbed = isTrue(read, "probe");
   requireNatsClient("agent.nats", "@nats-io/transport-node");
-  const endpoint = new NatsEndpoint(settings, line);
+  const endpoint = new NatsEndpoint(settings, line, agents, presence);
+  const probes = new NatsProbes({
+    subject: `${prefix}.probe`,
+    timeoutMs: settings.timeoutMs,
+    showPresence: presence === undefined,
+    line,
+    agents,
+    clock,
+  });
   return defineAgent<null, unknown, unknown>({
     capabilities: read.names("capabilities", ["nats"]),
-    init: () => null,
-    receive: (_state, message, ctx) => endpoint.exchange(message, ctx),
-    ...(isProbed && { probe: (_state, ctx) => endpoint.probe(ctx) as Promise<Probe> }),
+    init: (ctx) => endpoint.add(ctx),
+    receive: (_state, message, ctx) => endpoint.receive(message, ctx),
+    act: (_state, _message, ctx) => endpoint.act(ctx),
+    ...(isProbed && { probe: (_state, ctx) => probes.probe(ctx, placeOf(ctx.address)) }),
   }) as Behavior;
 }
 

@@ -1,6 +1,6 @@
-/** A thread's NATS connection for remote agents. Opened on first use and kept open. */
+/** A thread's NATS connection for remote agents. Kept open once it has been opened. */
 import { setMaxListeners } from "node:events";
-import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { Log } from "../../api/actor/ports.ts";
 import {
   connectNats,
   type NatsAccess,
@@ -31,10 +31,12 @@ export interface NatsLineOptions {
   readonly servers: readonly string[];
   readonly access: NatsAccess;
   readonly maxResponseBytes: number;
-  /** The subject, including those below it, on which responders announce their presence. */
-  readonly presence: string | undefined;
-  /** Maximum number of addresses whose presence is tracked. */
-  readonly places: number;
+  /** The subject, including those below it, on which responders announce their presence. `place` is the suffix. */
+  readonly presence:
+    | { readonly subject: string; readonly heard: (place: string, body: Uint8Array) => void }
+    | undefined;
+  /** Called when the server is reached or lost. */
+  readonly onServer: (isUp: boolean) => void;
 }
 
 /** Reconnect delay, ms. */
@@ -44,11 +46,11 @@ const ERROR_CODE = "Nats-Service-Error-Code";
 const ERROR = "Nats-Service-Error";
 /** Maximum characters of a service's error that are quoted. */
 const MAX_WHY = 200;
-const PLACE = /^[1-9]\d{0,6}(?:\.[1-9]\d{0,6}){0,2}$/;
+/** How long {@link NatsClient.requestAll} waits for a second reply, ms. */
+const SECOND_REPLY_MS = 400;
 
 export class NatsClient {
   readonly #options: NatsLineOptions;
-  readonly #clock: Clock;
   readonly #log: Log;
   #connection: NatsConnection | undefined;
   #connecting = false;
@@ -57,12 +59,14 @@ export class NatsClient {
   #logged: string | undefined;
   /** Aborted when the server is lost, because pending requests will get no answer. */
   #up: AbortController | undefined;
-  /** Time of the last presence announcement, by address: empty for the whole mesh, or `1`, `1.2`, `1.2.3`. */
-  readonly #heardMs = new Map<string, number>();
+  #onTried = (): void => {};
+  /** Resolves when the first attempt to connect has succeeded or failed. */
+  readonly tried: Promise<void> = new Promise((resolve) => {
+    this.#onTried = resolve;
+  });
 
-  constructor(options: NatsLineOptions, clock: Clock, log: Log) {
+  constructor(options: NatsLineOptions, log: Log) {
     this.#options = options;
-    this.#clock = clock;
     this.#log = log;
   }
 
@@ -71,19 +75,8 @@ export class NatsClient {
     return this.#up === undefined ? this.#why : undefined;
   }
 
-  /** Whether the responder for `place` (`1.2.3`) has announced itself within `withinMs`. */
-  isHere(place: string, withinMs: number): boolean {
-    this.#begin();
-    const [sector, cluster] = place.split(".");
-    const sinceMs = this.#clock.nowMs() - withinMs;
-    return ["", sector, `${sector}.${cluster}`, place].some(
-      (part) => (this.#heardMs.get(part) ?? Number.NEGATIVE_INFINITY) >= sinceMs,
-    );
-  }
-
   /** Makes one request. Rejects only if `signal` aborts. */
   async request({ subject, body, timeoutMs, signal }: NatsRequest): Promise<NatsReply> {
-    this.#begin();
     signal.throwIfAborted();
     const connection = this.#connection;
     const up = this.#up?.signal;
@@ -109,6 +102,30 @@ export class NatsClient {
     }
   }
 
+  /** Makes an empty request that several subscribers may answer. Neither promise rejects. */
+  requestAll(
+    subject: string,
+    timeoutMs: number,
+  ): { readonly first: Promise<NatsReply>; readonly isAlone: Promise<boolean> } {
+    let answer = (_: NatsReply): void => {};
+    const first = new Promise<NatsReply>((resolve) => {
+      answer = resolve;
+    });
+    const count = async (): Promise<boolean> => {
+      const options = { strategy: "stall", stall: SECOND_REPLY_MS, maxWait: timeoutMs } as const;
+      let replies = 0;
+      for await (const reply of (await this.#connection?.requestMany(subject, "", options)) ?? []) {
+        if (++replies > 1) return false;
+        answer(this.#understood(reply));
+      }
+      return true;
+    };
+    const isAlone = count()
+      .catch(() => true)
+      .finally(() => answer({ kind: "away", why: `no answer at ${subject}` }));
+    return { first, isAlone };
+  }
+
   #understood(message: Awaited<ReturnType<NatsConnection["request"]>>): NatsReply {
     const { data, headers } = message;
     const code = headers?.get(ERROR_CODE) ?? "";
@@ -129,7 +146,8 @@ export class NatsClient {
     return { kind: "reply", status, body: isConflict ? body || description : description || body };
   }
 
-  #begin(): void {
+  /** Connects, unless that has begun. */
+  open(): void {
     if (this.#connecting) return;
     this.#connecting = true;
     this.#connect().then(
@@ -165,6 +183,8 @@ export class NatsClient {
 
   #isUp(): void {
     this.#up = serverIsUp();
+    this.#onTried();
+    this.#options.onServer(true);
     if (this.#logged !== undefined)
       this.#log.info({}, "agent.nats: reconnected to the NATS server");
     this.#logged = undefined;
@@ -175,6 +195,8 @@ export class NatsClient {
     if (this.#logged !== why)
       this.#log.warn({ why }, "agent.nats: no server is reachable; its agents are waiting");
     this.#logged = why;
+    this.#onTried();
+    this.#options.onServer(false);
     this.#up?.abort();
     this.#up = undefined;
   }
@@ -185,20 +207,20 @@ export class NatsClient {
     this.#down(wordsOf(error));
     setTimeout(() => {
       this.#connecting = false;
-      this.#begin();
+      this.open();
     }, AGAIN_MS).unref();
   }
 
-  #listen(connection: NatsConnection, presence: string): void {
-    const heard = (error: Error | null, subject: string): void => {
-      if (error !== null) return;
-      const place = subject.slice(presence.length + 1);
-      if (place !== "" && !PLACE.test(place)) return;
-      if (this.#heardMs.has(place) || this.#heardMs.size < this.#options.places)
-        this.#heardMs.set(place, this.#clock.nowMs());
-    };
-    for (const subject of [presence, `${presence}.>`])
-      connection.subscribe(subject, { callback: (error, { subject: at }) => heard(error, at) });
+  #listen(
+    connection: NatsConnection,
+    { subject, heard }: NonNullable<NatsLineOptions["presence"]>,
+  ): void {
+    for (const pattern of [subject, `${subject}.>`])
+      connection.subscribe(pattern, {
+        callback: (error, message) => {
+          if (error === null) heard(message.subject.slice(subject.length + 1), message.data);
+        },
+      });
   }
 }
 

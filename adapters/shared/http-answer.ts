@@ -10,9 +10,24 @@ export interface Stamps {
   readonly answeredMs: number;
 }
 
+/** What a response says about the remote system itself. */
+export interface Report {
+  /** Messages that wait there. */
+  readonly queueDepth: number | undefined;
+  /** When it acted, in Unix ms by its own clock. */
+  readonly actedMs: number | undefined;
+  /** It will answer a request for `actedMs` at T. */
+  readonly reportsAct: boolean;
+}
+
 /** An interpreted response. */
 export type Understood =
-  | { readonly kind: "result"; readonly result: Result; readonly stamps: Stamps | undefined }
+  | {
+      readonly kind: "result";
+      readonly result: Result;
+      readonly stamps: Stamps | undefined;
+      readonly report: Report;
+    }
   /** Accepted but not finished; poll with the same key. */
   | { readonly kind: "transit" }
   /** A transient server failure. */
@@ -54,10 +69,12 @@ export function understand({ status, body }: HttpReply, isRepeated = false): Und
   if (status === OUTSTANDING && isRepeated && state !== -1 && !isDetail(detail ?? said))
     return { kind: "again" };
   const stamps = stampsOf(said);
+  // A plain value may have members of the same names.
+  const report = reportOf(state === 1 || state === -1 || stamps !== undefined ? said : undefined);
   if (CONFLICTS.has(status) || state === -1)
-    return { kind: "result", result: conflict(detailOf(detail ?? said)), stamps };
+    return { kind: "result", result: conflict(detailOf(detail ?? said)), stamps, report };
   if (state === 0) return { kind: "transit" };
-  return { kind: "result", result: ready(state === 1 ? value : said), stamps };
+  return { kind: "result", result: ready(state === 1 ? value : said), stamps, report };
 }
 
 /** Whether the body of a response with this status is a result, as opposed to an error page. */
@@ -80,6 +97,15 @@ export function detailOf(said: unknown): ConflictDetail {
 function isDetail(said: unknown): said is ConflictDetail {
   const { type } = Object(said) as Record<string, unknown>;
   return CONFLICT_TYPES.some((known) => known === type);
+}
+
+function reportOf(said: unknown): Report {
+  const { queueDepth, actedMs, reportsAct } = Object(said) as Record<string, unknown>;
+  return {
+    queueDepth: typeof queueDepth === "number" ? queueDepth : undefined,
+    actedMs: typeof actedMs === "number" ? actedMs : undefined,
+    reportsAct: reportsAct === true,
+  };
 }
 
 function stampsOf(said: unknown): Stamps | undefined {

@@ -1,7 +1,15 @@
 import type { ActorContext } from "../../api/actor/context.ts";
 
-/** The current message as a JSON request body, identical for each attempt. Throws if it cannot be serialized. */
-export function messageBody(id: string, message: unknown, ctx: ActorContext): string {
+/**
+ * The current message as a JSON request body, identical for each attempt. `arrivalMs` is T by the remote system's
+ * clock. Throws if the message cannot be serialized.
+ */
+export function messageBody(
+  id: string,
+  message: unknown,
+  ctx: ActorContext,
+  arrivalMs?: number,
+): string {
   const { deadlineMs, operation } = ctx.envelope;
   return JSON.stringify(
     {
@@ -13,8 +21,7 @@ export function messageBody(id: string, message: unknown, ctx: ActorContext): st
         operation: {
           id: operation.id,
           verb: operation.verb,
-          // T by the remote system's clock.
-          ...(operation.localArrivalMs !== undefined && { arrivalMs: operation.localArrivalMs }),
+          arrivalMs,
         },
       }),
     },

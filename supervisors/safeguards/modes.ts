@@ -13,7 +13,7 @@ import {
 } from "../../coordination/operating-mode.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
 import { HEALTHY_ACTIVE_RATE } from "../../coordination/summary.ts";
-import { countFinished, countIsolated, isMember } from "../../inspection/agent-counts.ts";
+import { countExcused, countIsolated, isMember } from "../../inspection/agent-counts.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 
 /** Maximum operations waiting for a better mode; further ones are refused. */
@@ -91,8 +91,8 @@ export class MeshModes implements Modes {
     this.#activeRate = total > 0 ? active / total : 0;
     this.#agents = total;
     this.#isolatedRate = total > 0 ? countIsolated(this.#ports.thread.view) / total : 0;
-    // An agent that has stopped itself is not an outage.
-    const well = active < total ? active + countFinished(this.#ports.thread.view) : active;
+    // Restricting the mesh would not bring back an agent that has stopped itself, or whose device is away.
+    const well = active < total ? active + countExcused(this.#ports.thread.view) : active;
     const from = this.mode;
     const isDue =
       !this.#forced &&

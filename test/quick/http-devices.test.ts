@@ -1,0 +1,60 @@
+// HTTP agents that are separate devices, each with its own clock and presence.
+import { expect, test } from "vitest";
+import type { HttpAgentOptions } from "../../index.ts";
+import { createMesh, until } from "../support/mesh.ts";
+import { say, startOtherSide } from "../support/other-side.ts";
+
+function start(http: HttpAgentOptions) {
+  const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 };
+  return createMesh({ agent: { http }, topology, heartbeatMs: 500, log: "silent" });
+}
+
+test.each(["/{agent}", "/"])("behind %s, stamps correct T and the reported act", async (path) => {
+  const told = new Map<string, number>();
+  await using other = await startOtherSide(({ json: { agent, operation, actOf } }, response) => {
+    const aheadMs = agent.endsWith("1") ? 60_000 : -60_000;
+    const nowMs = Date.now() + aheadMs;
+    if (operation !== undefined) told.set(agent, operation.arrivalMs - aheadMs);
+    const actedMs = actOf && (told.get(agent) as number) + aheadMs;
+    say(response, 200, { state: 1, receivedMs: nowMs, reportsAct: aheadMs > 0, actedMs });
+  });
+  await using mesh = await start({ url: other.url + path });
+  await mesh.broadcast("hello");
+  const result = await mesh.cascade({ payload: "go", at: "in 1s" }, { windowMs: 5000 });
+  expect(told.size).toBe(2);
+  for (const ms of told.values()) expect(Math.abs(ms - result.arrivalMs)).toBeLessThan(5000);
+  expect([result.ready, result.acting.count]).toEqual([2, 1]);
+  expect(result.acting.p50).toBeLessThan(5000);
+  expect(other.heard.filter(({ json }) => json.actOf !== undefined)).toHaveLength(1);
+});
+
+test("a stored answer's old stamps do not move the clock", async () => {
+  await using other = await startOtherSide((_, response) => {
+    if (other.heard.length === 2) say(response, 503);
+    else say(response, 200, { receivedMs: Date.now() - (other.heard.length > 2 ? 600_000 : 0) });
+  });
+  await using mesh = await start({ url: other.url, backoffMs: 1 });
+  const address = "sector-1/cluster-1/agent-1";
+  for (const message of ["first", "retried"]) await mesh.ask(address, message);
+  expect(other.heard).toHaveLength(3);
+  expect(Math.abs((await mesh.inspect(address)).clock?.offsetMs as number)).toBeLessThan(60_000);
+});
+
+test("a device that does not answer its probe is offline until it does", async () => {
+  let isDown = true;
+  await using other = await startOtherSide(({ path }, response) => {
+    if (isDown && path.endsWith("1")) response.destroy();
+    else say(response, 200, {});
+  });
+  await using mesh = await start({
+    url: `${other.url}/{agent}`,
+    probeUrl: `${other.url}/up/{agent}`,
+  });
+  await until("it is skipped", async () => {
+    const { skippedBy } = await mesh.forecast({ payload: "go", at: "in 5s" });
+    return skippedBy.offline === 1;
+  });
+  expect(mesh.agents().map((row) => row.operationalState === "offline")).toEqual([true, false]);
+  isDown = false;
+  await until("it is back", () => mesh.status().agents.active === 2);
+});
