@@ -117,7 +117,8 @@ export class Agent {
     this.#cancelRetry?.();
     this.#joiningOn = undefined;
     this.#calls.offline();
-    if (this.status === "online") this.#report("offline", error);
+    // Until the first join, each failed attempt is reported, because nothing else shows why it takes so long.
+    if (this.status === "online" || this.#first) this.#report("offline", error);
   }
 
   profile(): HeartbeatRecord {
@@ -205,7 +206,7 @@ export class Agent {
   #report(status: LinkStatus, error?: Error): void {
     this.status = status;
     // Later, so that a listener which throws or closes the link finds it consistent.
-    if (!this.#first) queueMicrotask(() => this.#options.onStatus?.(status, error));
+    queueMicrotask(() => this.#options.onStatus?.(status, error));
   }
 
   #link(): Link {

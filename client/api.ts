@@ -72,7 +72,10 @@ export interface AgentOptions<Message = unknown> {
   act?(message: Message, ctx: DeviceContext): unknown;
   /** Work that waits in the device's own queues, for heartbeats. */
   queueDepth?(): number;
-  /** Called when the link's status changes. Without it, an error that closes the link goes to `console.error`. */
+  /**
+   * Called when the link's status changes, and after each failed attempt at the first join. Without it, an error that
+   * closes the link goes to `console.error`.
+   */
   onStatus?(status: LinkStatus, error?: Error): void;
   /** Gives up joining, or closes the link. */
   readonly signal?: AbortSignal | undefined;

@@ -233,6 +233,25 @@ describe("the connection", () => {
     expect(statuses).toEqual(["online", "offline", "online"]);
   });
 
+  test("a mesh that never answered is given up after connectTimeoutMs, or at the signal", async () => {
+    const mesh = Object.assign(new ScriptedMesh(), { isDown: true });
+    const abort = new AbortController();
+    const onStatus = vi.fn();
+    const outcomes = [];
+    for (const options of [{}, { connectTimeoutMs: Infinity, signal: abort.signal, onStatus }])
+      joined(options, mesh).catch((error) => outcomes.push([error.reason ?? error, Date.now()]));
+    await until(() => mesh.connectsMs.length === 2);
+    await pass(60_000);
+    abort.abort("enough");
+    await pass(0);
+    expect(outcomes).toEqual([
+      ["unreachable", expect.closeTo(3_000, -1)],
+      ["enough", 60_000],
+    ]);
+    expect(onStatus.mock.calls[0]).toMatchObject(["offline", { reason: "unreachable" }]);
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
   test("a retry waits as long as the mesh asks, and a stale ticket is followed by a signature", async () => {
     const { mesh, link } = await joined();
     const accept = mesh.answerJoin;
