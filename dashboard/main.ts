@@ -12,6 +12,7 @@ import type { Operation, Status } from "./model.ts";
 import { type Palette, paletteOf, type View } from "./palette.ts";
 import { AgentPanel } from "./panel-agent.ts";
 import { showArrivals } from "./panel-arrivals.ts";
+import { openDevices } from "./panel-devices.ts";
 import { EventsPanel } from "./panel-events.ts";
 import { showKpis } from "./panel-kpis.ts";
 import { openLists } from "./panel-lists.ts";
@@ -67,6 +68,7 @@ class Dashboard {
     follow.checked = !matchMedia("(prefers-reduced-motion: reduce)").matches;
     this.#showActs = openActs(commands, { session, status: () => this.#status });
     openLists(commands, session);
+    openDevices(commands, session, (address) => this.#find(address));
     openAccount(
       session,
       commands.some(({ name }) => name === "operators"),
