@@ -14,6 +14,7 @@ export type ProgramName =
   | "pgbouncer"
   | "postgresql"
   | "python3"
+  | "python3-websockets"
   | "systemd-analyze";
 
 function onPath(program: string, debianPackage: string): () => void {
@@ -21,6 +22,17 @@ function onPath(program: string, debianPackage: string): () => void {
     if (spawnSync(program, ["--help"]).error !== undefined)
       throw new Error(`no ${program}: apt-get install ${debianPackage}`);
   };
+}
+
+/** A Python that has the packages of `examples/python-device`. Debian's may not be the first on the PATH. */
+export function devicePython(): string {
+  const found = ["python3", "/usr/bin/python3"].find(
+    (python) => spawnSync(python, ["-c", "import websockets, cryptography"]).status === 0,
+  );
+  if (found !== undefined) return found;
+  throw new Error(
+    "no Python with websockets: apt-get install python3-websockets python3-cryptography",
+  );
 }
 
 /** Each throws an error that names the package to install when its program is missing. */
@@ -32,6 +44,7 @@ const FINDERS: Readonly<Record<ProgramName, () => unknown>> = {
   pgbouncer: pgbouncerProgram,
   postgresql: postgresDirectory,
   python3: onPath("python3", "python3"),
+  "python3-websockets": devicePython,
   "systemd-analyze": onPath("systemd-analyze", "systemd"),
 };
 
