@@ -68,7 +68,7 @@ export interface AgentOptions<Message = unknown> {
   readonly actions?: Readonly<Record<string, DeviceAction>> | undefined;
   /** Prepares any other message; a call arrives as `[action, ...args]`. Its result is the READY answer. */
   receive?(message: Message, ctx: DeviceContext): unknown;
-  /** Runs at T, for a cascade or `mesh.all`. Without `receive`, it also handles the other messages. */
+  /** Runs at T, or after `receive` for a call without one. Without `receive`, it also handles plain tells and asks. */
   act?(message: Message, ctx: DeviceContext): unknown;
   /** Work that waits in the device's own queues, for heartbeats. */
   queueDepth?(): number;
