@@ -2,6 +2,7 @@ import { arrival } from "./arrival.ts";
 import { askCross } from "./ask-cross.ts";
 import { askLocal } from "./ask-local.ts";
 import { codec } from "./codec.ts";
+import { actAtT } from "./devices/act-at-t.ts";
 import { durable } from "./durable.ts";
 import { firstPaint } from "./first-paint.ts";
 import { flood } from "./flood.ts";
@@ -42,6 +43,7 @@ export const BENCHES: readonly Bench[] = [
   trust,
   release,
   punctuality,
+  actAtT,
   operations,
   spawn,
   restart,

@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { type ChildProcess, fork } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { Bench as Rounds } from "tinybench";
+import { createMesh, serveMesh } from "../../index.ts";
+import { seededRandom, systemClock } from "../../platform/clock.ts";
+import { loaderFlags } from "../../platform/package-files.ts";
+import { type Bench, type Measured, parameter, percentile } from "../harness.ts";
+import { moduleUrl } from "../threads.ts";
+import type { Act, LampsQuestion } from "./lamps-process.ts";
+import type { LinksQuestion } from "./links-process.ts";
+
+/*
+ *   mesh ──▶ links (a process that delays TCP) ──▶ clients with wrong clocks, in several processes
+ *    T ◀───────────── compared on the host's monotonic clock ─────────────▶ when each act ran
+ *
+ * Every round counts, from the first after the join. A client that did not act counts as a miss.
+ */
+const CLIENTS = parameter("devices.act clients", { smoke: 6, full: 200 });
+const PROCESSES = parameter("devices.act processes", { smoke: 2, full: 4 });
+const ROUNDS = parameter("devices.act rounds", { smoke: 2, full: 30 });
+const LEAD_MS = 1_500;
+const DELAY_MS = { least: 2, most: 150 };
+const JITTER = 0.1;
+const OFFSET_MS = 5_000;
+const DRIFT_PPM = 100;
+const TOLERANCE_MS = 10;
+const JOIN_TOKEN = "the-join-token-of-a-benchmark";
+
+/** The next message of a process. Rejects if it ends first. */
+function reply<Answer>(child: ChildProcess): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    child.once("message", (answer) => resolve(answer as Answer));
+    child.once("exit", (code) => reject(new Error(`${child.spawnargs.at(-2)} ended with ${code}`)));
+  });
+}
+
+async function ours(measured: Measured): Promise<void> {
+  const remoteKinds = { lamp: { joinToken: JOIN_TOKEN } };
+  await using mesh = await createMesh({ remoteKinds, log: "silent" });
+  await using server = await serveMesh(mesh);
+  const children: ChildProcess[] = [];
+  const start = (name: string, question: LinksQuestion | LampsQuestion): ChildProcess => {
+    const path = fileURLToPath(moduleUrl(`devices/${name}`));
+    const child = fork(path, [JSON.stringify(question)], { execArgv: [...loaderFlags()] });
+    children.push(child);
+    return child;
+  };
+  try {
+    const step = (DELAY_MS.most - DELAY_MS.least) / (CLIENTS - 1);
+    const delaysMs = Array.from({ length: CLIENTS }, (_, i) => DELAY_MS.least + i * step);
+    const meshPort = Number(new URL(server.origin).port);
+    const ports = await reply<number[]>(
+      start("links-process", { meshPort, delaysMs, jitter: JITTER }),
+    );
+    const random = seededRandom(2);
+    const lamps = ports.map((port, i) => ({
+      key: `lamp-${i}`,
+      port,
+      offsetMs: OFFSET_MS * (2 * random.next() - 1),
+      driftPpm: random.next() < 0.5 ? -DRIFT_PPM : DRIFT_PPM,
+    }));
+    const clients = Array.from({ length: PROCESSES }, (_, number) =>
+      start("lamps-process", {
+        joinToken: JOIN_TOKEN,
+        lamps: lamps.filter((_, i) => i % PROCESSES === number),
+      }),
+    );
+    await Promise.all(clients.map(reply));
+
+    const hostTs: number[] = [];
+    let reported = 0;
+    const rounds = new Rounds({ time: 0, iterations: ROUNDS, warmup: false, throws: true });
+    const round = async (): Promise<void> => {
+      const at = new Date(systemClock.nowMs() + LEAD_MS);
+      hostTs.push(at.getTime() - systemClock.nowMs() + Number(process.hrtime.bigint()) / 1e6);
+      const result = await mesh.all("lamp", { at }).flash(hostTs.length - 1);
+      assert.equal(result.selected, CLIENTS);
+      reported += result.ready;
+    };
+    await rounds.add("flash", round, { async: true }).run();
+
+    for (const client of clients) client.send("acts");
+    const acts = (await Promise.all(clients.map(reply<Act[]>))).flat();
+    const distinct = new Set(acts.map(({ key, round }) => `${key} ${round}`));
+    assert.equal(distinct.size, acts.length, "a client acted twice on one message");
+    assert.ok(reported <= acts.length, "the results count acts that did not happen");
+    const errorsMs = acts.map(({ round, hostMs }) => Math.abs(hostMs - hostTs[round]));
+    const punctual = errorsMs.filter((errorMs) => errorMs <= TOLERANCE_MS).length;
+    measured("within10", (100 * punctual) / (CLIENTS * hostTs.length));
+    measured("acted", (100 * acts.length) / (CLIENTS * hostTs.length));
+    measured("errorMedian", percentile(errorsMs, 0.5));
+    measured("errorP99", percentile(errorsMs, 0.99));
+  } finally {
+    for (const child of children) child.kill("SIGKILL");
+  }
+}
+
+/** The accuracy of joined devices, measured outside the mesh. */
+export const actAtT: Bench = {
+  name: "devices.act",
+  question:
+    "How close to T do devices act, over links of 2 to 150 ms and with clocks that are wrong and drift?",
+  metrics: {
+    within10: { unit: "%", better: "more", goal: 99 },
+    acted: { unit: "%", better: "more" },
+    errorMedian: { unit: "ms", better: "less" },
+    errorP99: { unit: "ms", better: "less" },
+  },
+  ours,
+  peers: {},
+};
