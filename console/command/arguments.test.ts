@@ -97,6 +97,7 @@ describe("the command table", () => {
       "threats",
       "mode",
       "keys",
+      "devices",
       "tokens",
       "operators",
       "sessions",

@@ -98,6 +98,7 @@ const TOLD: Readonly<Record<string, Told>> = {
   sessions: { lines: ["sessions", "sessions kill all"] },
   audit: { lines: ["audit verify", "audit --what cascade --limit 1"] },
   keys: { lines: ["keys", "keys init --dry-run"] },
+  devices: { lines: ["devices"] },
   // A mesh without keys has no tokens to show.
   tokens: { lines: ["tokens show none"], exit: 1 },
   certs: { lines: ["certs", "certs init --dry-run"] },
