@@ -4,7 +4,7 @@ import { amountOf, type ChatDefaults, chatRequest } from "./chat-request.ts";
 const DEFAULTS: ChatDefaults = {
   model: "m",
   system: undefined,
-  temperature: undefined,
+  fields: {},
   maxTokens: 200,
   maxTokensField: "max_completion_tokens",
   inputNanoUsd: 2,
@@ -24,7 +24,7 @@ test("a message's weight is its expected answer length, plus a little for its pr
 test("the prompt's token bound comes from its bytes, and the answer's bound is sent in the request", () => {
   const { body, mostPromptTokens, maxTokens } = chatRequest("äöü", DEFAULTS);
   assert.equal(mostPromptTokens, 6 + "user".length + 2 * 16);
-  assert.equal(JSON.parse(body(true)).max_completion_tokens, maxTokens);
+  assert.equal(body(maxTokens, new Set()).max_completion_tokens, 200);
   assert.deepEqual(amountOf(DEFAULTS, 5, 4), { nanoUsd: 50, tokens: 9 });
 });
 

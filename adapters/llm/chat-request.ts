@@ -1,15 +1,21 @@
 /** Builds chat completion requests and bounds their cost. */
-import type { LlmMessage } from "../../api/mesh/agent-api.ts";
+import type { LlmChatMessage, LlmMessage } from "../../api/mesh/llm-api.ts";
 import { withCollections } from "../shared/message-body.ts";
+import { type Fields, isFields } from "./json-fields.ts";
 import type { Amount } from "./llm-budget.ts";
+
+/** The two names of the limit on completion tokens. */
+export const LIMIT_FIELDS = ["max_tokens", "max_completion_tokens"] as const;
 
 /** Settings that apply to all messages of an agent. */
 export interface ChatDefaults {
   readonly model: string;
   readonly system: string | undefined;
-  readonly temperature: number | undefined;
-  readonly maxTokens: number;
-  readonly maxTokensField: "max_tokens" | "max_completion_tokens";
+  /** Further fields of every request. */
+  readonly fields: Fields;
+  /** Undefined if the user has set no limit. */
+  readonly maxTokens: number | undefined;
+  readonly maxTokensField: (typeof LIMIT_FIELDS)[number];
   /** Price per token, in billionths of a dollar. */
   readonly inputNanoUsd: number;
   readonly outputNanoUsd: number;
@@ -19,17 +25,30 @@ export interface ChatDefaults {
 
 /** A prepared chat request. */
 export interface ChatRequest {
-  /** The request body. Pass false for an endpoint that does not support usage reporting. */
-  readonly body: (asksForUsage: boolean) => string;
+  /** The request body, without the `omitted` fields. The limit takes its other name if its first is omitted. */
+  readonly body: (maxTokens: number, omitted: ReadonlySet<string>) => Fields;
+  readonly model: string;
   /** Upper bound on prompt tokens: a token is at least one byte, and each message adds a few framing tokens. */
   readonly mostPromptTokens: number;
-  readonly maxTokens: number;
+  /** Undefined if the user has set no limit. */
+  readonly maxTokens: number | undefined;
+  /** The number of completions (`n`). */
+  readonly choices: number;
+  readonly wantsJson: boolean;
   /** Expected duration, in units of the time to generate 100 tokens. */
   readonly weight: number;
 }
 
+/** The limit on completion tokens if the user has set none. */
+export const DEFAULT_MAX_TOKENS = 512;
+/** The highest limit on completion tokens. */
+export const MAX_TOKENS = 1_000_000;
 /** Upper bound on the framing tokens per message, and per conversation, in known chat templates. */
 const TOKENS_PER_MESSAGE = 16;
+/** Allowance for the instructions that endpoints add to a prompt with tools. */
+const TOKENS_FOR_TOOLS = 512;
+/** Allowance for an image. Its cost depends on its pixels and the model, not on its bytes. */
+const TOKENS_PER_IMAGE = 4_096;
 /** Average for ordinary text. */
 const BYTES_PER_TOKEN = 4;
 /** Tokens per unit of weight, as in the LLM traces. */
@@ -38,34 +57,58 @@ const TOKENS_PER_WEIGHT = 100;
 const TOKENS_TO_BEGIN = 25;
 /** Assumed answer length without `expectedTokens`. `maxTokens` is only a limit, and usually far higher. */
 const USUAL_TOKENS = 100;
-const MAX_TOKENS = 1_000_000;
+const MAX_CHOICES = 128;
 
 /** Builds a request from text, an {@link LlmMessage}, or any other value as JSON. Throws TypeError for a bad field. */
 export function chatRequest(message: unknown, defaults: ChatDefaults): ChatRequest {
-  const said = typeof message === "object" && message !== null ? (message as LlmMessage) : {};
-  const { system = defaults.system, temperature = defaults.temperature } = said;
-  const messages = promptOf(message, said);
-  const all = system === undefined ? messages : [{ role: "system", content: system }, ...messages];
-  const maxTokens = tokens("maxTokens", said.maxTokens ?? defaults.maxTokens);
+  const {
+    prompt,
+    messages,
+    system = defaults.system,
+    maxTokens: ownLimit,
+    max_tokens: oldLimit,
+    max_completion_tokens: newLimit,
+    expectedTokens,
+    ...own
+  } = asLlmMessage(message);
+  const given = Object.entries(own).filter(([, value]) => value !== undefined);
+  const all: Fields = { ...defaults.fields, ...Object.fromEntries(given) };
+  const { model = defaults.model, stream = true, stream_options: streaming, ...fields } = all;
+  if (typeof model !== "string") throw new TypeError(`model: expected text, got ${typeof model}`);
+  const conversation = conversationOf(system, prompt, messages);
+  const limit = ownLimit ?? newLimit ?? oldLimit ?? defaults.maxTokens;
+  const maxTokens = limit === undefined ? undefined : count("maxTokens", limit, MAX_TOKENS);
+  const limitField = newLimit ? "max_completion_tokens" : defaults.maxTokensField;
   const expected = Math.min(
-    maxTokens,
-    tokens("expectedTokens", said.expectedTokens ?? USUAL_TOKENS),
+    maxTokens ?? DEFAULT_MAX_TOKENS,
+    count("expectedTokens", expectedTokens ?? USUAL_TOKENS, MAX_TOKENS),
   );
-  let bytes = 0;
-  for (const { role, content } of all) bytes += Buffer.byteLength(content) + role.length;
+  const bytes = promptBytes(conversation, fields);
   const reading = (bytes / BYTES_PER_TOKEN) * defaults.promptCost;
+  const framing =
+    TOKENS_PER_MESSAGE * (conversation.length + 1) +
+    (fields.tools || fields.functions ? TOKENS_FOR_TOOLS : 0);
   return {
-    body: (asksForUsage) =>
-      JSON.stringify({
-        model: defaults.model,
-        messages: all,
-        stream: true,
-        ...(asksForUsage && { stream_options: { include_usage: true } }),
-        [defaults.maxTokensField]: maxTokens,
-        ...(temperature !== undefined && { temperature }),
-      }),
-    mostPromptTokens: bytes + TOKENS_PER_MESSAGE * (all.length + 1),
+    body(tokens, omitted) {
+      const isStreamed = stream === true && !omitted.has("stream");
+      const name = [limitField, ...LIMIT_FIELDS].find((each) => !omitted.has(each));
+      const body = {
+        model,
+        messages: conversation,
+        ...fields,
+        ...(isStreamed && {
+          stream,
+          stream_options: { ...Object(streaming), include_usage: true },
+        }),
+        ...(name !== undefined && { [name]: tokens }),
+      };
+      return Object.fromEntries(Object.entries(body).filter(([field]) => !omitted.has(field)));
+    },
+    model,
+    mostPromptTokens: bytes + framing,
     maxTokens,
+    choices: count("n", fields.n ?? 1, MAX_CHOICES),
+    wantsJson: /^json_/.test(Object(fields.response_format).type),
     weight: (TOKENS_TO_BEGIN + reading + expected) / TOKENS_PER_WEIGHT,
   };
 }
@@ -82,26 +125,61 @@ export function amountOf(
   };
 }
 
-function promptOf(
-  message: unknown,
-  { prompt, messages }: LlmMessage,
-): readonly { readonly role: string; readonly content: string }[] {
-  if (messages !== undefined) {
-    const isOne = (one: { role?: unknown; content?: unknown } | null): boolean =>
-      typeof one?.role === "string" && typeof one.content === "string";
-    if (Array.isArray(messages) && messages.length > 0 && messages.every(isOne)) return messages;
-    throw new TypeError(
-      "messages: expected a non-empty list of { role, content } with string values",
-    );
-  }
-  const content =
-    prompt ?? (typeof message === "string" ? message : JSON.stringify(message, withCollections));
-  if (typeof content !== "string") throw new TypeError(`prompt: expected text, got ${content}`);
-  return [{ role: "user", content }];
+/** An object without `prompt` or `messages` is data for the model to read, so its fields are not request fields. */
+function asLlmMessage(message: unknown): LlmMessage {
+  if (typeof message === "string") return { prompt: message };
+  const { prompt, messages, system, temperature, maxTokens, expectedTokens } = Object(message);
+  if ((prompt ?? messages) !== undefined) return message as LlmMessage;
+  const data = JSON.stringify(message, withCollections);
+  return { prompt: data, system, temperature, maxTokens, expectedTokens };
 }
 
-function tokens(name: string, value: unknown): number {
-  if (Number.isInteger(value) && (value as number) >= 1 && (value as number) <= MAX_TOKENS)
+function conversationOf(
+  system: unknown,
+  prompt: unknown,
+  messages: unknown,
+): readonly LlmChatMessage[] {
+  if (system !== undefined && typeof system !== "string")
+    throw new TypeError(`system: expected text, got ${typeof system}`);
+  const first = system === undefined ? [] : [{ role: "system", content: system }];
+  if (messages === undefined) {
+    if (typeof prompt !== "string") throw new TypeError(`prompt: expected text, got ${prompt}`);
+    return [...first, { role: "user", content: prompt }];
+  }
+  if (Array.isArray(messages) && messages.length > 0 && messages.every(isChatMessage))
+    return [...first, ...messages];
+  throw new TypeError(
+    "messages: expected a non-empty list of { role, content }, whose content is text, a list of parts or null",
+  );
+}
+
+function isChatMessage(one: unknown): one is LlmChatMessage {
+  if (!isFields(one) || typeof one.role !== "string") return false;
+  const content = one.content ?? "";
+  return typeof content === "string" || (Array.isArray(content) && content.every(isFields));
+}
+
+/** The bytes that the model may read. Tool definitions and schemas become part of the prompt, so they count too. */
+function promptBytes(conversation: readonly LlmChatMessage[], fields: Fields): number {
+  let bytes = 0;
+  for (const { content, ...rest } of conversation) {
+    for (const value of Object.values(rest)) bytes += bytesOf(value);
+    if (!Array.isArray(content)) bytes += bytesOf(content);
+    else
+      for (const part of content)
+        bytes += part.type === "image_url" ? TOKENS_PER_IMAGE : bytesOf(part.text ?? part);
+  }
+  for (const value of Object.values(fields)) if (typeof value === "object") bytes += bytesOf(value);
+  return bytes;
+}
+
+function bytesOf(value: unknown): number {
+  if (value === undefined || value === null) return 0;
+  return Buffer.byteLength(typeof value === "string" ? value : JSON.stringify(value));
+}
+
+function count(name: string, value: unknown, most: number): number {
+  if (Number.isInteger(value) && (value as number) >= 1 && (value as number) <= most)
     return value as number;
-  throw new TypeError(`${name}: expected a whole number from 1 to ${MAX_TOKENS}, got ${value}`);
+  throw new TypeError(`${name}: expected a whole number from 1 to ${most}, got ${value}`);
 }

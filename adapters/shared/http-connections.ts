@@ -13,6 +13,8 @@ export interface Outgoing {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
+  /** Called when a connection is ready and the body is about to be written. */
+  readonly onSend?: (() => void) | undefined;
 }
 
 /** A response whose body has not been read. */
@@ -38,7 +40,8 @@ export class HttpConnections {
   }
 
   /** Resolves when the response's headers have arrived. Rejects with MESH_PROXY_REFUSED if the proxy refuses. */
-  async request({ method, url, headers, body }: Outgoing, signal: AbortSignal): Promise<Incoming> {
+  async request(outgoing: Outgoing, signal: AbortSignal): Promise<Incoming> {
+    const { method, url, headers, body, onSend } = outgoing;
     const target = new URL(url);
     const proxy = proxyFor(target, process.env);
     // Proxies commonly allow tunnels only to port 443, so plain HTTP is forwarded instead.
@@ -53,6 +56,11 @@ export class HttpConnections {
       body: body ?? null,
       signal,
     };
+    if (body !== undefined && onSend !== undefined) {
+      direct.headers["content-length"] = String(Buffer.byteLength(body));
+      // undici accepts any iterable, which its types omit, and reads it only once it has a connection.
+      direct.body = announced(body, onSend) as never;
+    }
     const sent = dispatcher.request(isForwarded ? forwarded(direct, target, proxy) : direct);
     // undici notices an abort only once it has a connection.
     const response = await untilAborted(sent, [signal]).catch((error: Error) => {
@@ -96,6 +104,11 @@ export class HttpConnections {
     this.#dispatchers.set(key, dispatcher);
     return dispatcher;
   }
+}
+
+function* announced(body: string, onSend: () => void): Generator<Buffer> {
+  onSend();
+  yield Buffer.from(body);
 }
 
 /** Readdresses a request to the proxy, with the target as an absolute URL (RFC 9112, 3.2.2). */

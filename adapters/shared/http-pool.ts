@@ -5,8 +5,6 @@ import { HttpConnections, type Incoming, type Outgoing } from "./http-connection
 import { TOO_LONG } from "./http-retry.ts";
 import { Semaphore } from "./semaphore.ts";
 
-export { isTooLong } from "./http-retry.ts";
-
 /** Limits of a pool. */
 export interface PoolBounds {
   /** Maximum connections per origin. */
@@ -43,14 +41,8 @@ export interface FetchBounds {
   readonly timeoutMs?: number | undefined;
   /** Default: the pool's. */
   readonly maxResponseBytes?: number | undefined;
-}
-
-/** A response that is read as it arrives. */
-export interface HttpStream {
-  readonly status: number;
-  readonly retryAfter: string | undefined;
-  readonly contentType: string;
-  readonly chunks: AsyncIterable<Uint8Array>;
+  /** See {@link Outgoing}. */
+  readonly onSend?: (() => void) | undefined;
 }
 
 /** A response whose `chunks` obey the request's limits. `finish` must be called, whether or not they were read. */
@@ -98,18 +90,6 @@ export class HttpPool {
     }
   }
 
-  /** Sends a request and streams the response to `read`. The caller must first await {@link enter}. */
-  async stream<T>(wanted: HttpRequest, read: (answer: HttpStream) => Promise<T>): Promise<T> {
-    const response = await this.#open(wanted, wanted, wanted.signal);
-    try {
-      const { status, headers, chunks } = response;
-      const contentType = String(headers["content-type"] ?? "");
-      return await read({ status, retryAfter: retryAfterOf(response), contentType, chunks });
-    } finally {
-      response.finish();
-    }
-  }
-
   /**
    * A `fetch` for client libraries: text bodies only, and no redirects. The signal and `bounds` also apply while the
    * body is read. It does not wait for {@link enter}.
@@ -126,7 +106,8 @@ export class HttpPool {
     )
       throw new TypeError("expected a URL and a text body");
     const headers = Object.fromEntries(new Headers(init.headers));
-    const outgoing = { method, url: String(input), headers, body: body ?? undefined };
+    const { onSend } = bounds;
+    const outgoing = { method, url: String(input), headers, body: body ?? undefined, onSend };
     const response = await this.#open(outgoing, bounds, signal ?? undefined);
     try {
       return webResponse(response);

@@ -2,7 +2,12 @@ import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import type { Behavior } from "../actor/behavior.ts";
 import type { Clock, Log } from "../actor/ports.ts";
+import type { LlmAgentOptions } from "./llm-api.ts";
 import type { Mesh } from "./mesh-api.ts";
+import type { Secret } from "./secret.ts";
+
+export type * from "./llm-api.ts";
+export type { Secret };
 
 /** Where an agent's code comes from: the URL or path of a module, or a built-in kind with its options. */
 export type AgentSource = string | URL | AgentKind;
@@ -66,9 +71,6 @@ export interface IsolatedAgentOptions {
 
 /** A source for each impedance class, and a `default` for the classes that are not listed. */
 export type AgentsByClass = { readonly [Name in ImpedanceClass | "default"]?: AgentSource };
-
-/** A secret, or the name of the environment variable that contains it. */
-export type Secret = string | { readonly env: string };
 
 /**
  * Agents behind HTTP: webhooks, edge workers, serverless functions, devices. Each message is one POST of `{ id, agent,
@@ -204,103 +206,6 @@ export interface A2aAgentOptions {
   readonly capabilities?: readonly string[];
 }
 
-/** A spending limit. An absent field is unlimited. */
-export interface LlmLimit {
-  /** US dollars. */
-  readonly usd?: number;
-  /** Prompt and completion tokens together. */
-  readonly tokens?: number;
-}
-
-/**
- * Agents that are language models behind an OpenAI-compatible chat endpoint. A message is the prompt: text, or
- * {@link LlmMessage}; the answer is {@link LlmAnswer}, streamed, counted and within its budgets.
- *
- * - After a 429, or a 503 with `Retry-After`, no thread starts a call until that time or a doubling back-off has
- *   passed. Reachable nodes pause too, about 50 ms later. This does not count toward `attempts`.
- * - 408, 5xx and broken streams are retried with back-off. 400, 413 and 422 are CONFLICT. Other statuses and a stream
- *   over `maxResponseBytes` fail the agent.
- * - An endpoint that rejects `stream_options`, or does not stream, is supported.
- * - A message's weight is its expected answer, plus `promptCost` times its prompt, plus 25 for the time to the first
- *   token, in hundreds of tokens. Twice the weight is assumed to take twice as long until measurements differ.
- */
-export interface LlmAgentOptions {
-  /** Base of the API, such as `http://127.0.0.1:11434/v1`; `/chat/completions` is called. */
-  readonly url: string;
-  readonly model: string;
-  /** Sent as a bearer token. */
-  readonly apiKey?: Secret;
-  readonly headers?: Readonly<Record<string, Secret>>;
-  /** System prompt, sent before each prompt. */
-  readonly system?: string;
-  readonly temperature?: number;
-  /** Maximum completion tokens, unless the message overrides it, 1 to 1,000,000. Default 512. */
-  readonly maxTokens?: number;
-  /** The endpoint's name for that parameter. Default `max_tokens`. */
-  readonly maxTokensField?: "max_tokens" | "max_completion_tokens";
-  /** US dollars per million prompt (`input`) and completion (`output`) tokens. Default 0. */
-  readonly price?: { readonly input: number; readonly output: number };
-  /**
-   * Budgets for one run of the mesh: for all agents together, per sector and per cluster.
-   *
-   * A call first reserves its maximum from all three: a token per byte of prompt, 16 per message, and `maxTokens`. The
-   * unused part is returned. A call waits up to `timeoutMs` for reservations of others; when the budget is spent it is
-   * CONFLICT (DATA_CONTRADICTION). A call of unknown cost counts in full: a broken stream, a timeout, a dead worker,
-   * 408, 500, 502, 504, or no usage in the response.
-   *
-   * Nodes share the budgets for as long as any of them runs. Each takes what its calls need, or a sixteenth of the rest
-   * if that is more, and returns unused parts within 2 s. Without NATS a node has only what it took, and a lost node's
-   * share counts as spent.
-   */
-  readonly budget?: {
-    readonly mesh?: LlmLimit;
-    readonly sector?: LlmLimit;
-    readonly cluster?: LlmLimit;
-  };
-  /** Time per prompt token relative to a completion token, 0 to 1. Default 0.05. */
-  readonly promptCost?: number;
-  /** How long a call may take, ms. Default 120,000. */
-  readonly timeoutMs?: number;
-  /** See {@link HttpAgentOptions}. */
-  readonly attempts?: number;
-  readonly backoffMs?: number;
-  readonly maxBackoffMs?: number;
-  /** Maximum size of a whole response stream, bytes. Default 4 MiB. */
-  readonly maxResponseBytes?: number;
-  /**
-   * Concurrent calls per thread, 1 to 10,000, of which at most 1,024 run at once. Further calls queue; their
-   * `timeoutMs` has not started and they reserve no budget. Default 64.
-   */
-  readonly connections?: number;
-  /** Default `["llm"]`. */
-  readonly capabilities?: readonly string[];
-}
-
-/** A message to a language model. */
-export interface LlmMessage {
-  /** Set either this or `messages`. */
-  readonly prompt?: string;
-  readonly messages?: readonly { readonly role: string; readonly content: string }[];
-  readonly system?: string;
-  readonly temperature?: number;
-  readonly maxTokens?: number;
-  /** Expected length of the answer, tokens. An operation's lead time grows with it. Default 100. */
-  readonly expectedTokens?: number;
-}
-
-/** What a language model answers. */
-export interface LlmAnswer {
-  readonly text: string;
-  /** The finish reason: `stop`, `length`, …; empty if the endpoint gave none. */
-  readonly finish: string;
-  readonly promptTokens: number;
-  readonly completionTokens: number;
-  readonly usd: number;
-  /** Time from the request to the first token, ms. `totalMs` is the time to the end of the answer. */
-  readonly firstTokenMs: number;
-  readonly totalMs: number;
-}
-
 /**
  * Agents that proxy people. A question goes to the mesh's inbox (dashboard, REPL, HTTP, MCP) and is answered when a
  * person decides, even after a restart. A message is a string or a {@link HumanQuestion}.
@@ -384,6 +289,8 @@ export interface AgentHost {
   readonly log: Log;
   /** The memory requested by `sharedBytes`; empty if none was requested. */
   readonly shared: SharedArrayBuffer;
+  /** The largest encoded answer, bytes. Absent on the main thread. */
+  readonly maxPayloadBytes?: number;
   /** Calls the main-thread service ({@link AdapterService}), at most once. It answers once the mesh is running. */
   call(request: unknown): Promise<unknown>;
 }

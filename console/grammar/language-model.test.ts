@@ -31,16 +31,20 @@ let url: string;
 let requests: Request[];
 /** The model's response: a status and a body, or none. */
 let answer: { readonly status: number; readonly body: string } | undefined;
+/** Responses that come first. */
+let before: { readonly status: number; readonly body: string }[];
 
 beforeEach(async () => {
   requests = [];
+  before = [];
   server = createServer(async (request, response) => {
     requests.push({
       path: request.url,
       authorization: request.headers.authorization,
       body: JSON.parse(await textOf(request)),
     });
-    if (answer !== undefined) response.writeHead(answer.status).end(answer.body);
+    const reply = before.shift() ?? answer;
+    if (reply !== undefined) response.writeHead(reply.status).end(reply.body);
   });
   await new Promise<void>((listening) => server.listen(0, "127.0.0.1", listening));
   url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/v1`;
@@ -121,6 +125,19 @@ describe("input that the grammar does not understand", () => {
     assert.notInclude(tools, "start");
   });
 
+  test("reaches a reasoning model at a URL with a query, after a transient error", async () => {
+    const message = "Unsupported value: 'temperature' does not support 0 with this model.";
+    before = [
+      { status: 529, body: "" },
+      { status: 400, body: JSON.stringify({ error: { message } }) },
+    ];
+    calls(["status", {}]);
+    const { out, talk } = await say(FOREIGN, { MESH_LLM_URL: `${url}?api-version=1` });
+    assert.equal(JSON.parse(out).command, "status", talk);
+    assert.equal(requests[2].path, "/v1/chat/completions?api-version=1");
+    assert.hasAllKeys(requests[2].body, ["model", "messages", "tools", "tool_choice"]);
+  });
+
   test("input that the grammar understands is not sent", async () => {
     const { out } = await say("how is sector 7?", { MESH_LLM_URL: url });
     assert.equal(JSON.parse(out).command, "status");
@@ -179,6 +196,7 @@ describe("a model failure is reported with its reason, and the input is not unde
       '{"error":{"message":"no such\\u001b[2J model"}}',
       /answered 404: no such \[2J model/,
     ],
+    ["rate limit", 429, "Please try again in 60s.", /is busy: try again in 60s/],
     ["words", 200, "<html>", /answered with invalid JSON/],
     ["flood", 200, " ".repeat(300_000), /answered more than 262144 bytes/],
     [

@@ -5,6 +5,9 @@
  *
  *   sentence ──▶ grammar ──not understood──▶ POST …/chat/completions ──▶ one tool call ──▶ checked ──▶ proposal
  */
+import { setTimeout as delay } from "node:timers/promises";
+import { type LlmAnswer, LlmError, type LlmMessage } from "../../api/mesh/llm-api.ts";
+import { systemClock } from "../../platform/clock.ts";
 import {
   argumentsSchema,
   type Command,
@@ -20,6 +23,11 @@ import type { Understanding } from "./understand.ts";
 export const MODEL_WAIT_MS = 20_000;
 /** Maximum size of a response, bytes. */
 const MAX_BYTES = 262_144;
+/** Attempts after errors that may pass, and the longest wait before one, ms. An operator is waiting. */
+const ATTEMPTS = 3;
+const MAX_RETRY_MS = 2_000;
+/** Maximum characters of the endpoint's error that are shown. */
+const MAX_REASON = 200;
 /** Longest sentence that is sent to the model. */
 const MAX_LETTERS = 1_000;
 /** Commands not offered to the model: they take over the session or interpret a sentence themselves. */
@@ -102,12 +110,14 @@ export async function proposedBy(
   const offered = commands.filter(
     ({ needs, name }) => needs === "mesh" && !NOT_OFFERED.includes(name),
   );
-  const answer = await ask(model, requestOf(model, sentence, offered), signal);
-  const call = callIn(answer);
-  const command = offered.find(({ name }) => name === call?.name);
-  if (call === undefined || command === undefined) return undefined;
+  const { toolCalls = [] } = await ask(model, requestOf(sentence, offered), signal);
+  if (toolCalls.length !== 1) return undefined;
+  const [{ name: called, input }] = toolCalls;
+  const command = offered.find(({ name }) => name === called);
+  const isObject = typeof input === "object" && input !== null && !Array.isArray(input);
+  if (command === undefined || !isObject) return undefined;
   try {
-    const args = checkArguments(command, call.args);
+    const args = checkArguments(command, input as Record<string, unknown>);
     return {
       understood: true,
       command: command.name,
@@ -123,9 +133,8 @@ export async function proposedBy(
   }
 }
 
-function requestOf(model: LanguageModel, sentence: string, offered: readonly Command[]): unknown {
+function requestOf(sentence: string, offered: readonly Command[]): LlmMessage {
   return {
-    model: model.name,
     temperature: 0,
     messages: [
       { role: "system", content: SYSTEM },
@@ -143,76 +152,59 @@ function requestOf(model: LanguageModel, sentence: string, offered: readonly Com
   };
 }
 
-async function ask(model: LanguageModel, body: unknown, signal?: AbortSignal): Promise<unknown> {
-  const { url, key, waitMs } = model;
+async function ask(
+  { url, name, key, waitMs }: LanguageModel,
+  message: LlmMessage,
+  signal?: AbortSignal,
+): Promise<LlmAnswer> {
+  // Loaded on demand, because most sessions have no model.
+  const [{ ModelClient }, { readModelSettings }, { OpenAiTransport }] = await Promise.all([
+    import("../../adapters/llm/model-client.ts"),
+    import("../../adapters/llm/model-settings.ts"),
+    import("../../adapters/llm/openai-transport.ts"),
+  ]);
+  const settings = {
+    ...readModelSettings("llm", {
+      url: url.href,
+      model: name,
+      apiKey: key,
+      maxResponseBytes: MAX_BYTES,
+      attempts: ATTEMPTS,
+      backoffMs: 250,
+    }),
+    // One tool call needs neither a stream nor a limit, and reasoning models refuse a temperature.
+    omitted: ["stream", "max_tokens", "max_completion_tokens"],
+    optional: ["temperature"],
+  };
+  const transport = new OpenAiTransport(settings.endpoint);
   const late = AbortSignal.timeout(waitMs);
+  const either = signal === undefined ? late : AbortSignal.any([signal, late]);
   const failed = (why: string): LanguageModelError =>
     new LanguageModelError(`the model at ${url.host} ${why}`);
   try {
-    const response = await fetch(`${url.href.replace(/\/+$/, "")}/chat/completions`, {
-      method: "POST",
-      // A redirect could leak the API key to another host.
-      redirect: "error",
-      headers: {
-        "content-type": "application/json",
-        ...(key && { authorization: `Bearer ${key}` }),
+    return await new ModelClient(settings, { transport, clock: systemClock }).complete(message, {
+      signal: either,
+      sleep: async (delayMs) => {
+        if (delayMs > MAX_RETRY_MS)
+          throw failed(`is busy: try again in ${Math.ceil(delayMs / 1_000)}s`);
+        await delay(delayMs, undefined, { signal: either });
       },
-      body: JSON.stringify(body),
-      signal: signal === undefined ? late : AbortSignal.any([signal, late]),
     });
-    const said = await bodyOf(response);
-    if (said === undefined) throw failed(`answered more than ${MAX_BYTES} bytes`);
-    if (!response.ok) throw failed(`answered ${response.status}${reasonIn(said)}`);
-    return JSON.parse(said);
   } catch (error) {
-    if (error instanceof LanguageModelError || signal?.aborted) throw error;
-    if (late.aborted) throw failed(`did not answer within ${waitMs / 1_000}s`);
-    if (error instanceof SyntaxError) throw failed("answered with invalid JSON");
-    const cause = (error as { cause?: unknown }).cause ?? error;
-    throw failed(`could not be reached: ${errorMessageOf(cause)}`);
+    if (error instanceof LlmError) throw failed(reasonOf(error));
+    if (late.aborted && !signal?.aborted) throw failed(`did not answer within ${waitMs / 1_000}s`);
+    throw error;
+  } finally {
+    await transport.close();
   }
 }
 
-/** The response body; undefined if it exceeds the limit. */
-async function bodyOf(response: Response): Promise<string | undefined> {
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of response.body ?? []) {
-    bytes += chunk.length;
-    if (bytes > MAX_BYTES) return undefined;
-    chunks.push(chunk);
-  }
-  return new TextDecoder().decode(Buffer.concat(chunks));
-}
-
-/** The error message of a response as a suffix, such as `: model not found`. */
-function reasonIn(said: string): string {
-  try {
-    const message: unknown = JSON.parse(said)?.error?.message;
-    // Strip control characters, so that a response cannot manipulate the terminal.
-    return typeof message === "string"
-      ? `: ${message.replaceAll(/\p{Cc}/gu, " ").slice(0, 200)}`
-      : "";
-  } catch {
-    return "";
-  }
-}
-
-/** The single tool call in a response; undefined if there is not exactly one, or its arguments are malformed. */
-function callIn(answer: unknown): { name: string; args: Record<string, unknown> } | undefined {
-  const calls = (answer as { choices?: { message?: { tool_calls?: unknown } }[] } | null)
-    ?.choices?.[0]?.message?.tool_calls;
-  if (!Array.isArray(calls) || calls.length !== 1) return undefined;
-  const { name, arguments: written } =
-    (calls[0] as { function?: { name?: unknown; arguments?: unknown } }).function ?? {};
-  if (typeof name !== "string") return undefined;
-  try {
-    const args: unknown =
-      typeof written === "string" ? JSON.parse(written || "{}") : (written ?? {});
-    return typeof args === "object" && args !== null && !Array.isArray(args)
-      ? { name, args: args as Record<string, unknown> }
-      : undefined;
-  } catch {
-    return undefined;
-  }
+function reasonOf({ code, status, cause }: LlmError): string {
+  const said = (cause as Error).message.slice(0, MAX_REASON);
+  if (status !== undefined) return `answered ${status}${said === "" ? "" : `: ${said}`}`;
+  if (code === "MESH_REMOTE_TOO_LONG") return `answered more than ${MAX_BYTES} bytes`;
+  const isGarbled = Object(cause).code === "MESH_LLM_NOT_A_COMPLETION";
+  return isGarbled
+    ? `answered with invalid JSON: ${said}`
+    : `could not be reached: ${errorMessageOf(said || Object(cause).code)}`;
 }

@@ -21,6 +21,7 @@ import { TRUST_LEVELS, type TrustLevel } from "../../trust/lanes/trust-plan.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { MAX_CUSTODY_BYTES } from "./custody-size.ts";
 import { withNamedRows } from "./named-topology.ts";
+import { defaultPayloadBytes } from "./payload-size.ts";
 
 /** Options with every default filled in. */
 export interface Settings extends AgentModules {
@@ -75,9 +76,10 @@ export function readOptions(options: MeshOptions): Settings {
     );
   }
   if (options.nodes !== undefined) checkNodes(options);
+  const modules = readModules(options, topology);
   const maxPayloadBytes = number(
     "maxPayloadBytes",
-    options.maxPayloadBytes ?? 64 * 1024,
+    options.maxPayloadBytes ?? defaultPayloadBytes(modules, options.nodes !== undefined),
     1024,
     MAX_PAYLOAD_BYTES,
   );
@@ -115,7 +117,7 @@ export function readOptions(options: MeshOptions): Settings {
     log: oneOf("log", options.log ?? "info", LOG_LEVELS),
     logBodies: oneOf("logBodies", options.logBodies ?? false, [true, false]),
     seed: number("seed", options.seed ?? systemSeed(), 0, Number.MAX_SAFE_INTEGER),
-    ...readModules(options, topology),
+    ...modules,
   };
 }
 

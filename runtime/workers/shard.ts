@@ -161,6 +161,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     clock,
     log,
     shared: plan.moduleMemory[place],
+    maxPayloadBytes: plan.maxPayloadBytes,
     call: (request) => line.call(place, request),
   });
   let behaviors: readonly Behavior[];

@@ -1,0 +1,93 @@
+/** The client for language models that agents and the console share. It needs no agent context. */
+import type { LlmAnswer, LlmChatMessage, LlmDelta } from "../../api/mesh/llm-api.ts";
+import { setNewest } from "../../coordination/bounded-map.ts";
+import { chatRequest } from "./chat-request.ts";
+import { Completion, type ModelCall, type ModelPorts, type ModelTraits } from "./completion.ts";
+import type { ModelSettings } from "./model-settings.ts";
+
+export type { ModelCall, ModelPorts } from "./completion.ts";
+
+/** An answer with its assistant message. */
+export type ModelAnswer = LlmAnswer & { readonly message: LlmChatMessage };
+
+/** Models whose traits are remembered. A message can name any model. */
+const MAX_MODELS = 64;
+
+/** One thread's client for one endpoint. */
+export class ModelClient {
+  readonly settings: ModelSettings;
+  readonly #ports: ModelPorts;
+  readonly #traits = new Map<string, ModelTraits>();
+
+  constructor(settings: ModelSettings, ports: ModelPorts) {
+    this.settings = settings;
+    this.#ports = ports;
+  }
+
+  /** The expected duration of a message, in units of 100 generated tokens. Throws TypeError for a bad field. */
+  weigh(message: unknown): number {
+    return chatRequest(message, this.settings.chat).weight;
+  }
+
+  /**
+   * Completes text, an `LlmMessage`, or any other value as JSON. Rejects with LlmError, with the signal's reason, or
+   * with TypeError for a bad field.
+   */
+  async complete(message: unknown, call: ModelCall): Promise<ModelAnswer> {
+    const { chat, limits, omitted } = this.settings;
+    const request = chatRequest(message, chat);
+    const { model } = request;
+    if (model !== chat.model && Object.values(limits).some((each) => each?.nanoUsd !== undefined))
+      throw new TypeError(
+        `model: expected ${chat.model}, whose price the usd budget uses, got ${model}`,
+      );
+    const traits = this.#traits.get(model) ?? {
+      omitted: new Set(omitted),
+      needsRoomToReason: false,
+      overrunTokens: 0,
+    };
+    setNewest(this.#traits, model, traits, MAX_MODELS);
+    return new Completion(this.settings, this.#ports, traits, request, call).run();
+  }
+
+  /**
+   * Like {@link complete}, but yields the deltas and returns the answer. Leaving the loop aborts the request. Deltas are
+   * buffered, so a slow reader holds neither a connection nor budget.
+   */
+  async *stream(message: unknown, call: ModelCall): AsyncGenerator<LlmDelta, ModelAnswer> {
+    const left = new AbortController();
+    const abort = (): void => left.abort(call.signal.reason);
+    call.signal.throwIfAborted();
+    call.signal.addEventListener("abort", abort, { once: true });
+    const deltas: LlmDelta[] = [];
+    let isSettled = false;
+    let wake = (): void => {};
+    const onDelta = (delta: LlmDelta): void => {
+      call.onDelta?.(delta);
+      deltas.push(delta);
+      wake();
+    };
+    const settle = (): void => {
+      call.signal.removeEventListener("abort", abort);
+      isSettled = true;
+      wake();
+    };
+    const answer = this.complete(message, { ...call, signal: left.signal, onDelta });
+    answer.then(settle, settle);
+    try {
+      while (!isSettled || deltas.length > 0) {
+        if (deltas.length === 0)
+          await new Promise<void>((resolve) => {
+            wake = resolve;
+          });
+        for (const delta of deltas.splice(0)) {
+          call.signal.throwIfAborted();
+          yield delta;
+        }
+      }
+      return await answer;
+    } finally {
+      left.abort();
+    }
+  }
+}

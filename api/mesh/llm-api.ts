@@ -1,0 +1,187 @@
+import { MeshError } from "../actor/errors.ts";
+import type { Secret } from "./secret.ts";
+
+/** A spending limit. An absent field is unlimited. */
+export interface LlmLimit {
+  /** US dollars, computed from `price`. */
+  readonly usd?: number;
+  /** Prompt, completion and reasoning tokens together. */
+  readonly tokens?: number;
+}
+
+/**
+ * Agents that are language models behind an OpenAI-compatible chat endpoint (docs/language-models.md). A message is
+ * text or an {@link LlmMessage}, and the answer is an {@link LlmAnswer}.
+ *
+ * A message's weight is its expected answer, plus `promptCost` times its prompt, plus 25 for the time to the first
+ * token, in hundreds of tokens. Twice the weight is assumed to take twice as long until measurements differ.
+ */
+export interface LlmAgentOptions {
+  /** Base of the API, such as `http://127.0.0.1:11434/v1`. `/chat/completions` is called, and a query is kept. */
+  readonly url: string;
+  readonly model: string;
+  /** Sent as a bearer token, and to a URL with `api-version` (Azure) also as `api-key`. No variable is read unasked. */
+  readonly apiKey?: Secret;
+  readonly headers?: Readonly<Record<string, Secret>>;
+  /** System prompt, sent before each prompt. */
+  readonly system?: string;
+  readonly temperature?: number;
+  /** Further fields of every request, such as `tools` or `reasoning_effort`. A message's own fields replace them. */
+  readonly request?: Readonly<Record<string, unknown>>;
+  /**
+   * Maximum completion tokens, unless the message overrides it, 1 to 1,000,000. Default 512, or 16,384 once the model
+   * has used up the 512 by reasoning.
+   */
+  readonly maxTokens?: number;
+  /** The name that is tried first for that parameter. Default `max_tokens`. */
+  readonly maxTokensField?: "max_tokens" | "max_completion_tokens";
+  /** US dollars per million prompt (`input`) and completion (`output`) tokens. Default 0. */
+  readonly price?: { readonly input: number; readonly output: number };
+  /**
+   * Budgets for one run of the mesh: for all agents together, per sector and per cluster. A call first reserves its
+   * maximum from all three, and the unused part is returned. A call waits up to `timeoutMs` for reservations of others;
+   * when the budget is spent it is CONFLICT (DATA_CONTRADICTION).
+   *
+   * Nodes share the budgets for as long as any of them runs. Each takes what its calls need, or a sixteenth of the rest
+   * if that is more, and returns unused parts within 2 s. Without NATS a node has only what it took, and a lost node's
+   * share counts as spent.
+   */
+  readonly budget?: {
+    readonly mesh?: LlmLimit;
+    readonly sector?: LlmLimit;
+    readonly cluster?: LlmLimit;
+  };
+  /** Time per prompt token relative to a completion token, 0 to 1. Default 0.05. */
+  readonly promptCost?: number;
+  /** How long one request may take, ms, 1 to 3,600,000. Default: 100 per token of `maxTokens`, at least 120,000. */
+  readonly timeoutMs?: number;
+  /** Attempts for a message without a deadline, 1 to 1,000. Rate limits do not count. Default 10. */
+  readonly attempts?: number;
+  /** Wait before the second attempt, ms; it doubles, with jitter, up to `maxBackoffMs`. Default 500 and 30,000. */
+  readonly backoffMs?: number;
+  readonly maxBackoffMs?: number;
+  /** Maximum size of a whole response stream, bytes, 1 to 64 MiB. Default: 4 MiB plus 2 KiB per token of `maxTokens`. */
+  readonly maxResponseBytes?: number;
+  /**
+   * Concurrent calls per thread, 1 to 10,000, of which at most 1,024 run at once. Further calls queue; their
+   * `timeoutMs` has not started and they reserve no budget. Default 64.
+   */
+  readonly connections?: number;
+  /** Default `["llm"]`. */
+  readonly capabilities?: readonly string[];
+}
+
+/** One part of a message's content, such as `{ type: "text", text }` or `{ type: "image_url", image_url }`. */
+export interface LlmPart {
+  readonly type: string;
+  // biome-ignore lint/suspicious/noExplicitAny: unlike unknown, it accepts values whose type is an interface
+  readonly [field: string]: any;
+}
+
+/** One message of a conversation, in the endpoint's form: with `tool_calls`, `tool_call_id` or any other field. */
+export interface LlmChatMessage {
+  readonly role: string;
+  readonly content?: string | readonly LlmPart[] | null;
+  // biome-ignore lint/suspicious/noExplicitAny: see LlmPart
+  readonly [field: string]: any;
+}
+
+/** A message to a language model. Fields that are not listed here are sent to the endpoint as they are. */
+export interface LlmMessage {
+  /** Set either this or `messages`. */
+  readonly prompt?: string;
+  readonly messages?: readonly LlmChatMessage[];
+  readonly system?: string;
+  readonly temperature?: number;
+  /** Also accepted as `max_tokens` or `max_completion_tokens`. */
+  readonly maxTokens?: number;
+  /** Expected length of the answer, tokens. An operation's lead time grows with it. Default 100. */
+  readonly expectedTokens?: number;
+  // biome-ignore lint/suspicious/noExplicitAny: see LlmPart
+  readonly [field: string]: any;
+}
+
+/** A tool that the model wants to be called. */
+export interface LlmToolCall {
+  /** The `tool_call_id` of the message with the tool's result. */
+  readonly id: string;
+  readonly name: string;
+  /** The arguments as the model wrote them. */
+  readonly arguments: string;
+  /** The parsed arguments; absent if they are not JSON. They are not checked against the tool's schema. */
+  readonly input?: unknown;
+}
+
+/** One completion of a prompt. */
+export interface LlmChoice {
+  readonly text: string;
+  /** The finish reason: `stop`, `length`, `tool_calls`, …; empty if the endpoint gave none. */
+  readonly finish: string;
+  readonly toolCalls?: readonly LlmToolCall[];
+  /** Why the model, or the endpoint's content filter, declined to answer. */
+  readonly refusal?: string;
+  /** The parsed text, if `response_format` asked for JSON; absent if the text is not JSON, as when it was cut off. */
+  readonly json?: unknown;
+  /** All parts of the content, if one of them is not text. */
+  readonly parts?: readonly LlmPart[];
+  /** The model's reasoning, if the endpoint shows it. */
+  readonly reasoning?: string;
+  readonly logprobs?: unknown;
+  /**
+   * The assistant message to append to `messages`, with every field that the endpoint sent. Agents of the `llm` kind
+   * omit it if it has nothing but the fields above, and no tool calls.
+   */
+  readonly message?: LlmChatMessage;
+}
+
+/** What a language model answers. The counts and times are those of the request that was answered. */
+export interface LlmAnswer extends LlmChoice {
+  /** The other completions, if `n` is above 1. */
+  readonly alternatives?: readonly LlmChoice[];
+  readonly promptTokens: number;
+  /** Includes `reasoningTokens`. */
+  readonly completionTokens: number;
+  readonly reasoningTokens?: number;
+  readonly usd: number;
+  /** Time from the request to the first token, ms. `totalMs` is the time to the end of the answer. */
+  readonly firstTokenMs: number;
+  readonly totalMs: number;
+}
+
+/** A piece of an answer that is still being written. */
+export type LlmDelta =
+  | { readonly type: "text" | "reasoning" | "refusal"; readonly text: string }
+  /** A piece of the arguments of `toolCalls[index]`. */
+  | {
+      readonly type: "tool-call";
+      readonly index: number;
+      readonly name: string;
+      readonly text: string;
+    }
+  /** The request was retried: discard the pieces so far. */
+  | { readonly type: "restart" };
+
+/**
+ * A call to a language model failed. Its `code` is one of:
+ *
+ * - MESH_LLM_BUDGET: the call does not fit into what is left of a budget.
+ * - MESH_LLM_REJECTED: the request is invalid or too large.
+ * - MESH_LLM_NO_CREDIT: the account has no credit or quota.
+ * - MESH_REMOTE_REFUSED: the URL, the model or the key is wrong.
+ * - MESH_REMOTE_UNAVAILABLE: all attempts failed.
+ * - MESH_REMOTE_BROKEN: the stream failed after the caller had received a part of it.
+ * - MESH_REMOTE_TOO_LONG: the response exceeds `maxResponseBytes`.
+ */
+export class LlmError extends MeshError {
+  /** The HTTP status of the endpoint's error, or the one that it named inside a stream. */
+  readonly status: number | undefined;
+
+  constructor(
+    code: string,
+    message: string,
+    options: ErrorOptions & { readonly status?: number | undefined } = {},
+  ) {
+    super(code, message, options);
+    this.status = options.status;
+  }
+}

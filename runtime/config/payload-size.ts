@@ -1,0 +1,23 @@
+import { codeUrl } from "../../platform/package-files.ts";
+import { MAX_PAYLOAD_BYTES } from "../../thread/memory.ts";
+import type { AgentModules } from "./agent-modules.ts";
+
+const USUAL_BYTES = 64 * 1024;
+/** Twice the average of ordinary text. */
+const BYTES_PER_TOKEN = 8;
+
+/**
+ * The default `maxPayloadBytes`: the highest for language models, whose answers are long. Between nodes that requires a
+ * large `max_payload` of the NATS server, so it applies there only if the configured `maxTokens` needs it.
+ */
+export function defaultPayloadBytes(
+  { modules, moduleOptions }: AgentModules,
+  hasNodes: boolean,
+): number {
+  const llm = codeUrl("adapters/llm/llm-agent.ts").href;
+  const needsMore = (place: number): boolean =>
+    !hasNodes || Object(moduleOptions[place]).maxTokens * BYTES_PER_TOKEN > USUAL_BYTES;
+  return modules.some((url, place) => url === llm && needsMore(place))
+    ? MAX_PAYLOAD_BYTES
+    : USUAL_BYTES;
+}
