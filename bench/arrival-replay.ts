@@ -1,5 +1,6 @@
-import { createPredictor, type PredictorKind } from "../coordination/index.ts";
+import { createPredictor, type Predictor, type PredictorKind } from "../coordination/index.ts";
 import type { Stream } from "./arrival-traces.ts";
+import { PrototypePredictor } from "./peer-prototype.ts";
 import { random } from "./random.ts";
 
 /**
@@ -96,18 +97,21 @@ const HELD_BACK_MS = 400;
 const LIARS_FROM = 50;
 const LIARS_UNTIL = 70;
 
+/** One of the mesh's predictors, or the prototype that the default one must beat. */
+export type Method = PredictorKind | "prototype";
+
 /** Replays each stream as one agent. */
-export function replay(
-  kind: PredictorKind,
-  streams: readonly Stream[],
-  attack: Attack = "none",
-): Replay {
-  const predictor = createPredictor({
-    agents: streams.length,
-    classes: streams.map((stream) => stream.class),
-    clusterOf: (agent) => Math.floor(agent / 30),
-    kind,
-  });
+export function replay(method: Method, streams: readonly Stream[], attack: Attack = "none"): Replay {
+  const classes = streams.map((stream) => stream.class);
+  const predictor: Pick<Predictor, "predict" | "observe"> =
+    method === "prototype"
+      ? new PrototypePredictor(classes)
+      : createPredictor({
+          agents: streams.length,
+          classes,
+          clusterOf: (agent) => Math.floor(agent / 30),
+          kind: method,
+        });
   const next = random(7);
   const all = new Tally();
   const byClass = new Map<string, Tally>();
@@ -123,9 +127,8 @@ export function replay(
       seen.queuedWork = stream.queue[round];
       const lead = (q: number): number => predictor.predict(agent, q, seen);
       const own = entry(byClass, stream.class, () => new Tally());
-      const aim = lead(0.5);
-      for (const tally of [all, own])
-        tally.add(delay, aim, lead(0.9), lead(0.95), lead(0.96), lead(0.99));
+      const [aim, q90, q95, q96, q99] = [lead(0.5), lead(0.9), lead(0.95), lead(0.96), lead(0.99)];
+      for (const tally of [all, own]) tally.add(delay, aim, q90, q95, q96, q99);
       if (round < cold.length)
         entry(cold[round], stream.class, () => [] as number[]).push(Math.abs(delay - aim));
       seen.delayMs = reported(delay, attack, agent, round, next);

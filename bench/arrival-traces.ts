@@ -24,7 +24,28 @@ export interface Stream {
 }
 
 /** The traces whose streams are scored one by one. */
-export const TRACES = ["atlas", "cell5g", "faas", "llm", "queue", "seattle", "vm"] as const;
+export const TRACES = [
+  "atlas",
+  "cell5g",
+  "faas",
+  "faas_cold",
+  "llm",
+  "planetlab",
+  "queue",
+  "seattle",
+  "vm",
+] as const;
+
+/** The predictor's constants are chosen on the `tuning` half of each trace, and published on the `held-out` half. */
+export type Half = "tuning" | "held-out";
+
+/** Every second source of a trace, in the order of their names. The two streams of a model endpoint stay together. */
+export function halfOf(streams: readonly Stream[], half: Half): Stream[] {
+  const sourceOf = ({ agent }: Stream): string => agent.replace(/-(ttft|e2e)$/, "");
+  const sources = [...new Set(streams.map(sourceOf))].sort();
+  const chosen = new Set(sources.filter((_, at) => at % 2 === (half === "tuning" ? 0 : 1)));
+  return streams.filter((stream) => chosen.has(sourceOf(stream)));
+}
 
 /** The streams of one trace; none when there is no such file. */
 export function readTrace(directory: string, name: string): Stream[] {
