@@ -7,14 +7,13 @@ interface Panel {
   readonly value: (score: Score) => number;
   readonly most: number;
   readonly unit: string;
-  readonly goal: number;
 }
 
 const WIDTH = 880;
 const ROW = 26;
 const NAMES = 96;
 const BAR = 250;
-const TOP = 52;
+const TOP = 40;
 
 /** The plot of a mesh: for each contestant the share within ± 50 ms, and the idle time paid for READY. */
 export function plot(scores: ReadonlyMap<string, Score>, caption: string): string {
@@ -25,14 +24,12 @@ export function plot(scores: ReadonlyMap<string, Score>, caption: string): strin
       value: ({ within50 }) => within50,
       most: 100,
       unit: " %",
-      goal: 84.5,
     },
     {
       title: "idle before T at q = .95 (READY by T)",
       value: ({ idle }) => idle,
       most: Math.max(...idles),
       unit: " ms",
-      goal: 80,
     },
   ];
   const height = TOP + scores.size * ROW + 34;
@@ -48,13 +45,11 @@ text { font: 13px system-ui, sans-serif; fill: #24292f }
 .small { font-size: 11.5px; fill: #57606a }
 .bar { fill: #9aa7b5 }
 .ours { fill: #1f6feb }
-.goal { stroke: #cf222e; stroke-dasharray: 3 3 }
 @media (prefers-color-scheme: dark) {
   text { fill: #e6edf3 }
   .small { fill: #9da7b1 }
   .bar { fill: #57636f }
   .ours { fill: #58a6ff }
-  .goal { stroke: #ff7b72 }
 }
 </style>
 ${names.join("\n")}
@@ -78,10 +73,6 @@ function panelOf(panel: Panel, scores: ReadonlyMap<string, Score>, x: number): s
       `<text class="small" x="${x + Number(length) + 6}" y="${y + 15}">${label}</text>`
     );
   });
-  const goalX = (x + panel.goal * scale).toFixed(1);
-  const bottom = TOP + scores.size * ROW;
   return `<text x="${x}" y="24">${panel.title}</text>
-<line class="goal" x1="${goalX}" x2="${goalX}" y1="${TOP - 8}" y2="${bottom}"/>
-<text class="small" x="${goalX}" y="${TOP - 12}" text-anchor="middle">goal ${panel.goal}</text>
 ${bars.join("\n")}`;
 }

@@ -101,7 +101,11 @@ const LIARS_UNTIL = 70;
 export type Method = PredictorKind | "prototype";
 
 /** Replays each stream as one agent. */
-export function replay(method: Method, streams: readonly Stream[], attack: Attack = "none"): Replay {
+export function replay(
+  method: Method,
+  streams: readonly Stream[],
+  attack: Attack = "none",
+): Replay {
   const classes = streams.map((stream) => stream.class);
   const predictor: Pick<Predictor, "predict" | "observe"> =
     method === "prototype"

@@ -47,7 +47,8 @@ export function withShifts(streams: readonly Stream[], seed: number): Stream[] {
       const length = Math.min(PART, delayMs.length - from);
       const shift = kinds[Math.floor(next() * kinds.length)](draw);
       const begin = Math.floor(length * (0.2 + 0.5 * next()));
-      for (let at = 0; at < length; at++) delayMs[from + at] = shift(delayMs[from + at], at - begin);
+      for (let at = 0; at < length; at++)
+        delayMs[from + at] = shift(delayMs[from + at], at - begin);
     }
     return { ...stream, delayMs };
   });

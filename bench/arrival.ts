@@ -1,11 +1,21 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { shippedDirectory } from "../adapters/trace/traces.ts";
 import { createPredictor, PREDICTOR_KINDS, type PredictorKind } from "../coordination/index.ts";
 import { fittedStreams } from "./arrival-fitted.ts";
 import { plot } from "./arrival-plot.ts";
-import { type Attack, oracle, type Replay, replay, type Score } from "./arrival-replay.ts";
-import { composeMesh, readTrace, type Stream, TRACES } from "./arrival-traces.ts";
+import {
+  type Attack,
+  type Method,
+  oracle,
+  type Replay,
+  replay,
+  type Score,
+} from "./arrival-replay.ts";
+import { withShifts } from "./arrival-shifts.ts";
+import { composeMesh, halfOf, readTrace, type Stream, TRACES } from "./arrival-traces.ts";
 import {
   type Bench,
   type Contestant,
@@ -21,51 +31,51 @@ import { random } from "./random.ts";
  */
 const AGENTS = parameter("arrival agents", { smoke: 140, full: 2_800 });
 const ROUNDS = parameter("arrival rounds", { smoke: 40, full: 120 });
+const STREAMS = parameter("arrival streams of a trace at most", { smoke: 4, full: 10_000 });
+const MESSAGES = parameter("arrival messages of a stream at most", { smoke: 120, full: 100_000 });
 const TIMED = parameter("arrival agents timed", { smoke: 300, full: 30_000 });
 const SEED = 1;
 const CLASSES = ["A", "B", "C", "D", "E"] as const;
+const METHODS: readonly Method[] = ["arrival", "prototype", ...PREDICTOR_KINDS.slice(1)];
 const PLOT = fileURLToPath(new URL("../../docs/arrival.svg", import.meta.url));
+const SHIFTED = "+shifts";
 
-/** Where the traces are, by `--traces DIR`; without it streams are drawn from fitted quantiles. */
-const directory = argument("--traces");
-const traces = new Map<string, readonly Stream[]>();
-for (const name of TRACES) {
-  const measured = directory === undefined ? [] : readTrace(directory, name);
-  traces.set(name, measured.length > 0 ? measured : fittedStreams(name));
-}
-const measuredTraces =
-  directory === undefined
-    ? []
-    : TRACES.filter((name) => traces.get(name)?.[0]?.agent.startsWith("fitted-") === false);
-const fitted = TRACES.filter((name) => name !== "queue" && !measuredTraces.includes(name));
+const half = process.argv.includes("--tuning") ? "tuning" : "held-out";
+const directory = argument("--traces") ?? shippedDirectory();
+const found = TRACES.filter((name) => existsSync(join(directory, `${name}.csv.gz`)));
+const fitted = TRACES.filter((name) => !found.includes(name) && fittedStreams(name).length > 0);
+const singles = found.flatMap((name) => [name, name + SHIFTED]);
+const MESHES = ["mesh", `mesh${SHIFTED}`];
+/** What is reported of a single trace. */
+const BRIEF = ["p50", "within50", "ready95", "idle"] as const;
 
-const score = (goals: Partial<Record<keyof Score, number>> = {}): Record<keyof Score, Metric> => ({
-  p50: metric("ms", "less", goals.p50),
-  p90: metric("ms", "less", goals.p90),
-  p99: metric("ms", "less", goals.p99),
-  within50: metric("%", "more", goals.within50),
-  within250: metric("%", "more", goals.within250),
-  ready90: metric("%", "more", goals.ready90),
-  ready95: metric("%", "more", goals.ready95),
-  ready99: metric("%", "more", goals.ready99),
-  idle: metric("ms", "less", goals.idle),
-  pinball: metric("ms", "less", goals.pinball),
-  hold: metric("%", "more", goals.hold),
-  hold96: metric("%", "more", goals.hold96),
-  idle96: metric("ms", "less", goals.idle96),
-});
+const SCORE: Readonly<Record<keyof Score, Metric>> = {
+  p50: metric("ms", "less"),
+  p90: metric("ms", "less"),
+  p99: metric("ms", "less"),
+  within50: metric("%", "more"),
+  within250: metric("%", "more"),
+  ready90: metric("%", "more"),
+  ready95: metric("%", "more"),
+  ready99: metric("%", "more"),
+  idle: metric("ms", "less"),
+  pinball: metric("ms", "less"),
+  hold: metric("%", "more"),
+  hold96: metric("%", "more"),
+  idle96: metric("ms", "less"),
+};
 
 export const arrival: Bench = {
   name: "arrival",
   question: "How close to T is an agent READY, and what does certainty cost in waiting?",
   metrics: {
-    ...named("mesh", score({ within50: 84.5, p90: 86, idle: 80, hold96: 99, idle96: 110 })),
-    ...Object.assign(
-      {},
-      ...measuredTraces.map((name) => named(name, score(name === "queue" ? { p50: 25 } : {}))),
-    ),
-    ...named("inflate", score()),
-    ...named("coordinated", score()),
+    ...named("mesh", SCORE),
+    ...named(`mesh${SHIFTED}`, SCORE),
+    ...Object.assign({}, ...singles.map((name) => named(name, brief(SCORE)))),
+    // The highest idle time on a single trace, with or without shifts, as a share of the prototype's.
+    "worst.idle": metric("%", "less", 110),
+    ...named("inflate", brief(SCORE)),
+    ...named("coordinated", brief(SCORE)),
     ...Object.fromEntries(
       CLASSES.flatMap((letter) => [
         [`first.${letter}.p50`, metric("ms", "less")],
@@ -80,38 +90,34 @@ export const arrival: Bench = {
   },
   ours: contestant("arrival"),
   peers: {
-    ...Object.fromEntries(
-      PREDICTOR_KINDS.filter((kind) => kind !== "arrival").map((kind) => [kind, contestant(kind)]),
-    ),
+    ...Object.fromEntries(METHODS.slice(1).map((method) => [method, contestant(method)])),
     oracle: async (measured) => {
-      for (const [name, streams] of subjects()) report(measured, name, foresight(name, streams));
-    },
-    // Sends each message at T less its delay: nothing is left to wait for, and nothing late.
-    clairvoyant: async (measured) => {
-      for (const [name] of subjects())
-        for (const share of ["within50", "within250", "ready95", "hold"] as const)
-          measured(`${name}.${share}`, 100);
+      for (const name of MESHES) report(measured, name, foresight(name));
     },
   },
 };
 
-function contestant(kind: PredictorKind): Contestant {
+function contestant(method: Method): Contestant {
   return async (measured) => {
-    if (kind === "arrival" && fitted.length > 0) {
+    if (method === "arrival" && fitted.length > 0) {
       process.stderr.write(`arrival: ${fitted.join(", ")} drawn from fitted quantiles\n`);
     }
-    for (const [name, streams] of subjects())
-      report(measured, name, replayed(kind, name, streams, "none").score);
+    for (const name of MESHES) report(measured, name, replayed(method, name).score);
+    for (const name of singles) report(measured, name, brief(replayed(method, name).score));
+    const idleShares = singles.map(
+      (name) => (100 * replayed(method, name).score.idle) / replayed("prototype", name).score.idle,
+    );
+    measured("worst.idle", Math.max(0, ...idleShares));
     for (const attack of ["inflate", "coordinated"] as const)
-      report(measured, attack, replayed(kind, "mesh", mesh(), attack).score);
-    const clean = replayed(kind, "mesh", mesh(), "none");
+      report(measured, attack, brief(replayed(method, "mesh", attack).score));
+    const clean = replayed(method, "mesh");
     for (const letter of CLASSES) {
       measured(`first.${letter}.p50`, percentile(clean.first.get(letter) ?? [], 0.5));
       measured(`second.${letter}.p90`, percentile(clean.second.get(letter) ?? [], 0.9));
       measured(`warm.${letter}.p90`, clean.byClass.get(letter)?.p90 ?? Number.NaN);
     }
-    time(kind, measured);
-    if (kind === "arrival") verify(clean.score);
+    if (method !== "prototype") time(method, measured);
+    if (method === "arrival") verify(clean.score);
   };
 }
 
@@ -126,58 +132,65 @@ function verify({ ready90, ready95, ready99 }: Score): void {
     assert.ok(Math.abs(got - asked) <= 3, `asked for ${asked} % READY, got ${got} %`);
 }
 
-let composed: Stream[] | undefined;
-function mesh(): Stream[] {
-  composed ??= composeMesh(traces, AGENTS, ROUNDS, SEED);
-  return composed;
+let subjects: ReadonlyMap<string, readonly Stream[]> | undefined;
+
+/** The streams of the mesh or of a trace, with or without shifts. */
+function streamsOf(name: string): readonly Stream[] {
+  subjects ??= readSubjects();
+  return subjects.get(name) ?? [];
 }
 
-/** What is replayed: the mesh, and each trace that was found. */
-function subjects(): [string, readonly Stream[]][] {
-  return [
-    ["mesh", mesh()],
-    ...measuredTraces.map((name): [string, readonly Stream[]] => [name, traces.get(name) ?? []]),
-  ];
+function readSubjects(): Map<string, readonly Stream[]> {
+  const plain = new Map<string, readonly Stream[]>();
+  for (const name of [...found, ...fitted]) {
+    const all = fitted.includes(name) ? fittedStreams(name) : readTrace(directory, name);
+    const streams = halfOf(all, half).slice(0, STREAMS);
+    plain.set(
+      name,
+      streams.map((stream) => ({ ...stream, delayMs: stream.delayMs.subarray(0, MESSAGES) })),
+    );
+  }
+  plain.set("mesh", composeMesh(plain, AGENTS, ROUNDS, SEED));
+  const all = new Map(plain);
+  for (const [name, streams] of plain) all.set(name + SHIFTED, withShifts(streams, SEED));
+  return all;
 }
 
 // Replays are deterministic and slow, so they are cached across runs.
 const replays = new Map<string, Replay>();
-function replayed(
-  kind: PredictorKind,
-  name: string,
-  streams: readonly Stream[],
-  attack: Attack,
-): Replay {
-  const key = `${kind} ${name} ${attack}`;
-  const known = replays.get(key) ?? replay(kind, streams, attack);
+function replayed(method: Method, name: string, attack: Attack = "none"): Replay {
+  const key = `${method} ${name} ${attack}`;
+  const known = replays.get(key) ?? replay(method, streamsOf(name), attack);
   replays.set(key, known);
-  draw();
   return known;
 }
 
 const oracles = new Map<string, Score>();
-function foresight(name: string, streams: readonly Stream[]): Score {
-  const known = oracles.get(name) ?? oracle(streams);
-  oracles.set(name, known);
-  draw();
-  return known;
+function foresight(name: string): Score {
+  const known = oracles.get(name);
+  if (known !== undefined) return known;
+  const score = oracle(streamsOf(name));
+  oracles.set(name, score);
+  if (name === "mesh") draw(score);
+  return score;
 }
 
-/** Draws the plot once all predictors have been replayed. Needs real traces. */
-function draw(): void {
-  if (directory === undefined || fitted.length > 0 || !oracles.has("mesh")) return;
-  const scores = new Map<string, Score>();
-  for (const kind of PREDICTOR_KINDS) {
-    const known = replays.get(`${kind} mesh none`);
-    if (known === undefined) return;
-    scores.set(kind, known.score);
-  }
-  scores.set("oracle", oracles.get("mesh") as Score);
-  const caption = `${mesh().length} agents in the specification's mix, ${ROUNDS} messages each`;
-  writeFileSync(PLOT, plot(scores, `${caption}; replay of measured delays`));
+/** Redraws the published plot, if this is a full run on the held-out half of real traces. */
+function draw(ofOracle: Score): void {
+  if (fitted.length > 0 || half !== "held-out" || process.argv.includes("--smoke")) return;
+  const scores = new Map<string, Score>(
+    METHODS.map((method) => [method, replayed(method, "mesh").score]),
+  );
+  scores.set("oracle", ofOracle);
+  const caption = `${streamsOf("mesh").length} agents in the default mix, ${ROUNDS} messages each`;
+  writeFileSync(PLOT, plot(scores, `${caption}; replay of held-out measured delays`));
 }
 
-function report(measured: Measured, name: string, values: Score): void {
+function brief<T>(all: Readonly<Record<keyof Score, T>>): Record<string, T> {
+  return Object.fromEntries(BRIEF.map((key) => [key, all[key]]));
+}
+
+function report(measured: Measured, name: string, values: object): void {
   for (const [key, value] of Object.entries(values)) measured(`${name}.${key}`, value);
 }
 

@@ -4,12 +4,13 @@ import { type Bench, type Figure, parameter, parametersOf, runBench } from "./ha
 import { jsonLine, machine, markdown, table } from "./report.ts";
 
 const USAGE = `Usage: npm run bench -- [NAME…] [--smoke] [--runs N] [--json | --markdown]
-                              [--traces DIR] [--help]
+                              [--traces DIR] [--tuning] [--help]
 
   NAME        a bench, or the first part of several (workload); all without one
   --smoke     small sizes and one run, to check that the benchmarks work
   --runs N    runs per contestant (default 5)
   --traces D  measured delays for the bench arrival, see bench/README.md
+  --tuning    the bench arrival on the half of the traces that constants are chosen on
   --json      one line of JSON a metric on stdout
   --markdown  the table as Markdown
 
@@ -71,6 +72,7 @@ function parse(args: readonly string[]): Options | string {
         smoke: { type: "boolean", default: false },
         // Read by arrival.ts.
         traces: { type: "string" },
+        tuning: { type: "boolean", default: false },
         runs: { type: "string" },
         help: { type: "boolean", default: false },
       },

@@ -161,7 +161,8 @@ class Agent {
     this.#mean += clamp(value - this.#mean, -4 * scale - 1, 4 * scale + 1) / 8;
     if (lnWeight !== undefined || queuedWork > 0)
       load.observe(queuedWork, lnWeight, delayMs - this.#centre, this.#mean, scale);
-    if (lnWeight !== undefined) this.#meanLnWeight += lnWeight * (held < 16 ? 1 / (held + 1) : 0.004);
+    if (lnWeight !== undefined)
+      this.#meanLnWeight += lnWeight * (held < 16 ? 1 / (held + 1) : 0.004);
     this.#remember(value);
   }
 
@@ -189,7 +190,10 @@ class Agent {
     const level = nearestLevel(q);
     const least = this.#scale / 4;
     const offset = (this.#group.offsets[level] + this.#offsets[level]) * OFFSET_GAIN[level];
-    return Math.max(least, Math.max(least, this.#upper(this.#upperChoice, q)) + offset * this.#scale);
+    return Math.max(
+      least,
+      Math.max(least, this.#upper(this.#upperChoice, q)) + offset * this.#scale,
+    );
   }
 
   #scoreCentres(value: number): void {
