@@ -10,6 +10,7 @@ import { Count } from "../mailbox/layout.ts";
 import type { ArrivalPlanner } from "../operations/sector/arrival-planner.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
+import { InitialProbes } from "./initial-probes.ts";
 import { ProbeRetries } from "./probe-retries.ts";
 import type { SupervisionTree } from "./supervision-tree.ts";
 
@@ -54,6 +55,7 @@ export class Heartbeats implements Probes, TimerTarget {
   #beaten = 0;
   #hasProbes = false;
   readonly #unanswered: ProbeRetries;
+  readonly #initialProbes: InitialProbes;
 
   constructor({
     thread,
@@ -72,6 +74,7 @@ export class Heartbeats implements Probes, TimerTarget {
     this.#unanswered = new ProbeRetries(thread, cells, supervisionTree, (agent) =>
       this.probe(agent),
     );
+    this.#initialProbes = new InitialProbes(thread, arrivalPlanner, this.#unanswered, this);
   }
 
   /** Folds all clusters of this thread once, and then each once a period. */
@@ -84,6 +87,7 @@ export class Heartbeats implements Probes, TimerTarget {
       this.#probe(firstCluster + i);
       this.#fold(firstCluster + i);
     }
+    this.#beginInitialProbes();
     this.#schedule();
   }
 
@@ -103,11 +107,19 @@ export class Heartbeats implements Probes, TimerTarget {
   /** Probes and folds a cluster whose agents have just started, ahead of its regular heartbeat. */
   refresh(cluster: number): void {
     this.#probe(cluster);
+    this.#beginInitialProbes();
     const { view, nowMs } = this.#thread;
     const { topology } = view;
     foldCluster(view.registry, topology, view.clusters, cluster, nowMs);
     const sector = Math.floor(cluster / topology.clustersPerSector);
     foldSector(view.clusters, topology, view.sectors, sector, nowMs);
+  }
+
+  #beginInitialProbes(): void {
+    if (!this.#hasProbes) return;
+    const { agentsPerCluster } = this.#thread.view.topology;
+    const from = this.#firstCluster * agentsPerCluster;
+    this.#initialProbes.begin(from, from + this.#clusters * agentsPerCluster);
   }
 
   #schedule(): void {

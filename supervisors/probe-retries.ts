@@ -44,6 +44,16 @@ export class ProbeRetries implements TimerTarget {
     this.#probe = probe;
   }
 
+  /** The number of agents whose last probe has not been answered. */
+  get size(): number {
+    return this.#silent.size;
+  }
+
+  /** Whether the agent is one of them. */
+  has(agent: number): boolean {
+    return this.#silent.has(agent);
+  }
+
   /** A probe has gone out. */
   sent(agent: number, sentMs: number): void {
     const silence = this.#silent.get(agent);

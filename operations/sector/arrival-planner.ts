@@ -214,6 +214,11 @@ export class ArrivalPlanner implements TurnTimings {
     this.selfReported.begin(from, to);
   }
 
+  /** The number of the agent's timing samples. */
+  samples(agent: number): number {
+    return this.#predictor?.samples(agent - this.#firstAgent) ?? 0;
+  }
+
   /** Whether the agent has any timing samples. */
   knows(agent: number): boolean {
     return (this.#predictor?.samples(agent - this.#firstAgent) ?? 1) > 0;
