@@ -33,6 +33,9 @@ import { PendingActs } from "./pending-acts.ts";
 import { type Hedge, SectorOperation } from "./sector-operation.ts";
 import { SectorReports } from "./sector-reports.ts";
 
+/** Time from the report at T to the next one, ms. */
+const FOLLOW_UP_MS = 8;
+
 /** A release is scheduled under its slot times this, plus its agent's bit. */
 const BITS = 2 ** 24;
 
@@ -79,6 +82,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   #last: SectorOperation | undefined;
   readonly #onRelease: TimerTarget = { onTimer: (data) => this.#due(data) };
   readonly #onArrival: TimerTarget = { onTimer: (slot) => this.#arrive(slot) };
+  readonly #onFollowUp: TimerTarget = { onTimer: (slot) => this.#report(this.#partOf(slot)) };
 
   constructor({
     thread,
@@ -529,7 +533,20 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     }
     if (part.has(OperationFlag.HEDGE)) this.#hedges.begin(part);
     this.#settle(part);
-    if (!part.closed) this.#reports.send(part, 0);
+    this.#report(part);
+  }
+
+  /**
+   * Reports the progress after T, and again at doubling intervals. About as many agents are READY by T as a quorum
+   * needs, so it is often reached just after T, long before the last straggler lets the part close.
+   */
+  #report(part: SectorOperation): void {
+    part.reportTimer = 0;
+    if (part.closed) return;
+    this.#reports.send(part, 0);
+    const { nowMs, wheel } = this.#thread;
+    const waitMs = Math.max(FOLLOW_UP_MS, nowMs - part.arrivalMs);
+    part.reportTimer = wheel.schedule(nowMs + waitMs, this.#onFollowUp, part.slot);
   }
 
   /**
@@ -617,7 +634,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (!part.hasLeft) this.#arrivalPlanner.closed(part);
     if (part.holding > 0) this.#heldActs.giveUp(part);
     if (part.closeTimer !== 0) wheel.cancel(part.closeTimer);
-    part.closeTimer = 0;
+    if (part.reportTimer !== 0) wheel.cancel(part.reportTimer);
+    part.closeTimer = part.reportTimer = 0;
     this.#reports.send(part, part.hasLeft ? 0 : ReportFlag.FINAL);
     if (part.over) this.#end(part);
   }

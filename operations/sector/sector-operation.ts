@@ -96,6 +96,7 @@ export class SectorOperation {
   plannedMs = 0;
   closeTimer = 0;
   arrivalTimer = 0;
+  reportTimer = 0;
   /** Timers of its scheduled sends, including those that have fired. */
   readonly releases: TimerId[] = [];
   /** T has come, or there is none, so READY agents act. */
