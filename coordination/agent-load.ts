@@ -7,12 +7,10 @@ import {
   CENTRE,
   COUNT,
   FLOATS,
-  GAIN_UNIT,
   QUEUE_GAIN,
-  SHORTS,
   WEIGHT_GAIN,
 } from "./arrival-columns.ts";
-import { observeQueue, observeWeight, queueCost, weightCost } from "./class-arrivals.ts";
+import { observeQueue, observeWeight, queueCost, weightCost } from "./class-load.ts";
 import { MAX_LOAD } from "./observation-bounds.ts";
 import type { Load } from "./prediction.ts";
 
@@ -48,23 +46,20 @@ export interface MeasuredLoad {
 /** Predicts and learns what a message's weight and queued work cost each agent. */
 export class AgentLoad {
   readonly #floats: Float32Array;
-  readonly #shorts: Int16Array;
   readonly #classes: Float32Array;
   readonly #classOf: Uint8Array;
 
-  constructor({ floats, shorts, classes }: ArrivalColumns, classOf: Uint8Array) {
+  constructor({ floats, classes }: ArrivalColumns, classOf: Uint8Array) {
     this.#floats = floats;
-    this.#shorts = shorts;
     this.#classes = classes;
     this.#classOf = classOf;
   }
 
   /** Time of a message of this weight, relative to one of weight 1. */
   weightFactor(agent: number, weight: number): number {
-    const gain = this.#shorts[agent * SHORTS + WEIGHT_GAIN];
+    const gain = this.#floats[agent * FLOATS + WEIGHT_GAIN];
     if (gain === 0 || weight === 1) return 1;
-    const factor =
-      1 + gain * GAIN_UNIT * weightCost(this.#classes, this.#classOf[agent], lnOf(weight));
+    const factor = 1 + gain * weightCost(this.#classes, this.#classOf[agent], lnOf(weight));
     return factor > LEAST_FACTOR ? factor : LEAST_FACTOR;
   }
 
@@ -82,8 +77,6 @@ export class AgentLoad {
     queued: number,
     { off: offSpreads, scale, level, spread }: MeasuredLoad,
   ): void {
-    const shorts = this.#shorts;
-    const short = agent * SHORTS;
     const floats = this.#floats;
     const row = agent * FLOATS;
     const offMs = offSpreads * spread;
@@ -102,7 +95,7 @@ export class AgentLoad {
     const ln = queued > 0 ? 0 : lnOf(weight);
     if (ln === 0) return;
     const known = centre * weightCost(this.#classes, this.#classOf[agent], ln);
-    const gain = shorts[short + WEIGHT_GAIN] * GAIN_UNIT;
+    const gain = floats[row + WEIGHT_GAIN];
     if (centre > 0)
       observeWeight(
         this.#classes,
@@ -111,7 +104,7 @@ export class AgentLoad {
         clipped(off + (gain - 1) * known, wide) / centre,
       );
     const moved = gain + (COVARIATE_STEP * off * known) / (known * known + wide * wide);
-    shorts[short + WEIGHT_GAIN] = Math.round(clippedBetween(moved, 0, 1) / GAIN_UNIT);
+    floats[row + WEIGHT_GAIN] = clippedBetween(moved, 0, 1);
   }
 }
 

@@ -1,4 +1,5 @@
-import { arrivalBytes, arrivalColumns, FLOATS, SAMPLE, SHORTS } from "./arrival-columns.ts";
+import { arrivalBytes, arrivalColumns, BINS, FLOATS } from "./arrival-columns.ts";
+import { upgradeArrivals } from "./arrival-upgrade.ts";
 
 /** An arrival predictor's state for the agents `from` to `to` (exclusive). */
 export interface ArrivalShare {
@@ -10,7 +11,7 @@ export interface ArrivalShare {
 /**
  * Fills a fresh predictor for the agents `from` to `to` from saved states that partitioned the agents differently.
  * Class state is copied from the share that contains the first agent. Cluster state, which matters only for unmeasured
- * agents, is relearned. A share of unexpected length comes from a version with another layout, and is skipped.
+ * agents, is relearned. A share of 0.1.0 is upgraded, and one of any other length is skipped.
  */
 export function moveArrivals(
   shares: readonly ArrivalShare[],
@@ -27,15 +28,17 @@ export function moveArrivals(
   for (const share of shares) {
     const first = Math.max(from, share.from);
     const last = Math.min(to, share.to);
-    if (first >= last || share.bytes.length !== arrivalBytes(share.to - share.from)) continue;
-    const columns = arrivalColumns(share.bytes.slice().buffer, share.to - share.from);
-    const move = <T extends Float32Array | Int16Array>(source: T, goal: T, width: number): void => {
+    if (first >= last) continue;
+    const agents = share.to - share.from;
+    const { buffer } = new Uint8Array(share.bytes);
+    if (!upgradeArrivals(buffer, agents) && buffer.byteLength !== arrivalBytes(agents)) continue;
+    const columns = arrivalColumns(buffer, agents);
+    const move = <T extends Float32Array | Uint8Array>(source: T, goal: T, width: number): void => {
       const rows = source.subarray((first - share.from) * width, (last - share.from) * width);
       goal.set(rows, (first - from) * width);
     };
     move(columns.floats, into.floats, FLOATS);
-    move(columns.shorts, into.shorts, SHORTS);
-    move(columns.sample, into.sample, SAMPLE);
+    move(columns.votes, into.votes, BINS);
     if (first === from) into.classes.set(columns.classes);
   }
 }

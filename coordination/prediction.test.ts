@@ -160,8 +160,7 @@ describe("the arrival predictor", () => {
       for (const [at, q] of [0.9, 0.95, 0.99].entries()) {
         const kept = hits[at] / messages - q;
         expect(kept, `${name}, q = ${q}`).toBeGreaterThan(-0.02);
-        // The centre lags above falling delays, and no lead time is less than the centre.
-        if (name !== "falling") expect(kept, `${name}, q = ${q}`).toBeLessThan(0.02);
+        expect(kept, `${name}, q = ${q}`).toBeLessThan(0.02);
       }
     }
   });
@@ -207,7 +206,7 @@ describe("the arrival predictor", () => {
 
   test("a lasting shift is adopted within a few messages", () => {
     const predictor = fed(createPredictor({ agents: 1, classes: "C" }), 0, Array(200).fill(100));
-    fed(predictor, 0, Array(60).fill(300));
+    fed(predictor, 0, Array(3).fill(300));
     expect(Math.abs(predictor.predict(0, 0.5, IDLE) - 300)).toBeLessThan(5);
   });
 
@@ -272,43 +271,72 @@ describe("the arrival predictor", () => {
     expect(Math.abs(predictor.predict(3, 0.5, IDLE) - 9)).toBeLessThan(10);
   });
 
-  test("an agent measured once is assumed to be like the similar agents in its class", () => {
-    const next = random(14);
-    const predictor = createPredictor({ agents: 102, classes: "B" });
-    for (let round = 0; round < 5; round++) {
-      for (let agent = 0; agent < 100; agent++) {
-        const delayMs = (agent % 2 === 0 ? 300 : 700) + 100 * next();
+  /** Delays in ms by the number of messages since the change, and a noise from −1 to 1. */
+  const changes: Record<string, (since: number, noise: number) => number> = {
+    "a slowdown": (since, noise) => (since < 0 ? 100 : 600) + 20 * noise,
+    "a speed-up": (since, noise) => (since < 0 ? 3000 : 200) * (1 + 0.1 * noise),
+    "a small step": (since, noise) => (since < 0 ? 100 : 130) + 3 * noise,
+    "a ramp": (since, noise) => 100 + 70 * Math.max(0, since) + 10 * noise,
+    "a draining backlog": (since, noise) => (since < 0 ? 10 : 9000 - 150 * since) + 2 * noise,
+    "a recovery": (since, noise) => (since >= -30 && since < 0 ? 5000 : 100) + 20 * noise,
+  };
+  test.each(Object.keys(changes))("follows %s of a whole class from the fifth message", (name) => {
+    const agents = 100;
+    const next = random(13);
+    const predictor = createPredictor({ agents, classes: "C" });
+    const sum = { messages: 0, near: 0, ready: 0, idleMs: 0 };
+    for (let since = -100; since < 24; since++) {
+      for (let agent = 0; agent < agents; agent++) {
+        const delayMs = changes[name](since, 2 * next() - 1);
+        if (since >= 4) {
+          const idleMs = predictor.predict(agent, 0.95, IDLE) - delayMs;
+          sum.messages++;
+          if (Math.abs(predictor.predict(agent, 0.5, IDLE) - delayMs) <= 50) sum.near++;
+          if (idleMs >= 0) sum.ready++;
+          sum.idleMs += Math.max(0, idleMs);
+        }
         predictor.observe(agent, { ...IDLE, delayMs });
       }
     }
-    fed(predictor, 100, [420]);
-    fed(predictor, 101, [3000]);
-    expect(predictor.predict(100, 0.5, IDLE)).toBeLessThan(390);
-    expect(predictor.predict(100, 0.5, IDLE)).toBeGreaterThan(350);
-    expect(Math.abs(predictor.predict(101, 0.5, IDLE) - 3000)).toBeLessThan(300);
+    expect(sum.near / sum.messages).toBeGreaterThan(0.98);
+    expect(sum.ready / sum.messages).toBeGreaterThan(0.93);
+    expect(sum.idleMs / sum.messages).toBeLessThan(80);
   });
 
-  test("a shift that many agents of a class report at once is allowed for, and adopted only if it lasts", () => {
-    const next = random(13);
-    const predictor = createPredictor({ agents: 100, classes: "C" });
-    const round = (claim: (agent: number) => number): void => {
-      for (let agent = 0; agent < 100; agent++)
-        predictor.observe(agent, { ...IDLE, delayMs: claim(agent) * (100 + 2 * next()) });
+  test("agents with outages do not make the others of their class wait much longer", () => {
+    const marginBeside = (failing: number): number => {
+      const next = random(15);
+      const predictor = createPredictor({ agents: 100, classes: "A" });
+      for (let round = 0; round < 65; round++) {
+        for (let agent = 0; agent < 100; agent++) {
+          const outageMs = agent < failing && round >= 60 ? 10 ** (round - 58) : 0;
+          predictor.observe(agent, { ...IDLE, delayMs: 100 + 20 * next() + outageMs });
+        }
+      }
+      return predictor.predict(99, 0.95, IDLE) - predictor.predict(99, 0.5, IDLE);
     };
-    const liars = (agent: number): number => (agent % 10 < 3 ? 3 : 1);
-    for (let i = 0; i < 60; i++) round(() => 1);
-    for (let i = 0; i < 20; i++) round(liars);
-    expect(Math.abs(predictor.predict(0, 0.5, IDLE) - 100)).toBeLessThan(20);
-    expect(predictor.predict(0, 0.95, IDLE)).toBeGreaterThan(300);
-    for (let i = 0; i < 30; i++) round(liars);
-    expect(Math.abs(predictor.predict(0, 0.5, IDLE) - 300)).toBeLessThan(20);
-    expect(Math.abs(predictor.predict(9, 0.5, IDLE) - 100)).toBeLessThan(5);
+    expect(marginBeside(90)).toBeLessThan(3 * marginBeside(0));
+  });
+
+  test("the margin learned for rare pauses does not multiply when all delays begin to vary", () => {
+    const next = random(16);
+    const predictor = createPredictor({ agents: 1, classes: "E" });
+    const pausing = Array.from({ length: 2000 }, () => (next() < 0.08 ? 400 : 8) + next());
+    const varying = Array.from({ length: 30 }, () => 200 + 400 * next());
+    expect(fed(predictor, 0, [...pausing, ...varying]).predict(0, 0.95, IDLE)).toBeLessThan(1500);
+  });
+
+  test("aims between two peaks that are both within 50 ms of one lead time", () => {
+    const next = random(17);
+    const delays = Array.from({ length: 200 }, () => (next() < 0.75 ? 200 : 280));
+    const aim = fed(createPredictor({ agents: 1, classes: "D" }), 0, delays).predict(0, 0.5, IDLE);
+    expect(Math.abs(aim - 240)).toBeLessThanOrEqual(10);
   });
 
   test("one agent whose delays rise is followed at once, however many others its class has", () => {
     const predictor = createPredictor({ agents: 1000, classes: "C" });
     fed(predictor, 7, Array(100).fill(100));
-    fed(predictor, 7, Array(12).fill(170));
+    fed(predictor, 7, Array(3).fill(170));
     expect(Math.abs(predictor.predict(7, 0.5, IDLE) - 170)).toBeLessThan(15);
   });
 

@@ -6,6 +6,7 @@
  */
 import { AgentArrivals } from "./agent-arrivals.ts";
 import { arrivalBytes } from "./arrival-columns.ts";
+import { upgradeArrivals } from "./arrival-upgrade.ts";
 import { wholeNumber } from "./check.ts";
 import {
   EwmaPredictor,
@@ -67,7 +68,10 @@ export interface PredictorOptions {
   readonly clusterOf?: ((agent: number) => number) | ArrayLike<number>;
   /** Default "arrival". */
   readonly kind?: PredictorKind;
-  /** The state, {@link predictorBytes} long; zeroed for a fresh predictor. Default: a new private buffer. */
+  /**
+   * The state, {@link predictorBytes} long; zeroed for a fresh predictor. One saved by 0.1.0 is upgraded in place.
+   * Default: a new private buffer.
+   */
   readonly buffer?: ArrayBufferLike;
 }
 
@@ -89,6 +93,7 @@ export function createPredictor(options: PredictorOptions): Predictor {
   const classOf = readClasses(options.classes, agents);
   switch (kind) {
     case "arrival":
+      upgradeArrivals(buffer, agents);
       return new AgentArrivals(buffer, classOf, readClusters(options.clusterOf, agents));
     case "seed":
       return new SeedPredictor(buffer, classOf);

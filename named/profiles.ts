@@ -1,4 +1,5 @@
-import { arrivalColumns, COUNT, FLOATS, SAMPLE, SHORTS } from "../coordination/arrival-columns.ts";
+import { arrivalColumns, BINS, COUNT, FLOATS } from "../coordination/arrival-columns.ts";
+import { OLD_AGENT_FLOATS, upgradeAgent } from "../coordination/arrival-upgrade.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import {
   FLAG_LATENCY_MEASURED,
@@ -7,7 +8,7 @@ import {
 } from "../coordination/registry.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
 
-/** Changes with the layout below or the predictor's. A profile of another format is ignored, and learned again. */
+/** Changes with the layout below. A profile of another format is ignored, and learned again. */
 const FORMAT = 1;
 const MEASURED = FLAG_LATENCY_MEASURED | FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED;
 const COLUMNS = [
@@ -21,8 +22,10 @@ const COLUMNS = [
 /** A profile is 32-bit floats: format, flags, the columns, and then the predictor's state if it has any samples. */
 const COLUMNS_AT = 2;
 const PREDICTOR_AT = COLUMNS_AT + COLUMNS.length;
-const SHORTS_AT = PREDICTOR_AT + FLOATS;
-const ALL_FLOATS = SHORTS_AT + Math.ceil((SHORTS + SAMPLE) / 2);
+const VOTES_AT = PREDICTOR_AT + FLOATS;
+const ALL_FLOATS = VOTES_AT + BINS / 4;
+/** The length with the predictor's earlier layout. */
+const OLD_FLOATS = PREDICTOR_AT + OLD_AGENT_FLOATS;
 
 /** New predictor samples, or a change of the processing time (a factor, and ms), that are worth a write. */
 const NEW_SAMPLES = 4;
@@ -89,23 +92,18 @@ export class Profiles {
 
   #predictorParts(row: number): Part[] {
     if (this.#predictor === undefined) return [];
-    const { floats, shorts, sample } = this.#predictor;
+    const { floats, votes } = this.#predictor;
     const index = row - this.#firstRow;
     const slice = (column: Part, width: number): Part =>
       column.subarray(index * width, (index + 1) * width);
-    return [slice(floats, FLOATS), slice(shorts, SHORTS), slice(sample, SAMPLE)];
+    return [slice(floats, FLOATS), slice(votes, BINS)];
   }
 }
 
-type Part = Float32Array | Int16Array;
+type Part = Float32Array | Uint8Array;
 
 function partsOf(floats: Float32Array): Part[] {
-  const shorts = new Int16Array(floats.buffer, SHORTS_AT * 4, SHORTS + SAMPLE);
-  return [
-    floats.subarray(PREDICTOR_AT, SHORTS_AT),
-    shorts.subarray(0, SHORTS),
-    shorts.subarray(SHORTS),
-  ];
+  return [floats.subarray(PREDICTOR_AT, VOTES_AT), new Uint8Array(floats.buffer, VOTES_AT * 4)];
 }
 
 function copyParts(from: readonly Part[], to: readonly Part[]): void {
@@ -113,7 +111,13 @@ function copyParts(from: readonly Part[], to: readonly Part[]): void {
 }
 
 function floatsOf(profile: Uint8Array | undefined): Float32Array | undefined {
-  if (profile?.length !== PREDICTOR_AT * 4 && profile?.length !== ALL_FLOATS * 4) return undefined;
+  if (profile === undefined) return undefined;
+  if (![PREDICTOR_AT, ALL_FLOATS, OLD_FLOATS].includes(profile.length / 4)) return undefined;
   const floats = new Float32Array(new Uint8Array(profile).buffer);
-  return floats[0] === FORMAT ? floats : undefined;
+  if (floats[0] !== FORMAT) return undefined;
+  if (floats.length !== OLD_FLOATS) return floats;
+  const upgraded = new Float32Array(ALL_FLOATS);
+  upgraded.set(floats.subarray(0, PREDICTOR_AT));
+  upgradeAgent(floats.subarray(PREDICTOR_AT), upgraded.subarray(PREDICTOR_AT));
+  return upgraded;
 }
