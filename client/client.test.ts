@@ -104,7 +104,7 @@ describe("messages", () => {
     await mesh.message("a", { act: true, at: 4_000 });
     await pass(3_999);
     expect(mesh.sent("ready", "acted")).toMatchObject([{ id: "a", value: "a is ready" }]);
-    await pass(5);
+    await pass(25);
     expect(acts).toEqual([["a is ready", 4_000, 4_000]]);
     expect(mesh.sent("acted")).toEqual([{ type: "acted", agent: 0, id: "a", at: 4_000, value: 1 }]);
   });

@@ -19,6 +19,8 @@ const RETRY: BackOff = { firstMs: 250, mostMs: 10_000, jitter: 0.75 };
 const WELCOME_MS = 15_000;
 /** How long `stop` waits for the mesh to confirm. */
 const GOODBYE_MS = 1_000;
+/** Sending takes longer than most acts, so a report waits until the other acts of its T have run. */
+const REPORT_DELAY_MS = 20;
 const ADVICE = "check the URL, and that the mesh is running with remote kinds";
 
 /** The delay before retry number `attempt` (from 1), ms: at least what the mesh asked for, plus jitter. */
@@ -109,7 +111,7 @@ export class Connection {
     this.#outbox.push(text);
     if (this.#flushing === "soon" || (mayWait && this.#flushing === "later")) return;
     this.#flushing = mayWait ? "later" : "soon";
-    if (mayWait) after(1, () => this.#flush());
+    if (mayWait) after(REPORT_DELAY_MS, () => this.#flush());
     else queueMicrotask(() => this.#flush());
   }
 

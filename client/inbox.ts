@@ -150,7 +150,7 @@ export class Inbox {
     open.abort.signal.throwIfAborted();
     const text = this.#outlet.encode(frame);
     open.answers.push(text);
-    this.#outlet.send(text, frame.type === "acted");
+    this.#outlet.send(text, frame.type === "acted" && open.frame.at !== undefined);
   }
 
   #finish({ frame, answers }: OpenMessage): void {

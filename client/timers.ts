@@ -4,10 +4,6 @@ import type { Clock } from "../api/actor/ports.ts";
 /** Stops a timer. */
 export type Cancel = () => void;
 
-/** `setTimeout` has a resolution of 1 ms and may fire that much early, so the last part of a wait is a busy loop. */
-const SPIN_MS = 1.5;
-/** Some runtimes do not advance the clock while code runs. */
-const MAX_SPINS = 100_000;
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
 const originMs = performance.timeOrigin || 0;
@@ -68,14 +64,15 @@ export function after(delayMs: number, run: () => void): Cancel {
   return cancel;
 }
 
-/** Calls `run` once, as soon as `clock` has reached `atMs` and never before. */
+/**
+ * Calls `run` once, within about 1 ms after `clock` has reached `atMs` and never before. It does not busy-wait: that
+ * would take the CPU from the other clients of the machine, whose T is the same.
+ */
 export function at(clock: Clock, atMs: number, run: () => void): Cancel {
-  const leftMs = (): number => atMs - clock.nowMs();
   // A long wait ends 1% early and is measured again, because timers and `clock` may run at different rates.
-  const wait = (): Cancel => after(Math.max(0, Math.floor(leftMs() * 0.99 - 0.5)), check);
+  const wait = (): Cancel => after(Math.max(0, Math.round((atMs - clock.nowMs()) * 0.99)), check);
   const check = (): void => {
-    if (leftMs() <= SPIN_MS) for (let spins = 0; spins < MAX_SPINS && leftMs() > 0; spins++);
-    if (leftMs() > 0) cancel = wait();
+    if (clock.nowMs() < atMs) cancel = wait();
     else run();
   };
   let cancel = wait();
