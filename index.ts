@@ -86,6 +86,7 @@ export type * from "./api/mesh/heal-api.ts";
 export type * from "./api/mesh/incident-api.ts";
 export type { Journal, JournalRestored, JournalStatus } from "./api/mesh/journal-api.ts";
 export type * from "./api/mesh/live-api.ts";
+export { LlmError } from "./api/mesh/llm-api.ts";
 export type * from "./api/mesh/log-api.ts";
 export type * from "./api/mesh/mesh-api.ts";
 export type { MeshWithKinds } from "./api/mesh/mesh-api.ts";
@@ -158,4 +159,5 @@ export {
 } from "./persistence/freeze/cut-diff.ts";
 export { readCut, writeCut } from "./persistence/freeze/cut-file.ts";
 export type { CloseReason } from "./protocol/frames.ts";
+export { type AskLlmOptions, askLlm } from "./runtime/ask-llm.ts";
 export { createMesh } from "./runtime/create-mesh.ts";

@@ -538,7 +538,7 @@ export interface MeshOptions {
    * default is `exact`.
    */
   readonly values?: ValueMode;
-  /** Encoded bytes of one message. Default 64 KiB. */
+  /** Encoded bytes of one message. Default 64 KiB, or up to 260,992 with `llm` agents (docs/language-models.md). */
   readonly maxPayloadBytes?: number;
   /** Shared memory for each worker's unfinished messages and snapshots. Default 64 MiB. */
   readonly custodyBytes?: number;

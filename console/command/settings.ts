@@ -331,7 +331,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     choices(POLICIES, 4),
   ),
   maxPayload: setting(
-    "maximum size of an encoded message (default: 64KiB)",
+    "maximum size of an encoded message (default: 64KiB, more with llm agents)",
     "size",
     byteSize(1_024, 67_108_864),
   ),

@@ -1,7 +1,7 @@
 // What callers of LLM agents get: tool calls, partial output, long answers, and errors that concern one call.
 import { afterAll, assert, beforeAll, expect, test } from "vitest";
+import { askLlm } from "../../dist/index.js";
 import type { Mesh } from "../../index.ts";
-import { askLlm } from "../../runtime/ask-llm.ts";
 import { type ChatServer, startChatServer } from "../support/chat-server.ts";
 import { createMesh, readyValue, SMALL, until } from "../support/mesh.ts";
 
