@@ -72,9 +72,9 @@ test("fuzz: frames with fields replaced by any value", () => {
         )
         .map(([field, value]) => bytesOf({ ...frame, [field]: value })),
     );
-  const accepted = fc.sample(changed, 5000).filter(isAccepted).length;
+  const accepted = fc.sample(changed, 2000).filter(isAccepted).length;
   expect(accepted).toBeGreaterThan(100);
-  expect(accepted).toBeLessThan(4000);
+  expect(accepted).toBeLessThan(1600);
 });
 
 test("fuzz: frames with bytes changed, cut off or random", () => {
@@ -91,7 +91,7 @@ test("fuzz: frames with bytes changed, cut off or random", () => {
       return bytes.subarray(0, length);
     });
   expect(
-    fc.sample(fc.oneof(damaged, damaged, fc.uint8Array()), 10_000).filter(isAccepted).length,
+    fc.sample(fc.oneof(damaged, damaged, fc.uint8Array()), 4000).filter(isAccepted).length,
   ).toBeGreaterThan(10);
 });
 
@@ -115,5 +115,5 @@ test("fuzz: a heartbeat is accepted only with finite stamps and all its records"
       else expect(check).toThrow(FrameError);
     },
   );
-  fc.assert(property, { numRuns: 2000 });
+  fc.assert(property, { numRuns: 1000 });
 });

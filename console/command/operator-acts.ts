@@ -120,6 +120,13 @@ function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): S
       return modeOf(mesh, args);
     case "keys":
       return keysOf(args, place, who);
+    case "devices":
+      // One device is no measurable share of the mesh. A key that the operator chooses grants access.
+      return {
+        kind: args.publicKey === undefined || who.local ? "operate" : "grant",
+        target: `devices ${args.device}`,
+        share: 0,
+      };
     case "operators":
       return operatorsOf(args, who);
     case "tokens":

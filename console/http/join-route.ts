@@ -8,7 +8,7 @@ import type {
 } from "../../api/named/device-access.ts";
 import { MAX_FRAME_BYTES } from "../../devices/limits.ts";
 import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
-import { CLOSE_CODES, type CloseReason } from "../../protocol/frames.ts";
+import { CLOSE_CODES } from "../../protocol/frames.ts";
 import { isLoopback } from "../command/listen-address.ts";
 import { clientAddress } from "../operator/client-address.ts";
 
@@ -17,10 +17,12 @@ const TOO_BIG = 1009;
 /** Time that a device gets to read its close reason, and (when the server closes) to answer it, ms. */
 const CLOSE_MS = 30_000;
 const SHUTDOWN_MS = 500;
-/** A flooding device is not read for the first time, and is cut off after the second, ms. */
-const [FLOOD_PAUSE_MS, FLOOD_CLOSE_MS] = [1000, 3000];
+/** While a socket closes, reading pauses for this many ms after that many frames or KiB. */
+const [CLOSING_PAUSE_MS, CLOSING_FRAMES] = [100, 2000];
 /** Pieces in which one frame may arrive. Each costs memory, however small it is. */
 const [MAX_FRAGMENTS, MAX_CHUNKS] = [256, 4096];
+/** Beyond this, `ws` cuts a device off without a reason. It is high, so that the rate limit comes first. */
+const MAX_UNSENT_PONGS = 16_384;
 
 /**
  * Whether nobody on the network can read the request: it came over TLS, from this machine, or from a proxy that says
@@ -38,6 +40,7 @@ export function isPrivate({
 /** A socket that is its own transport, and whose listeners are shared: there may be 100,000 of them. */
 class DeviceSocket extends WebSocket implements DeviceTransport {
   connection: DeviceConnection | undefined;
+  #discarded = 0;
 
   get bufferedBytes(): number {
     return this.bufferedAmount;
@@ -48,23 +51,33 @@ class DeviceSocket extends WebSocket implements DeviceTransport {
     if (code === TOO_BIG && reason === undefined)
       this.connection?.close("frame-too-large", `frame: expected at most ${MAX_FRAME_BYTES} bytes`);
     super.close(code === CLOSE_CODES["frame-too-large"] ? TOO_BIG : code, reason);
-    if (code !== CLOSE_CODES.flood || reason !== ("flood" satisfies CloseReason)) return;
-    // Cutting it off at once would discard the reason before the device has read it.
+  }
+
+  receive(bytes: Buffer): void {
+    if (this.readyState === WebSocket.OPEN) {
+      this.connection?.receive(bytes);
+      return;
+    }
+    // A flood is slowed down, because cutting it off would discard the reason before the device has read it.
+    this.#discarded += 1 + (bytes.length >> 10);
+    if (this.#discarded < CLOSING_FRAMES || this.isPaused) return;
     this.pause();
-    setTimeout(() => this.resume(), FLOOD_PAUSE_MS).unref();
-    setTimeout(() => this.terminate(), FLOOD_CLOSE_MS).unref();
+    setTimeout(() => {
+      this.#discarded = 0;
+      this.resume();
+    }, CLOSING_PAUSE_MS).unref();
   }
 }
 
 function onMessage(this: WebSocket, data: unknown): void {
-  (this as DeviceSocket).connection?.receive(data as Buffer);
+  (this as DeviceSocket).receive(data as Buffer);
 }
 
 /** An empty batch, so that WebSocket pings and pongs count toward the rate limit. */
 const NO_FRAMES = Buffer.from("[]");
 
 function onControlFrame(this: WebSocket): void {
-  (this as DeviceSocket).connection?.receive(NO_FRAMES);
+  (this as DeviceSocket).receive(NO_FRAMES);
 }
 
 /** After an error, `ws` closes the socket with the fitting code. */
@@ -84,7 +97,7 @@ export class JoinRoute {
     // The parser checks it.
     skipUTF8Validation: true,
     perMessageDeflate: false,
-    ...{ closeTimeout: CLOSE_MS },
+    ...{ closeTimeout: CLOSE_MS, maxPendingAutoPongs: MAX_UNSENT_PONGS },
   });
 
   constructor(endpoint: DeviceEndpoint) {

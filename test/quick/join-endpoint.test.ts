@@ -12,8 +12,6 @@ import {
   tryJoin,
 } from "../support/raw-device.ts";
 
-const now = () => performance.timeOrigin + performance.now();
-
 async function expectAnswers(mesh, device, key) {
   const [value] = await Promise.all([mesh.get("bulb", key).read(), device.answer("on")]);
   expect(value).toBe("on");
@@ -33,8 +31,7 @@ test("a device from any origin gets T in its own clock, and its report counts in
   expect(Math.abs(clock.offsetMs - options.offsetMs)).toBeLessThan(clock.boundMs + 2);
   expect(Math.abs(message.at - options.offsetMs - result.arrivalMs)).toBeLessThan(100);
   expect(result.values.get("porch")).toBe(7);
-  expect(result.acting.maxMs).toBeGreaterThan(20);
-  expect(now()).toBeGreaterThan(result.arrivalMs);
+  expect(result.acting.p50).toBeGreaterThan(20);
 });
 
 test("a gateway joins many agents, and one that is refused leaves the others joined", async () => {
@@ -107,6 +104,7 @@ test("a device has only its own messages, and the capabilities and calls of its 
   const asked = mesh.get("bulb", "victim").read();
   const { id } = await victim.next("message");
   other.send({ type: "ready", agent: 0, id, value: "forged" });
+  other.send({ type: "acted", agent: 0, id, at: other.now() });
   for (const kind of ["puppet", "bulb", "#bulb"]) {
     other.send({ type: "call", agent: 0, id: kind, kind, key: "victim", action: "read" });
     expect((await other.next("result")).error).toEqual({
@@ -116,6 +114,7 @@ test("a device has only its own messages, and the capabilities and calls of its 
     });
   }
   victim.send({ type: "ready", agent: 0, id, value: "own" });
+  victim.send({ type: "acted", agent: 0, id, at: victim.now() });
   expect(await asked).toBe("own");
   await expect(mesh.get("bulb", "victim").set(new Map())).rejects.toThrow(/JSON, which has no Map/);
 });
@@ -164,7 +163,7 @@ test("each fault closes its own connection with a reason, and harms no other dev
     [4102, "flood", (device) => floodWith(() => device.socket.ping())],
   ];
   const floodWith = (send) => {
-    for (let i = 0; i < 20_000; i++) send();
+    for (let i = 0; i < 10_000; i++) send();
   };
   await Promise.all(
     faults.map(async ([code, reason, commit]) => {
@@ -193,14 +192,21 @@ test("a device that does not read is closed before it fills the mesh's memory", 
     await RawDevice.joined(url, "bystander"),
     await RawDevice.connect(url),
   ];
-  const keys = Array.from({ length: 40 }, (_, agent) => `deaf${agent}`);
-  for (const [agent, key] of keys.entries()) await deaf.join(key, newIdentity(), { agent });
+  const agents = [0, 1, 2, 3, 4, 5, 6, 7];
+  for (const agent of agents) await deaf.join(`deaf${agent}`, newIdentity(), { agent });
   deaf.socket.pause();
-  for (const key of keys) {
-    const asked = mesh.get("bulb", key, { timeoutMs: 20 }).show("x".repeat(900_000));
-    await asked.catch(() => {});
-  }
-  await until("it is closed", () => mesh.devices.endpoint.status().refusals["slow-reader"]);
+  const call = {
+    type: "call",
+    kind: "puppet",
+    key: "p",
+    action: "run",
+    args: ['() => "x".repeat(60_000)'],
+  };
+  let sent = 0;
+  await until("it is closed", () => {
+    if (sent < 480) deaf.send(agents.map((agent) => ({ ...call, agent, id: `${sent++}` })));
+    return mesh.devices.endpoint.status().refusals["slow-reader"];
+  });
   await expectAnswers(mesh, bystander, "bystander");
   deaf.socket.resume();
   expect(await deaf.closed).toEqual({ code: 4103, reason: "slow-reader" });

@@ -107,10 +107,12 @@ export class RawDevice {
     return frame;
   }
 
-  /** Answers the next message, and returns it. */
+  /** Answers the next message, acts if it has no T, and returns it. */
   async answer(value) {
     const message = await this.next("message");
-    this.send({ type: "ready", agent: message.agent, id: message.id, value });
+    const { agent, id, act, at } = message;
+    this.send({ type: "ready", agent, id, value });
+    if (act && at === undefined) this.send({ type: "acted", agent, id, at: this.now() });
     return message;
   }
 }
