@@ -68,9 +68,10 @@ export class NodeLayer implements Nodes {
     this.services = new DistributedServices({ ...ports, origin, later: systemLater });
     this.#nodes = this.services.nodes;
     this.#nodes.handle({ hear: (name, message) => this.#listeners.get(name)?.(message) });
-    const { devices: local, endpoint } = ports;
+    const { devices: local, endpoint, clock } = ports;
     this.devices =
-      local && new DistributedDevices({ local, endpoint, nodes: this.#nodes, later: systemLater });
+      local &&
+      new DistributedDevices({ local, endpoint, nodes: this.#nodes, clock, later: systemLater });
     ports.peers.bind(this.services);
   }
 

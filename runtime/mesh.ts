@@ -69,6 +69,8 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   readonly named: NamedClient | undefined;
   readonly devices: Devices | undefined;
   readonly #localDevices: LocalDevices | undefined;
+  readonly #listenForDevices: () => Promise<(() => Promise<void>) | undefined>;
+  #stopListening: (() => Promise<void>) | undefined;
   readonly #plan: MeshPlan;
   readonly #recentLog = recentLogMemory();
   readonly #mainServices: MainServices;
@@ -190,6 +192,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#services = this.nodes?.services ?? local;
     const hub = this.nodes?.devices ?? devices;
     this.devices = hub && named?.openDevices(hub, log);
+    this.#listenForDevices = async () => this.devices && named?.listen(this.devices, log);
     this.connect(this.#mainServices, this.#services);
     this.#watchdog = this.#newWatchdog(settings.watchdogMs);
   }
@@ -257,6 +260,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       (agent) => this.#mainServices.incidents.of(addressOf(this.topology, agent)),
     );
     await checkStarted(dispatcher, () => incidents.list(), this.#signal);
+    this.#stopListening = await this.#listenForDevices();
     onProgress?.({ ready: total, total });
     const { log } = this.#mainServices.dispatcher.ports;
     this.#stopTicker = startTicker(
@@ -323,6 +327,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     await this.#duty;
     await this.named?.store.close();
     const unsaved = await this.journal?.stop(this.#mainServices.dispatcher.journal);
+    await this.#stopListening?.();
     await this.nodes?.close();
     await this.#adapterServices.close();
     const unlogged = await this.#mainServices.conflicts.close();

@@ -31,6 +31,8 @@ export interface NamedParts {
   connect(main: MainServices, capabilities: GrowingCapabilityTable): NamedServices;
   /** Adds keys and the join endpoint to the mesh's hub. Only with `remoteKinds`. */
   openDevices(hub: DeviceHub, log: Log): Devices | undefined;
+  /** On several nodes, lets devices join through NATS too. Returns the function that ends that. */
+  listen(devices: Devices, log: Log): Promise<(() => Promise<void>) | undefined>;
 }
 
 /** What main offers of named agents. */
@@ -62,6 +64,12 @@ export async function openNamed(
     store,
     modules: modules.with(-1, { ...own, module: { attend } }),
     openDevices: (hub, log) => joining?.openDevices(hub, store, options.nodes !== undefined, log),
+    async listen({ endpoint }, log) {
+      if (options.nodes === undefined) return undefined;
+      const { listenOnNats } = await import("../devices/open-nats.ts");
+      const listener = await listenOnNats(options.nodes, endpoint, log);
+      return () => listener.close();
+    },
     connect: (main, capabilities) => {
       connectStore(main, store);
       const confirm = main.nodes && callConfirmer(main.nodes, systemClock, systemLater);

@@ -95,6 +95,7 @@ async function bundleClient() {
   await Promise.all([
     one("index", "index", { platform: "neutral", external: PACKAGES }),
     one("node", "node", { platform: "node", external: PACKAGES }),
+    one("nats", "nats", { platform: "neutral", external: PACKAGES }),
     // For pages without a bundler, so it includes its one dependency.
     one("index", "standalone", { platform: "browser" }, { minify: true }),
   ]);

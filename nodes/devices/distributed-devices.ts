@@ -1,4 +1,5 @@
 import type { MeshError } from "../../api/actor/errors.ts";
+import type { Clock } from "../../api/actor/ports.ts";
 import type { DeviceHub, DeviceLink, DeviceSession, RemoteKind } from "../../api/named/devices.ts";
 import { sectorAddress } from "../../coordination/address.ts";
 import { type LocalDevices, unavailable } from "../../named/remote/hub.ts";
@@ -7,6 +8,7 @@ import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { NodeClient } from "../services/node-client.ts";
 import { nameOf } from "../transport/node-message.ts";
+import { LatestJoins } from "./latest-joins.ts";
 import { RelayedLinks, type RelayedSession, type Uplink } from "./relayed-links.ts";
 import { RelayedSessions } from "./relayed-sessions.ts";
 import { RoutedLink, type Router } from "./routed-link.ts";
@@ -25,6 +27,7 @@ export interface DistributedDevicesPorts {
   readonly local: LocalDevices;
   readonly nodes: NodeClient;
   readonly endpoint: Pick<NodeEndpoint, "topology" | "offsetOf">;
+  readonly clock: Clock;
   readonly later: Scheduler;
 }
 
@@ -40,6 +43,7 @@ export class DistributedDevices implements DeviceHub {
   /** By link key. */
   readonly #peers = new Map<string, Peer>();
   readonly #router: Router;
+  readonly #joins: LatestJoins;
   #lastId = 0;
 
   constructor(ports: DistributedDevicesPorts) {
@@ -47,13 +51,21 @@ export class DistributedDevices implements DeviceHub {
     this.#ports = ports;
     this.kinds = local.kinds;
     this.heartbeatMs = local.heartbeatMs;
+    this.#joins = new LatestJoins(local);
     this.#router = {
       connect: (link, host, session) => this.#connect(link, host, session),
       call: (caller, ...call) => local.call(caller, ...call),
       forget: (link) => this.#links.delete(link),
     };
     nodes.handle({
-      "devices.attach": (from, ...attach) => this.#peerOf(from).sessions.attach(...attach),
+      "devices.attach": (from, link, kind, key, claimed, joinedMs) =>
+        this.#peerOf(from).sessions.attach(
+          link,
+          kind,
+          key,
+          claimed,
+          joinedMs - endpoint.offsetOf(from),
+        ),
       "devices.from": (from, items) =>
         this.#peerOf(from).sessions.receive(items, endpoint.offsetOf(from)),
       "devices.to": (from, items) =>
@@ -75,13 +87,20 @@ export class DistributedDevices implements DeviceHub {
     claimed: readonly string[],
     session: DeviceSession,
   ): Promise<DeviceLink> {
-    const { local, endpoint, later } = this.#ports;
+    const { local, endpoint, clock, later } = this.#ports;
     const [kind, capabilities] = local.admit(kindName, key, claimed);
     const name = `${kindName}:${key}`;
     const sector = sectorOfHash(hashOf(name), endpoint.topology.sectors);
     const host = this.#hostOf(sector);
     if (host === undefined) throw unavailable(name, "no node runs its sector now");
-    const link = new RoutedLink(this.#router, { kind, key, sector, capabilities, session });
+    const link = new RoutedLink(this.#router, {
+      kind,
+      key,
+      sector,
+      capabilities,
+      session,
+      joinedMs: clock.nowMs(),
+    });
     await link.moveTo(host).catch((error: MeshError) => {
       throw error.code === "MESH_DEVICE_UNAVAILABLE" ? error : unavailable(name, error.message);
     });
@@ -100,6 +119,10 @@ export class DistributedDevices implements DeviceHub {
       links.close();
       sessions.close();
     }
+    for (const { name, latencyMs = 0 } of this.#peers.size > 0 ? nodes.joined.status().nodes : []) {
+      const peer = this.#peers.get(nodes.joined.others.get(name) ?? "");
+      if (peer !== undefined) peer.links.latencyMs = latencyMs;
+    }
     const hosts = Array.from({ length: endpoint.topology.sectors }, (_, i) => this.#hostOf(i));
     for (const link of this.#links) {
       const host = hosts[link.facts.sector];
@@ -116,16 +139,16 @@ export class DistributedDevices implements DeviceHub {
   }
 
   async #connect(link: RoutedLink, host: string, session: RelayedSession): Promise<Uplink> {
-    const { local, nodes } = this.#ports;
-    const { kind, key, capabilities } = link.facts;
-    const hub = host === nodes.joined.key ? local : this.#peerOf(host).links;
-    return hub.attach(kind.name, key, capabilities, session);
+    const { nodes } = this.#ports;
+    const { kind, key, capabilities, joinedMs } = link.facts;
+    const hub = host === nodes.joined.key ? this.#joins : this.#peerOf(host).links;
+    return hub.attach(kind.name, key, capabilities, joinedMs, session);
   }
 
   #peerOf(key: string): Peer {
     const known = this.#peers.get(key);
     if (known !== undefined) return known;
-    const { local, nodes } = this.#ports;
+    const { nodes } = this.#ports;
     const node = nameOf(key);
     const own = nodes.joined.key;
     const peer = {
@@ -134,7 +157,9 @@ export class DistributedDevices implements DeviceHub {
         attach: (...attach) => nodes.ask(node, "devices.attach", [own, ...attach], ATTACH_MS),
         send: (items) => nodes.ask(node, "devices.from", [own, items]),
       }),
-      sessions: new RelayedSessions(local, (items) => nodes.ask(node, "devices.to", [own, items])),
+      sessions: new RelayedSessions(this.#joins, (items) =>
+        nodes.ask(node, "devices.to", [own, items]),
+      ),
     };
     this.#peers.set(key, peer);
     return peer;

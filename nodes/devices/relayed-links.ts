@@ -17,12 +17,20 @@ export interface RelayedSession extends DeviceSession {
 export interface RelayCalls {
   /** A number that no link of this process has had. */
   newId(): number;
-  attach(id: number, kind: string, key: string, claimed: readonly string[]): Promise<unknown>;
+  attach(
+    id: number,
+    kind: string,
+    key: string,
+    claimed: readonly string[],
+    joinedMs: number,
+  ): Promise<unknown>;
   send(items: readonly FromDevice[]): Promise<unknown>;
 }
 
 /** The socket's end of a relay: this node's devices whose sectors are on one other node. */
 export class RelayedLinks {
+  /** One way to the other node, ms. It is part of each device's latency there. */
+  latencyMs = 0;
   readonly #calls: RelayCalls;
   readonly #queue: RelayQueue<FromDevice>;
   readonly #sessions = new Map<number, RelayedSession>();
@@ -43,13 +51,14 @@ export class RelayedLinks {
     kind: string,
     key: string,
     claimed: readonly string[],
+    joinedMs: number,
     session: RelayedSession,
   ): Promise<Uplink> {
     const id = this.#calls.newId();
     const link = this.#linkOf(id, session);
     this.#sessions.set(id, session);
     try {
-      await this.#calls.attach(id, kind, key, claimed);
+      await this.#calls.attach(id, kind, key, claimed, joinedMs);
     } catch (error) {
       // It may succeed after the timeout.
       link.detach();
@@ -63,7 +72,7 @@ export class RelayedLinks {
     let heartbeats = 0;
     return {
       heartbeat: (latencyMs, processingMs, queueDepth) => {
-        queue.push(["heartbeat", id, latencyMs, processingMs, queueDepth]);
+        queue.push(["heartbeat", id, latencyMs + this.latencyMs, processingMs, queueDepth]);
         const clock = heartbeats++ % HEARTBEATS_PER_CLOCK === 0 ? session.clock() : undefined;
         if (clock !== undefined) queue.push(["clock", id, clock]);
       },

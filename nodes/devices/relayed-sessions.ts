@@ -1,22 +1,21 @@
-import type { DeviceClock, DeviceHub, DeviceLink, DeviceSession } from "../../api/named/devices.ts";
+import type { DeviceClock, DeviceSession } from "../../api/named/devices.ts";
+import type { LatestJoins } from "./latest-joins.ts";
 import type { FromDevice, ToDevice } from "./relay-protocol.ts";
 import { RelayQueue } from "./relay-queue.ts";
+import type { Uplink } from "./relayed-links.ts";
 
 interface Relayed {
-  link?: DeviceLink;
+  link?: Uplink;
   clock?: DeviceClock;
 }
 
 /** The sector's end of a relay: the devices that are connected to one other node, as sessions of the local hub. */
 export class RelayedSessions {
-  readonly #hub: Pick<DeviceHub, "attach">;
+  readonly #hub: LatestJoins;
   readonly #queue: RelayQueue<ToDevice>;
   readonly #devices = new Map<number, Relayed>();
 
-  constructor(
-    hub: Pick<DeviceHub, "attach">,
-    send: (items: readonly ToDevice[]) => Promise<unknown>,
-  ) {
+  constructor(hub: LatestJoins, send: (items: readonly ToDevice[]) => Promise<unknown>) {
     this.#hub = hub;
     this.#queue = new RelayQueue({
       send,
@@ -28,7 +27,13 @@ export class RelayedSessions {
     });
   }
 
-  async attach(id: number, kind: string, key: string, claimed: readonly string[]): Promise<void> {
+  async attach(
+    id: number,
+    kind: string,
+    key: string,
+    claimed: readonly string[],
+    joinedMs: number,
+  ): Promise<void> {
     const device: Relayed = {};
     const session: DeviceSession = {
       deliver: (delivery) => this.#queue.push(["deliver", id, delivery]),
@@ -41,7 +46,7 @@ export class RelayedSessions {
     };
     this.#devices.set(id, device);
     try {
-      device.link = await this.#hub.attach(kind, key, claimed, session);
+      device.link = await this.#hub.attach(kind, key, claimed, joinedMs, session);
     } catch (error) {
       this.#devices.delete(id);
       throw error;

@@ -23,6 +23,8 @@ export interface RoutedFacts {
   readonly sector: number;
   readonly capabilities: readonly string[];
   readonly session: DeviceSession;
+  /** When the device joined, ms of this node's clock. */
+  readonly joinedMs: number;
 }
 
 /**

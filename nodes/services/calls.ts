@@ -85,6 +85,7 @@ export interface Calls {
     kind: string,
     key: string,
     claimed: readonly string[],
+    joinedMs: number,
   ): void;
   "devices.from"(from: string, items: readonly FromDevice[]): void;
   "devices.to"(from: string, items: readonly ToDevice[]): void;
