@@ -94,3 +94,25 @@ test("an account without credit refuses the message, and the next one is answere
   readyValue(await mesh.ask(ONE, "hi", PATIENT));
   assert.equal(mesh.status().restarts.agents, 0);
 });
+
+test("askLlm reports the text of an agent in another process as one piece", async () => {
+  const remote = { ask: async () => ({ state: 1, value: { text: "all of it" } }) };
+  const pieces = [];
+  await askLlm(remote, ONE, "hi", { onDelta: (delta) => pieces.push(delta) });
+  assert.deepEqual(pieces, [{ type: "text", text: "all of it" }]);
+});
+
+// Last, because it kills a worker.
+test("askLlm withdraws the pieces of a worker that died", async () => {
+  replies((response) => {
+    chat.intercept = undefined;
+    response.write(event({ content: "Once" }));
+  });
+  const pieces = [];
+  const onDelta = ({ type, text }) => pieces.push(text ?? type);
+  const answer = askLlm(mesh, ONE, "say 1 words", { ...PATIENT, onDelta });
+  await until("the first piece", () => pieces.length > 0);
+  await mesh.kill("worker-1");
+  readyValue(await answer);
+  assert.deepEqual(pieces, ["Once", "restart", "word"]);
+});
