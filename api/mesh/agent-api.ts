@@ -88,7 +88,8 @@ export type AgentsByClass = { readonly [Name in ImpedanceClass | "default"]?: Ag
  * - Other statuses, redirects, and responses that are too long or not JSON fail the agent at once.
  *
  * `receivedMs` and `answeredMs` in a response let the mesh separate network time from work. Without them all of the
- * time counts as work.
+ * time counts as work. They also give each agent's clock. The agent has acted only if it reports `actedMs`, and is
+ * offline while it cannot be reached (docs/remote-agents.md).
  */
 export interface HttpAgentOptions {
   /** The URL to POST to. `{address}`, `{sector}`, `{cluster}` and `{agent}` (numbered from 1) are placeholders. */
@@ -146,7 +147,10 @@ export interface NatsAgentOptions {
    * is not checked.
    */
   readonly presenceMs?: number;
-  /** Measures latency at each heartbeat with a request to `PREFIX.probe`, once per thread. Default false. */
+  /**
+   * Measures each agent's latency, clock and presence at each heartbeat, with a request to `PREFIX.probe.1.2.3`. Agents
+   * without a subscriber there share one request to `PREFIX.probe` per thread. Default false.
+   */
   readonly probe?: boolean;
   /** How long one attempt may take, ms, 1 to 3,600,000. Default 10,000. */
   readonly timeoutMs?: number;
