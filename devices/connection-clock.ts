@@ -2,6 +2,9 @@ import type { DeviceClock } from "../api/named/devices.ts";
 import type { RemoteClocks } from "../coordination/remote-clocks.ts";
 import type { PingFrame } from "../protocol/frames.ts";
 
+/** A heartbeat that comes this long after the last exchange is paired with that exchange's ping, ms. */
+const REUSE_MS = 4000;
+
 /** The clock and latency of one connection, from pings and the stamps of heartbeats. One ping is open at a time. */
 export class ConnectionClock {
   /** Id of the last ping, and when it was sent. */
@@ -9,10 +12,14 @@ export class ConnectionClock {
   pingMs = 0;
   /** What the last ping waits for. */
   awaits: "nothing" | "heartbeat" | "reply" = "nothing";
-  /** Echoes whose stamps were possible. */
+  /** Exchanges whose stamps were possible. */
   exchanges = 0;
   /** One way: the median of the last three heartbeats, ms. NaN before the first exchange. */
   latencyMs: number = Number.NaN;
+  /** The last exchange: when its ping was sent and arrived, and when it ended. */
+  #pingSentMs = Number.NaN;
+  #pingArrivedMs = Number.NaN;
+  #exchangedMs = Number.NaN;
   #lastMs = Number.NaN;
   #beforeLastMs = Number.NaN;
   readonly #clocks: RemoteClocks;
@@ -37,7 +44,13 @@ export class ConnectionClock {
     const isEcho = this.awaits !== "nothing" && pingId === this.pingId;
     if (isEcho) {
       this.awaits = "nothing";
-      if (this.#clocks.observe(this.row, this.pingMs, pingArrivedMs, sentMs, nowMs))
+      this.#pingSentMs = this.pingMs;
+      this.#pingArrivedMs = pingArrivedMs;
+    }
+    // A large fleet gets few pings, and its first ones were measured while the mesh was busy with all the joins.
+    if (isEcho || nowMs - this.#exchangedMs >= REUSE_MS) {
+      this.#exchangedMs = nowMs;
+      if (this.#clocks.observe(this.row, this.#pingSentMs, this.#pingArrivedMs, sentMs, nowMs))
         this.exchanges++;
     }
     if (this.exchanges === 0) return isEcho;

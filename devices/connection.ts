@@ -157,12 +157,13 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     // What it has sent may be waiting behind its joins.
     if (this.#isPaused) return;
     if (clock.awaits !== "nothing") this.#unechoedTicks++;
-    if (this.#joined === 0) this.#agentlessTicks++;
-    if (++this.#silentTicks > Limit.SILENCE_SECONDS)
-      this.close("timeout", `expected a frame within ${Limit.SILENCE_SECONDS} s`);
-    else if (this.#agentlessTicks > Limit.JOIN_SECONDS)
+    // Before its first agent has joined, a gateway may be busy signing.
+    const hasAgents = this.#joined > 0;
+    if (!hasAgents && ++this.#agentlessTicks > Limit.JOIN_SECONDS)
       this.close("timeout", `expected an agent to join within ${Limit.JOIN_SECONDS} s`);
-    else if (this.#unechoedTicks - this.#silentTicks > Limit.ECHO_SECONDS)
+    else if (hasAgents && ++this.#silentTicks > Limit.SILENCE_SECONDS)
+      this.close("timeout", `expected a frame within ${Limit.SILENCE_SECONDS} s`);
+    else if (hasAgents && this.#unechoedTicks - this.#silentTicks > Limit.ECHO_SECONDS)
       this.close("slow-reader", `expected the echo of a ping within ${Limit.ECHO_SECONDS} s`);
     else if (this.#challenge !== "" && clock.awaits === "nothing") {
       const byAgeMs = Math.min(OLD_PING_MS, (nowMs - this.openedMs) / AGE_PER_INTERVAL);

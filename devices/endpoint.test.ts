@@ -55,7 +55,7 @@ function createNode({ store = new MemoryStore(), maxConnections = 100 } = {}) {
     clock.ms = endMs;
   }
 
-  /** A device whose frames take `delayMs()` each way. */
+  /** A device whose frames take `delayMs(isUp)`. */
   function connect({ delayMs = () => 1, deviceMs = (ms) => ms } = {}) {
     const device = { frames: [], isReading: true, stamps: { pingId: 0, pingArrivedMs: 0 } };
     const onFrame = (frame) => {
@@ -74,7 +74,7 @@ function createNode({ store = new MemoryStore(), maxConnections = 100 } = {}) {
     device.heartbeat = () => {
       const record = { agent: 0, processingMs: 1, queueDepth: 0 };
       const bytes = encodeHeartbeat({ ...device.stamps, sentMs: deviceMs(clock.ms) }, [record]);
-      later(delayMs(), () => device.connection.receive(bytes));
+      later(delayMs(true), () => device.connection.receive(bytes));
     };
     device.find = (type) => device.frames.find((frame) => frame.type === type);
     device.join = async (key) => {
@@ -112,6 +112,20 @@ test("measures a slow, jittery link and a wrong clock at the join, and follows i
   }
 });
 
+test("heartbeats correct an estimate from a congested join, without further pings", async () => {
+  const { endpoint, advance, connect } = createNode();
+  Object.defineProperty(endpoint, "leastPingMs", { value: 30_000 });
+  let queuedMs = 200;
+  const device = await connect({ delayMs: (isUp) => (isUp ? queuedMs : 1) }).join("a");
+  const errorMs = () => Math.abs([...endpoint.online()][0].clock.offsetMs);
+  await advance(5000);
+  expect(errorMs()).toBeGreaterThan(90);
+  queuedMs = 1;
+  device.heartbeat();
+  await advance(10);
+  expect(errorMs()).toBeLessThan(1);
+});
+
 test("closes connections that are silent, never join or never read, but not for a pause of the mesh", async () => {
   const { clock, advance, connect } = createNode();
   const [healthy, deaf, silent] = [
@@ -125,7 +139,7 @@ test("closes connections that are silent, never join or never read, but not for 
   await advance(2000);
   expect([healthy, deaf, silent, idle].filter(({ reason }) => reason)).toEqual([]);
   deaf.isReading = silent.isReading = false;
-  for (let beat = 0; beat < 8; beat++) {
+  for (let beat = 0; beat < 14; beat++) {
     deaf.heartbeat();
     await advance(5000);
   }

@@ -21,8 +21,8 @@ import { Roster } from "./roster.ts";
 const SLICES = 5;
 const MISSED_HEARTBEATS = 3;
 const PINGS_PER_SECOND = 200;
-/** The burst of pings is shorter while more than `CROWD` connections are joining. */
-const [BURST_PINGS, CROWDED_BURST_PINGS, CROWD] = [8, 3, 256];
+/** The burst of pings is shorter once there are more than `CROWD` connections. */
+const [BURST_PINGS, CROWDED_BURST_PINGS, CROWD] = [8, 3, 1000];
 /** A full endpoint closes a connection that has gone this long without joining, to take a new one, ms. */
 const EVICTION_MS = 5000;
 /** Each reason is logged at most once in this time, ms. */
@@ -69,7 +69,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   }
 
   get burstPings(): number {
-    return this.#anonymous.size > CROWD ? CROWDED_BURST_PINGS : BURST_PINGS;
+    return this.#size > CROWD ? CROWDED_BURST_PINGS : BURST_PINGS;
   }
 
   get leastPingMs(): number {

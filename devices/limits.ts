@@ -16,7 +16,7 @@ export const MAX_BUFFERED_BYTES: number = 8 * 1024 * 1024;
 export const BUFFERED_BYTES_PER_AGENT: number = 16 * 1024;
 
 /** Seconds that a connection may go without a joined agent, without a frame, and without echoing a ping. */
-export const JOIN_SECONDS = 30;
+export const JOIN_SECONDS = 60;
 export const SILENCE_SECONDS = 30;
 export const ECHO_SECONDS = 20;
 /** The longest time between two pings, and the silence after which a device should reconnect, ms. */
