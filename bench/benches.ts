@@ -3,6 +3,7 @@ import { askCross } from "./ask-cross.ts";
 import { askLocal } from "./ask-local.ts";
 import { codec } from "./codec.ts";
 import { actAtT } from "./devices/act-at-t.ts";
+import { DEVICES } from "./devices/index.ts";
 import { durable } from "./durable.ts";
 import { firstPaint } from "./first-paint.ts";
 import { flood } from "./flood.ts";
@@ -31,6 +32,7 @@ import { WORKLOADS } from "./workloads/index.ts";
 export const BENCHES: readonly Bench[] = [
   ...WORKLOADS,
   ...NAMED,
+  ...DEVICES,
   ring,
   codec,
   tellCross,

@@ -22,9 +22,9 @@ export class ReleaseCalendar {
 
   /**
    * Reserves and returns the latest time from `nowMs` to `dueMs` that has capacity. Returns `dueMs` itself if its own
-   * millisecond has capacity, or if none has.
+   * millisecond has capacity, and `otherwiseMs` if none has.
    */
-  reserve(dueMs: number, nowMs: number): number {
+  reserve(dueMs: number, nowMs: number, otherwiseMs: number = dueMs): number {
     const due = Math.floor(dueMs);
     const first = Math.max(Math.floor(nowMs), due - SLOTS + 1);
     for (let ms = due; ms >= first; ms--) {
@@ -38,6 +38,6 @@ export class ReleaseCalendar {
       // Stagger the sends within their millisecond.
       return ms === due ? dueMs : ms + this.#taken[slot] / (this.#perMs + 1);
     }
-    return dueMs;
+    return otherwiseMs;
   }
 }

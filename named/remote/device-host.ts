@@ -1,5 +1,6 @@
 import type { AgentCell } from "../../actors/cell.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
+import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import type { NameTable } from "../../thread/name-table.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
@@ -10,7 +11,15 @@ import { DeviceRows } from "./device-rows.ts";
 import { DeviceTurns } from "./device-turns.ts";
 import { HeartbeatReader } from "./heartbeat-ring.ts";
 import { OpenMessages } from "./open-messages.ts";
-import type { DeviceRequest, Outgoing, Updates } from "./protocol.ts";
+import {
+  type DeviceRequest,
+  OUTGOING_ITEMS,
+  type Outgoing,
+  REPORT_ITEMS,
+  type Reports,
+  ReportType,
+  type Updates,
+} from "./protocol.ts";
 
 /** The dependencies of {@link DeviceHost}. */
 export interface DeviceHostParts {
@@ -36,7 +45,9 @@ export class DeviceHost {
     const { thread, directory, table, shared } = parts;
     const connections = new ConnectionTable(shared, thread.view.topology, thread.plan.threads);
     const rows = new DeviceRows(thread, table, connections);
-    const messages = new OpenMessages((batch) => this.#send(batch));
+    const messages = new OpenMessages(thread.view.topology.agents, rows, (batch) =>
+      this.#send(batch),
+    );
     this.#parts = parts;
     this.#rows = rows;
     this.#messages = messages;
@@ -66,19 +77,23 @@ export class DeviceHost {
     return this.#rows.isOnline(row);
   }
 
-  #send(messages: readonly Outgoing[]): void {
-    this.#parts.callMain({ devices: "send", messages }).catch((error) => {
+  async #send(messages: Outgoing): Promise<void> {
+    try {
+      await this.#parts.callMain({ devices: "send", messages });
+    } catch (error) {
       // One message that cannot be copied to main must not hold up the others.
-      if (messages.length > 1) {
-        for (const message of messages) this.#send([message]);
-        return;
-      }
-      const [[name, delivery]] = messages;
-      if (typeof delivery === "string") return;
-      const message = `the message cannot be sent to ${name}: ${thrownMessage(error, 500)}`;
-      const failure = { code: "MESH_UNSUPPORTED_VALUE", message };
-      this.#messages.take({ type: "failed", name, id: delivery.id, error: failure });
-    });
+      if (messages.length === OUTGOING_ITEMS) this.#unsendable(messages, error);
+      else
+        for (let at = 0; at < messages.length; at += OUTGOING_ITEMS)
+          await this.#send(messages.slice(at, at + OUTGOING_ITEMS));
+    }
+  }
+
+  #unsendable([row, , delivery]: Outgoing, error: unknown): void {
+    const message = `the message cannot be sent to its device: ${thrownMessage(error, 500)}`;
+    const open = this.#messages.find(row as number, (delivery as Delivery).id);
+    open?.noteFailed({ code: "MESH_UNSUPPORTED_VALUE", message });
+    this.#turns.check(row as number);
   }
 
   async #poll(): Promise<void> {
@@ -105,11 +120,21 @@ export class DeviceHost {
     // The last changes may have gone to the previous worker.
     const changed = isFirst ? Array.from(directory.activations, ({ row }) => row) : updates.changed;
     for (const row of changed) this.#refresh(row);
-    for (const report of updates.reports) this.#messages.take(report);
+    this.#takeReports(updates.reports);
     if (this.#ring !== undefined) this.#rows.absorb(this.#ring);
-    if (updates.isStopping && !this.#turns.isStopping) {
-      this.#turns.isStopping = true;
-      this.#messages.notify();
+    if (updates.isStopping) this.#turns.beginStop();
+  }
+
+  #takeReports(reports: Reports): void {
+    for (let at = 0; at < reports.length; at += REPORT_ITEMS) {
+      const [type, row, ms] = [reports[at], reports[at + 1] as number, reports[at + 5] as number];
+      if (this.#parts.table.hashAt(row) !== reports[at + 2]) continue;
+      const message = this.#messages.find(row, reports[at + 3] as string);
+      if (message === undefined) continue;
+      if (type === ReportType.READY) message.noteReady(reports[at + 4], ms);
+      else if (type === ReportType.ACTED) message.noteActed(reports[at + 4], ms);
+      else message.noteFailed(reports[at + 4] as DeviceError);
+      this.#turns.check(row);
     }
   }
 
@@ -119,8 +144,8 @@ export class DeviceHost {
     else if (this.#rows.refresh(row)) {
       activation.usedMs = this.#parts.thread.context.nowMs;
       activation.isLeaving = false;
-      if (this.#rows.isOnline(row)) this.#messages.resend(activation.name);
-      this.#messages.notify(activation.name);
+      this.#messages.resend(row, activation.name);
+      this.#turns.check(row);
     }
   }
 }

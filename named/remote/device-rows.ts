@@ -39,6 +39,11 @@ export class DeviceRows {
     return this.#shown[row] !== 0;
   }
 
+  /** The connection that a row shows; 0 for none. */
+  connectionOf(row: number): number {
+    return this.#shown[row];
+  }
+
   /** Makes a device's row show its entry in the connection table. True if it showed another connection. */
   refresh(row: number): boolean {
     const { view, context } = this.#thread;

@@ -1,5 +1,6 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type {
+  Delivery,
   DeviceClock,
   DeviceHub,
   DeviceLink,
@@ -18,14 +19,12 @@ import { checkKey, hashOf, sectorOfHash } from "../../thread/names.ts";
 import { ConnectionTable } from "./connection-table.ts";
 import { CapabilityGrants, checkCall } from "./grants.ts";
 import { Link, type LinkOwner } from "./link.ts";
-import type { DeviceRequest } from "./protocol.ts";
+import { type DeviceRequest, OUTGOING_ITEMS } from "./protocol.ts";
 import { WorkerChannel } from "./worker-channel.ts";
 
 /** Heartbeats that a device misses before it is offline, and how often in a period that is checked. */
 const MISSED_HEARTBEATS = 3;
 const CHECKS_PER_HEARTBEAT = 2;
-/** Time that a worker gets to answer, ms. */
-const WORKER_MS = 10_000;
 /** Attempts to get a row, and the delays between them. A full sector has to save an idle agent first. */
 const BIND_ATTEMPTS = 8;
 const BIND_BACK_OFF = { firstMs: 10, mostMs: 500 };
@@ -58,6 +57,7 @@ export class LocalDevices implements DeviceHub {
   readonly #channels: WorkerChannel[] = [];
   readonly #channelOfSector: WorkerChannel[] = [];
   readonly #links = new Map<string, Link>();
+  readonly #linkOfRow: (Link | undefined)[];
   readonly #stopListeners = new Set<() => void>();
   readonly #owner: LinkOwner = {
     revive: (link) => this.#revive(link),
@@ -75,6 +75,7 @@ export class LocalDevices implements DeviceHub {
     this.#parts = parts;
     this.kinds = parts.kinds;
     this.heartbeatMs = heartbeatMs;
+    this.#linkOfRow = new Array(topology.agents).fill(undefined);
     this.#names = new NameTable(shared, topology);
     this.#connections = new ConnectionTable(shared, topology, threads);
     this.#grants = new CapabilityGrants(parts.capabilities, topology, hasNodes !== true);
@@ -82,9 +83,8 @@ export class LocalDevices implements DeviceHub {
       capabilities: this.#grants.table.names,
       isStopping: this.#state !== "running",
     });
-    const onDropped = (name: string): void => this.#reconnect(name);
     for (let worker = 1; worker < threads; worker++) {
-      const channel = new WorkerChannel({ later, soon, facts, onDropped });
+      const channel = new WorkerChannel({ later, soon, facts });
       const { from, to } = sectorsOfShard(topology.sectors, threads - 1, worker);
       this.#channels.push(channel);
       for (let sector = from; sector < to; sector++) this.#channelOfSector[sector] = channel;
@@ -145,7 +145,7 @@ export class LocalDevices implements DeviceHub {
         const row = this.#names.rowOf(name);
         if (row < 0) channel.join(name);
         else this.#goOnline(link, row);
-        if (!(await channel.applied(WORKER_MS))) return "its worker is frozen or does not answer";
+        if (!(await channel.applied())) return "its worker is frozen or does not answer";
         if (this.#hasRow(link)) return undefined;
         this.#goOffline(link);
       }
@@ -161,25 +161,22 @@ export class LocalDevices implements DeviceHub {
   }
 
   #goOnline(link: Link, row: number): void {
+    this.#goOffline(link);
     this.#lastConnection = (this.#lastConnection % 0x7fffffff) + 1;
     link.connection = this.#lastConnection;
     link.row = row;
     link.silentChecks = 0;
+    this.#linkOfRow[row] = link;
     this.#connections.set(row, link);
     link.channel.change(row);
   }
 
   #goOffline(link: Link): void {
     if (link.row < 0) return;
+    if (this.#linkOfRow[link.row] === link) this.#linkOfRow[link.row] = undefined;
     this.#connections.clear(link.row, link.connection);
     link.channel.change(link.row);
     link.row = -1;
-  }
-
-  /** Makes the worker send the agent's open messages again. */
-  #reconnect(name: string): void {
-    const link = this.#links.get(name);
-    if (link !== undefined && link.row >= 0) this.#goOnline(link, link.row);
   }
 
   #detach(link: Link): void {
@@ -228,7 +225,13 @@ export class LocalDevices implements DeviceHub {
   /** Carries out a worker's request. */
   async serve(request: DeviceRequest): Promise<unknown> {
     if (request.devices === "poll") return this.#channels[request.thread - 1].poll(request.isFirst);
-    for (const [name, message] of request.messages) this.#links.get(name)?.outbox.send(message);
+    const { messages } = request;
+    for (let at = 0; at < messages.length; at += OUTGOING_ITEMS) {
+      const link = this.#linkOfRow[messages[at] as number];
+      // Otherwise the worker is about to learn of the change, and sends the message again then.
+      if (link !== undefined && link.connection === messages[at + 1])
+        link.outbox.send(messages[at + 2] as Delivery | string);
+    }
     return undefined;
   }
 

@@ -6,13 +6,13 @@ import type {
 } from "../../api/named/devices.ts";
 import { hashOf } from "../../thread/names.ts";
 import type { Connection } from "./connection-table.ts";
-import type { Report } from "./protocol.ts";
+import { ReportType } from "./protocol.ts";
 import { SessionOutbox } from "./session-outbox.ts";
 import type { WorkerChannel } from "./worker-channel.ts";
 
 /** What a link asks of its hub. */
 export interface LinkOwner {
-  /** The link has no row, and its device has been heard. */
+  /** Puts a link online under a new connection number, which makes the worker send its open messages again. */
   revive(link: Link): void;
   detach(link: Link): void;
   call(link: Link, ...call: Parameters<DeviceLink["call"]>): Promise<unknown>;
@@ -68,22 +68,22 @@ export class Link implements DeviceLink, Connection {
   }
 
   ready(id: string, value: unknown, processingMs: number = Number.NaN): void {
-    this.#report({ type: "ready", name: this.name, id, value, processingMs });
+    this.#report(ReportType.READY, id, value, processingMs);
   }
 
   acted(id: string, atMs: number, value: unknown): void {
-    this.#report({ type: "acted", name: this.name, id, value, atMs });
+    this.#report(ReportType.ACTED, id, value, atMs);
   }
 
   failed(id: string, error: DeviceError): void {
-    this.#report({ type: "failed", name: this.name, id, error });
+    this.#report(ReportType.FAILED, id, error, 0);
   }
 
-  #report(report: Report): void {
-    if (this.isDetached) return;
+  /** A report that cannot be passed on is not lost: the worker sends its message again, and the device repeats it. */
+  #report(type: number, id: string, value: unknown, ms: number): void {
     this.silentChecks = 0;
-    this.channel.report(report);
-    if (this.row < 0) this.#owner.revive(this);
+    if (this.row < 0 || !this.channel.report(type, this.row, this.hash, id, value, ms))
+      this.#owner.revive(this);
   }
 
   call(...call: Parameters<DeviceLink["call"]>): Promise<unknown> {

@@ -1,62 +1,105 @@
-import type { Delivery } from "../../api/named/devices.ts";
-import type { Outgoing, Report } from "./protocol.ts";
-
-/** A message that a device has not finished, with what it has reported so far. */
-export interface OpenMessage {
-  readonly name: string;
-  delivery: Delivery;
-  ready?: Extract<Report, { type: "ready" }>;
-  end?: Exclude<Report, { type: "ready" }>;
-  /** The turn that waits for a report. */
-  onReport?: (() => void) | undefined;
-}
+import type { Delivery, DeviceError } from "../../api/named/devices.ts";
+import type { DeviceRows } from "./device-rows.ts";
+import type { Outgoing } from "./protocol.ts";
 
 /** Cancellations that are remembered for one device, in case it has not got them. */
 const MAX_CANCELS = 64;
+
+/** A message that a device has not finished, with what it has reported so far. */
+export class OpenMessage {
+  delivery: Delivery;
+  /** The device's next open message. It has one for its turn, and one for each operation that it holds. */
+  next: OpenMessage | undefined = undefined;
+  isReady = false;
+  hasActed = false;
+  /** That of the act, or else of READY. */
+  value: unknown = undefined;
+  processingMs: number = Number.NaN;
+  actedMs: number = Number.NaN;
+  error: DeviceError | undefined = undefined;
+
+  constructor(delivery: Delivery) {
+    this.delivery = delivery;
+  }
+
+  /** The device has nothing more to report. */
+  get isEnded(): boolean {
+    return this.hasActed || this.error !== undefined;
+  }
+
+  noteReady(value: unknown, processingMs: number): void {
+    if (this.isReady || this.isEnded) return;
+    this.isReady = true;
+    this.value = value;
+    this.processingMs = processingMs;
+  }
+
+  noteActed(value: unknown, atMs: number): void {
+    if (this.isEnded) return;
+    this.isReady = true;
+    this.hasActed = true;
+    this.value = value ?? this.value;
+    this.actedMs = atMs;
+  }
+
+  noteFailed(error: DeviceError): void {
+    if (!this.isEnded) this.error = error;
+  }
+}
 
 /**
  * A worker's unfinished messages to devices. They are sent again each time that their device comes online. None of this
  * has to survive the worker: its replacement runs the turns again, and a device repeats its reports for an id it knows.
  */
 export class OpenMessages {
-  readonly #send: (messages: readonly Outgoing[]) => void;
-  /** By name. A device has one for its turn, and one for each operation that it holds. */
-  readonly #open = new Map<string, OpenMessage[]>();
+  readonly #rows: DeviceRows;
+  readonly #send: (messages: Outgoing) => Promise<void>;
+  /** The oldest message of each row. An agent keeps its row while it has any. */
+  readonly #open: (OpenMessage | undefined)[];
+  /** By name, because the agent may be unloaded before its device returns. */
   readonly #cancels = new Map<string, readonly string[]>();
-  #outgoing: Outgoing[] = [];
+  #outgoing: Outgoing = [];
+  #isSending = false;
 
-  constructor(send: (messages: readonly Outgoing[]) => void) {
+  /** `send` must not reject. */
+  constructor(agents: number, rows: DeviceRows, send: (messages: Outgoing) => Promise<void>) {
+    this.#open = new Array(agents).fill(undefined);
+    this.#rows = rows;
     this.#send = send;
   }
 
-  find(name: string, id: string): OpenMessage | undefined {
-    return this.#open.get(name)?.find(({ delivery }) => delivery.id === id);
+  find(row: number, id: string): OpenMessage | undefined {
+    let message = this.#open[row];
+    while (message !== undefined && message.delivery.id !== id) message = message.next;
+    return message;
   }
 
-  /** Opens a message and sends it, if its device is online. */
-  add(name: string, delivery: Delivery, isOnline: boolean): OpenMessage {
-    const message = this.find(name, delivery.id) ?? this.#create(name, delivery);
+  /** Opens a message, or updates the one with its id, and sends it if its device is online. */
+  add(row: number, delivery: Delivery): OpenMessage {
+    const message = this.find(row, delivery.id) ?? this.#append(row, new OpenMessage(delivery));
     message.delivery = delivery;
-    if (isOnline) this.#queue(name, delivery);
+    this.#queue(row, delivery);
     return message;
   }
 
-  #create(name: string, delivery: Delivery): OpenMessage {
-    const message = { name, delivery };
-    if (this.#open.get(name)?.push(message) === undefined) this.#open.set(name, [message]);
+  #append(row: number, message: OpenMessage): OpenMessage {
+    let last = this.#open[row];
+    while (last?.next !== undefined) last = last.next;
+    if (last === undefined) this.#open[row] = message;
+    else last.next = message;
     return message;
   }
 
-  remove(name: string, id: string): void {
-    const others = this.#open.get(name)?.filter(({ delivery }) => delivery.id !== id) ?? [];
-    if (others.length > 0) this.#open.set(name, others);
-    else this.#open.delete(name);
+  remove(row: number, message: OpenMessage): void {
+    if (this.#open[row] === message) this.#open[row] = message.next;
+    for (let each = this.#open[row]; each !== undefined; each = each.next)
+      if (each.next === message) each.next = message.next;
   }
 
   /** Tells a device not to act on a message, now and after each reconnect until {@link forgetCancel}. */
-  cancel(name: string, id: string): void {
+  cancel(row: number, name: string, id: string): void {
     this.#cancels.set(name, [...(this.#cancels.get(name) ?? []), id].slice(-MAX_CANCELS));
-    this.#queue(name, id);
+    this.#queue(row, id);
   }
 
   forgetCancel(name: string, id: string): void {
@@ -66,35 +109,30 @@ export class OpenMessages {
   }
 
   /** The device has come online. */
-  resend(name: string): void {
-    for (const id of this.#cancels.get(name) ?? []) this.#queue(name, id);
-    for (const { delivery, end } of this.#open.get(name) ?? [])
-      if (end === undefined && !this.#cancels.get(name)?.includes(delivery.id))
-        this.#queue(name, delivery);
+  resend(row: number, name: string): void {
+    const cancels = this.#cancels.get(name) ?? [];
+    for (const id of cancels) this.#queue(row, id);
+    for (let message = this.#open[row]; message !== undefined; message = message.next)
+      if (!message.isEnded && !cancels.includes(message.delivery.id))
+        this.#queue(row, message.delivery);
   }
 
-  /** Lets the waiting turns of one device, or of all, look at their situation again. */
-  notify(name?: string): void {
-    const lists = name === undefined ? [...this.#open.values()] : [this.#open.get(name) ?? []];
-    for (const message of lists.flat()) message.onReport?.();
+  #queue(row: number, message: Delivery | string): void {
+    const connection = this.#rows.connectionOf(row);
+    if (connection === 0) return;
+    this.#outgoing.push(row, connection, message);
+    if (this.#isSending) return;
+    this.#isSending = true;
+    queueMicrotask(() => void this.#flush());
   }
 
-  /** Only the first report of each type counts, and none for an unknown id. */
-  take(report: Report): void {
-    const message = this.find(report.name, report.id);
-    if (message === undefined) return;
-    if (report.type === "ready") message.ready ??= report;
-    else message.end ??= report;
-    message.onReport?.();
-  }
-
-  /** The turns of one cycle share a request. */
-  #queue(name: string, message: Delivery | string): void {
-    if (this.#outgoing.push([name, message]) > 1) return;
-    queueMicrotask(() => {
+  /** One request at a time, so that batches grow when main is busy. */
+  async #flush(): Promise<void> {
+    while (this.#outgoing.length > 0) {
       const messages = this.#outgoing;
       this.#outgoing = [];
-      this.#send(messages);
-    });
+      await this.#send(messages);
+    }
+    this.#isSending = false;
   }
 }

@@ -1,5 +1,5 @@
 /** What the hub on main and a worker tell each other about joined agents, in batches over the worker's RPC. */
-import type { Delivery, DeviceError } from "../../api/named/devices.ts";
+import type { Delivery } from "../../api/named/devices.ts";
 
 /** What a worker knows of a remote kind. The join token stays on main. */
 export interface RemoteKindSettings {
@@ -7,20 +7,23 @@ export interface RemoteKindSettings {
   readonly idleMs: number;
 }
 
-/** A message for a device, or with only an id its cancellation. */
-export type Outgoing = readonly [name: string, message: Delivery | string];
+// Batches are flat arrays, because copying an object between threads costs as much as a dozen numbers.
 
-/** A device's report on a message. */
-export type Report = { readonly name: string; readonly id: string } & (
-  | { readonly type: "ready"; readonly value: unknown; readonly processingMs: number }
-  | { readonly type: "acted"; readonly value: unknown; readonly atMs: number }
-  | { readonly type: "failed"; readonly error: DeviceError }
-);
+/** Three items for each message: its row, the connection that the row shows, and the delivery or the id to cancel. */
+export type Outgoing = (number | Delivery | string)[];
+export const OUTGOING_ITEMS = 3;
+
+/** What a device reports of a message. */
+export const ReportType = { READY: 0, ACTED: 1, FAILED: 2 } as const;
+
+/** Six items for each report: its type, the row, the name's hash, the id, the value or error, and a time in ms. */
+export type Reports = unknown[];
+export const REPORT_ITEMS = 6;
 
 /** A worker's request. A `poll` is answered with {@link Updates} once there are any, and confirms the previous ones. */
 export type DeviceRequest =
   | { readonly devices: "poll"; readonly thread: number; readonly isFirst: boolean }
-  | { readonly devices: "send"; readonly messages: readonly Outgoing[] };
+  | { readonly devices: "send"; readonly messages: Outgoing };
 
 /** What has happened since a worker's last poll. The worker also empties its heartbeat ring. */
 export interface Updates {
@@ -28,7 +31,7 @@ export interface Updates {
   readonly joining: string[];
   /** Rows whose entry in the `ConnectionTable` has changed. */
   readonly changed: number[];
-  readonly reports: Report[];
+  readonly reports: Reports;
   /** All capability names of the mesh, by bit. */
   readonly capabilities: readonly string[];
   readonly isStopping: boolean;

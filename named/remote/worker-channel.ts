@@ -1,11 +1,19 @@
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { HeartbeatWriter } from "./heartbeat-ring.ts";
-import type { Report, Updates } from "./protocol.ts";
+import { REPORT_ITEMS, type Reports, type Updates } from "./protocol.ts";
 
 /** Heartbeats wait up to this long for the worker, ms. Waking it costs as much as hundreds of them. */
 const HEARTBEAT_DELAY_MS = 250;
 /** Reports that wait for a worker which is frozen or hangs. Beyond that, its devices are asked again later. */
 const MAX_REPORTS = 100_000;
+/** Time that a worker gets to apply updates, ms. */
+const APPLY_MS = 10_000;
+
+/** One promise for all who wait for the same updates. */
+interface Confirmation {
+  readonly promise: Promise<boolean>;
+  settle(isApplied: boolean): void;
+}
 
 /** The dependencies of {@link WorkerChannel}. */
 export interface ChannelPorts {
@@ -13,8 +21,6 @@ export interface ChannelPorts {
   /** Runs `act` once the sockets that are readable now have been read. */
   readonly soon: (act: () => void) => void;
   readonly facts: () => Pick<Updates, "capabilities" | "isStopping">;
-  /** A report was dropped, so the worker must send this agent's open messages again. */
-  readonly onDropped: (name: string) => void;
 }
 
 /** The hub's line to one worker and its replacements: collects updates, and answers the worker's polls with them. */
@@ -23,10 +29,10 @@ export class WorkerChannel {
   readonly #ring = new HeartbeatWriter();
   #joining = new Set<string>();
   #changed = new Set<number>();
-  #reports: Report[] = [];
-  /** Waiting for the worker to apply the updates that it has not been sent, and those that it has. */
-  #unsent: (() => void)[] = [];
-  #unconfirmed: (() => void)[] = [];
+  #reports: Reports = [];
+  /** Settle when the worker has applied the updates that it has not been sent, and those that it has. */
+  #unsent: Confirmation | undefined;
+  #unconfirmed: Confirmation | undefined;
   #answer: ((updates: Updates) => void) | undefined;
   #isFirst = false;
   #isDue = false;
@@ -39,7 +45,8 @@ export class WorkerChannel {
 
   /** A replacement's first poll supersedes that of the dead worker. */
   poll(isFirst: boolean): Promise<Updates> {
-    for (const confirm of this.#unconfirmed.splice(0)) confirm();
+    this.#unconfirmed?.settle(true);
+    this.#unconfirmed = undefined;
     this.#isFirst = isFirst;
     return new Promise((resolve) => {
       this.#answer = resolve;
@@ -71,22 +78,33 @@ export class WorkerChannel {
     this.wake();
   }
 
-  report(report: Report): void {
-    if (this.#reports.length < MAX_REPORTS) this.#reports.push(report);
-    else this.#ports.onDropped(report.name);
+  /** False if the report was dropped. */
+  report(type: number, row: number, hash: number, id: string, value: unknown, ms: number): boolean {
+    if (this.#reports.length >= MAX_REPORTS * REPORT_ITEMS) return false;
+    this.#reports.push(type, row, hash, id, value, ms);
     this.wake();
+    return true;
   }
 
-  /** Resolves when the worker has applied all updates so far, or has been replaced; to false after `timeoutMs`. */
-  applied(timeoutMs: number): Promise<boolean> {
-    return new Promise((resolve) => {
-      const cancel = this.#ports.later(timeoutMs, () => resolve(false));
-      this.#unsent.push(() => {
-        cancel();
-        resolve(true);
-      });
-      this.wake();
+  /** Resolves when the worker has applied all updates so far, or has been replaced; to false if it takes too long. */
+  applied(): Promise<boolean> {
+    this.#unsent ??= this.#newConfirmation();
+    this.wake();
+    return this.#unsent.promise;
+  }
+
+  #newConfirmation(): Confirmation {
+    let resolve: (isApplied: boolean) => void;
+    const promise = new Promise<boolean>((settle) => {
+      resolve = settle;
     });
+    const settle = (isApplied: boolean): void => {
+      cancel();
+      if (this.#unsent?.promise === promise) this.#unsent = undefined;
+      resolve(isApplied);
+    };
+    const cancel = this.#ports.later(APPLY_MS, () => settle(false));
+    return { promise, settle };
   }
 
   /** Answers the worker's poll soon, or its next one. */
@@ -117,12 +135,13 @@ export class WorkerChannel {
     this.#changed = new Set();
     this.#reports = [];
     this.#unconfirmed = this.#unsent;
-    this.#unsent = [];
+    this.#unsent = undefined;
   }
 
   /** Ends all timers. */
   close(): void {
     this.#cancelDelay?.();
-    for (const confirm of [...this.#unconfirmed.splice(0), ...this.#unsent.splice(0)]) confirm();
+    this.#unconfirmed?.settle(false);
+    this.#unsent?.settle(false);
   }
 }

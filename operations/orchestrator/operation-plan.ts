@@ -30,6 +30,8 @@ export interface OperationPlan {
 export interface GatherSettings {
   readonly select: string | undefined;
   readonly windowMs: number;
+  /** The caller set the window, so it is not extended for the reports of devices. */
+  readonly isWindowChosen: boolean;
   readonly timeoutMs: number;
   /** The caller set the timeout, so it also ends an operation with a T. */
   readonly isTimeoutChosen: boolean;
@@ -91,6 +93,7 @@ export function planGather(
   return {
     select: options.select,
     windowMs: within("windowMs", options.windowMs ?? 500, 0, 86_400_000),
+    isWindowChosen: options.windowMs !== undefined,
     timeoutMs: within("timeoutMs", options.timeoutMs ?? usualMs, 0, 366 * 86_400_000),
     isTimeoutChosen: options.timeoutMs !== undefined,
     thresholds: {

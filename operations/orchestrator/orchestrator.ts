@@ -16,6 +16,7 @@ import type {
   ResumeOptions,
   SkipCounts,
 } from "../../api/mesh/operation-api.ts";
+import { deviceTrafficMs } from "../../coordination/device-traffic.ts";
 import { contradicting } from "../../coordination/disagreement.ts";
 import type { OperationKind } from "../../coordination/operation-record.ts";
 import { writeMeaning } from "../../coordination/written-value.ts";
@@ -451,7 +452,10 @@ export class Orchestrator {
     const { plan, settings } = attempt;
     const arrivalMs = this.#arrivalMs(attempt, nowMs);
     const latestMs = nowMs + settings.timeoutMs;
-    const windowEndMs = arrivalMs === 0 ? latestMs : arrivalMs + settings.windowMs;
+    const reportsMs = settings.isWindowChosen
+      ? 0
+      : deviceTrafficMs(this.#ports.thread.view, attempt.agents);
+    const windowEndMs = arrivalMs === 0 ? latestMs : arrivalMs + settings.windowMs + reportsMs;
     const closeMs = settings.isTimeoutChosen ? Math.min(windowEndMs, latestMs) : windowEndMs;
     const expiresMs = attempt.turn?.expiresMs ?? nowMs + plan.ttlMs;
     const deadlineMs = Math.min(closeMs, expiresMs);

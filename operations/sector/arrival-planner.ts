@@ -4,6 +4,7 @@ import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
 import type { TurnRunner } from "../../actors/turn-runner.ts";
 import { proportionOf, weightOf } from "../../api/actor/behavior.ts";
+import { DEVICES_PER_MS, isDeviceRow } from "../../coordination/device-traffic.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import {
@@ -188,6 +189,7 @@ export class ArrivalPlanner implements TurnTimings {
   readonly #load: Load = { tMs: 0, weight: 1, queuedWork: 0 };
   readonly #observation: Observation = { tMs: 0, weight: 1, queuedWork: 0, delayMs: 0 };
   readonly #calendar = new ReleaseCalendar(RELEASES_PER_MS);
+  #deviceCalendar: ReleaseCalendar | undefined;
   readonly #allowance = new StallAllowance();
   /** The agents' self-reported timings. */
   readonly selfReported: SelfReportedTiming;
@@ -250,10 +252,19 @@ export class ArrivalPlanner implements TurnTimings {
       part.row(bit, ROW_CONFIDENCE, this.#probabilityReady(agent, leftMs, load));
       return nowMs;
     }
-    const sendAtMs = this.#calendar.reserve(part.arrivalMs - leadMs, nowMs);
+    const sendAtMs = this.#reserve(part, agent, part.arrivalMs - leadMs);
     part.row(bit, ROW_LEAD, part.arrivalMs - sendAtMs);
     part.row(bit, ROW_CONFIDENCE, part.readyBy);
     return sendAtMs;
+  }
+
+  /** A device that holds loses nothing by an early message, so it is sent to at once if there is no time to spare. */
+  #reserve(part: SectorOperation, agent: number, dueMs: number): number {
+    const { view, plan, nowMs } = this.#thread;
+    if (!part.holds || !isDeviceRow(view.topology, view.registry, agent))
+      return this.#calendar.reserve(dueMs, nowMs);
+    this.#deviceCalendar ??= new ReleaseCalendar(Math.ceil(DEVICES_PER_MS / (plan.threads - 1)));
+    return this.#deviceCalendar.reserve(dueMs, nowMs, Math.min(dueMs, nowMs));
   }
 
   #isTried(agent: number, q: number, leadMs: number, availableMs: number): boolean {

@@ -3,7 +3,7 @@ import { statSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { FakeDevice } from "../support/fake-device.ts";
-import { createMesh, until } from "../support/mesh.ts";
+import { createMesh, pause, until } from "../support/mesh.ts";
 import { KINDS, temporaryDirectory } from "../support/named.ts";
 
 async function start(options = {}) {
@@ -193,6 +193,9 @@ test("devices that all reconnect at once lose no message and open no breaker", a
   await until("it is sent", () => devices[0].received.length > 0);
   for (const device of devices) device.disconnect();
   await Promise.all(keys.map((key) => mesh.ask(`lamp:${key}`, "lost", { timeoutMs: 100 })));
+  // The mode is set once a second.
+  await pause(1500);
+  expect(mesh.status()).toMatchObject({ mode: "FULL", agents: { offline: 300 } });
   await Promise.all(devices.map((device) => device.connect(mesh)));
   await Promise.all(keys.map((key) => mesh.ask(`lamp:${key}`, 3, PATIENT)));
   for (const { received } of devices) expect(received).toEqual([0, 1, 2, 3]);

@@ -1,0 +1,149 @@
+// A fleet of devices that only join and send heartbeats. It speaks the protocol itself, because it has to be much
+// cheaper than the server that it loads. It tells its parent when all have joined, and ends if a connection closes.
+import { generateKeyPairSync, randomBytes, sign } from "node:crypto";
+import { once } from "node:events";
+import type { Duplex } from "node:stream";
+import { WebSocket } from "ws";
+import { systemClock } from "../../platform/clock.ts";
+import { PROTOCOL_VERSION, proofText } from "../../protocol/frames.ts";
+import { encodeHeartbeat } from "../../protocol/heartbeat.ts";
+import { question } from "../processes.ts";
+
+/** What the fleet does. */
+export interface FleetOptions {
+  readonly url: string;
+  readonly connections: number;
+  readonly agentsEach: number;
+  readonly heartbeatMs: number;
+  /** Without it the devices do not join, and only send the same heartbeats. */
+  readonly joinToken?: string;
+  /** Each connection sends this many frames again as soon as the server has read them, instead of one a period. */
+  readonly burst?: number;
+}
+
+/** Connections that are opened at once, joins in one frame, and slices of the heartbeat period. */
+const OPENING = 200;
+const JOINS_PER_FRAME = 200;
+const SLICES = 500;
+const Opcode = { BINARY: 2, PING: 9 } as const;
+
+const options = question<FleetOptions>();
+const records = Array.from({ length: options.agentsEach }, (_, agent) => ({
+  agent,
+  processingMs: 1,
+  queueDepth: 0,
+}));
+
+/** A masked WebSocket frame of less than 64 KiB. */
+function frameOf(opcode: number, payload: Uint8Array): Buffer {
+  const { length } = payload;
+  const size = length < 126 ? [length | 0x80] : [126 | 0x80, length >> 8, length & 0xff];
+  const mask = [1, 2, 3, 4];
+  const masked = payload.map((byte, i) => byte ^ mask[i & 3]);
+  return Buffer.concat([Buffer.from([0x80 | opcode, ...size, ...mask]), masked]);
+}
+
+class Gateway {
+  readonly #id: number;
+  readonly #socket = new WebSocket(options.url, { perMessageDeflate: false });
+  #stream!: Duplex;
+  #ping = { pingId: 0, pingArrivedMs: 0 };
+  #burst: Buffer | undefined;
+  #waiting = options.joinToken === undefined ? 0 : options.agentsEach;
+  isJoined = false;
+
+  constructor(id: number) {
+    this.#id = id;
+  }
+
+  async join(): Promise<void> {
+    const socket = this.#socket;
+    socket.once("upgrade", (response) => {
+      this.#stream = response.socket;
+    });
+    socket.on("error", (error) => console.error(error));
+    socket.on("close", (code, reason) => {
+      throw new Error(`a connection was closed: ${code} ${reason}`);
+    });
+    socket.on("message", (text) => {
+      for (const frame of [JSON.parse(String(text))].flat()) this.#receive(frame);
+    });
+    await once(socket, "open");
+    if (this.#waiting > 0) {
+      const instance = randomBytes(8).toString("hex");
+      socket.send(JSON.stringify({ type: "hello", version: PROTOCOL_VERSION, instance }));
+      await once(socket, "joined");
+    }
+    this.isJoined = true;
+  }
+
+  #receive(frame: { type: string; id: number; reply?: true; challenge: string }): void {
+    if (frame.type === "welcome") this.#enrol(frame.challenge);
+    else if (frame.type === "ping") {
+      this.#ping = { pingId: frame.id, pingArrivedMs: systemClock.nowMs() };
+      this.#burst = undefined;
+      if (frame.reply || options.burst !== undefined) this.#socket.send(this.#heartbeat([]));
+    } else if (frame.type !== "joined") throw new Error(`unexpected ${JSON.stringify(frame)}`);
+    else if (--this.#waiting === 0) this.#socket.emit("joined");
+  }
+
+  #enrol(challenge: string): void {
+    const joins = records.map(({ agent }) => {
+      const key = `${this.#id}-${agent}`;
+      const pair = generateKeyPairSync("ed25519");
+      const raw = Buffer.from(pair.publicKey.export({ format: "jwk" }).x as string, "base64url");
+      const signature = sign(null, Buffer.from(proofText(challenge, "lamp", key)), pair.privateKey);
+      return {
+        ...{ type: "join", agent, kind: "lamp", key, joinToken: options.joinToken },
+        ...{ publicKey: raw.toString("hex"), signature: signature.toString("hex") },
+      };
+    });
+    while (joins.length > 0) this.#socket.send(JSON.stringify(joins.splice(0, JOINS_PER_FRAME)));
+  }
+
+  #heartbeat(of: typeof records): Uint8Array {
+    return encodeHeartbeat({ ...this.#ping, sentMs: systemClock.nowMs() }, of);
+  }
+
+  beat(): void {
+    this.#socket.send(this.#heartbeat(records));
+  }
+
+  /** The pong of a WebSocket ping after the frames says that the server has read them. */
+  flood(frames: number): void {
+    const send = (): void => {
+      this.#burst ??= Buffer.concat([
+        ...Array(frames).fill(frameOf(Opcode.BINARY, this.#heartbeat(records))),
+        frameOf(Opcode.PING, new Uint8Array(0)),
+      ]);
+      this.#stream.write(this.#burst);
+    };
+    this.#socket.on("pong", send);
+    send();
+  }
+}
+
+const gateways: Gateway[] = [];
+const startMs = systemClock.nowMs();
+let slice = 0;
+const steady = setInterval(() => {
+  const due = ((systemClock.nowMs() - startMs) / options.heartbeatMs) * SLICES;
+  for (slice = Math.max(slice, Math.floor(due) - SLICES); slice < due; slice++)
+    for (let i = slice % SLICES; i < gateways.length; i += SLICES)
+      if (gateways[i].isJoined) gateways[i].beat();
+}, options.heartbeatMs / SLICES);
+process.on("disconnect", () => process.exit());
+
+async function openSome(): Promise<void> {
+  while (gateways.length < options.connections) {
+    const gateway = new Gateway(gateways.length);
+    gateways.push(gateway);
+    await gateway.join();
+  }
+}
+await Promise.all(Array.from({ length: Math.ceil(OPENING / options.agentsEach) }, openSome));
+if (options.burst !== undefined) {
+  clearInterval(steady);
+  for (const gateway of gateways) gateway.flood(options.burst);
+}
+process.send?.("joined");
