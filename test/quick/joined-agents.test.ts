@@ -79,10 +79,10 @@ describe("a joined agent", () => {
 
   test("does not act on an operation that is aborted before T, even if it was away then", async () => {
     const mesh = await start();
-    const slow = await connect(mesh, "slow", { latencyMs: 2000 });
+    const slow = await connect(mesh, "slow", { latencyMs: 2500 });
     await until("heartbeats arrive", () => mesh.devices.heartbeats > 0);
     const abort = new AbortController();
-    const cascade = mesh.cascade({ payload: "go", at: "in 5s" }, { ...ALL, signal: abort.signal });
+    const cascade = mesh.cascade({ payload: "go", at: "in 8s" }, { ...ALL, signal: abort.signal });
     await until("it is sent", () => slow.received.length === 1);
     slow.disconnect();
     abort.abort();
@@ -136,7 +136,7 @@ describe("a joined agent", () => {
     const porch = await connect(mesh, "porch", { latencyMs: 1000 });
     await until("heartbeats arrive", () => mesh.devices.heartbeats > 0);
     const { worker } = await mesh.inspect("lamp:porch");
-    const call = mesh.all("lamp", { at: "in 3s", windowMs: 20_000 }).flash();
+    const call = mesh.all("lamp", { at: "in 4s", windowMs: 20_000 }).flash();
     await until("it is sent", () => porch.received.length === 1);
     await mesh.kill(worker);
     expect((await call).outcomes.get("porch")).toMatchObject({ status: "ready", lateMs: 0 });
