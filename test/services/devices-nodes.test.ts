@@ -1,0 +1,179 @@
+// Devices that join a mesh of several nodes through NATS, with a real NATS server and a real PostgreSQL.
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "@nats-io/transport-node";
+import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
+import { NatsServer } from "../../bench/nats-server.ts";
+import { natsTransport } from "../../client/nats.ts";
+import { joinMesh } from "../../client/node.ts";
+import { until } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
+import { PostgresServer } from "../support/postgres-server.ts";
+import { testWith } from "../support/programs.ts";
+
+const test = testWith("nats-server", "postgresql");
+const JOIN_TOKEN = "the-join-token-of-the-tests";
+const LAMPS = 24;
+const PATIENCE_MS = 90_000;
+/** Far below the errors of the clocks, and far above the delays of a loaded machine. */
+const CLOSE_MS = 1000;
+
+/** The devices' user has the permissions of docs/join-protocol.md. */
+const USERS = `authorization { users: [
+  { user: node, password: node }
+  { user: lamp, password: lamp, permissions: {
+    publish: ["mesh30k-join.hall.connect", "mesh30k-join.hall.node.>"]
+    subscribe: ["mesh30k-join.hall.device.lamps.>"]
+  } }
+] }`;
+
+let postgres: PostgresServer;
+
+beforeAll(async () => {
+  postgres = await PostgresServer.start({ durable: false });
+  for (const name of ["postgres-tables.sql", "postgres-agents.sql"])
+    postgres.sql(readFileSync(new URL(`../../deploy/${name}`, import.meta.url), "utf8"));
+  postgres.sql("ALTER ROLE mesh_writer LOGIN PASSWORD 'w'");
+});
+afterAll(() => postgres?.stop());
+
+/** Starts a node whose clock is `apartMs` ahead. */
+async function startNode(server: NatsServer, name: string, apartMs = 0) {
+  const options = {
+    remoteKinds: { lamp: { joinToken: JOIN_TOKEN } },
+    maxActive: 256,
+    workers: 1,
+    heartbeatMs: 1000,
+    dataDir: join(temporaryDirectory(), name),
+    store: { url: postgres.url("postgres", "mesh_writer"), password: "w", node: name },
+    nodes: {
+      join: server.url,
+      user: "node",
+      password: "node",
+      mesh: "hall",
+      secret: "the same for all nodes, ".repeat(2),
+      name,
+      leaseMs: 4000,
+    },
+  };
+  const child = fork(
+    new URL("../support/device-node.mjs", import.meta.url),
+    [JSON.stringify(options)],
+    {
+      execArgv: ["--import", new URL("../support/clock-apart.mjs", import.meta.url).href],
+      env: { ...process.env, CLOCK_APART_MS: String(apartMs) },
+    },
+  );
+  onTestFinished(() => void child.kill("SIGKILL"));
+  const exited = once(child, "exit");
+  const ended = exited.then(() => Promise.reject(new Error(`node ${name} has ended`)));
+  await Promise.race([once(child, "message"), ended]);
+  const waiting = [];
+  child.on("message", ({ id, value, error }) =>
+    waiting[id](error === undefined ? value : Promise.reject(new Error(error))),
+  );
+  const ask = (action: string, ...words: unknown[]) =>
+    Promise.race([
+      ended,
+      new Promise((resolve) => child.send({ id: waiting.push(resolve) - 1, action, words })),
+    ]);
+  return { ask, kill: () => child.kill("SIGKILL") && exited };
+}
+
+test("lamps join either node, act at T, and come back after a node or the server is killed", async () => {
+  const config = join(temporaryDirectory(), "nats.conf");
+  writeFileSync(config, USERS);
+  await using server = await NatsServer.start(["-c", config]);
+  const nats = await connect({
+    servers: server.url,
+    user: "lamp",
+    pass: "lamp",
+    maxReconnectAttempts: -1,
+    reconnectTimeWait: 100,
+  });
+  onTestFinished(() => nats.close());
+  const transport = natsTransport(nats, { mesh: "hall", inbox: "lamps" });
+  const flashes = new Map<string, number[]>();
+  let endSlow = (): void => {};
+  const slowEnds = new Promise<void>((resolve) => {
+    endSlow = resolve;
+  });
+  const keys = Array.from({ length: LAMPS }, (_, key) => String(key));
+  const lamp = async (key: string, joinToken = JOIN_TOKEN, more = {}) => {
+    const wrongByMs = (key.length * 7 + Number.parseInt(key, 10) || 0) * 10_000;
+    const flash = async (_, color: string) => {
+      flashes.set(color, [...(flashes.get(color) ?? []), Date.now()]);
+      if (color === "slow") await slowEnds;
+      return key;
+    };
+    const clock = { nowMs: () => performance.now() + wrongByMs };
+    const common = { transport, keyStore: new Map(), connectTimeoutMs: PATIENCE_MS, onStatus() {} };
+    const link = await joinMesh({
+      ...common,
+      kind: "lamp",
+      key,
+      joinToken,
+      clock,
+      actions: { flash },
+      ...more,
+    });
+    onTestFinished(() => link.close());
+    return link;
+  };
+  const flashAll = async (node, color: string) => {
+    const isAll = async () =>
+      links.every(({ status }) => status === "online") && (await node.ask("active")) === LAMPS;
+    await until(`all lamps are active before ${color}`, isAll, PATIENCE_MS);
+    const result = await node.ask("flashAll", color);
+    const arrivalMs = Date.now() + result.inMs;
+    expect(result).toMatchObject({ ready: LAMPS, acted: LAMPS });
+    expect(result.worstMs).toBeLessThan(CLOSE_MS);
+    expect(flashes.get(color)).toHaveLength(LAMPS);
+    for (const atMs of flashes.get(color))
+      expect(Math.abs(atMs - arrivalMs)).toBeLessThan(CLOSE_MS);
+  };
+
+  await expect(lamp("early", JOIN_TOKEN, { connectTimeoutMs: 200 })).rejects.toThrow(
+    "no node answered",
+  );
+  const a = await startNode(server, "a");
+  const b = await startNode(server, "b", 30_000);
+  await until("b has sectors", () => b.ask("sectors"), PATIENCE_MS);
+  await expect(lamp("stranger", "a guess")).rejects.toMatchObject({ reason: "wrong-token" });
+  const links = await Promise.all(keys.map((key) => lamp(key)));
+  for (const node of [a, b]) expect((await node.ask("endpoint")).agents).toBeGreaterThan(0);
+  await flashAll(a, "red");
+  await flashAll(b, "green");
+  expect(await links[0].get("account", "1").read()).toEqual({ sent: [], received: [] });
+
+  const slow = keys.map((key) => b.ask("flash", key, "slow").catch(({ message }) => message));
+  await until("all lamps are busy", () => flashes.get("slow")?.length === LAMPS, PATIENCE_MS);
+  await a.kill();
+  endSlow();
+  // Only a call whose agent ran on the dead node is uncertain, not one whose connection did.
+  const answers = await Promise.all(slow);
+  expect(answers.filter((it, key) => it !== keys[key] && !/UNCERTAIN/.test(it))).toEqual([]);
+  expect(answers.filter((it, key) => it === keys[key])).not.toEqual([]);
+  await until("b has noticed", async () => (await b.ask("nodes")) === 1, PATIENCE_MS);
+  await flashAll(b, "blue");
+  expect(flashes.get("slow")).toHaveLength(LAMPS);
+
+  // The lamps stay connected to b while sectors move to c.
+  const c = await startNode(server, "c", -20_000);
+  await until("c has sectors", () => c.ask("sectors"), PATIENCE_MS);
+  expect(await Promise.all(keys.map((key) => c.ask("flash", key, "white")))).toEqual(keys);
+  expect(flashes.get("white")).toHaveLength(LAMPS);
+  await flashAll(c, "yellow");
+
+  await server.kill();
+  await until("the lamps have noticed", () => links.every(({ status }) => status === "offline"));
+  await server.start();
+  await flashAll(b, "pink");
+
+  await b.ask("stop");
+  await flashAll(c, "orange");
+  await c.ask("revoke", "lamp:0");
+  expect(await links[0].closed).toMatchObject({ reason: "revoked" });
+}, 600_000);
