@@ -217,6 +217,12 @@ describe("cascade and scatter", () => {
     assert.notMatch((await host.say("cascade", "--at", "now")).out, /− T|waited for T/);
   });
 
+  test("READY agents that did not report acting are named as such", async () => {
+    const acting = { count: 20, p50: 1, p90: 1, p99: 1, within50: 1, withinWindow: 1 };
+    host.mesh.outcome = () => ({ acting });
+    assert.match((await host.say("cascade")).out, /\nacted +20; 4 READY without a report\n/);
+  });
+
   test("the phases of a priority-first cascade are reported", async () => {
     host.mesh.outcome = () => ({
       phases: [

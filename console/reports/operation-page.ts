@@ -45,6 +45,7 @@ export function renderOperation(document: OperationDocument, style: Style): stri
     ["elapsed", times(count, elapsedMs)],
     ...errors("READY − T", document.arrivalErrorMs, document.arrivalWithin50),
     ...errors("acting − T", document.actErrorMs, document.actWithin50),
+    ...unreported(document),
     ...errors("release − plan", document.releaseErrorMs),
   ];
   if (known(document.arrivalErrorMs.p50)) pairs.push(["waited for T", formatMs(document.idleMs)]);
@@ -125,6 +126,14 @@ function nameOf({ verb, strategy, command }: OperationDocument): string {
 function times(count: number, { p50, p95, p99 }: OperationDocument["elapsedMs"]): string {
   if (count === 1) return formatMs(p50);
   return `p50 ${formatMs(p50)}, p95 ${formatMs(p95)}, p99 ${formatMs(p99)}`;
+}
+
+/** A line for READY agents that did not report acting, if others did. */
+function unreported({ ready, acted }: OperationDocument): [string, string][] {
+  if (!(acted > 0 && acted < ready)) return [];
+  return [
+    ["acted", `${formatNumber(acted)}; ${formatNumber(ready - acted)} READY without a report`],
+  ];
 }
 
 /** A line of error quantiles, or none if there were no samples. */

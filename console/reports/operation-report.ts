@@ -85,6 +85,8 @@ export interface OperationDocument {
   readonly elapsedMs: { readonly p50: number; readonly p95: number; readonly p99: number };
   /** |READY − T|. */
   readonly arrivalErrorMs: ErrorQuantiles;
+  /** Agents that are known to have acted at a T. A device must report that. */
+  readonly acted: number;
   /** |acting − T|, with READY-hold. */
   readonly actErrorMs: ErrorQuantiles;
   /** |release − planned release|. */
@@ -203,6 +205,7 @@ export class OperationTally {
         p99: quantileOf(elapsedMs, 0.99),
       },
       arrivalErrorMs: this.#arrival.quantiles(),
+      acted: this.#acting.count,
       actErrorMs: this.#acting.quantiles(),
       releaseErrorMs: this.#release.quantiles(),
       arrivalWithin50: this.#arrival.within50(),
@@ -262,6 +265,10 @@ class ErrorTally {
     this.#count += count;
     this.#within50 += within50 * count;
     this.#withinWindow += withinWindow * count;
+  }
+
+  get count(): number {
+    return this.#count;
   }
 
   quantiles(): ErrorQuantiles {
