@@ -136,6 +136,16 @@ export {
   type ValidatedAction,
 } from "./api/named/kind.ts";
 export type { KindContext, Register, Schedule, ScheduledCall } from "./api/named/kind-context.ts";
+export type { Llm, LlmEvent, LlmRequest, LlmResult, LlmStream, LlmTools } from "./api/named/llm.ts";
+export {
+  type ActionTool,
+  type ActionToolOptions,
+  actionTool,
+  defineTool,
+  type FunctionTool,
+  type ToolCallContext,
+  type ToolDescription,
+} from "./api/named/llm-tools.ts";
 export type {
   ActionOutline,
   KindCounts,

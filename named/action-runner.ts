@@ -211,7 +211,7 @@ export class ActionRunner implements Steps {
 
   #commit(transaction: Transaction, message: Call, result: unknown): unknown {
     const { activation, cell } = transaction;
-    transaction.isOver = true;
+    transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
     try {
       if (isRefusal(result)) throw result;
@@ -247,7 +247,7 @@ export class ActionRunner implements Steps {
   /** Rolls back, and gives the error to the caller, the dead letters or the schedule. */
   #fail(transaction: Transaction, message: Call, error: unknown): unknown {
     const { activation, kind, cell, hasState } = transaction;
-    transaction.isOver = true;
+    transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
     if (hasState) this.#parts.streams.rollBack(transaction);
     this.#parts.committer.endRead(activation, cell);

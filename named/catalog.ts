@@ -6,12 +6,11 @@ import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.
 import { isKindName, MAX_KIND_BYTES } from "../thread/names.ts";
 import { ActionContext } from "./context.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
+import { issuesText } from "./schema-issues.ts";
 import type { StateCodec } from "./state-codec.ts";
 import { streamNeedsReader } from "./stream-reader.ts";
 
 const DEFAULT_IDLE_MS = 60_000;
-/** Issues of one validation that its error lists. */
-const LISTED_ISSUES = 5;
 
 /** An action as the runtime calls it. */
 export type ActionFunction = (ctx: KindContext, ...args: unknown[]) => unknown;
@@ -50,12 +49,13 @@ export class Catalog {
     exports: object | undefined,
     codec: StateCodec,
     remoteKinds: readonly RemoteKindSettings[] = [],
+    timeoutMs?: number,
   ) {
     const kinds = Object.entries(exports ?? {}).filter(([, value]) => isKind(value));
     if (kinds.length === 0 && exports !== undefined)
       throw invalid("it exports no kind; write `export const lamp = defineKind({ … })`");
     this.entries = [
-      ...kinds.map(([name, kind], index) => entryOf(name, index, kind, codec)),
+      ...kinds.map(([name, kind], index) => entryOf(name, index, kind, codec, timeoutMs)),
       ...remoteKinds.map((kind, index) => remoteEntryOf(kind, kinds.length + index, codec)),
     ];
     for (const entry of this.entries) {
@@ -75,7 +75,13 @@ export class Catalog {
   }
 }
 
-function entryOf(name: string, index: number, definition: Kind, codec: StateCodec): KindEntry {
+function entryOf(
+  name: string,
+  index: number,
+  definition: Kind,
+  codec: StateCodec,
+  timeoutMs?: number,
+): KindEntry {
   if (name === "default")
     throw invalid("a default export has no name; write `export const lamp = defineKind({ … })`");
   if (!isKindName(name))
@@ -115,7 +121,7 @@ function entryOf(name: string, index: number, definition: Kind, codec: StateCode
     actions,
     streams,
     phases,
-    outline,
+    outline: timeoutMs === undefined ? outline : { ...outline, timeoutMs },
     usualState,
   };
 }
@@ -169,11 +175,7 @@ interface Validated {
 function withValidation(label: string, action: Validated): ActionFunction {
   const run = (ctx: KindContext, result: SchemaResult<unknown>): unknown => {
     if (result.issues === undefined) return action.run(ctx, result.value);
-    const problems = result.issues.slice(0, LISTED_ISSUES).map(({ path = [], message }) => {
-      const keys = path.map((step) => String(typeof step === "object" ? step.key : step));
-      return `${["input", ...keys].join(".")}: ${message}`;
-    });
-    throw new MeshError("MESH_INVALID_INPUT", `${label}: ${problems.join("; ")}`);
+    throw new MeshError("MESH_INVALID_INPUT", `${label}: ${issuesText("input", result.issues)}`);
   };
   return (ctx, input) => {
     const result = action.input["~standard"].validate(input);

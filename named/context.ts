@@ -6,10 +6,13 @@ import type { Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
 import { isKind } from "../api/named/kind.ts";
 import type { KindContext, Schedule } from "../api/named/kind-context.ts";
+import type { Llm } from "../api/named/llm.ts";
 import { indexOfAddress } from "../coordination/address.ts";
 import type { Catalog, KindEntry } from "./catalog.ts";
 import { type GroupCall, groupHandle, type TaskCall } from "./group-calls.ts";
 import { callMain, type GroupRequest } from "./group-rpc.ts";
+import { actionLlm } from "./llm/action-llm.ts";
+import type { ThreadModel } from "./llm/thread-model.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { StateCodec } from "./state-codec.ts";
 import { type Caller, type GetOptions, type Stubs, unknownKind } from "./stubs.ts";
@@ -25,6 +28,7 @@ export interface ContextParts {
   /** See `NamedHostOptions.callMain`. */
   readonly callMain: (request: GroupRequest) => Promise<unknown>;
   readonly newId: () => string;
+  readonly model: ThreadModel | undefined;
 }
 
 /** The `ctx` of one run of an action. */
@@ -67,6 +71,10 @@ export class ActionContext implements KindContext {
 
   get schedule(): Schedule {
     return new Scheduler(this.#transaction, this.#parts.codec);
+  }
+
+  get llm(): Llm {
+    return actionLlm(this, this.#transaction, this.#parts.model);
   }
 
   get envelope(): Envelope {

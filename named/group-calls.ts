@@ -31,7 +31,7 @@ export interface TaskCall {
 /** A handle with a method for each action. Throws InvalidOptionError for an unknown option. */
 export function groupHandle(
   verb: GroupCall["verb"],
-  { name: kind, actions, remote }: KindOutline,
+  { name: kind, actions, remote, timeoutMs }: KindOutline,
   options: object = {},
   send: (call: GroupCall) => Promise<unknown>,
 ): object {
@@ -45,11 +45,14 @@ export function groupHandle(
     if (BOOLEANS.includes(field) && typeof value !== "boolean")
       throw new InvalidOptionError(field, value, "true or false");
   }
+  const own = Object.fromEntries(given);
+  // With a T, the time after it is limited by `windowMs`.
+  if ((own.at ?? "now") === "now" && timeoutMs !== undefined) own.timeoutMs ??= timeoutMs;
   const method =
     (action: string) =>
     async (...args: unknown[]): Promise<unknown> => {
       if (remote !== true && actions[action].stream) throw streamNeedsReader(kind, action);
-      return send({ verb, kind, action, args, options: Object.fromEntries(given) });
+      return send({ verb, kind, action, args, options: own });
     };
   if (remote === true) return anyActions(method);
   return Object.fromEntries(Object.keys(actions).map((action) => [action, method(action)]));

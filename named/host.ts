@@ -13,6 +13,7 @@ import { Committer } from "./committer.ts";
 import { Directory } from "./directory.ts";
 import type { GroupRequest } from "./group-rpc.ts";
 import { KindLeases } from "./listing.ts";
+import type { ThreadModel } from "./llm/thread-model.ts";
 import { Loader } from "./loader.ts";
 import { Profiles } from "./profiles.ts";
 import { DeviceHost } from "./remote/device-host.ts";
@@ -33,6 +34,8 @@ export interface NamedHostOptions {
   readonly kinds: object | undefined;
   /** They need `callMain`, and a `table` of `withConnectionTableBytes`. */
   readonly remoteKinds?: readonly RemoteKindSettings[] | undefined;
+  /** Without it `ctx.llm` throws. */
+  readonly model?: ThreadModel | undefined;
   readonly store: StoreAccess;
   /** The mesh's `NameTable`: `nameTableBytes` long, zeroed at first, and the same for all threads. */
   readonly table: SharedArrayBuffer;
@@ -72,7 +75,8 @@ export class NamedHost implements NamedRouter {
   /** Throws MESH_KINDS_MODULE if `kinds` has no usable kind. */
   constructor(options: NamedHostOptions) {
     this.#options = options;
-    this.#catalog = new Catalog(options.kinds, this.#codec, options.remoteKinds);
+    const { kinds, remoteKinds, model } = options;
+    this.#catalog = new Catalog(kinds, this.#codec, remoteKinds, model?.callTimeoutMs);
     this.behavior = {
       init: ({ self }) => this.#init(self),
       restore: (snapshot, { self }) => this.#restore(self, snapshot as Uint8Array),
@@ -89,7 +93,7 @@ export class NamedHost implements NamedRouter {
     const thread = namedThread(parts);
     const { plan, view } = thread;
     const { topology } = view;
-    const { store, callMain = noMain } = this.#options;
+    const { store, model, callMain = noMain } = this.#options;
     // Only now: a module that is loaded with it must have `snapshot`, which here only a committing turn has.
     const behavior = Object.assign(this.behavior, { onFailure: "restore" } as const);
     const [catalog, codec] = [this.#catalog, this.#codec];
@@ -105,7 +109,7 @@ export class NamedHost implements NamedRouter {
     const writeBehind = new WriteBehind({ thread, store, directory, profiles, onSaved });
     const committer = new Committer({ thread, codec, store, writeBehind, wakeups, behavior });
     const stubs = new Stubs(outline, topology);
-    const shared = { thread, catalog, stubs, codec, callMain, newId: callIds(thread.ports) };
+    const shared = { thread, catalog, stubs, codec, callMain, model, newId: callIds(thread.ports) };
     const streams = new StreamHost(shared);
     const leases = new KindLeases(thread, table);
     // An operation addresses rows, so an agent that changed its row meanwhile could run it twice.

@@ -45,8 +45,9 @@ export function withNames(parts: NamedAdminParts): ActorAccess {
 
   const askOne: ActorAccess["ask"] = async (target, message, options) => {
     const call = callOf(target as string, message);
+    const { timeoutMs } = client.kinds.find(({ name }) => name === kindOfName(call[0])) ?? {};
     const answer = (await rows
-      .ask(targetOf(call[0]), call, options)
+      .ask(targetOf(call[0]), call, timeoutMs === undefined ? options : { timeoutMs, ...options })
       .catch((error) => Promise.reject(withName(error, call[0])))) as Answer;
     return answer.state === 1 ? ready(resultOf(answer, call)) : answer;
   };

@@ -5,6 +5,13 @@ import type { Topology } from "../coordination/topology.ts";
 import { importUserModule } from "../platform/user-module.ts";
 import { nameTableBytes } from "../thread/name-table.ts";
 import { NamedHost } from "./host.ts";
+import {
+  checkModel,
+  type ModelPlan,
+  type ModelPorts,
+  openThreadModel,
+  withModelBytes,
+} from "./llm/thread-model.ts";
 import { withConnectionTableBytes } from "./remote/connection-table.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { remoteStore } from "./store-rpc.ts";
@@ -14,16 +21,19 @@ export interface NamedModuleOptions {
   /** The URL of the kinds' module. */
   readonly kinds: string | undefined;
   readonly remoteKinds: readonly RemoteKindSettings[];
+  readonly llm: ModelPlan | undefined;
 }
 
 let imported: object | undefined;
 
-/** The name table, and with remote kinds the connection table. */
+/** The name table, with remote kinds the connection table, and with a model its budgets. */
 export function sharedBytes(options: unknown, topology: Topology, threads: number): number {
-  const { remoteKinds } = options as NamedModuleOptions;
-  return remoteKinds.length === 0
-    ? nameTableBytes(topology)
-    : withConnectionTableBytes(topology, threads);
+  const { remoteKinds, llm } = options as NamedModuleOptions;
+  const tables =
+    remoteKinds.length === 0
+      ? nameTableBytes(topology)
+      : withConnectionTableBytes(topology, threads);
+  return withModelBytes(tables, llm, topology);
 }
 
 /** Imports the kinds; only workers do. */
@@ -36,17 +46,21 @@ export async function configure(options: unknown): Promise<void> {
 
 /** The behavior of the imported kinds. */
 export function createAgent(options: unknown, host: AgentHost): Behavior {
-  return namedBehavior(imported, host, (options as NamedModuleOptions).remoteKinds);
+  return namedBehavior(imported, host, options as NamedModuleOptions);
 }
 
 /** The behavior of named rows on one thread. On main, which runs no agents, it only has its settings. */
 export function namedBehavior(
   kinds: object | undefined,
-  host: AgentHost,
-  remoteKinds?: readonly RemoteKindSettings[],
+  host: AgentHost & ModelPorts,
+  { remoteKinds, llm }: Partial<NamedModuleOptions> = {},
 ): Behavior {
-  if (host.thread === 0) return { init: () => undefined, receive: () => undefined };
+  if (host.thread === 0) {
+    if (llm !== undefined) checkModel(llm);
+    return { init: () => undefined, receive: () => undefined };
+  }
+  const model = llm && openThreadModel(llm, host);
   const callMain = (request: unknown): Promise<unknown> => host.call(request);
   const store = remoteStore(callMain);
-  return new NamedHost({ kinds, remoteKinds, store, table: host.shared, callMain }).behavior;
+  return new NamedHost({ kinds, remoteKinds, model, store, table: host.shared, callMain }).behavior;
 }

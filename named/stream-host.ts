@@ -211,6 +211,7 @@ export class StreamHost {
     const { activation } = stream.transaction;
     const streams = this.#open.get(activation);
     this.#stopTimer(stream);
+    stream.transaction.end();
     streams?.delete(stream.id);
     if (streams?.size === 0) this.#open.delete(activation);
   }

@@ -9,7 +9,7 @@ import type { Topology } from "../coordination/topology.ts";
 import { declareTuple } from "../mailbox/small-writer.ts";
 import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../thread/names.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
-import { readStream, streamNeedsReader } from "./stream-reader.ts";
+import { readStream, type StreamOptions, streamNeedsReader } from "./stream-reader.ts";
 
 /** The options of either form of `get`. */
 export type GetOptions = CallOptions | OneWayOptions;
@@ -25,19 +25,20 @@ export interface Caller {
 }
 
 const OPTIONS: readonly string[] = ["timeoutMs", "signal", "priority", "oneWay", "streamIdleMs"];
-const DEFAULTS: AskOptions = { timeoutMs: CALL_TIMEOUT_MS };
+
+type StubOptions = StreamOptions & { readonly oneWay?: boolean };
 
 class Stub {
   readonly #caller: Caller;
   readonly #name: string;
   readonly #target: number;
-  readonly #options: AskOptions & { readonly oneWay?: boolean };
+  readonly #options: StubOptions;
 
-  constructor(caller: Caller, name: string, target: number, options: GetOptions | undefined) {
+  constructor(caller: Caller, name: string, target: number, options: StubOptions) {
     this.#caller = caller;
     this.#name = name;
     this.#target = target;
-    this.#options = options === undefined ? DEFAULTS : withDefaults(options);
+    this.#options = options;
   }
 
   /** A class with a method for each action. A Proxy would cost more than the rest of a call. */
@@ -93,19 +94,27 @@ export function anyActions(methodOf: (action: string) => unknown): object {
   );
 }
 
-function withDefaults(options: GetOptions): AskOptions & { readonly oneWay?: boolean } {
+/** A reader of a stream may itself be waiting for the model, so it gets as long as a call. */
+function defaultsOf({ timeoutMs }: KindOutline): StubOptions {
+  if (timeoutMs === undefined) return { timeoutMs: CALL_TIMEOUT_MS };
+  return { timeoutMs, streamIdleMs: timeoutMs };
+}
+
+function withDefaults(options: GetOptions | undefined, defaults: StubOptions): StubOptions {
+  if (options === undefined) return defaults;
   if (typeof options !== "object" || options === null)
     throw new InvalidOptionError("options", options, `an object with ${OPTIONS.join(", ")}`);
   for (const field in options)
     if (!OPTIONS.includes(field))
       throw new InvalidOptionError("options", field, `one of ${OPTIONS.join(", ")}`);
-  const { timeoutMs = CALL_TIMEOUT_MS, oneWay = false } = options as CallOptions;
+  const { timeoutMs = defaults.timeoutMs as number, oneWay = false } = options as CallOptions;
   if (typeof oneWay !== "boolean") throw new InvalidOptionError("oneWay", oneWay, "true or false");
-  return oneWay ? options : { ...options, timeoutMs };
+  return oneWay ? options : { ...defaults, ...options, timeoutMs };
 }
 
 interface StubKind {
   readonly Handle: typeof Stub;
+  readonly defaults: StubOptions;
   readonly prefix: string;
   readonly prefixHash: number;
 }
@@ -121,6 +130,7 @@ export class Stubs {
       const prefix = `${kind.name}:`;
       this.#kinds.set(kind.name, {
         Handle: Stub.classFor(kind),
+        defaults: defaultsOf(kind),
         prefix,
         prefixHash: hashPrefix(prefix),
       });
@@ -134,7 +144,12 @@ export class Stubs {
     checkKey(key);
     const { coordinatorBase, sectors } = this.#topology;
     const target = coordinatorBase + sectorOfHash(hashOf(key, found.prefixHash), sectors);
-    return new found.Handle(caller, found.prefix + key, target, options);
+    return new found.Handle(
+      caller,
+      found.prefix + key,
+      target,
+      withDefaults(options, found.defaults),
+    );
   }
 }
 

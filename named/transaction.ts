@@ -49,6 +49,8 @@ export class Transaction {
   /** The step runs the `finally` of a cancelled stream. */
   isCleaningUp = false;
   #sendBytes = 0;
+  /** Made only for an action that asks for {@link ended}; null once it has ended. */
+  #ending: AbortController | null | undefined = undefined;
 
   constructor(activation: Activation, kind: KindEntry, cell: AgentCell) {
     this.activation = activation;
@@ -63,6 +65,26 @@ export class Transaction {
 
   set schedule(table: ScheduleTable) {
     this.newSchedule = table;
+  }
+
+  /** Aborts when the action ends; for a stream, after its last step. Throws MESH_ACTION_ENDED if it has ended. */
+  get ended(): AbortSignal {
+    if (this.#ending === null) throw this.#endedError();
+    this.#ending ??= new AbortController();
+    return this.#ending.signal;
+  }
+
+  /** Marks the action, or the step of a stream, as over. */
+  close(): void {
+    this.isOver = true;
+    if (this.signal === undefined) this.end();
+  }
+
+  /** Cancels the work that the action has left running. */
+  end(): void {
+    const ending = this.#ending;
+    this.#ending = null;
+    ending?.abort(this.#endedError());
   }
 
   /** Begins the next step of a stream. `hasState` stays, because the generator may have kept a reference. */
@@ -100,8 +122,11 @@ export class Transaction {
 
   /** Throws MESH_ACTION_ENDED once the action has ended: a later change would belong to no transaction. */
   checkOpen(): void {
-    if (!this.isOver && this.cell.alive) return;
+    if (this.isOver || !this.cell.alive) throw this.#endedError();
+  }
+
+  #endedError(): MeshError {
     const text = `the action of ${this.activation.name} has ended; await its work, or use ctx.schedule`;
-    throw new MeshError("MESH_ACTION_ENDED", text);
+    return new MeshError("MESH_ACTION_ENDED", text);
   }
 }

@@ -7,6 +7,7 @@ import type { DeviceHub } from "../api/named/devices.ts";
 import type { GrowingCapabilityTable } from "../coordination/capability.ts";
 import { NamedClient } from "../named/client.ts";
 import type { GroupRequest } from "../named/group-rpc.ts";
+import { attendWithModel } from "../named/llm/thread-model.ts";
 import { LocalDevices } from "../named/remote/hub.ts";
 import { isDeviceRequest } from "../named/remote/protocol.ts";
 import type { AgentStore } from "../named/store.ts";
@@ -59,7 +60,7 @@ export async function openNamed(
     if (isDeviceRequest(request)) return devices?.serve(request);
     return client.serve(request as GroupRequest);
   };
-  const attend = () => ({ call });
+  const attend = attendWithModel(call);
   return {
     store,
     modules: modules.with(-1, { ...own, module: { attend } }),

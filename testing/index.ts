@@ -11,6 +11,7 @@ import type {
 import { TestRun } from "./test-run.ts";
 
 export type { FaultMixName } from "./fault-mixes.ts";
+export type { ScriptedLlm, ScriptedReply, ScriptedRequest, ScriptStep } from "./scripted-model.ts";
 export type {
   AgentDefinition,
   AgentTestMesh,

@@ -3,7 +3,8 @@ import type { Clock, Log } from "../api/actor/ports.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
 import type { NamedClient } from "../named/client.ts";
 import type { GroupRequest } from "../named/group-rpc.ts";
-import { namedBehavior, sharedBytes } from "../named/named-agent.ts";
+import { attendWithModel } from "../named/llm/thread-model.ts";
+import { type NamedModuleOptions, namedBehavior, sharedBytes } from "../named/named-agent.ts";
 import type { AgentStore } from "../named/store.ts";
 import { serveStore } from "../named/store-rpc.ts";
 import type { Settings } from "../runtime/config/options.ts";
@@ -43,7 +44,7 @@ function namedModule(kinds: object, store: AgentStore, client: () => NamedClient
     Array.isArray(request) ? serveStore(store, request) : client().serve(request as GroupRequest);
   return {
     sharedBytes,
-    createAgent: (_options, host) => namedBehavior(kinds, host),
-    attend: () => ({ call }),
+    createAgent: (options, host) => namedBehavior(kinds, host, options as NamedModuleOptions),
+    attend: attendWithModel(call),
   };
 }

@@ -6,6 +6,7 @@ import { isKind } from "../api/named/kind.ts";
 import { withNamedRows } from "../runtime/config/named-topology.ts";
 import { isBehavior } from "../runtime/modules/behavior-modules.ts";
 import { FAULT_MIXES, type FaultMixName } from "./fault-mixes.ts";
+import { type ScriptedLlm, ScriptedModel } from "./scripted-model.ts";
 import type { Definitions, TestMeshOptions } from "./test-mesh-api.ts";
 
 /** The options of `createMesh` that mean the same in a test. */
@@ -35,12 +36,15 @@ const OPTIONS: readonly string[] = [
   "startMs",
   "realWaitMs",
   "faults",
+  "llm",
   ...MESH_OPTIONS,
 ];
 
 /** Stands for a definition where the runtime's settings want a module's URL. Never imported. */
 export const AGENT_URL = "data:,testMesh-agent";
 const KINDS_URL = "data:,testMesh-kinds";
+/** Names a scripted model in errors. Never called. */
+const SCRIPTED = { url: "http://scripted.invalid", model: "scripted" };
 
 /** Defaults that keep a test mesh small, and the same on every machine. */
 const TOPOLOGY = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 5 };
@@ -66,6 +70,7 @@ export interface TestSettings {
   readonly startMs: number;
   readonly realWaitMs: number;
   readonly faults: FaultMixName;
+  readonly model: ScriptedModel | undefined;
 }
 
 /** Checks the options that only `testMesh` has. Throws InvalidOptionError. */
@@ -81,7 +86,10 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
     throw new InvalidOptionError("startMs", startMs, "a whole number of ms since 1970, above 0");
   checkDuration("realWaitMs", realWaitMs);
   const given = MESH_OPTIONS.filter((name) => options[name] !== undefined);
+  const { script, ...llm } = (options.llm ?? {}) as Partial<ScriptedLlm>;
+  const model = script === undefined ? undefined : new ScriptedModel(script);
   const mesh = withNamedRows({
+    llm: model === undefined ? (options.llm as MeshOptions["llm"]) : { ...SCRIPTED, ...llm },
     seed,
     log: "warn",
     trust: "off",
@@ -93,7 +101,7 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
       topology: { spawnCapacity: SPAWN_CAPACITY, ...(options.topology ?? TOPOLOGY) },
     }),
   });
-  return { code, mesh, seed, startMs, realWaitMs, faults };
+  return { code, mesh, seed, startMs, realWaitMs, faults, model };
 }
 
 /** Checks `kinds` and `agent`. Throws InvalidOptionError. */

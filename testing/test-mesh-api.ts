@@ -2,9 +2,11 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import type { Random } from "../api/actor/ports.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
+import type { LlmAgentOptions } from "../api/mesh/llm-api.ts";
 import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
 import type { UntypedKinds } from "../api/named/handle.ts";
 import type { FaultMixName } from "./fault-mixes.ts";
+import type { ScriptedLlm } from "./scripted-model.ts";
 
 /** A behavior, or its imported module. Only children that the module exports survive a crash. */
 export type AgentDefinition<State = unknown, Message = unknown, Answer = unknown> =
@@ -44,6 +46,8 @@ export interface TestMeshOptions
     | "log"
     | "seed"
   > {
+  /** The model of `ctx.llm`: a script, or an endpoint as for `createMesh`. */
+  readonly llm?: ScriptedLlm | LlmAgentOptions | undefined;
   /** The virtual time at the start, in ms since 1970. Default: 1 January 2030, 00:00 UTC. */
   readonly startMs?: number;
   /**

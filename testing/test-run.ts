@@ -47,7 +47,7 @@ export class TestRun {
   #isEnded = false;
 
   /** Throws InvalidOptionError. */
-  constructor({ code, mesh: options, seed, startMs, realWaitMs, faults }: TestSettings) {
+  constructor({ code, mesh: options, seed, startMs, realWaitMs, faults, model }: TestSettings) {
     const settings = readOptions(options);
     const time = new VirtualTime(startMs, 0);
     const trace = new EventTrace();
@@ -66,6 +66,7 @@ export class TestRun {
       conflictDisk: new Disk(time),
       store: new MemoryStore(),
       slowDisk: mix.slowDisk,
+      model,
     };
     this.faults = new FaultInjector(mix, new SeededRandom(seed, "faults"), () => {
       this.#restart().catch((error) => this.machine.oracle.accuse("sound", `restart: ${error}`));

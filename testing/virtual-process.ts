@@ -37,6 +37,7 @@ import type { VirtualTime } from "../simulator/virtual-time.ts";
 import { hashOf, sectorOfHash } from "../thread/names.ts";
 import { mainModules } from "./modules.ts";
 import type { Code } from "./options.ts";
+import type { ScriptedModel, Sleep } from "./scripted-model.ts";
 
 /** The simulated disk copies a whole segment at each write, so segments are small. */
 const SEGMENT_BYTES = 256 * 1024;
@@ -54,6 +55,7 @@ export interface Machine {
   readonly conflictDisk: Disk;
   readonly store: AgentStore;
   readonly slowDisk: boolean;
+  readonly model: ScriptedModel | undefined;
 }
 
 /** One run of a mesh from start to stop or crash: what `createMesh` assembles, on simulated threads and disks. */
@@ -77,7 +79,7 @@ export class VirtualProcess
   readonly #modules: readonly MainModule[];
   readonly #journal: SimulatedJournal;
   readonly #adapterServices: AdapterServices;
-  /** By thread: the calls of its named agents that main has not answered. */
+  /** By thread: the calls of its named agents that main has not answered, and their waits for the model. */
   readonly #namedCalls: { open: number }[] = [];
   #isAlive = true;
   /** Set while the workers start or stop, which may await the user's hooks. */
@@ -164,6 +166,8 @@ export class VirtualProcess
     dispatcher.resourceSnapshots.catalog = catalogOf(this.#modules.map(({ module }) => module));
     const namedCalls = { open: 0 };
     this.#namedCalls[thread] = namedCalls;
+    const sleep = this.#sleepOf(namedCalls, isAlive);
+    const transport = this.#machine.model?.transport(sleep);
     return this.#modules.map(({ module, shared }, place) => {
       const weight = this.named !== undefined && place === this.#modules.length - 1 ? 1 : 0;
       const call = (request: unknown): Promise<unknown> => {
@@ -172,9 +176,27 @@ export class VirtualProcess
           namedCalls.open -= weight;
         });
       };
-      const host = { thread, topology, clock, log, shared, call };
+      const host = { thread, topology, clock, log, shared, call, sleep, transport };
       return behaviorOf("the module", module, settings.moduleOptions[place], host);
     });
+  }
+
+  /** Sleeps in virtual time, counted in `waits` so that the clock moves. On a dead worker it never ends. */
+  #sleepOf(waits: { open: number }, isAlive: () => boolean): Sleep {
+    return (delayMs, signal) =>
+      new Promise((resolveSleep, reject) => {
+        const end = (): void => {
+          waits.open--;
+          cancel();
+          signal.removeEventListener("abort", end);
+          if (signal.aborted) reject(signal.reason);
+          else if (isAlive()) resolveSleep();
+        };
+        signal.throwIfAborted();
+        waits.open++;
+        const cancel = this.#machine.time.later(delayMs, end);
+        signal.addEventListener("abort", end);
+      });
   }
 
   /** As between real threads, values are copied, and a dead worker gets no reply. */

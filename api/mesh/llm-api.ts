@@ -1,6 +1,8 @@
+import type { LlmChatMessage, LlmPart } from "../actor/llm-message.ts";
 import type { Secret } from "./secret.ts";
 
 export { LlmError } from "../actor/llm-error.ts";
+export type { LlmChatMessage, LlmPart };
 
 /** A spending limit. An absent field is unlimited. */
 export interface LlmLimit {
@@ -70,21 +72,6 @@ export interface LlmAgentOptions {
   readonly connections?: number;
   /** Default `["llm"]`. */
   readonly capabilities?: readonly string[];
-}
-
-/** One part of a message's content, such as `{ type: "text", text }` or `{ type: "image_url", image_url }`. */
-export interface LlmPart {
-  readonly type: string;
-  // biome-ignore lint/suspicious/noExplicitAny: unlike unknown, it accepts values whose type is an interface
-  readonly [field: string]: any;
-}
-
-/** One message of a conversation, in the endpoint's form: with `tool_calls`, `tool_call_id` or any other field. */
-export interface LlmChatMessage {
-  readonly role: string;
-  readonly content?: string | readonly LlmPart[] | null;
-  // biome-ignore lint/suspicious/noExplicitAny: see LlmPart
-  readonly [field: string]: any;
 }
 
 /** A message to a language model. Fields that are not listed here are sent to the endpoint as they are. */

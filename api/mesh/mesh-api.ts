@@ -24,6 +24,7 @@ import type { HealOptions, HealResult } from "./heal-api.ts";
 import type { Incident } from "./incident-api.ts";
 import type { Journal, JournalStatus } from "./journal-api.ts";
 import type { AgentCounts, Live } from "./live-api.ts";
+import type { LlmAgentOptions } from "./llm-api.ts";
 import type { LogEntry } from "./log-api.ts";
 import type { ModeEvent, Modes, OperatorOptions } from "./mode-api.ts";
 import type { NodeOptions, Nodes, NodesStatus } from "./node-api.ts";
@@ -519,6 +520,11 @@ export interface MeshOptions {
    * When they are all in use, the least recently used agent is unloaded. Default 30,000.
    */
   readonly maxActive?: number;
+  /**
+   * The language model that actions of `kinds` use as `ctx.llm`. Default: that of the mesh's `llm` agents, if all have
+   * the same options. Equal options share their budgets and back-off with those agents.
+   */
+  readonly llm?: LlmAgentOptions | undefined;
   /** Passed to the `configure(options)` export of each module that has no options of its own. Must be cloneable. */
   readonly agentOptions?: unknown;
   /** Default: that of `from`, or else 100 sectors of 10 clusters of 30 agents. */

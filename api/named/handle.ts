@@ -7,15 +7,15 @@ import type { SchemaInput } from "./standard-schema.ts";
 /** Options of `get`; they apply to every call through the handle. */
 export interface CallOptions {
   /**
-   * The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000. For a
-   * stream it applies to each value.
+   * The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000, or at
+   * least 600,000 in a mesh with `llm`. For a stream it applies to each value.
    */
   readonly timeoutMs?: number;
   /** Rejects the call with the signal's reason. A waiting call is dropped; a running action's `ctx.signal` aborts. */
   readonly signal?: AbortSignal;
   /** Default 1. */
   readonly priority?: Priority;
-  /** A stream that is not read for this long is cancelled, ms, up to an hour. Default 60,000. */
+  /** A stream that is not read for this long is cancelled, ms, up to an hour. Default 60,000; with `llm`, as `timeoutMs`. */
   readonly streamIdleMs?: number;
   readonly oneWay?: false;
 }

@@ -12,6 +12,7 @@ import type {
   OneWayOptions,
 } from "./handle.ts";
 import type { Kind } from "./kind.ts";
+import type { Llm } from "./llm.ts";
 
 /**
  * Declare `kinds` here to pass a kind's name to `ctx.get` in TypeScript.
@@ -71,6 +72,8 @@ export interface KindContext<State = unknown, Name = string>
   /** Change it or replace it. Saved as `structuredClone` copies it, up to 16 MiB (MESH_STATE_TOO_LARGE). */
   state: State;
   readonly schedule: Schedule<Name>;
+  /** The mesh's language model. Throws MESH_NO_LLM if it has none. Model calls are not rolled back. */
+  readonly llm: Llm;
   /** A handle whose calls belong to this action's transaction: each is delivered once, or not at all if it throws. */
   get<Of extends Kind>(kind: Of, key: string, options: OneWayOptions): OneWayHandle<Of, void>;
   get<Of extends KindName<Registered>>(

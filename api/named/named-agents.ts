@@ -13,6 +13,8 @@ export interface KindOutline {
   readonly name: string;
   readonly version: number;
   readonly actions: Readonly<Record<string, ActionOutline>>;
+  /** The default timeout of calls, ms, if it is longer than usual because actions may wait for a language model. */
+  readonly timeoutMs?: number;
   /** Its agents join from outside. They take any action, so `actions` is empty. */
   readonly remote?: true;
 }

@@ -77,6 +77,7 @@ export function readConfig(from: ConfigSources): Config {
   if (settings.agent === undefined) checkTraces(settings.traces, sources.traces, problems);
   settings.data = resolve(from.cwd, String(settings.data));
   applyKinds(settings, sources, problems);
+  applyModel(settings, sources.llm, from.env, problems);
   applyTotal(settings, sources, problems);
   checkSize(settings, sources.workers, problems);
   if (problems.length > 0) throw new ConfigError(problems);
@@ -135,12 +136,13 @@ function fromVariable(key: string, from: ConfigSources): Written | undefined {
 }
 
 function check(key: keyof Settings, written: Written, problems: string[]): unknown {
-  const { schema, path } = SETTINGS[key];
+  const { schema, path, isSecret } = SETTINGS[key];
   // Turn YAML numbers back into text, so that a duration without a unit is rejected.
   const { value } = written;
   const read = schema.safeParse(typeof value === "number" ? String(value) : value);
   if (!read.success) {
-    problems.push(problem(key, read.error.issues[0].message, written));
+    const shown = isSecret ? { ...written, value: "***" } : written;
+    problems.push(problem(key, read.error.issues[0].message, shown));
     return undefined;
   }
   if (path === undefined) return read.data;
@@ -213,6 +215,21 @@ function applyKinds(
     );
   const { sectors, agentsPerCluster } = namedTopology(settings.maxActive as number | undefined);
   Object.assign(settings, { total: undefined, sectors, clusters: 0, agents: agentsPerCluster });
+}
+
+/** Completes `llm` from the console's model. Its key goes to no other endpoint. */
+function applyModel(
+  settings: Record<string, unknown>,
+  source: string,
+  env: ConfigSources["env"],
+  problems: string[],
+): void {
+  const { kinds, llm, llmUrl, llmModel = "default" } = settings as unknown as Settings;
+  if (kinds === undefined && llm !== undefined)
+    problems.push(`llm: requires --kinds, got none (${source})`);
+  if (kinds === undefined || llmUrl === undefined || llm?.url !== undefined) return;
+  const key = env.MESH_LLM_KEY ? { apiKey: { env: "MESH_LLM_KEY" } } : {};
+  settings.llm = { url: llmUrl.href, model: llmModel, ...key, ...llm };
 }
 
 /** Replaces the defaults of the three factors with a shape of `total` agents. */

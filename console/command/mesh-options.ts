@@ -32,6 +32,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
     ...(!hasOnlyKinds(settings) && fixedAgents(settings, boot)),
     ...(settings.kinds !== undefined && { kinds: pathToFileURL(settings.kinds) }),
     ...(settings.remoteKinds !== undefined && { remoteKinds: settings.remoteKinds }),
+    ...(settings.llm !== undefined && { llm: settings.llm }),
     ...(settings.maxActive !== undefined && { maxActive: settings.maxActive }),
     ...(boot.from !== undefined && { from: boot.from }),
     mailbox,

@@ -53,7 +53,7 @@ export async function askNamed(
   const kind = mesh.named?.kinds.find((each) => name.startsWith(`${each.name}:`));
   if (kind?.actions[action]?.stream !== true)
     return mesh.ask(name, call, options) as Promise<Answer>;
-  const timeout = AbortSignal.timeout(options.timeoutMs ?? STREAM_MS);
+  const timeout = AbortSignal.timeout(options.timeoutMs ?? kind.timeoutMs ?? STREAM_MS);
   const signal = AbortSignal.any([timeout, ...(options.signal ? [options.signal] : [])]);
   const items: unknown[] = [];
   try {

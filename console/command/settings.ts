@@ -4,6 +4,7 @@
  */
 
 import type { AgentKind, AgentsByClass } from "../../api/mesh/agent-api.ts";
+import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
 import type { OverflowPolicy } from "../../api/mesh/mesh-api.ts";
 import {
   DEFAULT_LEASE_MS,
@@ -30,6 +31,7 @@ import {
   hostName,
   httpUrl,
   listenAddress,
+  modelOptions,
   remoteKinds,
   text,
   type ValueType,
@@ -113,6 +115,8 @@ export interface Settings {
   /** Endpoint of a language model for sentences that the REPL's grammar does not understand; undefined for none. */
   readonly llmUrl: URL | undefined;
   readonly llmModel: string | undefined;
+  /** The model of `ctx.llm`, including what it takes from `llmUrl` and `llmModel`. */
+  readonly llm: LlmAgentOptions | undefined;
 }
 
 /** An entry in the settings table. */
@@ -124,6 +128,8 @@ export interface Setting {
   readonly fallback?: unknown;
   /** An alternative name, valid as a flag, variable and file key. */
   readonly alias?: string;
+  /** The value may contain a secret, so errors do not quote it. */
+  readonly isSecret?: true;
   /** The value is a path, relative to the working directory or to the config file that sets it. */
   readonly path?: "file" | "folder" | "new" | "agent";
 }
@@ -435,7 +441,8 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     flag(),
   ),
   llmUrl: setting(
-    "OpenAI-compatible endpoint for sentences that the grammar does not understand (default: none)",
+    "OpenAI-compatible endpoint for ctx.llm of --kinds, and for sentences that the grammar does not understand " +
+      "(default: none)",
     "url",
     httpUrl(),
   ),
@@ -444,6 +451,14 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "name",
     text("the name of a model"),
   ),
+  llm: {
+    ...setting(
+      "options of the model for ctx.llm of --kinds, as JSON, such as its budget; without a url, those of --llm-url",
+      "options",
+      modelOptions(),
+    ),
+    isSecret: true,
+  },
 });
 
 /** Whether the mesh has named agents and no fixed topology. */

@@ -302,6 +302,23 @@ export function remoteKinds(): ValueType<Readonly<Record<string, object>>> {
   );
 }
 
+/** Reads the options of a language model: an object, or its JSON text. The mesh checks its members. */
+export function modelOptions(): ValueType<object> {
+  return value(
+    "the options of a model, such as { url, model }",
+    { type: ["object", "string"] },
+    (raw): object | undefined => {
+      try {
+        const options: unknown = typeof raw === "string" ? JSON.parse(raw) : raw;
+        const isObject = typeof options === "object" && options !== null && !Array.isArray(options);
+        return isObject ? options : undefined;
+      } catch {
+        return undefined;
+      }
+    },
+  );
+}
+
 /** Reads each impedance class's share of the mesh: an object, or its JSON text. */
 export function classShares(): ValueType<ClassShares> {
   const names = IMPEDANCE_CLASSES.map(({ name }) => name);

@@ -1,7 +1,9 @@
 import { resolve as resolvePath } from "node:path";
 import { pathToFileURL } from "node:url";
+import { isDeepStrictEqual } from "node:util";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { AgentSource, AgentsByClass } from "../../api/mesh/agent-api.ts";
+import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { addressOf } from "../../coordination/address.ts";
 import {
@@ -10,6 +12,7 @@ import {
   impedanceClassName,
 } from "../../coordination/impedance-class.ts";
 import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology.ts";
+import type { ModelPlan } from "../../named/llm/thread-model.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 import { hasKinds, readRemoteKinds } from "./remote-kinds.ts";
 
@@ -41,15 +44,25 @@ interface Module {
 }
 
 /** Parses the `agent`, `kinds` and `remoteKinds` options. Throws InvalidOptionError when one names no module. */
-export function readModules(options: MeshOptions, topology: Topology): AgentModules {
+export function readModules(
+  options: MeshOptions,
+  topology: Topology,
+  threads: number,
+): AgentModules {
+  if (options.llm !== undefined && options.kinds === undefined) {
+    const expected =
+      "a module of kinds that use `llm`; for agents that are models, write agent: { llm }";
+    throw new InvalidOptionError("kinds", options.kinds, expected);
+  }
   if (!hasKinds(options)) return readFixedModules(options, topology);
+  const fixed = topology.startingClusters === 0 ? undefined : readFixedModules(options, topology);
   const named = {
     kinds: options.kinds === undefined ? undefined : moduleUrl(options.kinds, "kinds"),
     remoteKinds: readRemoteKinds(options).map(({ name, idleMs }) => ({ name, idleMs })),
+    llm: planModel(options.llm, fixed, threads),
   };
-  if (topology.startingClusters === 0)
+  if (fixed === undefined)
     return { modules: [namedUrl()], moduleOptions: [named], moduleOf: undefined };
-  const fixed = readFixedModules(options, topology);
   const placeOf = fixed.moduleOf ?? new Uint16Array(topology.agents);
   for (let sector = 0; sector < topology.sectors; sector++) {
     const { from, to } = namedRowsOf(topology, sector);
@@ -57,6 +70,23 @@ export function readModules(options: MeshOptions, topology: Topology): AgentModu
   }
   const modules = [...fixed.modules, namedUrl()];
   return { modules, moduleOptions: [...fixed.moduleOptions, named], moduleOf: placeOf };
+}
+
+/** The model of `ctx.llm`: the `llm` option, or else the only one that agents use. */
+function planModel(
+  given: LlmAgentOptions | undefined,
+  fixed: AgentModules | undefined,
+  threads: number,
+): ModelPlan | undefined {
+  // The type instead of the value, which could be a key.
+  if (given !== undefined && (typeof given !== "object" || given === null))
+    throw new InvalidOptionError("llm", typeof given, "an object with url and model");
+  const { modules = [], moduleOptions = [] } = fixed ?? {};
+  const places = modules.flatMap((url, place) => (url === kindUrl("llm") ? [place] : []));
+  const options = given ?? (places.length === 1 ? moduleOptions[places[0]] : undefined);
+  if (options === undefined) return undefined;
+  const module = places.find((place) => isDeepStrictEqual(moduleOptions[place], options));
+  return { options: options as LlmAgentOptions, threads, ...(module !== undefined && { module }) };
 }
 
 function readFixedModules(options: MeshOptions, topology: Topology): AgentModules {

@@ -76,7 +76,7 @@ export function readOptions(options: MeshOptions): Settings {
     );
   }
   if (options.nodes !== undefined) checkNodes(options);
-  const modules = readModules(options, topology);
+  const modules = readModules(options, topology, workers + 1);
   const maxPayloadBytes = number(
     "maxPayloadBytes",
     options.maxPayloadBytes ?? defaultPayloadBytes(modules, options.nodes !== undefined),

@@ -15,9 +15,13 @@ export function defaultPayloadBytes(
   hasNodes: boolean,
 ): number {
   const llm = codeUrl("adapters/llm/llm-agent.ts").href;
-  const needsMore = (place: number): boolean =>
-    !hasNodes || Object(moduleOptions[place]).maxTokens * BYTES_PER_TOKEN > USUAL_BYTES;
-  return modules.some((url, place) => url === llm && needsMore(place))
+  const named = codeUrl("named/named-agent.ts").href;
+  const models = modules.map((url, place) =>
+    url === llm ? moduleOptions[place] : url === named && Object(moduleOptions[place]).llm?.options,
+  );
+  return models.some(
+    (model) => model && (!hasNodes || model.maxTokens * BYTES_PER_TOKEN > USUAL_BYTES),
+  )
     ? MAX_PAYLOAD_BYTES
     : USUAL_BYTES;
 }

@@ -18,6 +18,8 @@ const NAMES: Names<MeshOptions> = {
   // An unknown name in a kind is an error.
   remoteKinds: true,
   maxActive: true,
+  // An unknown name in it is an error.
+  llm: true,
   agentOptions: true,
   topology: {
     total: true,

@@ -3,6 +3,7 @@ import { type Behavior, checkOnFailure } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
 import type { Topology } from "../../coordination/topology.ts";
+import type { ModelPorts } from "../../named/llm/thread-model.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { loadErrorText } from "../../platform/load-error.ts";
 import { createLog } from "../../platform/log.ts";
@@ -14,8 +15,9 @@ export async function loadBehaviors(
   { modules, moduleOptions }: Omit<AgentModules, "moduleOf">,
   hostOf: (place: number) => AgentHost,
 ): Promise<readonly Behavior[]> {
+  const withOthers = (place: number): AgentHost & ModelPorts => ({ ...hostOf(place), hostOf });
   return Promise.all(
-    modules.map((url, place) => loadBehavior(url, moduleOptions[place], hostOf(place))),
+    modules.map((url, place) => loadBehavior(url, moduleOptions[place], withOthers(place))),
   );
 }
 

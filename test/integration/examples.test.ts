@@ -38,6 +38,13 @@ test("llm-agents: forty agents share a budget of tokens, and stay within it", ()
   assert.match(story, /[1-9]\d* agents over budget: within the budget of mesh/);
 });
 
+test("planner: a planner delegates to workers with tools, and streams its answer", () => {
+  const story = run("planner");
+  assert.include(story, '> research {"city":"Oslo","nights":3}');
+  assert.include(story, '< {"city":"Oslo","weather":"rain, 11 °C","euros":450}');
+  assert.include(story, "Go to Lisbon: sunny, 24 °C, and the hotel costs 270 euros.");
+});
+
 test("human-agents: a person decides after a restart on what an agent asked before it", () => {
   const story = run("human-agents");
   assert.match(story, /told by the webhook: opened "Pay 12,000\?"/);

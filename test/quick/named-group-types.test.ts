@@ -3,8 +3,11 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { projectWith, ROOT } from "../support/project.ts";
 
-test("streams, all and delegate are typed, and their misuse does not compile", async () => {
-  const source = readFileSync(join(ROOT, "test/fixtures/typed-groups.ts"), "utf8");
+test.each([
+  ["streams, all and delegate", "typed-groups.ts"],
+  ["tools and structured output", "typed-llm.ts"],
+])("%s are typed, and their misuse does not compile", async (_, fixture) => {
+  const source = readFileSync(join(ROOT, "test/fixtures", fixture), "utf8");
   const project = projectWith({ "kinds.ts": source });
   symlinkSync(join(ROOT, "node_modules/zod"), join(project.directory, "node_modules/zod"));
   const tsc = join(ROOT, "node_modules/typescript/bin/tsc");

@@ -65,8 +65,8 @@ test.each([
   expect(ended.code).toBe(code);
 });
 
-test("the example's test passes in node:test", async () => {
-  const file = join(ROOT, "examples/rooms/kinds.test.js");
+test.each(["rooms", "planner"])("the test of examples/%s passes in node:test", async (name) => {
+  const file = join(ROOT, `examples/${name}/kinds.test.js`);
   const { code, stdout } = await projectWith({}).node("--test", "--test-reporter=tap", file);
   expect(stdout).toMatch(/^# pass 2$/m);
   expect(code).toBe(0);

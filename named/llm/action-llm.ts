@@ -1,0 +1,94 @@
+import { setMaxListeners } from "node:events";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { KindContext } from "../../api/named/kind-context.ts";
+import type { Llm, LlmEvent, LlmRequest, LlmResult, LlmStream } from "../../api/named/llm.ts";
+import type { Transaction } from "../transaction.ts";
+import type { ThreadModel } from "./thread-model.ts";
+import { runToolLoop } from "./tool-loop.ts";
+
+type Request = LlmRequest<unknown, unknown>;
+type Run = AsyncGenerator<LlmEvent, LlmResult<unknown>, void>;
+
+/** The `ctx.llm` of one action. Throws MESH_NO_LLM if the mesh has no model. */
+export function actionLlm(
+  ctx: KindContext,
+  transaction: Transaction,
+  model: ThreadModel | undefined,
+): Llm {
+  if (model === undefined) {
+    const text =
+      "ctx.llm: the mesh has no model; give createMesh `llm: { url, model }`, start `--llm-url` and " +
+      "`--llm-model`, or testMesh `llm: { script }`";
+    throw new MeshError("MESH_NO_LLM", text);
+  }
+  const { client, sleep } = model;
+
+  async function* run(given: unknown, isStreamed: boolean): Run {
+    const request = (typeof given === "string" ? { prompt: given } : given) as Request;
+    if (typeof request !== "object" || request === null)
+      throw new InvalidOptionError("request", request, "a prompt, or an object with `prompt`");
+    const { signal, cancel } = linked([ctx.signal, transaction.ended, request.signal]);
+    const call = {
+      signal,
+      agent: transaction.activation.row,
+      random: ctx.random,
+      waitsFor: (what: string) => ctx.waitsFor(what),
+      ...(sleep && { sleep }),
+    };
+    try {
+      return yield* runToolLoop({ ctx, client, call, isStreamed }, request);
+    } finally {
+      cancel();
+    }
+  }
+
+  return {
+    complete(request) {
+      const result = lastOf(run(request, false));
+      // A request that the action has not awaited is cancelled at its end, which must not be an unhandled rejection.
+      result.catch(() => {});
+      return result as never;
+    },
+    stream: (request) => withResult(run(request, true)) as never,
+  };
+}
+
+/** A signal that aborts with the first of `sources`, or by `cancel`. `AbortSignal.any` leaks on Node 20. */
+function linked(sources: readonly (AbortSignal | undefined)[]): {
+  readonly signal: AbortSignal;
+  cancel(): void;
+} {
+  const controller = new AbortController();
+  const onAbort = ({ target }: Event): void => controller.abort((target as AbortSignal).reason);
+  for (const source of sources) source?.throwIfAborted();
+  // Each running tool and request adds a listener, and Node warns from the eleventh.
+  setMaxListeners(0, controller.signal, ...sources.filter((source) => source !== undefined));
+  for (const source of sources) source?.addEventListener("abort", onAbort);
+  return {
+    signal: controller.signal,
+    cancel() {
+      for (const source of sources) source?.removeEventListener("abort", onAbort);
+      controller.abort();
+    },
+  };
+}
+
+async function lastOf(run: Run): Promise<LlmResult<unknown>> {
+  for (;;) {
+    const { done, value } = await run.next();
+    if (done) return value;
+  }
+}
+
+function withResult(run: Run): LlmStream<unknown> {
+  let result: LlmResult<unknown> | undefined;
+  async function* events(): Run {
+    result = yield* run;
+    return result;
+  }
+  const get = (): LlmResult<unknown> => {
+    if (result !== undefined) return result;
+    throw new MeshError("MESH_LLM_UNFINISHED", "result: read the stream to its end first");
+  };
+  return Object.defineProperty(events(), "result", { get }) as LlmStream<unknown>;
+}

@@ -1,0 +1,74 @@
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { StandardSchema } from "../../api/named/standard-schema.ts";
+import { issuesText } from "../schema-issues.ts";
+
+type JsonSchema = Readonly<Record<string, unknown>>;
+
+/** A Standard Schema that can describe itself (Standard JSON Schema), as those of Zod and ArkType do. */
+interface Describable {
+  readonly jsonSchema?: { input(options: { readonly target: string }): JsonSchema };
+}
+
+/** JSON from the model after validation. `written` is what the schema was given. */
+export type Checked =
+  | { readonly value: unknown; readonly written: unknown; readonly problem?: undefined }
+  | { readonly problem: string };
+
+const NO_ARGUMENTS: JsonSchema = { type: "object", properties: {} };
+
+/** Describes a value to the model, and checks what the model wrote. */
+export class ModelSchema {
+  /** Always of an object, because endpoints take no other. */
+  readonly json: JsonSchema;
+  readonly #schema: StandardSchema | undefined;
+  /** The value is not an object, so the model writes `{ value }`. */
+  readonly #isWrapped: boolean;
+
+  /**
+   * `given` replaces the description that `schema` gives of itself; `givenField` is its option. Throws
+   * InvalidOptionError if `schema` is no Standard Schema, or nothing describes it.
+   */
+  constructor(field: string, schema: unknown, given: JsonSchema | undefined, givenField: string) {
+    this.#schema = schema as StandardSchema | undefined;
+    if (schema !== undefined && typeof this.#schema?.["~standard"]?.validate !== "function")
+      throw new InvalidOptionError(field, schema, "a Standard Schema, such as z.object({ … })");
+    const own = given ?? (this.#schema ? describe(field, this.#schema, givenField) : NO_ARGUMENTS);
+    this.#isWrapped = given === undefined && own.type !== "object";
+    this.json = this.#isWrapped ? wrapped(own) : own;
+  }
+
+  /** Parses and validates `text`. `root` names the value in the problem. */
+  async check(root: string, text: string): Promise<Checked> {
+    let written: unknown;
+    try {
+      written = JSON.parse(text);
+    } catch (error) {
+      return { problem: `${root}: not valid JSON (${(error as Error).message})` };
+    }
+    if (this.#isWrapped) written = Object(written).value;
+    if (this.#schema === undefined) return { value: written, written };
+    const result = await this.#schema["~standard"].validate(written);
+    if (result.issues === undefined) return { value: result.value, written };
+    return { problem: issuesText(this.#isWrapped ? `${root}.value` : root, result.issues) };
+  }
+}
+
+function describe(field: string, schema: StandardSchema, givenField: string): JsonSchema {
+  const { vendor, jsonSchema } = schema["~standard"] as StandardSchema["~standard"] & Describable;
+  let why = `one of ${vendor} that has none`;
+  try {
+    if (jsonSchema !== undefined) {
+      const { $schema: _, ...described } = jsonSchema.input({ target: "draft-2020-12" });
+      return described;
+    }
+  } catch (error) {
+    why = (error as Error).message;
+  }
+  throw new InvalidOptionError(field, why, `a schema with a JSON Schema, or \`${givenField}\` too`);
+}
+
+function wrapped({ $defs, ...value }: JsonSchema): JsonSchema {
+  // References start at the root, so the definitions stay there.
+  const definitions = $defs !== undefined && { $defs };
+  return { type: "object", properties: { value }, required: ["value"], ...definitions };
+}

@@ -1,0 +1,104 @@
+/** Connects the module of named agents to the mesh's language model. */
+import {
+  attendModel,
+  type ModelHost,
+  modelBytes,
+  openModel,
+} from "../../adapters/llm/mesh-model.ts";
+import type { ModelCall, ModelClient } from "../../adapters/llm/model-client.ts";
+import { readModelSettings } from "../../adapters/llm/model-settings.ts";
+import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
+import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
+import type { Topology } from "../../coordination/topology.ts";
+
+/** The model of `ctx.llm`. */
+export interface ModelPlan {
+  readonly options: LlmAgentOptions;
+  /** The module of `llm` agents with the same options, whose budgets and pause are then used. */
+  readonly module?: number;
+  /** The mesh's threads, main included. */
+  readonly threads: number;
+}
+
+/** What the runtime gives the module of named agents beyond what a user's module gets. */
+export interface ModelPorts {
+  /** The host of another module on this thread. */
+  readonly hostOf?: (module: number) => AgentHost;
+  /** Replaces the network, for a scripted model. */
+  readonly transport?: ModelHost["transport"];
+  /** Replaces real timers. */
+  readonly sleep?: ModelCall["sleep"];
+}
+
+/** One thread's client of the model. */
+export interface ThreadModel extends Pick<ModelPorts, "sleep"> {
+  readonly client: ModelClient;
+  /** The default timeout of calls of named agents, which may wait for the model, ms. */
+  readonly callTimeoutMs: number;
+}
+
+/** A worker's request that main tell the other nodes of a pause. */
+const PAUSED = "paused";
+
+const FIELD = "llm";
+/** A call may take this long by default, or as long as this many requests that each use all their time. */
+const LEAST_CALL_MS = 600_000;
+const REQUESTS_PER_CALL = 5;
+const MOST_CALL_MS = 3_600_000;
+
+/** The size of the module's shared memory if the model's budgets and pause follow its first `bytes`. */
+export function withModelBytes(
+  bytes: number,
+  plan: ModelPlan | undefined,
+  topology: Topology,
+): number {
+  if (plan === undefined || plan.module !== undefined) return bytes;
+  // The model's words are 64 bits wide.
+  return Math.ceil(bytes / 8) * 8 + modelBytes(topology, plan.threads);
+}
+
+/** Throws InvalidOptionError for a bad option. */
+export function checkModel({ options }: ModelPlan): void {
+  readModelSettings(FIELD, options);
+}
+
+/** Opens the model on a worker. */
+export function openThreadModel(plan: ModelPlan, host: AgentHost & ModelPorts): ThreadModel {
+  const { options, module } = plan;
+  const { transport, sleep, topology } = host;
+  const owner = module === undefined ? host : (host.hostOf?.(module) as AgentHost);
+  const client = openModel(FIELD, options, {
+    ...owner,
+    offset: owner === host ? offsetOf(plan, host.shared, topology) : 0,
+    // The call fails only when the mesh is shutting down.
+    onPause: () => void owner.call(PAUSED).catch(() => {}),
+    ...(transport && { transport }),
+  });
+  const neededMs = REQUESTS_PER_CALL * (options.timeoutMs ?? 0);
+  const callTimeoutMs = Math.min(MOST_CALL_MS, Math.max(LEAST_CALL_MS, neededMs));
+  return { client, sleep, callTimeoutMs };
+}
+
+/**
+ * The module's `attend`. It funds the budgets and shares the pause with other nodes, unless another module does, and
+ * gives all other requests to `serve`.
+ */
+export function attendWithModel(
+  serve: (request: unknown) => Promise<unknown>,
+): NonNullable<AgentModule["attend"]> {
+  return (mesh, options, { shared, module, clock, log }) => {
+    const { llm: plan } = options as { readonly llm?: ModelPlan };
+    if (plan === undefined || plan.module !== undefined) return { call: serve };
+    const offset = offsetOf(plan, shared, mesh.topology);
+    const name = String(module);
+    const model = attendModel(FIELD, mesh, plan.options, { shared, offset, name, clock, log });
+    return {
+      call: async (request) => (request === PAUSED ? model.call?.(request) : serve(request)),
+      close: () => model.close?.(),
+    };
+  };
+}
+
+function offsetOf({ threads }: ModelPlan, shared: SharedArrayBuffer, topology: Topology): number {
+  return shared.byteLength - modelBytes(topology, threads);
+}

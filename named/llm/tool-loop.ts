@@ -1,0 +1,137 @@
+/** One request of `ctx.llm`: model calls and tool calls in turn, until the model gives a final answer. */
+import type { ModelCall, ModelClient } from "../../adapters/llm/model-client.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { LlmAnswer, LlmChatMessage, LlmMessage } from "../../api/mesh/llm-api.ts";
+import type { KindContext } from "../../api/named/kind-context.ts";
+import type { LlmEvent, LlmRequest, LlmResult } from "../../api/named/llm.ts";
+import { untilAborted } from "../../platform/until-aborted.ts";
+import { ModelSchema } from "./model-schema.ts";
+import { Toolbox, type ToolCall } from "./toolbox.ts";
+
+/** Default of `maxSteps`, and its upper limit. */
+const DEFAULT_STEPS = 10;
+const MOST_STEPS = 1000;
+
+type Answer = Awaited<ReturnType<ModelClient["complete"]>>;
+
+/** What a loop runs on. */
+export interface LoopParts {
+  readonly ctx: KindContext;
+  readonly client: ModelClient;
+  readonly call: ModelCall;
+  /** Without it no text is reported, so an answer that breaks off can be retried. */
+  readonly isStreamed: boolean;
+}
+
+/**
+ * Runs a request. Tools run only between two events, never across one. In a generator action they therefore belong to
+ * one step, and may use its `ctx`.
+ */
+export async function* runToolLoop(
+  parts: LoopParts,
+  request: LlmRequest<unknown, unknown>,
+): AsyncGenerator<LlmEvent, LlmResult<unknown>, void> {
+  const { ctx, call } = parts;
+  const { prompt, messages: earlier, tools, maxSteps = DEFAULT_STEPS, ...rest } = request;
+  const { output, signal: _, ...fields } = rest as Record<string, unknown>;
+  if (!Number.isInteger(maxSteps) || maxSteps < 1 || maxSteps > MOST_STEPS)
+    throw new InvalidOptionError("maxSteps", maxSteps, `a whole number from 1 to ${MOST_STEPS}`);
+  const messages = firstMessages(prompt, earlier);
+  const toolbox = new Toolbox(ctx, tools);
+  const { declarations } = toolbox;
+  if (declarations.length > 0) fields.tools = declarations;
+  const schema = output === undefined ? undefined : askForOutput(output, fields);
+  const spent = { promptTokens: 0, completionTokens: 0, usd: 0 };
+  for (let steps = 1; ; steps++) {
+    const answer = yield* askModel(parts, { ...fields, messages: [...messages] });
+    const { text, finish, refusal, toolCalls = [] } = answer;
+    spent.promptTokens += answer.promptTokens;
+    spent.completionTokens += answer.completionTokens;
+    spent.usd += answer.usd;
+    messages.push(answer.message);
+    if (toolCalls.length > 0) {
+      if (steps === maxSteps) throw stepLimit(maxSteps, toolCalls, finish);
+      for (const { id, name, input } of toolCalls) yield { type: "tool-call", id, name, input };
+      call.signal.throwIfAborted();
+      ctx.waitsFor(`tools: ${namesOf(toolCalls)}`);
+      const results = await untilAborted(toolbox.run(toolCalls, call.signal), [call.signal]);
+      for (const { id, content } of results)
+        messages.push({ role: "tool", tool_call_id: id, content });
+      yield* results;
+      // A forced call would otherwise be forced again at every step.
+      if (fields.tool_choice === "required" || Object(fields.tool_choice).type === "function")
+        fields.tool_choice = "auto";
+      continue;
+    }
+    const result = { text, finish, ...(refusal !== undefined && { refusal }), ...spent };
+    if (schema === undefined) return { ...result, output: undefined, messages, steps };
+    if (refusal !== undefined)
+      throw new MeshError("MESH_LLM_REFUSAL", `the model refused: ${refusal}`);
+    const checked = await schema.check("output", withoutFence(text));
+    const { problem } = checked;
+    if (problem === undefined) return { ...result, output: checked.value, messages, steps };
+    if (steps === maxSteps || finish === "length") throw invalidOutput(problem, answer, steps);
+    messages.push({ role: "user", content: `${problem}. Answer again, with only the JSON.` });
+    yield { type: "invalid-output", problem };
+  }
+}
+
+async function* askModel(
+  { ctx, client, call, isStreamed }: LoopParts,
+  message: LlmMessage,
+): AsyncGenerator<LlmEvent, Answer, void> {
+  call.signal.throwIfAborted();
+  ctx.waitsFor("the model");
+  if (!isStreamed) return await client.complete(message, call);
+  // If the reader leaves early, the call's signal ends the request.
+  for (const deltas = client.stream(message, call); ; ) {
+    const { done, value } = await deltas.next();
+    call.signal.throwIfAborted();
+    if (done) return value;
+    if (value.type === "tool-call" || value.type === "restart") continue;
+    yield { type: value.type, text: value.text };
+    // A generator action is in a new turn by now.
+    ctx.waitsFor("the model");
+  }
+}
+
+function firstMessages(prompt: unknown, earlier: unknown = []): LlmChatMessage[] {
+  if (!Array.isArray(earlier))
+    throw new InvalidOptionError("messages", earlier, "a list of { role, content }");
+  if (typeof prompt === "string") return [...earlier, { role: "user", content: prompt }];
+  if (prompt === undefined && earlier.length > 0) return [...earlier];
+  throw new InvalidOptionError("prompt", prompt, "text, or else `messages`");
+}
+
+/** Sets `response_format` in `fields`, unless the request has its own. */
+function askForOutput(output: unknown, fields: Record<string, unknown>): ModelSchema {
+  const given = fields.response_format as Record<string, unknown> | undefined;
+  const schema = new ModelSchema("output", output, given, "response_format");
+  // Not `strict`: that rejects every schema with an optional field.
+  fields.response_format ??= {
+    type: "json_schema",
+    json_schema: { name: "output", schema: schema.json },
+  };
+  return schema;
+}
+
+/** Endpoints that ignore `response_format` often put JSON into a Markdown code block. */
+function withoutFence(text: string): string {
+  return /^```(?:json)?\n([\s\S]*)\n```$/.exec(text.trim())?.[1] ?? text;
+}
+
+function namesOf(calls: readonly ToolCall[]): string {
+  return JSON.stringify([...new Set(calls.map(({ name }) => name))]).slice(0, 200);
+}
+
+function stepLimit(steps: number, calls: readonly ToolCall[], finish: unknown): MeshError {
+  const fix = finish === "length" ? "maxTokens, which cut the call off" : "maxSteps";
+  const text = `the model still calls ${namesOf(calls)} after ${steps} steps; raise ${fix}`;
+  return new MeshError("MESH_LLM_STEP_LIMIT", text);
+}
+
+function invalidOutput(problem: string, { finish }: LlmAnswer, steps: number): MeshError {
+  const why =
+    finish === "length" ? "was cut off; raise maxTokens" : `does not fit after ${steps} steps`;
+  return new MeshError("MESH_LLM_INVALID_OUTPUT", `the model's answer ${why}: ${problem}`);
+}

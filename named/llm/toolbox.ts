@@ -1,0 +1,126 @@
+import { withCollections } from "../../adapters/shared/message-body.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { LlmAnswer } from "../../api/mesh/llm-api.ts";
+import type { Kind } from "../../api/named/kind.ts";
+import type { KindContext } from "../../api/named/kind-context.ts";
+import type { LlmEvent } from "../../api/named/llm.ts";
+import type { ActionTool, FunctionTool, ToolCallContext } from "../../api/named/llm-tools.ts";
+import { ModelSchema } from "./model-schema.ts";
+
+/** A call as the model wrote it. */
+export type ToolCall = NonNullable<LlmAnswer["toolCalls"]>[number];
+/** What goes back to the model for one call. */
+export type ToolResult = Extract<LlmEvent, { type: "tool-result" }>;
+
+interface Tool {
+  readonly description: string | undefined;
+  readonly schema: ModelSchema;
+  run(input: { value: unknown; written: unknown }, call: ToolCallContext): unknown;
+}
+
+/** The names that OpenAI and Anthropic accept. */
+const TOOL_NAME = /^[\w-]{1,64}$/;
+/** Calls of one answer that are run; the others get an error. */
+const MAX_CALLS = 64;
+/** A longer result is cut, characters. */
+const MAX_CONTENT = 50_000;
+
+/** The tools of one request. */
+export class Toolbox {
+  readonly #tools = new Map<string, Tool>();
+
+  /** Throws InvalidOptionError for an invalid tool. */
+  constructor(ctx: KindContext, tools: unknown = {}) {
+    if (typeof tools !== "object" || tools === null || Array.isArray(tools))
+      throw new InvalidOptionError("tools", tools, "tools by name: { search: { input, run } }");
+    for (const [name, tool] of Object.entries(tools)) {
+      if (!TOOL_NAME.test(name))
+        throw new InvalidOptionError("tools", name, "names of up to 64 letters, digits, _ and -");
+      this.#tools.set(name, toolOf(ctx, `tools.${name}`, tool));
+    }
+  }
+
+  /** The `tools` field of a chat request. */
+  get declarations(): readonly object[] {
+    return Array.from(this.#tools, ([name, { description, schema }]) => ({
+      type: "function",
+      function: { name, ...(description && { description }), parameters: schema.json },
+    }));
+  }
+
+  /** Runs the calls of one answer at once. Their errors are results; rejects only if the action has ended. */
+  run(calls: readonly ToolCall[], signal: AbortSignal): Promise<ToolResult[]> {
+    return Promise.all(
+      calls.map(async (call, index) => {
+        const head = { type: "tool-result", id: call.id, name: call.name } as const;
+        try {
+          if (index >= MAX_CALLS)
+            throw new Error(`at most ${MAX_CALLS} tool calls are run at once`);
+          return { ...head, content: cut(textOf(await this.#call(call, signal))), isError: false };
+        } catch (error) {
+          const { code, message = error } = Object(error);
+          if (code === "MESH_ACTION_ENDED") throw error;
+          return { ...head, content: cut(`Error: ${textOf(message)}`), isError: true };
+        }
+      }),
+    );
+  }
+
+  async #call({ id, name, arguments: text }: ToolCall, signal: AbortSignal): Promise<unknown> {
+    const tool = this.#tools.get(name);
+    if (tool === undefined) {
+      const known = [...this.#tools.keys()].join(", ") || "none";
+      throw new Error(`there is no tool ${JSON.stringify(name)}; the tools are: ${known}`);
+    }
+    // Some models write nothing for a call without arguments.
+    const input = await tool.schema.check("arguments", text.trim() || "{}");
+    if (input.problem !== undefined) throw new Error(input.problem);
+    signal.throwIfAborted();
+    return tool.run(input, { id, signal });
+  }
+}
+
+function toolOf(ctx: KindContext, field: string, given: unknown): Tool {
+  const tool = (typeof given === "function" ? { run: given } : Object(given)) as
+    | FunctionTool
+    | ActionTool;
+  const { description, parameters } = tool;
+  const schemaOf = (input: unknown): ModelSchema =>
+    new ModelSchema(`${field}.input`, input, parameters, "parameters");
+  if ("run" in tool && typeof tool.run === "function")
+    return {
+      description,
+      schema: schemaOf(tool.input),
+      run: ({ value }, call) => tool.run(value, call),
+    };
+  if (!("action" in tool))
+    throw new InvalidOptionError(field, given, "{ input, run }, or the result of actionTool");
+  const { kind, key, action, input } = tool;
+  const own = (kind.actions as Record<string, { readonly input?: unknown }>)[action].input;
+  const hasArgument = (input ?? own ?? parameters) !== undefined;
+  return {
+    description,
+    schema: schemaOf(input ?? own),
+    run({ value, written }, { signal }) {
+      const chosen = typeof key === "string" ? key : key(value as never);
+      type Actions = Record<string, (ctx: never, ...args: unknown[]) => unknown>;
+      const agent = ctx.get(kind as Kind<unknown, Actions>, chosen, { signal });
+      // The action applies its own schema, which may transform the value.
+      return hasArgument ? agent[action](input === undefined ? written : value) : agent[action]();
+    },
+  };
+}
+
+function textOf(value: unknown): string {
+  if (typeof value === "string") return value;
+  const replacer = (name: string, member: unknown): unknown =>
+    typeof member === "bigint" ? String(member) : withCollections(name, member);
+  return JSON.stringify(value, replacer) ?? "done";
+}
+
+function cut(text: string): string {
+  if (text.length <= MAX_CONTENT) return text;
+  // Endpoints reject half a surrogate pair.
+  const kept = text.slice(0, MAX_CONTENT).replace(/[\ud800-\udbff]$/, "");
+  return `${kept}\n[${text.length - kept.length} more characters were cut]`;
+}
