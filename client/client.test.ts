@@ -181,6 +181,13 @@ describe("messages", () => {
     ]);
   });
 
+  test("a cascade without a message needs no handler", async () => {
+    const { mesh } = await joined({ actions: { flash() {} } });
+    await mesh.message("sync", { payload: null, act: true, at: 50 });
+    await pass(100);
+    expect(mesh.sent("acted", "failed")).toMatchObject([{ type: "acted", at: 50 }]);
+  });
+
   test("an error, or a result that cannot be sent, fails only its message", async () => {
     const results = {
       large: "é".repeat(1_000),

@@ -40,6 +40,8 @@ export function stepsOf(agent: AgentOptions, frame: MessageFrame): Steps {
   const act: Step = (ctx) => agent.act?.(message, ctx);
   if (agent.receive || agent.act)
     return frame.act ? { prepare: receive, act } : { prepare: agent.receive ? receive : act };
+  // A cascade without a message, such as `cascade sync`, asks only for the report.
+  if (frame.act && (message ?? undefined) === undefined) return {};
   return {
     prepare() {
       const known = Object.keys(actions).join(", ") || "none";
