@@ -85,10 +85,12 @@ async function ours(measured: Measured): Promise<void> {
     const distinct = new Set(acts.map(({ key, round }) => `${key} ${round}`));
     assert.equal(distinct.size, acts.length, "a client acted twice on one message");
     assert.ok(reported <= acts.length, "the results count acts that did not happen");
-    const errorsMs = acts.map(({ round, hostMs }) => Math.abs(hostMs - hostTs[round]));
+    const errorsMs = acts.map(({ round, actedMs }) => Math.abs(actedMs - hostTs[round]));
     const punctual = errorsMs.filter((errorMs) => errorMs <= TOLERANCE_MS).length;
     measured("within10", (100 * punctual) / (CLIENTS * hostTs.length));
     measured("acted", (100 * acts.length) / (CLIENTS * hostTs.length));
+    const inTime = acts.filter(({ round, receivedMs }) => receivedMs <= hostTs[round]).length;
+    measured("receivedByT", (100 * inTime) / (CLIENTS * hostTs.length));
     measured("errorMedian", percentile(errorsMs, 0.5));
     measured("errorP99", percentile(errorsMs, 0.99));
   } finally {
@@ -104,6 +106,7 @@ export const actAtT: Bench = {
   metrics: {
     within10: { unit: "%", better: "more", goal: 99 },
     acted: { unit: "%", better: "more" },
+    receivedByT: { unit: "%", better: "more" },
     errorMedian: { unit: "ms", better: "less" },
     errorP99: { unit: "ms", better: "less" },
   },

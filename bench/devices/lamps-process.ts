@@ -16,14 +16,16 @@ export interface LampsQuestion {
   readonly lamps: readonly Lamp[];
 }
 
-/** `hostMs` is `process.hrtime`, which all processes of a host share. */
+/** Times are of `process.hrtime`, which all processes of a host share. */
 export interface Act {
   readonly key: string;
   readonly round: number;
-  readonly hostMs: number;
+  readonly receivedMs: number;
+  readonly actedMs: number;
 }
 
 const { joinToken, lamps } = question<LampsQuestion>();
+const hostMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 const acts: Act[] = [];
 const keyStore = new Map<string, string>();
 
@@ -39,8 +41,11 @@ await Promise.all(
         nowMs: () => performance.timeOrigin + offsetMs + performance.now() * (1 + driftPpm / 1e6),
       },
       actions: {
-        flash(_, round: number) {
-          acts.push({ key, round, hostMs: Number(process.hrtime.bigint()) / 1e6 });
+        flash: {
+          prepare: (_, round: number) => ({ key, round, receivedMs: hostMs() }),
+          act(_, received: Omit<Act, "actedMs">) {
+            acts.push({ actedMs: hostMs(), ...received });
+          },
         },
       },
     }),
