@@ -4,6 +4,7 @@ import { askLocal } from "./ask-local.ts";
 import { codec } from "./codec.ts";
 import { actAtT } from "./devices/act-at-t.ts";
 import { DEVICES } from "./devices/index.ts";
+import { reconnect } from "./devices/reconnect.ts";
 import { durable } from "./durable.ts";
 import { firstPaint } from "./first-paint.ts";
 import { flood } from "./flood.ts";
@@ -46,6 +47,7 @@ export const BENCHES: readonly Bench[] = [
   release,
   punctuality,
   actAtT,
+  reconnect,
   operations,
   spawn,
   restart,

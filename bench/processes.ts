@@ -7,15 +7,19 @@ const LIMIT_MS = 240_000;
 
 /**
  * Runs a module below `bench/` in a fresh process and returns its answer, so that earlier benchmarks do not affect its
- * memory or time. Throws if the process fails.
+ * memory or time. Throws if the process fails, or takes longer than `limitMs`.
  */
-export async function askProcess<Answer>(name: string, question: object): Promise<Answer> {
+export async function askProcess<Answer>(
+  name: string,
+  question: object,
+  limitMs: number = LIMIT_MS,
+): Promise<Answer> {
   const child = fork(fileURLToPath(moduleUrl(name)), [JSON.stringify(question)], {
     execArgv: [...loaderFlags(), "--expose-gc"],
     stdio: ["ignore", "ignore", "inherit", "ipc"],
     serialization: "advanced",
   });
-  const limit = setTimeout(() => child.kill("SIGKILL"), LIMIT_MS);
+  const limit = setTimeout(() => child.kill("SIGKILL"), limitMs);
   let answer: { readonly value: Answer } | undefined;
   child.once("message", (value) => {
     answer = { value: value as Answer };
