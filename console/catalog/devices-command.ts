@@ -64,7 +64,7 @@ export const devicesCommand: MeshCommand = meshCommand({
     action: {
       schema: choice(ACTIONS).optional(),
       help: "list (default), revoke, rotate or forget",
-      place: "word",
+      place: "positional",
       complete: ACTIONS,
     },
     device: {
@@ -92,7 +92,7 @@ export const devicesCommand: MeshCommand = meshCommand({
   ],
   changes: ({ action = "list" }) => action !== "list",
   destroys: true,
-  touches: () => null,
+  touches: ({ device = "" }, { named }) => ((named?.rowOf(device) ?? -1) < 0 ? null : device),
   check: ({ action = "list", device, publicKey }) => {
     if (action !== "list" && device?.includes(":") !== true)
       throw new UsageError(
@@ -151,7 +151,7 @@ async function list(
   const all = Object.entries(await keys.counts());
   const counts = all.filter(([name]) => name === (kind ?? name));
   if (kind !== undefined && counts.length === 0 && !kinds.has(kind)) {
-    const expected = `${ACTIONS.join(", ")}, a device or a remote kind (${[...kinds.keys()].join(", ")})`;
+    const expected = `a device or a remote kind (${[...kinds.keys()].join(", ")})`;
     throw new UsageError(
       `devices: expected ${expected}, got ${JSON.stringify(kind)}`,
       "devices",

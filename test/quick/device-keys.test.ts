@@ -104,6 +104,9 @@ test("the command lists devices, and changes keys only for an admin", async () =
   const [, gone] = [await RawDevice.joined(url, "z"), await RawDevice.joined(url, "a")];
   await using operated = await serveMesh(mesh, { tokenRole: "operate" });
   expect(await run({ action: "revoke", device: "bulb:a" }, operated)).toBe(403);
+  expect(await run({ action: "revoke", device: "bulb:z", dryRun: true })).toMatchObject({
+    agents: { touched: 1 },
+  });
   await run({ action: "revoke", device: "bulb:a" });
   await gone.closed;
   expect(await run({})).toMatchObject({
