@@ -9,8 +9,8 @@ import {
   type FeedMessage,
   type FeedRequest,
 } from "../../dashboard/wire.ts";
+import { packageVersion } from "../../platform/version.ts";
 import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
-import { packageVersion } from "../terminal/version.ts";
 import { FeedSource, type FeedViewer } from "./feed-source.ts";
 
 /** Maximum concurrent viewers. */
