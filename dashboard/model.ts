@@ -10,9 +10,12 @@ export interface Status {
     readonly quarantined: number;
   };
   readonly sectors: { readonly total: number; readonly healthy: number };
-  /** Named agents by kind; `stored` is null while the store does not answer. */
+  /** Named agents by kind; `stored` is null while the store does not answer. Only remote kinds have `offline`. */
   readonly kinds?: Readonly<
-    Record<string, { readonly active: number; readonly stored: number | null }>
+    Record<
+      string,
+      { readonly active: number; readonly offline?: number; readonly stored: number | null }
+    >
   >;
   readonly meanImpedance: number;
   readonly p95Impedance: number;

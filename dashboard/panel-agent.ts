@@ -3,7 +3,7 @@
 import { AgentActions, type AvoidedRoute } from "./agent-actions.ts";
 import { byId, element, fill } from "./dom.ts";
 import type { CommandEntry, Session } from "./session.ts";
-import { count, milliseconds, share } from "./words.ts";
+import { count, milliseconds, share, signedMilliseconds } from "./words.ts";
 
 const REFRESH_MS = 1_000;
 
@@ -19,6 +19,7 @@ interface Inspection {
     };
   };
   readonly kind: string;
+  readonly clock?: { readonly offsetMs: number; readonly boundMs: number };
   readonly worker: string;
   readonly cluster?: {
     readonly agentCount: number;
@@ -207,6 +208,14 @@ function agentFacts(found: Inspection): [string, string][] {
     ["processing", milliseconds(impedance.currentProcessingMs)],
     ["reliability", share(impedance.reliabilityScore)],
     ["drift", impedance.driftCoefficient.toFixed(2)],
+    ...(found.clock === undefined
+      ? []
+      : [
+          [
+            "clock offset",
+            `${signedMilliseconds(found.clock.offsetMs)} ± ${milliseconds(found.clock.boundMs)}`,
+          ] as [string, string],
+        ]),
     ["queue", `${count(queue.depth)} messages, ${count(queue.bytes)} bytes`],
     ["handled", `${count(found.handled)}, ${count(found.failed)} failed`],
     ["restarts", `${count(found.restarts)}, incarnation ${count(found.generation)}`],

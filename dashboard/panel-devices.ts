@@ -1,7 +1,7 @@
 /** The panel of joined devices. It stays hidden on a mesh without remote kinds. */
 import { byId, element, fill } from "./dom.ts";
 import type { CommandEntry, Session } from "./session.ts";
-import { count, milliseconds } from "./words.ts";
+import { count, milliseconds, signedMilliseconds } from "./words.ts";
 
 const REFRESH_MS = 2_000;
 const LISTED = 20;
@@ -80,13 +80,12 @@ function show(target: HTMLElement, { total, online, devices }: DeviceList): void
 
 function row({ address, presence, latencyMs, offsetMs }: Device): HTMLElement {
   const name = element("button", { type: "button", "data-address": address }, address);
-  const sign = offsetMs === null ? "" : offsetMs < 0 ? "−" : "+";
   return element(
     "tr",
     {},
     element("td", {}, name),
     element("td", presence === "online" ? {} : { class: "bad" }, presence),
     element("td", { class: "n" }, milliseconds(latencyMs)),
-    element("td", { class: "n" }, sign + milliseconds(offsetMs && Math.abs(offsetMs))),
+    element("td", { class: "n" }, signedMilliseconds(offsetMs)),
   );
 }

@@ -17,10 +17,12 @@ export function showStatus(status: Status): void {
         : `${count(agents.active)} / ${count(agents.total)} active (${share(active)})`,
       active >= 0.95 ? "" : "poor",
     ),
-    ...Object.entries(status.kinds ?? {}).map(([kind, { active: loaded, stored }]) =>
-      stored === null
-        ? fact(`${kind}:*`, `${count(loaded)} active, store does not answer`, "bad")
-        : fact(`${kind}:*`, `${count(loaded)} active, ${count(stored)} stored`),
+    ...Object.entries(status.kinds ?? {}).map(([kind, { active: loaded, offline, stored }]) =>
+      offline !== undefined
+        ? fact(`${kind}:*`, `${count(loaded)} online, ${count(offline)} offline`)
+        : stored === null
+          ? fact(`${kind}:*`, `${count(loaded)} active, store does not answer`, "bad")
+          : fact(`${kind}:*`, `${count(loaded)} active, ${count(stored)} stored`),
     ),
     fact(
       "Sectors",

@@ -19,6 +19,11 @@ export function milliseconds(value: number | null | undefined): string {
   return value < 1_000 ? `${whole.format(value)}ms` : `${(value / 1_000).toFixed(2)}s`;
 }
 
+/** `+0.4ms`, `−4.50s` */
+export function signedMilliseconds(value: number | null | undefined): string {
+  return isFigure(value) ? `${value < 0 ? "−" : "+"}${milliseconds(Math.abs(value))}` : "–";
+}
+
 /** `3h 27m`, `12s` */
 export function duration(ms: number | null | undefined): string {
   if (!isFigure(ms)) return "–";

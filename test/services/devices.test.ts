@@ -148,11 +148,11 @@ testWith("chromium")(
     await pages[1].reload();
     expect(await joinByDefault("")).toBe(publicKey);
 
+    const isOnline = () =>
+      [...mesh.devices.endpoint.online()].some(({ address }) => address === names[0]);
+    expect(isOnline()).toBe(true);
     await pages[0].close();
-    await until(
-      "the closed tab is offline",
-      async () => !(await mesh.inspect(names[0])).device.online,
-    );
+    await until("the closed tab is offline", () => !isOnline());
     expect(errors).toEqual([]);
   },
 );
@@ -185,8 +185,11 @@ testWith("chromium")(
 
     await leaving.close();
     await page.locator("#devices tr", { hasText: /lamp:hall\s*offline/ }).waitFor();
+    await page.locator("#status", { hasText: "1 online, 1 offline" }).waitFor();
     await page.locator("#devices button", { hasText: "more" }).click();
     expect(await page.textContent("#agent-title")).toBe(`lamp:${key}`);
+    await page.locator("#agent", { hasText: /clock offset\s*−4\./ }).waitFor();
+    await page.locator("#devices").scrollIntoViewIfNeeded();
     if (process.env.SHOTS)
       await page.screenshot({ path: join(process.env.SHOTS, "devices.png"), fullPage: true });
     expect(errors).toEqual([]);
