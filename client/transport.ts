@@ -11,7 +11,7 @@ export interface Transport {
 /** One connection. */
 export interface Channel {
   send(frame: string | Uint8Array<ArrayBuffer>): void;
-  /** `isLeaving`: the device ends the connection for good, instead of giving up on a broken one. */
+  /** `isLeaving`: the device leaves the mesh, instead of giving up on a broken connection. */
   close(isLeaving: boolean): void;
 }
 
