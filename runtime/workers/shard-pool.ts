@@ -121,7 +121,7 @@ export class ShardPool {
     this.#practises = agents / (plan.threads - 1) >= PRACTISING_AGENTS;
     const workers = plan.threads - 1;
     this.#pool = new Piscina({
-      filename: codeUrl("runtime/workers/shard.ts").href,
+      filename: codeUrl("runtime/workers/shard-entry.ts").href,
       execArgv: agentThreadFlags(),
       minThreads: workers,
       maxThreads: workers + 1,
