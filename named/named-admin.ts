@@ -65,7 +65,12 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     const named = { kind: kindOfName(name), key: keyOfName(name), active: live !== undefined };
     const isLoaded =
       live !== undefined && !("value" in live.state && live.state.value === NOT_LOADED);
-    const stored = isLoaded ? undefined : await this.#read(name);
+    // While the store is down, the row still shows what the agent waits for.
+    const unread = (error: unknown): Partial<StoredView> => {
+      if (live === undefined) throw error;
+      return { state: { unavailable: thrownMessage(error, 500) } };
+    };
+    const stored = isLoaded ? undefined : await this.#read(name).catch(unread);
     if (live === undefined && stored === undefined) throw this.#missing(name);
     // Clusters and leads say nothing about an agent that takes any free row.
     const { cluster, sector, lead, coordinator, ...own } = found;
@@ -78,7 +83,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
       state: this.#isRemote(name)
         ? { unavailable: "it is on the device" }
         : (stored?.state ?? found.state),
-      named: { ...named, ...(stored && { stored: stored.facts }) },
+      named: { ...named, ...(stored?.facts && { stored: stored.facts }) },
     };
   }
 

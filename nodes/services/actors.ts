@@ -146,7 +146,9 @@ export class DistributedActors implements ActorAccess {
   async why(address: string): Promise<Why> {
     const host = this.#nodes.remoteHostOf(address);
     if (host === undefined) return this.#local.why(address);
-    const remote = await this.#nodes.ask(host, "why", [address], INSPECT_MS).catch(ifSilent);
+    const asked = this.#nodes.ask(host, "why", [address], INSPECT_MS);
+    // Gossip does not name the agents of rows, so this node would take a named agent for unloaded or missing.
+    const remote = await (address.includes(":") ? asked : asked.catch(ifSilent));
     return remote ? { ...remote, worker: `${host}/${remote.worker}` } : this.#local.why(address);
   }
 
