@@ -2,6 +2,7 @@
  * The time that an operation needs for its joined agents. Each one's message and reports pass through a socket of the
  * main thread, which takes far longer than a turn in the process and cannot be spread over the workers.
  */
+import { PRESENT } from "./presence.ts";
 import { FLAG_LATENCY_REPORTED, type Registry } from "./registry.ts";
 import { isNamedRow, type Topology } from "./topology.ts";
 
@@ -10,16 +11,17 @@ export const DEVICES_PER_MS = 8;
 
 /** Whether a row has a named agent that is reached over a network. */
 export function isDeviceRow(topology: Topology, registry: Registry, row: number): boolean {
-  return (registry.flags[row] & FLAG_LATENCY_REPORTED) !== 0 && isNamedRow(topology, row);
+  if (!isNamedRow(topology, row)) return false;
+  return (registry.flags[row] & FLAG_LATENCY_REPORTED) !== 0 || registry.presence[row] !== PRESENT;
 }
 
-/** The time to send to the devices among these agents, or to take their reports, ms. */
+/** The time to send to the online devices among these agents, or to take their reports, ms. */
 export function deviceTrafficMs(
   { topology, registry }: { readonly topology: Topology; readonly registry: Registry },
   agents: Int32Array,
 ): number {
   if (topology.named === 0) return 0;
   let devices = 0;
-  for (const agent of agents) if (isDeviceRow(topology, registry, agent)) devices++;
+  for (const agent of agents) if (registry.presence[agent] === PRESENT && isDeviceRow(topology, registry, agent)) devices++;
   return devices / DEVICES_PER_MS;
 }

@@ -1,3 +1,4 @@
+import { isDeviceRow } from "../../coordination/device-traffic.ts";
 import type { Registry } from "../../coordination/registry.ts";
 import { RouteMark } from "../../coordination/routes.ts";
 import { isPerson } from "../../coordination/timing-class.ts";
@@ -12,9 +13,11 @@ import { stalledMs } from "../../thread/stalls.ts";
  * that waits for another agent. False for an agent of another node. Reads shared memory only, from any thread.
  */
 export function isSilent(thread: ThreadContext, agent: number, waitedMs: number): boolean {
-  const { registry, routes, placement } = thread.view;
+  const { registry, routes, placement, topology } = thread.view;
   if (placement[agent] === 0 || registry.waitsOn[agent] >= 0) return false;
   if ((routes.marks[agent] & RouteMark.FROZEN) !== 0) return false;
+  // A silent device goes offline by itself, and shares nothing with the others of its cluster.
+  if (isDeviceRow(topology, registry, agent)) return false;
   return isTooLong(registry, agent, Math.min(waitedMs, ownTurnMs(thread, agent, waitedMs)));
 }
 

@@ -70,7 +70,7 @@ export interface Operation<Payload = unknown> {
 export interface GatherOptions {
   /** `all`, an address, an impedance class or a capability. Default: all. */
   readonly select?: string;
-  /** READY within this time of T counts, ms. Default 500. */
+  /** READY within this time of T counts, ms. Default 500; the reports of devices get 1 ms more for every eight. */
   readonly windowMs?: number;
   /** Share of the agents addressed that must be READY, 0 to 1. Default 0.95. */
   readonly quorum?: number;

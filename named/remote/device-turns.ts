@@ -195,7 +195,10 @@ export class DeviceTurns implements TimerTarget {
     cell.measured(Number.NaN, isActing ? Number.NaN : message.processingMs);
     if (!isAnswered(wait)) return this.#giveUp(wait);
     activation.usedMs = this.#thread.context.nowMs;
-    if (holds) return undefined;
+    if (holds) {
+      part.devices++;
+      return undefined;
+    }
     if (message.error !== undefined) return this.#failure(wait, message.error);
     if (isActing) cell.remote.actedAt(message.actedMs);
     return this.#success(wait, message.value);

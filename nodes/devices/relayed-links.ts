@@ -1,5 +1,5 @@
 import type { Delivery, DeviceLink, DeviceSession } from "../../api/named/devices.ts";
-import type { FromDevice, ToDevice } from "./relay-protocol.ts";
+import type { FromDevice, ToDevice } from "../transport/device-relay.ts";
 import { RelayQueue } from "./relay-queue.ts";
 
 /** A device's clock estimate, which only `inspect` reads, goes with one heartbeat in this many. */

@@ -1,6 +1,6 @@
 import type { DeviceClock, DeviceSession } from "../../api/named/devices.ts";
+import type { FromDevice, ToDevice } from "../transport/device-relay.ts";
 import type { LatestJoins } from "./latest-joins.ts";
-import type { FromDevice, ToDevice } from "./relay-protocol.ts";
 import { RelayQueue } from "./relay-queue.ts";
 import type { Uplink } from "./relayed-links.ts";
 

@@ -20,8 +20,8 @@ import type {
   ShrinkResult,
 } from "../../api/mesh/scale-api.ts";
 import type { Hop, RecordedOperation, Trace } from "../../api/mesh/trace-api.ts";
-import type { FromDevice, ToDevice } from "../devices/relay-protocol.ts";
 import type { KnownOperation } from "../gateway/operation-records.ts";
+import type { FromDevice, ToDevice } from "../transport/device-relay.ts";
 
 /** How an inbox item was decided. */
 export interface InboxEnding extends Decision {

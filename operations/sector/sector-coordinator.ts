@@ -35,6 +35,8 @@ import { SectorReports } from "./sector-reports.ts";
 
 /** Time from the report at T to the next one, ms. */
 const FOLLOW_UP_MS = 8;
+/** How long after T the turns begin that only wait for devices' reports, ms. Devices on this machine need the CPU at T. */
+const DEVICE_ACTS_MS = 15;
 
 /** A release is scheduled under its slot times this, plus its agent's bit. */
 const BITS = 2 ** 24;
@@ -526,6 +528,18 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   /** At T: holding agents act, and the sector reports its progress to main. */
   #arrive(slot: number): void {
     const part = this.#partOf(slot);
+    const { nowMs, releases } = this.#thread;
+    const laterMs = part.arrivalMs + DEVICE_ACTS_MS;
+    if (
+      part.holding > 0 &&
+      part.devices === part.holding &&
+      nowMs < laterMs &&
+      laterMs < part.deadlineMs
+    ) {
+      part.devices = 0;
+      part.arrivalTimer = releases.schedule(laterMs, this.#onArrival, slot);
+      return;
+    }
     part.arrivalTimer = 0;
     part.arrived = true;
     for (let bit = 0; bit < part.agents && part.holding > 0; bit++) {

@@ -76,6 +76,8 @@ export class SectorOperation {
   open = 0;
   /** Agents that are READY and have not acted. */
   holding = 0;
+  /** READY agents whose devices act by themselves, so that their `act` turns only wait for a report. */
+  devices = 0;
   /** The payload's weight, cached by behavior. */
   readonly weights: Map<object, number> = new Map();
   /** The outcomes of all attempts; undefined while there is only one. */

@@ -203,6 +203,27 @@ test("devices that all reconnect at once lose no message and open no breaker", a
   expect(mesh.status()).toMatchObject({ mode: "FULL", agents: { active: 300 } });
 });
 
+test("devices whose network fails during operations open no breaker", async () => {
+  const mesh = await start({ maxActive: 8, breakers: { clusterFailures: 1 } });
+  const never = () => new Promise(() => {});
+  for (const key of "abcdef") await connect(mesh, key, { receive: never });
+  await until("heartbeats arrive", () => mesh.devices.heartbeats >= 6);
+  expect((await mesh.broadcast("hello", { select: "lamp:*", timeoutMs: 500 })).ready).toBe(0);
+  await mesh.delegate("work", { to: "lamp:*", timeoutMs: 500 });
+  expect(mesh.failures.classes().filter(({ count }) => count > 0)).toEqual([]);
+  expect(mesh.circuits.list().filter(({ state }) => state !== "CLOSED")).toEqual([]);
+});
+
+test("a durable tell for an offline device outlives a restart of the mesh", async () => {
+  const dataDir = temporaryDirectory();
+  const first = await start({ dataDir });
+  expect(await first.tell("lamp:porch", "hello", { durable: true })).toBe("accepted");
+  await first.stop({ deadlineMs: 200 });
+  const porch = await connect(await start({ dataDir }), "porch");
+  await until("it is sent", () => porch.received.length > 0);
+  expect(porch.received).toEqual(["hello"]);
+});
+
 test("a generated join token is kept in the data directory, for its owner only", async () => {
   const dataDir = temporaryDirectory();
   const first = await start({ dataDir });
