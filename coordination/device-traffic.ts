@@ -22,6 +22,7 @@ export function deviceTrafficMs(
 ): number {
   if (topology.named === 0) return 0;
   let devices = 0;
-  for (const agent of agents) if (registry.presence[agent] === PRESENT && isDeviceRow(topology, registry, agent)) devices++;
+  for (const agent of agents)
+    if (registry.presence[agent] === PRESENT && isDeviceRow(topology, registry, agent)) devices++;
   return devices / DEVICES_PER_MS;
 }

@@ -6,6 +6,8 @@ export interface Why {
   readonly address: string;
   readonly agentClass: ImpedanceClass;
   readonly state: OperationalState;
+  /** For an agent whose device is offline: its last heartbeat, ms since the epoch. */
+  readonly lastHeardMs?: number;
   readonly worker: string;
   /** False when its thread did not answer: it is blocked, or being replaced. */
   readonly workerAnswers: boolean;

@@ -4,7 +4,7 @@ import type { ClassRecord, Misassignment } from "../../api/mesh/task-api.ts";
 import type { Why } from "../../api/mesh/why-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { addresses } from "../command/values.ts";
-import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
+import { formatCount, formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
@@ -95,6 +95,8 @@ function renderWhy(why: Why, style: Style): string {
   const lines = [
     `${style.bold(why.address)} (${why.agentClass}), ${styleState(why.state, style)}, on ${why.worker}`,
   ];
+  if (why.lastHeardMs !== undefined)
+    lines.push(`- Its device is offline; last heartbeat at ${formatMoment(why.lastHeardMs)}`);
   if (current === undefined) lines.push("- Idle: no message in progress");
   else {
     const how = current.suspended ? "suspended in await, not blocking its thread" : "running";

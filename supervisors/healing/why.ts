@@ -3,6 +3,7 @@ import type { Why } from "../../api/mesh/why-api.ts";
 import { indexOfAddress } from "../../coordination/address.ts";
 import { operationalState } from "../../coordination/agent-state.ts";
 import { impedanceClassName } from "../../coordination/impedance-class.ts";
+import { PRESENT, reportedState } from "../../coordination/presence.ts";
 import { kindOf } from "../../coordination/topology.ts";
 import type { StatusReader } from "../../inspection/status.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
@@ -51,7 +52,9 @@ export class WhyReader {
     return {
       address,
       agentClass: impedanceClassName(registry.class[index]),
-      state: operationalState(registry.state[index]),
+      state: operationalState(reportedState(registry, index)),
+      ...(registry.presence[index] !== PRESENT &&
+        registry.lastHeartbeatMs[index] > 0 && { lastHeardMs: registry.lastHeartbeatMs[index] }),
       worker: this.#status.workerOf(index),
       workerAnswers: answers,
       ...(current !== undefined && {

@@ -100,6 +100,7 @@ describe("a joined agent", () => {
     near.fallSilent();
     await offline(mesh, 1);
     expect(mesh.status().agents).toMatchObject({ active: 1, offline: 1 });
+    expect(await mesh.why("lamp:near")).toMatchObject({ state: "offline" });
     const task = { to: "light", requiresCapabilities: ["light"], ...PATIENT };
     expect((await mesh.delegate("work", task)).answer.value).toBe("far");
     expect((await mesh.all("lamp", { forecast: true, at: "in 5s" }).flash()).skips).toMatchObject([
