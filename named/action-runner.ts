@@ -83,6 +83,7 @@ export class ActionRunner implements Steps {
         this.#thread.view.registry.currentSinceMs[activation.row] =
           this.#thread.context.refreshClock();
         this.#parts.wakeups.arm(activation);
+        if (activation.record !== undefined) this.#setListed(activation, true);
         return this.#run(activation, kind, message, cell);
       },
       (error) => this.#unloadable(activation, message, cell, error),
@@ -109,6 +110,8 @@ export class ActionRunner implements Steps {
   }
 
   #unloadable(activation: Activation, call: Call, cell: AgentCell, error: unknown): unknown {
+    // The store has not said whether it exists, and a later call to all of its kind must not create it.
+    if (activation.snapshot === undefined) this.#setListed(activation, false);
     if (++this.#failedLoads <= LOGGED_LOADS)
       this.#log(activation, call, error, "a named agent could not be loaded");
     return this.#errorOutcome(cell, error);
