@@ -29,10 +29,12 @@ import {
   FLOATS,
   LAST,
   LEVEL,
+  LIMIT,
   LOSS,
   MODE,
   PEAK,
   SCALE,
+  SIZE,
   TAIL,
   TREND,
 } from "./arrival-columns.ts";
@@ -74,7 +76,7 @@ const TAIL_RISE = 1 / 6;
 const TAIL_FALL = 1 / 48;
 /** A new agent's tail, in scales. */
 const FIRST_TAIL = 2;
-/** Margins at factors of 1 for each of {@link QS}, in geometric means of the scale and the tail. */
+/** Margins at factors of 1 for each of {@link QS}, in sizes: the geometric mean of the scale and the tail. */
 const MARGINS = [1.8, 2.5, 5] as const;
 /** Change of an agent's factors after a miss and after a hit. They balance where the asked share is READY. */
 const FACTOR_STEP = 1 / 16;
@@ -86,7 +88,8 @@ const MOST_FACTOR = 200;
  * Limits on the margins, in peaks. An agent that is steady but for long pauses learns a large factor, which would
  * multiply any later rise of its scale.
  */
-const MOST_PEAKS = [2, 2, 8] as const;
+const MOST_PEAKS = 2;
+const MOST_PEAKS_99 = 8;
 const PEAK_KEPT = 31 / 32;
 const LEAST_PEAK_SCALES = 3;
 
@@ -121,16 +124,32 @@ export function beginAgent(
   for (let at = 0; at < QS.length; at++) floats[row + FACTOR + at] = 1;
 }
 
-/** Sets the factors of a row from {@link beginAgent} so that it predicts these margins for {@link QS}, ms. */
+/**
+ * Completes a counted row from {@link beginAgent}, so that it predicts these margins for {@link QS}, ms. Without
+ * margins, they follow from its scale.
+ */
 export function adoptMargins(
   floats: Float32Array,
   row: number,
   marginsMs: readonly number[],
 ): void {
-  const sizeMs = Math.sqrt(floats[row + SCALE] * floats[row + TAIL]);
-  for (const [at, marginMs] of marginsMs.entries())
-    floats[row + FACTOR + at] = clamp(marginMs / (sizeMs * MARGINS[at]), LEAST_FACTOR, MOST_FACTOR);
-  floats[row + PEAK] = Math.max(...marginsMs);
+  floats[row + PEAK] = Math.max(0, ...marginsMs);
+  cacheSize(floats, row);
+  for (const [at, marginMs] of marginsMs.entries()) {
+    const factor = marginMs / (floats[row + SIZE] * MARGINS[at]);
+    floats[row + FACTOR + at] = clamp(factor, LEAST_FACTOR, MOST_FACTOR);
+  }
+}
+
+function cacheSize(floats: Float32Array, row: number): void {
+  const scale = floats[row + SCALE];
+  floats[row + SIZE] = sizeOf(scale, floats[row + TAIL], floats[row + COUNT]);
+  floats[row + LIMIT] = larger(floats[row + PEAK], LEAST_PEAK_SCALES * scale);
+}
+
+/** The size of an agent's errors, ms. Few delays underestimate it. */
+function sizeOf(scale: number, tail: number, count: number): number {
+  return Math.sqrt(scale * tail) * (1 + 0.5 / count);
 }
 
 /** The `arrival` predictor, as a view of a state buffer laid out by `arrival-columns.ts`. */
@@ -192,7 +211,9 @@ export class AgentArrivals implements Predictor {
       observeDelay(this.#columns, classIndex, this.#clusterOf[agent], delayMs);
     floats[row + COUNT] = count < MAX_COUNT ? count + 1 : count + 1 - HALF_LIFE;
     voteForLast(this.#columns, agent);
-    if (count > 0) this.#chooseCentre(agent);
+    if (count === 0) return;
+    this.#chooseCentre(agent);
+    cacheSize(floats, row);
   }
 
   probabilityReady(agent: number, availableMs: number, load: Load): number {
@@ -227,20 +248,24 @@ export class AgentArrivals implements Predictor {
     const floats = this.#floats;
     const row = agent * FLOATS;
     const classIndex = this.#classOf[agent];
-    const count = floats[row + COUNT];
-    // One delay has no spread, so use what the class has learned by now.
-    const scale = count > 1 ? floats[row + SCALE] : this.#secondScale(agent);
-    const tail = count > 1 ? floats[row + TAIL] : FIRST_TAIL * scale;
-    // Few delays underestimate the spread.
-    const size = Math.sqrt(scale * tail) * (1 + 0.5 / count);
-    const peak = larger(floats[row + PEAK], LEAST_PEAK_SCALES * scale);
-    let least = 0;
-    for (let at = 0; at < QS.length; at++) {
-      const shared = classFactor(this.#classes, classIndex, CLASS_FACTOR + at);
-      const margin = size * MARGINS[at] * floats[row + FACTOR + at] * shared;
-      least = larger(least, smaller(margin, MOST_PEAKS[at] * peak));
-      margins[at] = least;
+    let size = floats[row + SIZE];
+    let peak = floats[row + LIMIT];
+    if (floats[row + COUNT] === 1) {
+      // One delay has no spread, so use what the class has learned by now.
+      const scale = this.#secondScale(agent);
+      size = sizeOf(scale, FIRST_TAIL * scale, 1);
+      peak = LEAST_PEAK_SCALES * scale;
     }
+    const classes = this.#classes;
+    const own = row + FACTOR;
+    const m90 = size * MARGINS[0] * floats[own] * classFactor(classes, classIndex, CLASS_FACTOR);
+    const m95 =
+      size * MARGINS[1] * floats[own + 1] * classFactor(classes, classIndex, CLASS_FACTOR + 1);
+    const m99 =
+      size * MARGINS[2] * floats[own + 2] * classFactor(classes, classIndex, CLASS_FACTOR + 2);
+    margins[0] = smaller(m90, MOST_PEAKS * peak);
+    margins[1] = smaller(larger(m90, m95), MOST_PEAKS * peak);
+    margins[2] = larger(margins[1], smaller(m99, MOST_PEAKS_99 * peak));
   }
 
   #secondScale(agent: number): number {
@@ -393,7 +418,7 @@ export class AgentArrivals implements Predictor {
   }
 }
 
-// `Math.min` and `Math.max` also handle NaN and −0, which makes them several times slower.
+// Unlike `Math.min` and `Math.max`, these need no checks for NaN and −0.
 function smaller(a: number, b: number): number {
   return a < b ? a : b;
 }

@@ -36,7 +36,10 @@ export const FACTOR = 13;
 export const QUEUE_GAIN = 16;
 /** Share of the class's weight cost that applies to this agent, 0 to 1. */
 export const WEIGHT_GAIN = 17;
-export const FLOATS = 18;
+/** The size of the errors and the limit that the margins are computed from; cached, so that predicting is cheap. */
+export const SIZE = 18;
+export const LIMIT = 19;
+export const FLOATS = 20;
 
 /** Bins in an agent's row of votes, a byte each. A power of two. */
 export const BINS = 64;

@@ -98,7 +98,6 @@ function convert(floats: Float32Array, shorts: Int16Array, row: Float32Array): v
   row[LEVEL] = floats[OLD_AGENT.level];
   row[QUEUE_GAIN] = floats[OLD_AGENT.queueGain];
   row[WEIGHT_GAIN] = shorts[OLD_SHORTS.weightGain] * OLD_SHORTS.gainUnit;
-  if (count < OLD_SETTLED) return;
   const codes = shorts.subarray(OLD_SHORTS.margins, OLD_SHORTS.margins + 3);
-  adoptMargins(row, 0, Array.from(codes, decodeShort));
+  adoptMargins(row, 0, count < OLD_SETTLED ? [] : Array.from(codes, decodeShort));
 }
