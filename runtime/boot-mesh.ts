@@ -10,6 +10,7 @@ import { withNamedRows } from "./config/named-topology.ts";
 import { readOptions, withRowsFor } from "./config/options.ts";
 import { hasKinds, readRemoteKinds } from "./config/remote-kinds.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
+import { warmUpForecasts } from "./forecast-warmup.ts";
 import { ThreadedMesh } from "./mesh.ts";
 import { surveyModules } from "./modules/module-survey.ts";
 import type { NamedParts } from "./named-agents.ts";
@@ -92,5 +93,7 @@ async function boot(given: MeshOptions): Promise<Mesh> {
     await mesh.stop({ deadlineMs: 0 }).catch(() => {});
     throw error;
   }
+  // A forecast would pass its empty payload to `weigh`.
+  if (behaviors.every(({ weigh }) => weigh === undefined)) warmUpForecasts(mesh);
   return mesh;
 }

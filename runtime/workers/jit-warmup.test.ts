@@ -12,12 +12,12 @@ test("all warm-up agents are READY each time, and the warm-up yields the thread"
     turns++;
     return false;
   });
-  expect(ready).toBe((40 + 8) * 300);
+  expect(ready).toBe((1 + 40 + 8) * 300);
   expect(turns).toBeGreaterThan(20);
 });
 
 test("agents that are reused repeatedly are READY each time", async () => {
-  expect(await warmUp(plan, () => false, true)).toBe((12 + 40 + 8) * 300);
+  expect(await warmUp(plan, () => false, true)).toBe((12 + 1 + 40 + 8) * 300);
 });
 
 test("the warm-up ends as soon as there is real work", async () => {

@@ -12,6 +12,7 @@ import { shrinkHeap } from "../../platform/heap.ts";
 import { afterMicrotasks, turnOfEventLoop } from "../../platform/scheduler.ts";
 import type { MainSink } from "../../thread/main-sink.ts";
 import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
+import type { TimerId, TimerTarget, TimerWheel } from "../../thread/timer-wheel.ts";
 import { barePlan } from "../config/bare-plan.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";
 import { bootShard } from "./shard-boot.ts";
@@ -41,6 +42,8 @@ const CUSTODY_BYTES = 4 * 1024 * 1024;
 const STEP_MS = 1.25;
 const ARRIVAL_MS = 200;
 const OPERATION_MS = 400;
+/** As in a default cascade of a mesh with a data directory. */
+const TIMED_FLAGS = OperationFlag.HOLD | OperationFlag.WAVE | OperationFlag.JOURNALED;
 const LEFT_OPEN_MS = 4 * STEP_MS;
 /** Messages waiting per agent in a takeover with a backlog: more than a queue's initial capacity. */
 const MANY = 5;
@@ -55,6 +58,10 @@ const BUSY_TURNS_PER_MS = 200;
 /** Microtask turns that a handler needs to resume after its timer. */
 const SETTLE_TURNS = 4;
 
+/** More than a new timer wheel has room for, and more reuses of one timer than its id can count as a small integer. */
+const TIMERS = 1_100;
+
+const idleTarget: TimerTarget = { onTimer() {} };
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 const answerNothing = (): Promise<unknown> => Promise.resolve();
 const deaf: MainSink = {
@@ -100,6 +107,9 @@ export async function warmUp(
     if (i % SUCCESSIONS_PER_COLLECTION === 0) await shrinkHeap();
     if (await stage.takeOver(i === 0 ? MANY : 1)) return stage.readyCount;
   }
+  // A second incarnation has its own callbacks, like the real one, so that no code is optimized for those of the first.
+  await stage.succeed(CAST[0]);
+  if (await stage.ask(ARRIVAL_MS)) return stage.readyCount;
   await stage.succeed(CAST[0]);
   for (let i = 0; i < OPERATIONS; i++) {
     if (await stage.ask(ARRIVAL_MS)) return stage.readyCount;
@@ -196,6 +206,7 @@ class Stage {
       afterMicrotasks,
     };
     this.#shard = new Dispatcher(this.#plan, view, ports);
+    for (const wheel of [this.#shard.thread.wheel, this.#shard.thread.releases]) age(wheel);
     await bootShard(this.#shard, [behavior], { blameless: true, current: 0 });
   }
 
@@ -286,6 +297,13 @@ class Stage {
   }
 }
 
+/** Makes a wheel grow, and the id of its next timer exceed a small integer, as happens to a real one sooner or later. */
+function age(wheel: TimerWheel): void {
+  const schedule = (): TimerId => wheel.schedule(0, idleTarget, 0.5);
+  for (const id of Array.from({ length: TIMERS }, schedule)) wheel.cancel(id);
+  for (let i = 0; i < TIMERS; i++) wheel.cancel(schedule());
+}
+
 /** Copies `plan` with the field order of `model`, the thread's real plan, so that the object shapes match. */
 function laidOutLike(model: MeshPlan, plan: MeshPlan): MeshPlan {
   const fields = Object.keys(model).map((name) => [name, plan[name as keyof MeshPlan]]);
@@ -314,8 +332,8 @@ function planAt(nowMs: number, inMs: number): GatherPlan {
     deadlineMs: nowMs + OPERATION_MS,
     readyBy: 0.95,
     priority: 1,
-    flags: OperationFlag.ROWS | (inMs === 0 ? 0 : OperationFlag.HOLD),
-    threshold: 0,
+    flags: OperationFlag.ROWS | (inMs === 0 ? 0 : TIMED_FLAGS),
+    threshold: inMs === 0 ? 0 : SECTORS,
     requiresLow: 0,
     requiresHigh: 0,
   };

@@ -90,7 +90,7 @@ function first(snapshot: unknown): number {
 }
 
 async function work(workMs: number, ctx: ActorContext): Promise<Result> {
-  await ctx.timers.sleep(workMs);
+  await ctx.timers.sleep(ctx.envelope.operation === undefined ? workMs : workMs + 0.5);
   ctx.measured(workMs, 1);
   return ready({ workMs });
 }
