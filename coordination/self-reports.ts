@@ -75,6 +75,11 @@ export class SelfReports {
     track(seen, agent, ms, false);
   }
 
+  /** Treats the mesh's measurements of this agent as out of date, until the next one. */
+  expire(agent: number): void {
+    this.#seenAtMs[agent] = Number.NEGATIVE_INFINITY;
+  }
+
   /** Whether the mesh has enough recent measurements of its own for this agent. */
   isMeasured(agent: number, nowMs: number): boolean {
     const count = this.#seen.counts[agent] + this.#asked.counts[agent];

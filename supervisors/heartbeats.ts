@@ -72,9 +72,16 @@ export class Heartbeats implements Probes, TimerTarget {
     this.#arrivalPlanner = arrivalPlanner;
     this.#supervisionTree = supervisionTree;
     this.#unanswered = new ProbeRetries(thread, cells, supervisionTree, (agent) =>
-      this.probe(agent),
+      this.#probeAgain(agent),
     );
     this.#initialProbes = new InitialProbes(thread, arrivalPlanner, this.#unanswered, this);
+    // An operation does not measure the agents that it skips. An estimate that is too high by chance would stay so,
+    // while the others keep changing, and the earliest T would rise with every operation.
+    const prober: TimerTarget = { onTimer: (agent) => this.probe(agent) };
+    arrivalPlanner.onTooSlow = (agent) => {
+      if (this.#hasProbes && MODES[thread.view.routes.mode].limits.background)
+        thread.wheel.schedule(thread.nowMs, prober, agent);
+    };
   }
 
   /** Folds all clusters of this thread once, and then each once a period. */
@@ -167,8 +174,12 @@ export class Heartbeats implements Probes, TimerTarget {
     }
   }
 
-  /** Probes one agent, if it has a `probe` and is up. */
+  /** Probes one agent, if it has a `probe`, is up and has answered its last one. */
   probe(agent: number): void {
+    if (!this.#unanswered.has(agent)) this.#probeAgain(agent);
+  }
+
+  #probeAgain(agent: number): void {
     const cell = this.#cells.cellOf(agent);
     if (cell?.alive === true) this.#ask(cell);
   }

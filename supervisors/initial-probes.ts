@@ -28,6 +28,7 @@ export class InitialProbes implements TimerTarget {
   #to = 0;
   #next = 0;
   #roundsLeft = 0;
+  #dueMs = 0;
   #isScheduled = false;
 
   constructor(
@@ -48,23 +49,29 @@ export class InitialProbes implements TimerTarget {
     this.#to = to;
     this.#next = from;
     this.#roundsLeft = ROUNDS;
-    if (!this.#isScheduled) this.#schedule();
+    if (this.#isScheduled) return;
+    this.#dueMs = this.#thread.nowMs;
+    this.#schedule();
   }
 
   onTimer(): void {
     const { registry, routes } = this.#thread.view;
-    const unanswered = this.#unanswered;
     const roundMs = this.#roundMs;
     const end = Math.min(this.#to, this.#next + AGENTS_PER_STEP);
-    const isAllowed = MODES[routes.mode].limits.background && !routes.areWeightsLocked;
+    // An operation that is being sent needs the thread, and measures its agents anyway.
+    const isAllowed =
+      MODES[routes.mode].limits.background &&
+      !routes.areWeightsLocked &&
+      this.#thread.releases.size === 0;
     for (let agent = this.#next; isAllowed && agent < end; agent++) {
       // Without a first sample, its probes measure nothing.
       const samples = this.#arrivalPlanner.samples(agent);
       if (samples === 0 || samples >= WANTED_SAMPLES) continue;
       // A probe that answers from a record of its own has nothing new to say sooner than a real exchange takes.
       const exchangeMs = 2 * registry.latencyMs[agent] + registry.processingMs[agent];
-      if ((ROUNDS + 1 - this.#roundsLeft) % Math.ceil((exchangeMs + 1) / roundMs) !== 0) continue;
-      if (unanswered.size < MOST_UNANSWERED && !unanswered.has(agent)) this.#probes.probe(agent);
+      if ((ROUNDS + 1 - this.#roundsLeft) % Math.max(1, Math.round(exchangeMs / roundMs)) !== 0)
+        continue;
+      if (this.#unanswered.size < MOST_UNANSWERED) this.#probes.probe(agent);
     }
     this.#next = end < this.#to ? end : this.#from;
     if (end === this.#to) this.#roundsLeft--;
@@ -80,6 +87,8 @@ export class InitialProbes implements TimerTarget {
     const { wheel, nowMs } = this.#thread;
     const steps = Math.ceil((this.#to - this.#from) / AGENTS_PER_STEP);
     this.#isScheduled = true;
-    wheel.schedule(nowMs + this.#roundMs / steps, this, 0);
+    // Keep the pace when a step is late, but make up for one round at most.
+    this.#dueMs = Math.max(this.#dueMs, nowMs - this.#roundMs) + this.#roundMs / steps;
+    wheel.schedule(this.#dueMs, this, 0);
   }
 }

@@ -4,6 +4,7 @@ import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
 import type { TurnRunner } from "../../actors/turn-runner.ts";
 import { proportionOf, weightOf } from "../../api/actor/behavior.ts";
+import { ColdStart } from "../../coordination/cold-start.ts";
 import { DEVICES_PER_MS, isDeviceRow } from "../../coordination/device-traffic.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
@@ -45,6 +46,8 @@ import { SelfReportedTiming } from "./self-reported-timing.ts";
 
 /** Releases per thread and millisecond: about half of its capacity, because each is also answered. */
 const RELEASES_PER_MS = 64;
+/** The same for remote agents that hold. Their turns are suspended and resumed, which is twice the work. */
+const REMOTE_RELEASES_PER_MS = RELEASES_PER_MS / 2;
 
 /** A turn that began within this time of the send has not queued behind another, ms. */
 const WAITED_MS = 5;
@@ -186,13 +189,18 @@ export class ArrivalPlanner implements TurnTimings {
   readonly #payloads: SharedPayloads;
   readonly #payloadReader: PayloadReader;
   readonly #turnRunner: TurnRunner;
-  readonly #load: Load = { tMs: 0, weight: 1, queuedWork: 0 };
-  readonly #observation: Observation = { tMs: 0, weight: 1, queuedWork: 0, delayMs: 0 };
+  // Fractions from the start, so that V8 need not change these objects' layout during the first operation.
+  readonly #load: Load = { tMs: 0.5, weight: 0.5, queuedWork: 0.5 };
+  readonly #observation: Observation = { tMs: 0.5, weight: 0.5, queuedWork: 0.5, delayMs: 0.5 };
   readonly #calendar = new ReleaseCalendar(RELEASES_PER_MS);
+  readonly #remoteCalendar = new ReleaseCalendar(REMOTE_RELEASES_PER_MS);
   #deviceCalendar: ReleaseCalendar | undefined;
   readonly #allowance = new StallAllowance();
+  readonly #coldStart = new ColdStart();
   /** The agents' self-reported timings. */
   readonly selfReported: SelfReportedTiming;
+  /** Called after an operation with each agent, other than a person, that it skipped as too slow. */
+  onTooSlow: ((agent: number) => void) | undefined;
   #predictor: Predictor | undefined;
   #firstAgent = 0;
   #lastAgent = 0;
@@ -258,11 +266,19 @@ export class ArrivalPlanner implements TurnTimings {
     return sendAtMs;
   }
 
-  /** A device that holds loses nothing by an early message, so it is sent to at once if there is no time to spare. */
-  #reserve(part: SectorOperation, agent: number, dueMs: number): number {
-    const { view, plan, nowMs } = this.#thread;
-    if (!part.holds || !isDeviceRow(view.topology, view.registry, agent))
-      return this.#calendar.reserve(dueMs, nowMs);
+  /**
+   * An agent that holds loses nothing by an early message. So a cold thread sends early, and a device is sent to at
+   * once if there is no time to spare.
+   */
+  #reserve(part: SectorOperation, agent: number, plannedMs: number): number {
+    const { view, plan, nowMs, releases } = this.#thread;
+    if (!part.holds) return this.#calendar.reserve(plannedMs, nowMs);
+    const dueMs =
+      plannedMs - this.#coldStart.earlierMs(part.operation, plannedMs - nowMs, releases.size);
+    if (!isDeviceRow(view.topology, view.registry, agent)) {
+      const isRemote = (view.registry.flags[agent] & FLAG_LATENCY_REPORTED) !== 0;
+      return (isRemote ? this.#remoteCalendar : this.#calendar).reserve(dueMs, nowMs);
+    }
     this.#deviceCalendar ??= new ReleaseCalendar(Math.ceil(DEVICES_PER_MS / (plan.threads - 1)));
     return this.#deviceCalendar.reserve(dueMs, nowMs, Math.min(dueMs, nowMs));
   }
@@ -311,6 +327,19 @@ export class ArrivalPlanner implements TurnTimings {
     }
     const whole = this.#lastAgent - this.#firstAgent;
     this.#allowance.observe(late, all, 1 - part.readyBy, all / whole);
+    if (all > 0) this.#coldStart.finished(all / whole);
+    this.#reportTooSlow(part);
+  }
+
+  #reportTooSlow(part: SectorOperation): void {
+    for (let bit = 0; bit < part.agents; bit++) {
+      const agent = part.firstAgent + bit;
+      const wasTooSlow =
+        part.at(bit, ROW_LEAD) > part.arrivalMs - part.createdMs && part.progress.isSkipped(bit);
+      if (!wasTooSlow || isPerson(this.#thread.view.registry, agent)) continue;
+      this.selfReported.unseen(agent);
+      this.onTooSlow?.(agent);
+    }
   }
 
   /** `turnMs` is the agent's own time in the turn, where it has completed one. */
@@ -320,6 +349,7 @@ export class ArrivalPlanner implements TurnTimings {
     if (Number.isNaN(releaseError)) return;
     const sentMs = part.arrivalMs - part.at(bit, ROW_LEAD) + releaseError;
     const agent = part.firstAgent + bit;
+    if (this.#coldStart.distorts(part.operation) && this.samples(agent) >= KNOWN) return;
     const queuedWork = part.loads?.[bit] ?? 0;
     const { threadDoubles } = this.#thread.view;
     const isAlone = turnMs !== undefined && queuedWork === 0;

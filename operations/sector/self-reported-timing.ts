@@ -74,6 +74,12 @@ export class SelfReportedTiming {
     if (this.#isOurs(place)) this.#reports.see(place, of, delayMs, this.#thread.nowMs);
   }
 
+  /** Records that an operation left the agent out, so that its probes count again. */
+  unseen(agent: number): void {
+    const place = agent - this.#firstAgent;
+    if (this.#isOurs(place)) this.#reports.expire(place);
+  }
+
   /** Writes the times to the agent's row; false if self-reports are being ignored. */
   #counts({ rttMs, processingMs }: OwnTimes, agent: number): boolean {
     const { registry, routes } = this.#thread.view;

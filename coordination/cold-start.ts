@@ -1,0 +1,35 @@
+/**
+ * Sends a thread's first large operations early. Until V8 has compiled the runtime together with the agents' own code,
+ * and has grown the heap, the thread needs several times as long for each agent. Most sends are due just before T, so
+ * they would queue up past it. Agents that hold only wait longer if they are sent to early.
+ */
+
+/** Share of the time until a send by which it is brought forward at first. */
+const FIRST_SHARE = 0.6;
+/** The share halves with each operation on all of the thread's agents. Below this, after two, the thread is warm. */
+const LEAST_SHARE = 0.2;
+/** A thread keeps up with this many pending sends even when it is cold. */
+const FEW_SENDS = 1_000;
+
+/** The cold start of one thread. */
+export class ColdStart {
+  #share = FIRST_SHARE;
+  #distorted = Number.NaN;
+
+  /** How much earlier to make a send of `operation` that is due in `dueInMs`, with `pending` others scheduled, ms. */
+  earlierMs(operation: number, dueInMs: number, pending: number): number {
+    if (this.#share < LEAST_SHARE || pending < FEW_SENDS || dueInMs <= 0) return 0;
+    this.#distorted = operation;
+    return this.#share * dueInMs;
+  }
+
+  /** Whether the delays of an operation say more about the cold thread than about its agents. */
+  distorts(operation: number): boolean {
+    return operation === this.#distorted;
+  }
+
+  /** Notes that the share `part` of the thread's agents, 0 to 1, has finished a timed operation. */
+  finished(part: number): void {
+    this.#share *= 0.5 ** part;
+  }
+}
