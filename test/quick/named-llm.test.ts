@@ -205,6 +205,20 @@ describe("cancellation", () => {
   });
 });
 
+test("an action whose worker dies during a model call runs again, and commits once", async () => {
+  const script = [call("note"), { text: "lost", delayMs: MINUTE_MS }, call("note"), "done"];
+  const { mesh, agent } = await meshOf({ script }, async (ctx) => {
+    const note = { run: () => ctx.state.notes.push("tea") };
+    return (await ctx.llm.complete({ prompt: "go", tools: { note } })).text;
+  });
+  const text = agent.run();
+  await mesh.advance(1000);
+  await mesh.crashWorker("agent:a");
+  expect(await text).toBe("done");
+  await mesh.advance(2 * MINUTE_MS);
+  expect(await agent.notes()).toEqual(["tea"]);
+});
+
 test("a long answer fits into the action's result", async () => {
   const script = "x".repeat(100_000);
   const { agent } = await meshOf({ script }, async (ctx) => (await ctx.llm.complete("go")).text);
