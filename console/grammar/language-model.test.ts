@@ -249,5 +249,6 @@ for (const wrong of ["localhost:8080", "ftp://127.0.0.1", "http://me:secret@127.
     const { code, talk } = await say(FOREIGN, { MESH_LLM_URL: wrong });
     assert.equal(code, 2);
     assert.match(talk, /MESH_LLM_URL: expected an http or https URL/);
+    assert.notMatch(talk, /:\/\/[^*\s]*@/);
   });
 }

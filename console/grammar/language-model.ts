@@ -5,9 +5,11 @@
  *
  *   sentence ──▶ grammar ──not understood──▶ POST …/chat/completions ──▶ one tool call ──▶ checked ──▶ proposal
  */
+
 import { setTimeout as delay } from "node:timers/promises";
 import { type LlmAnswer, LlmError, type LlmMessage } from "../../api/mesh/llm-api.ts";
 import { systemClock } from "../../platform/clock.ts";
+import { maskLogin } from "../../platform/mask-login.ts";
 import {
   argumentsSchema,
   type Command,
@@ -93,7 +95,9 @@ function urlIn(variable: string | undefined): URL | undefined {
   if (variable === undefined || variable === "") return undefined;
   const read = httpUrl().safeParse(variable);
   if (read.success) return read.data;
-  throw new UsageError(`MESH_LLM_URL: ${read.error.issues[0].message}, got "${variable}"`);
+  throw new UsageError(
+    `MESH_LLM_URL: ${read.error.issues[0].message}, got "${maskLogin(variable)}"`,
+  );
 }
 
 /**
