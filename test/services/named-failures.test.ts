@@ -88,12 +88,13 @@ test("a node that dies during all and during streams: each agent acts once, and 
   for (const stream of [between, between, within]) await stream.next();
   const step = within.next().catch((error) => error.code);
   const far = `lamp:${keysOn("b", "lamp")[0]}`;
-  const { handled } = await a.inspect(far);
-  const all = a.all("lamp", { at: "in 5s", windowMs: 60_000 }).fade("green");
-  await until("b has prepared", async () => (await a.inspect(far)).handled > handled);
+  const all = a.all("lamp", { at: "in 8s", windowMs: 60_000 }).fade("green");
+  // This call follows the first on the same links, so b has that one too when it is answered.
+  const before = await a.all("lamp").read();
   b.child.kill("SIGKILL");
   await expect(a.why(far)).rejects.toMatchObject({ code: "MESH_NODE_SILENT" });
 
+  expect([...before.values.values()].map((state) => state.flashes)).toEqual(KEYS.map(() => 1));
   expect(await all).toMatchObject({ selected: 16, ready: 16 });
   expect(await flashes("lamp")).toEqual(KEYS.map(() => 2));
   expect(await step).toBe("MESH_CALL_UNCERTAIN");
