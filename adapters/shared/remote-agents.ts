@@ -19,7 +19,7 @@ export type Systems = "one" | "each" | "unknown";
 
 /** If the clocks of this many agents agree, an endpoint of unknown systems is taken to be one. */
 const AGREEING = 16;
-/** The shared clock replaces an agent's own only if it is this many times more exact. */
+/** Such an endpoint's clock replaces an agent's own only if it is this many times more exact. */
 const MORE_EXACT = 4;
 /** Exchanges during which a much faster one replaces the estimates. */
 const FIRST_EXCHANGES = 8;
@@ -197,7 +197,8 @@ export class RemoteAgents {
     if (!this.#shared.isTrusted(nowMs)) return false;
     const boundMs = this.#of(ctx).leastRttMs / 2;
     if (!Number.isFinite(boundMs)) return this.#systems === "one" || this.#hasSharedProbe;
-    if (!this.#isOneSystem(nowMs) || MORE_EXACT * this.#shared.boundMs >= boundMs) return false;
+    const factor = this.#systems === "one" ? 1 : MORE_EXACT;
+    if (!this.#isOneSystem(nowMs) || factor * this.#shared.boundMs >= boundMs) return false;
     const remoteMs = this.#shared.toRemote(nowMs);
     return this.#shared.agreesWith(remoteMs - ctx.remote.toMeshMs(remoteMs), boundMs, nowMs);
   }

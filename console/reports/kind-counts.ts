@@ -33,16 +33,17 @@ export async function kindsOf(mesh: Mesh): Promise<KindTable | undefined> {
   return counts ?? Object.fromEntries(named.kinds.map(({ name }) => [name, activeOnly(name)]));
 }
 
-/** One line of the status box for each kind. */
-export function kindLines(kinds: KindTable = {}): string[] {
+/** One line of the status box for each kind. With `hasNodes`, it says that only this node's agents are counted. */
+export function kindLines(kinds: KindTable = {}, hasNodes = false): string[] {
+  const here = hasNodes ? " here" : "";
   const lines = Object.keys(kinds)
     .sort()
     .map((kind) => {
       const { active, offline, stored } = kinds[kind];
       if (offline !== undefined)
-        return `Kind ${kind}: ${formatNumber(active)} online, ${formatNumber(offline)} offline`;
+        return `Kind ${kind}: ${formatNumber(active)} online, ${formatNumber(offline)} offline${here}`;
       const kept = stored === null ? "store does not answer" : `${formatNumber(stored)} stored`;
-      return `Kind ${kind}: ${formatNumber(active)} active, ${kept}`;
+      return `Kind ${kind}: ${formatNumber(active)} active${here}, ${kept}`;
     });
   if (lines.length <= SHOWN_KINDS) return lines;
   return [

@@ -50,7 +50,7 @@ export function renderStatus(status: StatusDocument, style: Style): string {
   const lines = [
     ...frozen.slice(0, 5),
     `Agents: ${agents.total === 0 ? "none active" : active}`,
-    ...kindLines(status.kinds),
+    ...kindLines(status.kinds, status.nodes !== undefined),
     `Sectors: ${formatNumber(sectors.healthy)}/${formatNumber(sectors.total)} healthy`,
     `Mean Impedance: ${formatNumber(status.meanImpedance)}ms`,
     `Conflicts (last hour): ${formatNumber(status.conflictsLastHour)}`,

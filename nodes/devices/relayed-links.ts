@@ -73,7 +73,10 @@ export class RelayedLinks {
     return {
       heartbeat: (latencyMs, processingMs, queueDepth) => {
         queue.push(["heartbeat", id, latencyMs + this.latencyMs, processingMs, queueDepth]);
-        const clock = heartbeats++ % HEARTBEATS_PER_CLOCK === 0 ? session.clock() : undefined;
+        const isDue = heartbeats % HEARTBEATS_PER_CLOCK === 0;
+        const clock = isDue ? session.clock() : undefined;
+        // The session has no clock to give at its first heartbeat.
+        if (!isDue || clock !== undefined) heartbeats++;
         if (clock !== undefined) queue.push(["clock", id, clock]);
       },
       ready: (message, value, processingMs = Number.NaN) =>
