@@ -43,6 +43,7 @@ export class SelfReports {
   readonly #asked: Tracked;
   readonly #seenAtMs: Float64Array;
   readonly #seenMove: Int8Array;
+  readonly #isSkipped: Uint8Array;
 
   constructor(agents: number) {
     this.#said = tracked(agents);
@@ -50,6 +51,7 @@ export class SelfReports {
     this.#asked = tracked(agents);
     this.#seenAtMs = new Float64Array(agents);
     this.#seenMove = new Int8Array(agents);
+    this.#isSkipped = new Uint8Array(agents);
   }
 
   /**
@@ -72,12 +74,23 @@ export class SelfReports {
     const seen = of === "operation" ? this.#seen : this.#asked;
     this.#seenMove[agent] = seen.counts[agent] < KNOWN ? 0 : wayOf(seen, agent, ms, SEEN_FACTOR);
     this.#seenAtMs[agent] = nowMs;
+    this.#isSkipped[agent] = 0;
     track(seen, agent, ms, false);
   }
 
-  /** Treats the mesh's measurements of this agent as out of date, until the next one. */
-  expire(agent: number): void {
-    this.#seenAtMs[agent] = Number.NEGATIVE_INFINITY;
+  /** Records that an operation skipped the agent, and so did not measure it. */
+  skip(agent: number): void {
+    this.#isSkipped[agent] = 1;
+  }
+
+  /**
+   * Whether to predict from a report of `ms`: yes unless the mesh has its own measurements. A skipped agent gets no new
+   * ones, so its reports count again, except those of a probe that is much lighter than its work.
+   */
+  isUseful(agent: number, ms: number, nowMs: number): boolean {
+    const isRecent = this.#seen.counts[agent] > 0 && nowMs - this.#seenAtMs[agent] < MEASURED_MS;
+    if (this.#isSkipped[agent] === 0 || !isRecent) return !this.isMeasured(agent, nowMs);
+    return ms * FAR_FACTOR >= this.#seen.centres[agent];
   }
 
   /** Whether the mesh has enough recent measurements of its own for this agent. */

@@ -46,7 +46,7 @@ export class SelfReportedTiming {
     this.#take(agent, delayMs);
     if (!this.#counts({ rttMs, processingMs }, agent)) return;
     const place = agent - this.#firstAgent;
-    if (!this.#isOurs(place) || !this.#reports.isMeasured(place, this.#thread.nowMs))
+    if (!this.#isOurs(place) || this.#reports.isUseful(place, delayMs, this.#thread.nowMs))
       this.#arrivalPlanner.observe(agent, delayMs, 1, 0);
   }
 
@@ -77,7 +77,7 @@ export class SelfReportedTiming {
   /** Records that an operation left the agent out, so that its probes count again. */
   unseen(agent: number): void {
     const place = agent - this.#firstAgent;
-    if (this.#isOurs(place)) this.#reports.expire(place);
+    if (this.#isOurs(place)) this.#reports.skip(place);
   }
 
   /** Writes the times to the agent's row; false if self-reports are being ignored. */
