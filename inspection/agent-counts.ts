@@ -9,6 +9,7 @@ import {
 import { PRESENT, reportedState } from "../coordination/presence.ts";
 import { FLAG_DEGRADED } from "../coordination/registry.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../coordination/routes.ts";
+import { HEALTHY_ACTIVE_RATE } from "../coordination/summary.ts";
 import { namedRowsOf } from "../coordination/topology.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
@@ -42,6 +43,23 @@ export function countIsolated(view: ThreadView): number {
   for (let row = 0; row < topology.agents; row++)
     if ((routes.marks[row] & CIRCUIT_MARKS) !== 0 && isMember(view, row)) isolated++;
   return isolated;
+}
+
+/** Counts the sectors in which too few agents run. An agent whose device is offline runs all the same. */
+export function countFailingSectors(view: ThreadView): number {
+  const { registry, topology } = view;
+  let failing = 0;
+  for (let sector = 0; sector < topology.sectors; sector++) {
+    const named = namedRowsOf(topology, sector);
+    let [running, members] = [0, 0];
+    for (let row = sector * topology.agentsPerSector; row < named.to; row++) {
+      const state = row < named.from ? reportedState(registry, row) : registry.state[row];
+      if (state === ACTIVE) running++;
+      if (state === ACTIVE || isMember(view, row)) members++;
+    }
+    if (members > 0 && running <= HEALTHY_ACTIVE_RATE * members) failing++;
+  }
+  return failing;
 }
 
 /** Counts the rows that no named agent is using. */

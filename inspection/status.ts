@@ -29,7 +29,7 @@ import {
 } from "../mailbox/layout.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
-import { countAgents } from "./agent-counts.ts";
+import { countAgents, countFailingSectors } from "./agent-counts.ts";
 
 /** A turn shown as "blocked" has run longer than this, ms. */
 const BLOCKED_MS = 200;
@@ -81,6 +81,10 @@ export class StatusReader {
     const accounted =
       sums[Count.HANDLED] + sums[Count.EXPIRED] + sums[Count.DEAD_LETTERED] + sums[Count.IN_FLIGHT];
     const agents = this.#countAgents();
+    const isRecounted = topology.named > 0 && stats.sectorsDegraded > 0;
+    const failing = isRecounted
+      ? Math.min(stats.sectorsDegraded, countFailingSectors(this.#view))
+      : 0;
     const workers = Array.from({ length: this.#plan.threads - 1 }, (_, i) =>
       this.#worker(i + 1, this.#members[i + 1]),
     );
@@ -89,8 +93,7 @@ export class StatusReader {
       sectors: {
         total: topology.sectors,
         // A sector of named agents is healthy while none of them is loaded, too.
-        healthy:
-          topology.named > 0 ? topology.sectors - stats.sectorsDegraded : stats.sectorsHealthy,
+        healthy: topology.named > 0 ? topology.sectors - failing : stats.sectorsHealthy,
       },
       meanImpedance: stats.globalMeanImpedance,
       p95Impedance: stats.globalP95Impedance,

@@ -9,6 +9,36 @@ const MAX_BYTES = 1024 ** 3;
 /** Heap that an agent takes besides its bytes. */
 const AGENT_BYTES = 400;
 
+/** Records up to this size are kept as strings, bytes. A typed array takes about 400 more. */
+const SMALL_BYTES = 256;
+
+/** An agent that has only a small record, as the keys of devices do. */
+class SmallAgent implements StoredAgent {
+  readonly name: string;
+  readonly hash: number;
+  readonly revision: number;
+  readonly #text: string;
+
+  constructor({ name, hash, revision }: StoredAgent, record: Uint8Array) {
+    this.name = name;
+    this.hash = hash;
+    this.revision = revision;
+    this.#text = Buffer.from(record).toString("latin1");
+  }
+
+  get record(): Uint8Array {
+    return new Uint8Array(Buffer.from(this.#text, "latin1"));
+  }
+
+  get dueMs(): undefined {
+    return undefined;
+  }
+
+  get profile(): undefined {
+    return undefined;
+  }
+}
+
 /** The store of a mesh without a data directory. It lasts as long as the object, and has one writer, so no fence. */
 export class MemoryStore implements AgentStore {
   readonly #kinds = new Map<string, Map<string, StoredAgent>>();
@@ -27,7 +57,13 @@ export class MemoryStore implements AgentStore {
   }
 
   async load(names: readonly string[]): Promise<readonly (StoredAgent | undefined)[]> {
-    return names.map((name) => this.#get(name));
+    return names.map((name) => {
+      const agent = this.#get(name);
+      if (!(agent instanceof SmallAgent)) return agent;
+      // Getters are not copied to a worker.
+      const { hash, revision, dueMs, record, profile } = agent;
+      return { name, hash, revision, dueMs, record, profile };
+    });
   }
 
   async save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
@@ -102,7 +138,9 @@ export class MemoryStore implements AgentStore {
     const agents = this.#kinds.get(kind) ?? new Map<string, StoredAgent>();
     if (agents.has(name) === (record === undefined)) this.#nameOrder.delete(kind);
     if (record === undefined) agents.delete(name);
-    else agents.set(name, agent);
+    else if (record.length > SMALL_BYTES || (dueMs ?? agent.profile) !== undefined)
+      agents.set(name, agent);
+    else agents.set(name, new SmallAgent(agent, record));
     if (agents.size === 0) this.#kinds.delete(kind);
     else this.#kinds.set(kind, agents);
     if (this.#scheduled.delete(name) || dueMs !== undefined) this.#dueOrder = undefined;

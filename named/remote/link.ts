@@ -48,6 +48,8 @@ export class Link implements DeviceLink, Connection {
   /** It is being given a row. */
   isBinding = false;
   isDetached = false;
+  /** The connection that has had its first heartbeat. */
+  #measuredConnection = 0;
 
   constructor(owner: LinkOwner, facts: LinkFacts) {
     this.#owner = owner;
@@ -58,13 +60,20 @@ export class Link implements DeviceLink, Connection {
     this.capabilityBits = facts.capabilityBits;
     this.session = facts.session;
     this.channel = facts.channel;
-    this.outbox = new SessionOutbox(facts.session, (id, error) => this.failed(id, error));
+    this.outbox = new SessionOutbox(facts.session, this);
   }
 
   heartbeat(latencyMs: number, processingMs: number, queueDepth: number): void {
     this.silentChecks = 0;
-    if (this.row >= 0) this.channel.heartbeat(this.row, latencyMs, processingMs, queueDepth);
-    else this.#owner.revive(this);
+    if (this.row < 0) {
+      this.#owner.revive(this);
+      return;
+    }
+    this.channel.heartbeat(this.row, latencyMs, processingMs, queueDepth);
+    // An operation may follow a join at once, and needs the latency.
+    if (this.#measuredConnection === this.connection) return;
+    this.#measuredConnection = this.connection;
+    this.channel.wake();
   }
 
   ready(id: string, value: unknown, processingMs: number = Number.NaN): void {

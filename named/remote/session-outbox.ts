@@ -1,18 +1,18 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
-import type { Delivery, DeviceError, DeviceSession } from "../../api/named/devices.ts";
+import type { Delivery, DeviceError, DeviceLink, DeviceSession } from "../../api/named/devices.ts";
 
 /** Calls a session on behalf of its link: not before the session has that link, and not after it is detached. */
 export class SessionOutbox {
   readonly #session: DeviceSession;
-  readonly #fail: (id: string, error: DeviceError) => void;
+  readonly #link: Pick<DeviceLink, "failed">;
   /** What was sent before {@link open}; undefined afterwards. */
   #early: (Delivery | string)[] | undefined;
   #state: "waiting" | "open" | "closed" | "replaced" = "waiting";
 
-  /** `fail` reports a message that the session cannot encode. */
-  constructor(session: DeviceSession, fail: (id: string, error: DeviceError) => void) {
+  /** `link` is told of a message that the session cannot encode. */
+  constructor(session: DeviceSession, link: Pick<DeviceLink, "failed">) {
     this.#session = session;
-    this.#fail = fail;
+    this.#link = link;
   }
 
   get isOpen(): boolean {
@@ -43,7 +43,7 @@ export class SessionOutbox {
     } catch (error) {
       const { code = "MESH_UNSUPPORTED_VALUE" } = error as DeviceError;
       const message = `the message cannot be sent to its device: ${thrownMessage(error, 500)}`;
-      this.#fail(delivery.id, { code, message });
+      this.#link.failed(delivery.id, { code, message });
     }
   }
 

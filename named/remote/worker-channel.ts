@@ -2,8 +2,8 @@ import type { Scheduler } from "../../platform/scheduler.ts";
 import { HeartbeatWriter } from "./heartbeat-ring.ts";
 import { REPORT_ITEMS, type Reports, type Updates } from "./protocol.ts";
 
-/** Heartbeats wait up to this long for the worker, ms. Waking it costs as much as hundreds of them. */
-const HEARTBEAT_DELAY_MS = 250;
+/** Heartbeats wait up to this long for the worker, ms, except the first of a connection. Waking it costs as much as hundreds of them. */
+const HEARTBEAT_DELAY_MS = 1000;
 /** Reports that wait for a worker which is frozen or hangs. Beyond that, its devices are asked again later. */
 const MAX_REPORTS = 100_000;
 /** Time that a worker gets to apply updates, ms. */

@@ -48,7 +48,7 @@ export class RoutedLink implements DeviceLink {
     this.#router = router;
     this.facts = facts;
     this.capabilities = facts.capabilities;
-    this.outbox = new SessionOutbox(facts.session, (id, error) => this.failed(id, error));
+    this.outbox = new SessionOutbox(facts.session, this);
   }
 
   /** Leaves its node and attaches on `host`. If that rejects, it is attached nowhere. */

@@ -23,6 +23,7 @@ import {
   ROW_RELEASE_ERROR,
   rowFloats,
 } from "../../mailbox/operation-frame.ts";
+import { type AddressView, addressIn } from "../../thread/addresses.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import { quantiles, summarizeErrors } from "./error-summary.ts";
 import type { Gather, GatherCounts, SectorShare } from "./gather.ts";
@@ -31,6 +32,7 @@ import { type Skip, skipPlan } from "./skips.ts";
 /** What a result needs in addition to the sectors' reports. */
 export interface OutcomeFacts {
   readonly topology: Topology;
+  readonly names?: AddressView["names"];
   readonly windowMs: number;
   readonly thresholds: QuorumThresholds;
   /** Selected, and in no share of the operation. */
@@ -55,7 +57,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const sentTo = gathers.reduce((sum, gather) => sum + gather.selected, 0);
   const addressed = sentTo - counts.skipped;
   const { ready, conflict } = counts;
-  const refusals = refusalsOf(gathers, facts.topology);
+  const refusals = refusalsOf(gathers, facts);
   const { leftOut, skips, skippedBy } = facts;
   const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
   // With no agent addressed the quorum must fail; the plan has the skip reasons.
@@ -125,14 +127,14 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
 }
 
 /** The refusals of agents that their sectors have reported too, so that the counts add up. */
-export function refusalsOf(gathers: readonly Gather[], topology: Topology): RefusalReport[] {
-  const { agentsPerSector } = topology;
+export function refusalsOf(gathers: readonly Gather[], view: AddressView): RefusalReport[] {
+  const { agentsPerSector } = view.topology;
   const reports: RefusalReport[] = [];
   for (const { refusals, shares } of gathers) {
     for (const [agent, reason] of refusals) {
       const share = shares.get(Math.floor(agent / agentsPerSector));
       if (share?.has(ProgressMap.FAILED, agent % agentsPerSector) === true)
-        reports.push({ address: addressOf(topology, agent), ...reason });
+        reports.push({ address: addressIn(view, agent), ...reason });
     }
   }
   return reports;

@@ -144,7 +144,7 @@ export class Orchestrator {
         }
         const selected = addressed + skipped;
         const skippedBy = skippedByOf(ended, skippedBySectors(thread.view, ended));
-        const refusals = refusalsOf([ended], thread.view.topology);
+        const refusals = refusalsOf([ended], thread.view);
         const counts = { selected, addressed, ready, conflict, transit, skipped, skippedBy };
         resolve({ ...counts, refused: refusals.length, refusals, elapsedMs });
       };
@@ -389,6 +389,7 @@ export class Orchestrator {
         const skips = skippedBySectors(view, ended);
         const facts: OutcomeFacts = {
           topology: view.topology,
+          names: view.names,
           windowMs: settings.windowMs,
           thresholds: settings.thresholds,
           leftOut,

@@ -46,6 +46,8 @@ describe("a joined agent", () => {
       name: "RangeError",
       code: "E_NO",
     });
+    const { refusals } = await mesh.broadcast(["break"], { select: "lamp:*", ...PATIENT });
+    expect(refusals).toEqual([{ address: "lamp:porch", code: "E_NO", message: "no" }]);
     await expect(mesh.get("lamp", "porch").flash(1n)).rejects.toThrow("cannot be sent");
     expect(await mesh.inspect("lamp:porch")).toMatchObject({ restarts: 0, failed: 0 });
   });
@@ -101,6 +103,8 @@ describe("a joined agent", () => {
     await offline(mesh, 1);
     expect(mesh.status().agents).toMatchObject({ active: 1, offline: 1 });
     expect(await mesh.why("lamp:near")).toMatchObject({ state: "offline" });
+    await pause(300);
+    expect(mesh.status().sectors).toEqual({ total: 8, healthy: 8 });
     const task = { to: "light", requiresCapabilities: ["light"], ...PATIENT };
     expect((await mesh.delegate("work", task)).answer.value).toBe("far");
     expect((await mesh.all("lamp", { forecast: true, at: "in 5s" }).flash()).skips).toMatchObject([
