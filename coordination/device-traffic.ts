@@ -8,6 +8,8 @@ import { isNamedRow, type Topology } from "./topology.ts";
 
 /** Devices that a node sends to, or hears from, in a millisecond without falling behind. */
 export const DEVICES_PER_MS = 8;
+/** Time that a device is given beyond its predicted lead, ms. It holds until T, so an early message costs nothing. */
+export const DEVICE_MARGIN_MS = 100;
 
 /** Whether a row has a named agent that is reached over a network. */
 export function isDeviceRow(topology: Topology, registry: Registry, row: number): boolean {

@@ -1,6 +1,6 @@
 import { proportionOf, type Weighing, weightOf } from "../../api/actor/behavior.ts";
 import type { Forecast } from "../../api/mesh/operation-api.ts";
-import { deviceTrafficMs } from "../../coordination/device-traffic.ts";
+import { DEVICE_MARGIN_MS, deviceTrafficMs } from "../../coordination/device-traffic.ts";
 import { probabilityAt } from "../../coordination/margin-curve.ts";
 import type { Load, Predictor } from "../../coordination/prediction.ts";
 import { PRESENT, UNCONFIRMED } from "../../coordination/presence.ts";
@@ -256,8 +256,9 @@ export class Forecasts {
       if (!isPerson(registry, agents[i]) && registry.presence[agents[i]] === PRESENT)
         machines[count++] = leads[i];
     const counted = count > 0 ? machines.subarray(0, count) : leads.slice();
-    const dispatchMs =
-      DISPATCH_MS + DISPATCH_MS_AN_AGENT * agents.length + deviceTrafficMs(this.#view, agents);
+    const trafficMs = deviceTrafficMs(this.#view, agents);
+    const devicesMs = trafficMs > 0 ? trafficMs + DEVICE_MARGIN_MS : 0;
+    const dispatchMs = DISPATCH_MS + DISPATCH_MS_AN_AGENT * agents.length + devicesMs;
     // Even with a quorum of 0, choose a T at which one agent can be READY.
     const share = Math.max(quorum, 1 / counted.length);
     return earliestArrivalMs(nowMs, counted, share) + dispatchMs;

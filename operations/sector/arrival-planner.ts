@@ -5,7 +5,11 @@ import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
 import type { TurnRunner } from "../../actors/turn-runner.ts";
 import { proportionOf, weightOf } from "../../api/actor/behavior.ts";
 import { ColdStart } from "../../coordination/cold-start.ts";
-import { DEVICES_PER_MS, isDeviceRow } from "../../coordination/device-traffic.ts";
+import {
+  DEVICE_MARGIN_MS,
+  DEVICES_PER_MS,
+  isDeviceRow,
+} from "../../coordination/device-traffic.ts";
 import { PEOPLE } from "../../coordination/impedance-class.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import {
@@ -280,7 +284,8 @@ export class ArrivalPlanner implements TurnTimings {
       return (isRemote ? this.#remoteCalendar : this.#calendar).reserve(dueMs, nowMs);
     }
     this.#deviceCalendar ??= new ReleaseCalendar(Math.ceil(DEVICES_PER_MS / (plan.threads - 1)));
-    return this.#deviceCalendar.reserve(dueMs, nowMs, Math.min(dueMs, nowMs));
+    const earlyMs = dueMs - (part.arrivalMs - dueMs) / 2 - DEVICE_MARGIN_MS;
+    return this.#deviceCalendar.reserve(earlyMs, nowMs, Math.min(dueMs, nowMs));
   }
 
   #isTried(agent: number, q: number, leadMs: number, availableMs: number): boolean {
