@@ -47,6 +47,7 @@ import type { Threats } from "../api/mesh/threat-api.ts";
 import type { Traces } from "../api/mesh/trace-api.ts";
 import type { Why } from "../api/mesh/why-api.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
+import { indexOfAddress } from "../coordination/address.ts";
 import type { AgentImpedance } from "../coordination/agent-impedance.ts";
 import { refOf, rowOfRef } from "../coordination/child-ref.ts";
 import type { Kpis } from "../coordination/kpis.ts";
@@ -154,7 +155,12 @@ export abstract class MeshFacade {
   }
 
   forecast(operation: Operation, options?: ForecastOptions): Promise<Forecast> {
-    return this.#mainServices.orchestrator.forecast(operation, options);
+    const forecast = this.#mainServices.orchestrator.forecast(operation, options);
+    if (this.named === undefined) return forecast;
+    return forecast.then((found) => ({
+      ...found,
+      skips: found.skips.map((skip) => ({ ...skip, address: this.#nameAt(skip.address) })),
+    }));
   }
 
   scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
@@ -166,7 +172,19 @@ export abstract class MeshFacade {
   }
 
   delegate<Value>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<Value>> {
-    return this.#mainServices.ingress.delegate(task, options);
+    const result = this.#mainServices.ingress.delegate<Value>(task, options);
+    if (this.named === undefined) return result;
+    return result.then((done) => ({
+      ...done,
+      agent: this.#nameAt(done.agent),
+      tried: done.tried.map((address) => this.#nameAt(address)),
+    }));
+  }
+
+  /** The name of the agent in a row of this node, or else the address as it is. */
+  #nameAt(address: string): string {
+    const row = indexOfAddress(this.#mainServices.thread.view.topology, address);
+    return (row < 0 ? undefined : this.named?.nameOf(row)) ?? address;
   }
 
   pipeline<Value>(

@@ -2,7 +2,6 @@
 
 import type { Priority } from "../../api/actor/context.ts";
 import { ready } from "../../api/actor/result.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { DelegationResult, PipelineResult } from "../../api/mesh/operation-api.ts";
 import { type Call, isCall, resultOf } from "../../named/calls.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -75,7 +74,7 @@ export const delegateCommand: MeshCommand = meshCommand({
       signal,
     });
     const isNamed = mesh.named?.kinds.some(({ name }) => to?.startsWith(`${name}:`)) === true;
-    return isNamed && isCall(task) ? namedDelegation(mesh, result, task) : result;
+    return isNamed && isCall(task) ? namedDelegation(result, task) : result;
   },
   render: renderDelegation,
   failed: ({ answer }) => answer.state === 0,
@@ -113,16 +112,10 @@ export const pipelineCommand: MeshCommand = meshCommand({
   failed: ({ answer }) => answer.state === 0,
 });
 
-/** With names in place of rows, and the action's own result. Throws what the action threw. */
-function namedDelegation(mesh: Mesh, result: DelegationResult, call: Call): DelegationResult {
-  const nameOf = (row: string): string => (row.includes(":") ? row : mesh.address(mesh.ref(row)));
-  const { agent, tried, answer } = result;
-  return {
-    ...result,
-    agent: nameOf(agent),
-    tried: tried.map(nameOf),
-    answer: answer.state === 1 ? ready(resultOf(answer, call)) : answer,
-  };
+/** With the action's own result. Throws what the action threw. */
+function namedDelegation(result: DelegationResult, call: Call): DelegationResult {
+  const { answer } = result;
+  return { ...result, answer: answer.state === 1 ? ready(resultOf(answer, call)) : answer };
 }
 
 function renderDelegation(result: DelegationResult, style: Style): string {

@@ -272,7 +272,7 @@ export class ArrivalPlanner implements TurnTimings {
 
   /**
    * An agent that holds loses nothing by an early message. So a cold thread sends early, and a device is sent to at
-   * once if there is no time to spare.
+   * once if there is no time for its margin.
    */
   #reserve(part: SectorOperation, agent: number, plannedMs: number): number {
     const { view, plan, nowMs, releases } = this.#thread;

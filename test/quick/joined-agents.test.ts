@@ -106,7 +106,10 @@ describe("a joined agent", () => {
     await pause(300);
     expect(mesh.status().sectors).toEqual({ total: 8, healthy: 8 });
     const task = { to: "light", requiresCapabilities: ["light"], ...PATIENT };
-    expect((await mesh.delegate("work", task)).answer.value).toBe("far");
+    expect(await mesh.delegate("work", task)).toMatchObject({
+      agent: "lamp:far",
+      answer: { value: "far" },
+    });
     expect((await mesh.all("lamp", { forecast: true, at: "in 5s" }).flash()).skips).toMatchObject([
       { address: "lamp:near", reason: "offline" },
     ]);
