@@ -25,6 +25,8 @@ export interface FleetOptions {
 const OPENING = 200;
 const JOINS_PER_FRAME = 200;
 const SLICES = 500;
+/** Below the rate at which the mesh closes a connection as a flood. Only small fleets reach it. */
+const MOST_FRAMES_PER_MS = 1.5;
 const Opcode = { BINARY: 2, PING: 9 } as const;
 
 const options = question<FleetOptions>();
@@ -111,7 +113,11 @@ class Gateway {
 
   /** The pong of a WebSocket ping after the frames says that the server has read them. */
   flood(frames: number): void {
+    let dueMs = 0;
     const send = (): void => {
+      const nowMs = systemClock.nowMs();
+      if (nowMs < dueMs) return void setTimeout(send, dueMs - nowMs);
+      dueMs = nowMs + (frames + 1) / MOST_FRAMES_PER_MS;
       this.#burst ??= Buffer.concat([
         ...Array(frames).fill(frameOf(Opcode.BINARY, this.#heartbeat(records))),
         frameOf(Opcode.PING, new Uint8Array(0)),

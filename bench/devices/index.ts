@@ -5,10 +5,10 @@ import type { ServerAnswer, ServerQuestion } from "./server-process.ts";
 const CONNECTIONS = parameter("devices.fleet connections", { smoke: 10, full: 15_000 });
 const HEARTBEAT_MS = parameter("devices.fleet heartbeat ms", { smoke: 200, full: 5_000 });
 const PEAK_CONNECTIONS = parameter("devices.peak connections", { smoke: 10, full: 1_000 });
-const PEAK_MS = parameter("devices.peak window ms", { smoke: 50, full: 1_000 });
+const PEAK_MS = parameter("devices.peak window ms", { smoke: 200, full: 1_000 });
 const GATEWAYS = parameter("devices.batched gateways", { smoke: 2, full: 30 });
 const PER_GATEWAY = parameter("devices.batched agents each", { smoke: 20, full: 1_000 });
-const BATCHED_MS = parameter("devices.batched window ms", { smoke: 50, full: 1_000 });
+const BATCHED_MS = parameter("devices.batched window ms", { smoke: 200, full: 1_000 });
 
 type Load = Omit<ServerQuestion, "server">;
 

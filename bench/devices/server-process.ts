@@ -112,9 +112,13 @@ const failed = ended.then(([code]) => Promise.reject(new Error(`the fleet ended 
 failed.catch(() => {});
 try {
   await Promise.race([once(fleet, "message"), failed]);
+  // The first heartbeats are those of the joins.
+  const flowing = async (): Promise<void> => {
+    while (server.heartbeats() <= 2 * agents && fleet.exitCode === null) await sleep(20);
+  };
+  await Promise.race([flowing(), failed]);
   const figures = await Promise.race([measure(server), failed]);
   server.check(agents);
-  assert.ok(figures.perSecond > 0, "no heartbeat arrived");
   answer({ ...figures, rss: process.memoryUsage.rss() / 2 ** 20 } satisfies ServerAnswer);
 } finally {
   fleet.kill("SIGKILL");
