@@ -235,8 +235,13 @@ function contextOf(order: TurnOrder): ActorContext {
     ask,
     waitsFor() {},
     measured() {},
-    get remote() {
-      return missing("remote")();
+    remote: {
+      exchanged: missing("remote.exchanged"),
+      toMeshMs: missing("remote.toMeshMs"),
+      resetTimes: missing("remote.resetTimes"),
+      setPresence: missing("remote.setPresence"),
+      setQueueDepth: missing("remote.setQueueDepth"),
+      actedAt: missing("remote.actedAt"),
     },
   };
   const others = ["spawn", "stop", "watch", "unwatch", "stash", "unstashAll", "become", "passOn"];
