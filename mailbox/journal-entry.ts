@@ -65,7 +65,8 @@ export const EntryKind = {
   SENT: 41,
   /**
    * Messages that a sector, identified by its first agent, had finished before it moved to this node. An empty BROUGHT
-   * entry comes first and invalidates this journal's earlier entries about the sector's messages.
+   * entry comes first and invalidates this journal's earlier entries about the sector's messages. Compaction also writes
+   * these entries, for the recently finished messages of the segment that it deletes.
    */
   BROUGHT: 42,
   /** A message has become a dead letter. It is not delivered again, and its ACCEPT is kept until a DONE names it. */

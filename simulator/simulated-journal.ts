@@ -126,6 +126,7 @@ export class SimulatedJournal implements RunningJournal {
         shapes: () => view.shapes.text(),
         wake: (thread) => ringDoorbell(controlOf(control, thread)),
         segmentBytes: this.#options.segmentBytes ?? SEGMENT_BYTES,
+        ...(this.#options.isCopied !== false && { topology: view.topology }),
       },
       {
         run,

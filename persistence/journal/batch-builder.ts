@@ -5,6 +5,7 @@ import {
   type DeadMark,
   ENTRY_BYTES,
   ENTRY_DATA,
+  EntryKind,
   type EntryMemory,
   entryMemory,
   entryRoom,
@@ -51,6 +52,14 @@ export class BatchBuilder {
   addDead(mark: DeadMark): void {
     const at = this.#claim(DEAD_BYTES);
     writeDead(this.#memory, at >>> 2, mark);
+  }
+
+  /** Adds finished messages (origin, sequence, …; at least one) of the sector that begins with `agent`. */
+  addFinished(agent: number, names: readonly number[]): void {
+    const length = ENTRY_BYTES + names.length * 8;
+    const word = this.#claim(length) >>> 2;
+    writeEntry(this.#memory.words, word, length, EntryKind.BROUGHT, names.length / 2, agent);
+    this.#memory.doubles.set(names, (word + ENTRY_DATA) >>> 1);
   }
 
   /** Adds an entry of this kind and items of (double, word, word). */

@@ -1,3 +1,4 @@
+import { sectorOf, type Topology } from "../../coordination/topology.ts";
 import {
   FRAME_OPERATION_F64,
   FRAME_SEQUENCE_F64,
@@ -13,6 +14,7 @@ import {
   HANDED_OVER,
   readDead,
 } from "../../mailbox/journal-entry.ts";
+import { ACCEPTED_KEPT } from "./accepted-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import { readJournal } from "./journal-segments.ts";
 import { NameMap } from "./name-map.ts";
@@ -20,51 +22,64 @@ import { NameMap } from "./name-map.ts";
 /** Ids of durable messages, flattened: origin, sequence, … */
 export type MessageNames = readonly number[];
 
-/** Only this many of the most recent messages, across all sectors, are reported. */
+/** The most finished messages that compaction keeps, across all sectors and including those that came with them. */
 export const FINISHED_KEPT = 131_072;
+/** The most that are reported. Compaction rewrites old ones after newer ones, so this leaves room for both. */
+const REPORTED = 2 * FINISHED_KEPT;
 
 /** A sentinel origin that marks where a sector started from scratch. */
 const RESET = -1;
+
+/** Numbers per finished message: origin, sequence, and these. */
+const STRIDE = 5;
+const AGENT = 2;
+/** The ordinal of the entry that names the agent. Without that entry, a reader does not find the message. */
+const ORDINAL = 3;
+/** 1 if it was finished on this node, 0 if it came with its sector. */
+const IS_LOCAL = 4;
 
 /**
  * The durable messages that a journal records as finished, with their target agents. The list moves with a sector,
  * because a node that still has a copy of a message may resend it to the sector's next node.
  */
 export class FinishedMessages {
-  /** The target agent of each accepted, unfinished message. */
-  readonly #targets = new NameMap<number>();
-  /** Flattened, in journal order: origin, sequence, agent, … */
+  /** The ACCEPT entry of each unfinished message. A handover keeps it, because a worker may have another copy. */
+  readonly #accepts = new NameMap<readonly [agent: number, ordinal: number]>();
+  /** Flattened, oldest first. */
   readonly #ended: number[] = [];
 
   /** Throws JournalCorruptError when the files are damaged. */
   static of(files: JournalReader): FinishedMessages {
     const finished = new FinishedMessages();
-    readJournal(files, (memory, word) => finished.apply(memory, word));
+    readJournal(files, (memory, word, ordinal) => finished.apply(memory, word, ordinal));
     return finished;
   }
 
-  /** Applies the entry at `word`. */
-  apply({ words, doubles }: EntryMemory, word: number): void {
+  /** Applies the entry at `word`, which has this ordinal. */
+  apply({ words, doubles }: EntryMemory, word: number, ordinal: number): void {
     const kind = words[word + FRAME_TYPE] & 0xff;
     if (kind === EntryKind.ACCEPT) {
       const at = word >>> 1;
       const [origin, sequence] = [at + FRAME_OPERATION_F64, at + FRAME_SEQUENCE_F64];
-      this.#targets.set(doubles[origin], doubles[sequence], words[word + FRAME_TARGET]);
+      this.#accepts.set(doubles[origin], doubles[sequence], [words[word + FRAME_TARGET], ordinal]);
     }
     if (kind === EntryKind.DEAD) {
       const { origin, sequence } = readDead({ words, doubles }, word);
-      const agent = this.#targets.take(origin, sequence);
-      if (agent !== undefined) this.#ended.push(origin, sequence, agent);
+      this.#finish(origin, sequence);
     }
     if (kind !== EntryKind.DONE && kind !== EntryKind.BROUGHT) return;
     const [count, detail] = [words[word + ENTRY_SUBJECT], words[word + ENTRY_DETAIL]];
-    if (kind === EntryKind.BROUGHT && count === 0) this.#ended.push(RESET, 0, detail);
+    if (kind === EntryKind.BROUGHT && count === 0) this.#ended.push(RESET, 0, detail, ordinal, 0);
     if (kind === EntryKind.DONE && detail === HANDED_OVER) return;
     for (let i = 0, at = (word + ENTRY_DATA) >>> 1; i < count; i++, at += 2) {
-      const [origin, sequence] = [doubles[at], doubles[at + 1]];
-      const agent = kind === EntryKind.DONE ? this.#targets.take(origin, sequence) : detail;
-      if (agent !== undefined) this.#ended.push(origin, sequence, agent);
+      if (kind === EntryKind.DONE) this.#finish(doubles[at], doubles[at + 1]);
+      else this.#ended.push(doubles[at], doubles[at + 1], detail, ordinal, 0);
     }
+  }
+
+  #finish(origin: number, sequence: number): void {
+    const accept = this.#accepts.take(origin, sequence);
+    if (accept !== undefined) this.#ended.push(origin, sequence, accept[0], accept[1], 1);
   }
 
   /**
@@ -74,13 +89,59 @@ export class FinishedMessages {
   between(from: number, to: number, coordinator = -1): MessageNames {
     const ended = this.#ended;
     const names: number[] = [];
-    const oldest = Math.max(0, ended.length - 3 * FINISHED_KEPT);
-    for (let at = ended.length - 3; at >= oldest; at -= 3) {
-      const target = ended[at + 2];
+    const oldest = Math.max(0, ended.length - STRIDE * REPORTED);
+    for (let at = ended.length - STRIDE; at >= oldest; at -= STRIDE) {
+      const target = ended[at + AGENT];
       if ((target < from || target >= to) && target !== coordinator) continue;
       if (ended[at] === RESET) break;
       names.push(ended[at + 1], ended[at]);
     }
     return names.reverse();
+  }
+
+  /**
+   * The recent messages that a reader would no longer find without the entries up to ordinal `last`, by the first agent
+   * of their sector. Forgets those that are not recent.
+   */
+  recentUpTo(last: number, topology: Topology): ReadonlyMap<number, MessageNames> {
+    this.#trim(topology);
+    const ended = this.#ended;
+    const bySector = new Map<number, number[]>();
+    for (let at = 0; at < ended.length; at += STRIDE) {
+      if (ended[at + ORDINAL] > last) continue;
+      const first = sectorOf(topology, ended[at + AGENT]) * topology.agentsPerSector;
+      const names = bySector.get(first);
+      if (names === undefined) bySector.set(first, [ended[at], ended[at + 1]]);
+      else names.push(ended[at], ended[at + 1]);
+    }
+    return bySector;
+  }
+
+  /** The result of {@link recentUpTo} is on disk again, in the batch that begins with `ordinal`. */
+  rewritten(last: number, ordinal: number): void {
+    const ended = this.#ended;
+    for (let at = ORDINAL; at < ended.length; at += STRIDE)
+      if (ended[at] <= last) ended[at] = ordinal;
+    this.#accepts.deleteIf((accept) => accept[1] <= last);
+  }
+
+  /** A message is recent until {@link ACCEPTED_KEPT} later ones are finished here, or its sector starts here anew. */
+  #trim(topology: Topology): void {
+    const ended = this.#ended;
+    const reset = new Set<number>();
+    const least = Math.max(0, ended.length - STRIDE * FINISHED_KEPT);
+    let first = ended.length;
+    let local = 0;
+    for (let at = first - STRIDE; at >= 0 && first > least && local < ACCEPTED_KEPT; at -= STRIDE) {
+      // Spawned children do not move with a sector.
+      if (ended[at + AGENT] >= topology.orchestrator) continue;
+      const sector = sectorOf(topology, ended[at + AGENT]);
+      if (ended[at] === RESET) reset.add(sector);
+      if (reset.has(sector)) continue;
+      local += ended[at + IS_LOCAL];
+      first -= STRIDE;
+      for (let i = 0; i < STRIDE; i++) ended[first + i] = ended[at + i];
+    }
+    ended.splice(0, first);
   }
 }

@@ -93,7 +93,7 @@ export function recoverJournal(files: JournalReader): RecoveredJournal {
       const at = (word + ENTRY_DATA) >>> 1;
       for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) sees(doubles[at + i * 2 + 1]);
     }
-    finished.apply(memory, word);
+    finished.apply(memory, word, ordinal);
     live.apply(memory, word, () => ({ ordinal, value: keptOf(memory, word, kind) }));
   });
   epoch = Math.max(epoch, mesh?.epoch ?? 0);

@@ -1,5 +1,6 @@
 /** The journal writer's thread. It can block on the disk without blocking any other thread. */
 import { parentPort, workerData } from "node:worker_threads";
+import { createTopology } from "../../coordination/topology.ts";
 import { lieDown, ringDoorbell, standUp } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import {
@@ -73,7 +74,10 @@ function serve(task: JournalTask): void {
       shapes: shapesOf(new ShapeTable(task.shapes, 0)),
       wake: (thread) => ringDoorbell(controlOf(task.control, thread)),
       segmentBytes: task.segmentBytes,
-      ...(task.isCopied && { written: (end) => waitForCopy(control, end) }),
+      ...(task.isCopied && {
+        written: (end) => waitForCopy(control, end),
+        topology: createTopology(task.mesh.topology),
+      }),
     },
     { ...task.start, live: LiveEntries.of(task.start.live) },
   );

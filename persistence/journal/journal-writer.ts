@@ -1,3 +1,4 @@
+import type { Topology } from "../../coordination/topology.ts";
 import { FRAME_TYPE } from "../../mailbox/frame.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
 import { EntryKind, entryMemory } from "../../mailbox/journal-entry.ts";
@@ -15,6 +16,7 @@ import {
 import type { Ring } from "../../mailbox/ring.ts";
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../thread/retry-lock.ts";
 import { BatchBuilder } from "./batch-builder.ts";
+import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalExtent } from "./journal-extent.ts";
 import type { JournalFile, JournalFiles } from "./journal-files.ts";
 import type { LiveEntries } from "./journal-live.ts";
@@ -71,6 +73,8 @@ export interface JournalWriterPorts {
   readonly extent?: { write(extent: JournalExtent): boolean; remove(): void };
   /** The size at which a segment is full, bytes. */
   readonly segmentBytes: number;
+  /** Given if sectors move between nodes. Compaction then keeps each sector's recently finished messages. */
+  readonly topology?: Topology;
 }
 
 /**
@@ -85,6 +89,8 @@ export class JournalWriter {
   readonly #ports: JournalWriterPorts;
   readonly #start: JournalStart;
   readonly #live: LiveEntries<number>;
+  /** Undefined on a single node. */
+  readonly #finished: FinishedMessages | undefined;
   readonly #draft = new BatchBuilder();
   /** Kept until they are on disk. */
   #inherited: readonly Uint8Array[];
@@ -110,6 +116,7 @@ export class JournalWriter {
     this.#ports = ports;
     this.#start = start;
     this.#live = start.live;
+    this.#finished = ports.topology && FinishedMessages.of(ports.files);
     this.#inherited = start.inherited ?? [];
     this.#segments = [...start.segments];
     const last = this.#segments.at(-1);
@@ -166,11 +173,14 @@ export class JournalWriter {
       // After a failure this makes the batch non-empty, so that a recovered disk is noticed without new entries.
       if (this.#shapes === "") this.#addShapes();
       // Before the new entries, which may end the ones rewritten here.
-      const isCleaned = this.#cleaning?.draft(this.#draft, this.#live) ?? false;
+      const isCleaned = this.#draftCleaning();
+      const rewritten = this.#draft.count;
       // Likewise before the entries that may end them.
       for (const entry of this.#inherited) this.#draft.add(entryMemory(entry.buffer), 0);
       if (hasUpdates) this.#collect();
+      const ordinal = this.#ordinal;
       if (this.#draft.count > 0) this.#write();
+      this.#noteFinished(ordinal, rewritten, isCleaned);
       this.#written = { hasUpdates, isCleaned };
       return true;
     } catch (error) {
@@ -215,6 +225,27 @@ export class JournalWriter {
     this.#file?.close();
     this.#file = undefined;
     this.#say(JournalState.STOPPED, Atomics.load(this.#ports.control, JOURNAL_ERRNO));
+  }
+
+  /** Adds the next chunk of the running compaction to the draft; true when it was the last. */
+  #draftCleaning(): boolean {
+    const { topology } = this.#ports;
+    if (this.#cleaning?.draft(this.#draft, this.#live) !== true) return false;
+    if (this.#finished !== undefined && topology !== undefined)
+      this.#cleaning.draftFinished(this.#draft, this.#finished, topology);
+    return true;
+  }
+
+  /** Tracks finished messages in the written draft, which begins with `ordinal` and with `rewritten` old entries. */
+  #noteFinished(ordinal: number, rewritten: number, isCleaned: boolean): void {
+    const finished = this.#finished;
+    if (finished === undefined) return;
+    this.#draft.visit((memory, word, place) => {
+      // A rewritten entry does not finish its messages a second time, so they keep their age.
+      const isAccept = (memory.words[word + FRAME_TYPE] & 0xff) === EntryKind.ACCEPT;
+      if (isAccept || place >= rewritten) finished.apply(memory, word, ordinal + place);
+    });
+    if (isCleaned) finished.rewritten((this.#cleaning as SegmentCompaction).lastOrdinal, ordinal);
   }
 
   /** Adds to the draft everything that the threads had submitted at a single moment. */
@@ -386,7 +417,10 @@ export class JournalWriter {
       if (ring.isWaitedFor()) this.#ports.wake(thread);
   }
 
-  /** For a full disk: deletes segments with no live entries, which requires no writing. */
+  /**
+   * For a full disk: deletes segments with no live entries, which requires no writing. The next compaction writes their
+   * finished messages again.
+   */
   #reclaim(): void {
     try {
       for (let [oldest] = this.#segments; oldest !== undefined; [oldest] = this.#segments) {

@@ -19,4 +19,12 @@ export class NameMap<Value> {
     if (sequences?.delete(sequence) === true && sequences.size === 0) this.#origins.delete(origin);
     return value;
   }
+
+  /** Removes the entries whose values pass the test. */
+  deleteIf(test: (value: Value) => boolean): void {
+    for (const [origin, sequences] of this.#origins) {
+      for (const [sequence, value] of sequences) if (test(value)) sequences.delete(sequence);
+      if (sequences.size === 0) this.#origins.delete(origin);
+    }
+  }
 }

@@ -1,7 +1,9 @@
+import type { Topology } from "../../coordination/topology.ts";
 import { FRAME_LENGTH, FRAME_TYPE } from "../../mailbox/frame.ts";
 import { readBatch, SEGMENT_BYTES, visitEntries } from "../../mailbox/journal-batch.ts";
 import { ENTRY_DATA, EntryKind, type EntryMemory } from "../../mailbox/journal-entry.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
+import type { FinishedMessages } from "./finished-messages.ts";
 import type { JournalFiles } from "./journal-files.ts";
 import type { LiveEntries } from "./journal-live.ts";
 import { JournalCorruptError, readMemory, segmentName } from "./journal-segments.ts";
@@ -11,7 +13,8 @@ const CHUNK_BYTES = 512 * 1024;
 
 /**
  * Compacts the oldest segment: its live entries are appended to the journal again, a chunk per batch. Entries that only
- * end something (finished messages, closed operations) are dropped, because no older segment remains.
+ * end something (finished messages, closed operations) are dropped, because no older segment remains. With several
+ * nodes the ids of recently finished messages are kept, because another node may still resend those messages.
  */
 export class SegmentCompaction {
   readonly number: number;
@@ -38,6 +41,19 @@ export class SegmentCompaction {
       });
       offset += batch.bytes;
     }
+  }
+
+  /** The ordinal of the segment's last entry; 0 if it has none. */
+  get lastOrdinal(): number {
+    return this.#ordinals.at(-1) ?? 0;
+  }
+
+  /** Adds the segment's recently finished messages. Call it with the last chunk: until then more may finish. */
+  draftFinished(draft: BatchBuilder, finished: FinishedMessages, topology: Topology): void {
+    const before = draft.length;
+    for (const [agent, names] of finished.recentUpTo(this.lastOrdinal, topology))
+      draft.addFinished(agent, names);
+    this.rewritten += draft.length - before;
   }
 
   /** Adds the next chunk of live entries to the draft; true when it was the last. */

@@ -1,5 +1,6 @@
 // A journal writer without its thread, on in-memory files, with rings that a test fills directly. Also a model of what
 // a reader must recover.
+import type { Topology } from "../../coordination/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { writeHeader } from "../../mailbox/header.ts";
 import {
@@ -49,7 +50,12 @@ export class JournalHarness {
   readonly woken: number[] = [];
   shapes = "[]";
 
-  constructor(files: MemoryJournal = new MemoryJournal(), segmentBytes = 4096, threads = 2) {
+  constructor(
+    files: MemoryJournal = new MemoryJournal(),
+    segmentBytes = 4096,
+    threads = 2,
+    topology?: Topology,
+  ) {
     this.files = files;
     this.#memory = new SharedArrayBuffer(threads * ringBytes(RING_BYTES));
     const rings = (): Ring[] =>
@@ -69,6 +75,7 @@ export class JournalHarness {
         shapes: () => this.shapes,
         wake: (thread) => this.woken.push(thread),
         segmentBytes,
+        ...(topology && { topology }),
       },
       {
         run: 1,
@@ -80,14 +87,14 @@ export class JournalHarness {
     );
   }
 
-  accept(thread: number, sequence: number, length = 8): void {
+  accept(thread: number, sequence: number, length = 8, target = 1): void {
     const ring = this.#rings[thread];
     const word = ring.tryClaim(FRAME_BYTES + length);
     writeHeader(ring.words, ring.doubles, word, FRAME_BYTES + length, {
       kind: FrameKind.TELL,
       priority: 1,
       flags: FrameFlag.DURABLE,
-      target: 1,
+      target,
       source: 0,
       operation: 256 + thread,
       sequence,
