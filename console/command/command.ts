@@ -12,6 +12,7 @@
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { maskLogin } from "../../platform/mask-login.ts";
+import { withoutSecrets } from "../operator/audit-entry.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller, Need, Role } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
@@ -399,8 +400,12 @@ export function briefly(value: unknown): string {
   return text.length > 80 ? `${text.slice(0, 79)}…` : text;
 }
 
-/** A rejected argument or setting for an error message: brief, and without the login of a URL. */
+/** A rejected argument or setting for an error message: brief, without the login of a URL or secret members. */
 export function rejectedValue(value: unknown): string {
+  if (typeof value === "object" && value !== null) {
+    const safe = withoutSecrets({ value });
+    return briefly("value" in safe ? safe.value : safe.cut);
+  }
   return briefly(typeof value === "string" && value.includes("://") ? maskLogin(value) : value);
 }
 

@@ -36,6 +36,12 @@ function problemsOf(sources: Sources): readonly string[] {
   return assert.fail("expected a ConfigError");
 }
 
+test("a rejected object is shown without its password", () => {
+  const [problem] = problemsOf({ yaml: "store:\n  host: db\n  password: hunter2" });
+  assert.include(problem, '"host":"db"');
+  assert.notInclude(problem, "hunter2");
+});
+
 test("a mesh started alongside another takes its exclusive settings from flags only", () => {
   const env = { MESH_HTTP: "127.0.0.1:1", MESH_JOIN: "nats://a", MESH_SECTORS: "7" };
   writeFileSync(
