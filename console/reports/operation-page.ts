@@ -95,7 +95,7 @@ export function skipReasons(counts: SkipCounts = {}): string {
 
 function headline(document: OperationDocument, style: Style): string {
   const { count, achieved, quorum, addressed } = document;
-  const agents = `${formatNumber(addressed)} agents`;
+  const agents = addressed === 1 ? "1 agent" : `${formatNumber(addressed)} agents`;
   const name = nameOf(document);
   const what =
     count === 1 ? `${name} to ${agents}` : `${formatNumber(count)} ${name}s, ${agents} in all`;
