@@ -125,7 +125,7 @@ export class FinishedMessages {
     this.#accepts.deleteIf((accept) => accept[1] <= last);
   }
 
-  /** A message is recent until {@link ACCEPTED_KEPT} later ones are finished here, or its sector starts here anew. */
+  /** A message is recent until {@link ACCEPTED_KEPT} later ones are finished here, or its sector starts here again. */
   #trim(topology: Topology): void {
     const ended = this.#ended;
     const reset = new Set<number>();
