@@ -304,6 +304,7 @@ export class Membership {
         this.#released.delete(leaseId);
         this.#retained.delete(leaseId);
         this.#states.outdated.add(leaseId);
+        this.#states.journal?.onLeaseLost();
         endpoint.losses++;
         endpoint.store?.release(leaseId);
         this.#then(leaseId, async () => {

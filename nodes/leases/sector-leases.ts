@@ -125,6 +125,14 @@ export class SectorLeases {
     return this.#lease.validUntilMs;
   }
 
+  /**
+   * Like {@link validUntilMs}, but counts only renewals that have come back through {@link onEntry}, ms. Entries arrive
+   * in order, so this node has seen every takeover that was written before such a renewal.
+   */
+  get watchedUntilMs(): number {
+    return this.#lease.watchedUntilMs;
+  }
+
   /** When the last successful renewal was begun, ms: the node had not been declared dead by then. */
   get renewedMs(): number {
     return this.validUntilMs - this.#options.leaseMs;
@@ -209,6 +217,8 @@ export class SectorLeases {
   onEntry(key: string, value: NodeRecord | LeaseRecord, revision: number, nowMs: number): void {
     const node = nodeOf(key);
     if (node !== undefined) this.#onNode(node, value as NodeRecord, revision, nowMs);
+    if (node === this.name && value.incarnation === this.#incarnation)
+      this.#lease.watched((value as NodeRecord).beat);
     const leaseId = leaseIdOf(key, this.#options.sectors);
     if (leaseId >= 0) this.#onLease(leaseId, value as LeaseRecord, revision);
   }

@@ -64,6 +64,8 @@ export class LocalJournal {
   #lastFence: readonly [fence: Fence, at: JournalPlace] | undefined;
   /** Seals in progress since the node was declared dead. */
   #sealing = 0;
+  /** The copy has stopped to wait for the lease, and has to be restarted. */
+  #isCopyPaused = false;
   #isClosed = false;
 
   constructor(ports: LocalJournalPorts) {
@@ -96,13 +98,26 @@ export class LocalJournal {
         this.#lastFence = undefined;
         return ports.renamed();
       },
-      mayCopy: () => !this.#fenced.isPending,
+      mayCopy: () => {
+        this.#isCopyPaused = this.#awaitsLease;
+        return !this.#isCopyPaused && !this.#fenced.isPending;
+      },
     });
   }
 
   /** Sectors whose states are in the journal. */
   get #onDisk(): number[] {
     return this.disk.all.filter(([, { left }]) => left === undefined).map(([sector]) => sector);
+  }
+
+  /**
+   * Whether copying must wait until this node knows which sectors it still holds. The seal normally stops the copy after
+   * a takeover, but the server may have lost it while this node was disconnected.
+   */
+  get #awaitsLease(): boolean {
+    const { leases, clock } = this.#ports;
+    if (!this.#hasPromised || this.#isClosed || this.copy.isInStep) return false;
+    return clock.nowMs() >= leases.watchedUntilMs;
   }
 
   /** Whether other nodes could recover everything that this node has acknowledged. */
@@ -138,13 +153,27 @@ export class LocalJournal {
     }
   }
 
+  /**
+   * Another node has taken a sector. If it was the last one and this node has seen neither a dead mark nor a seal, the
+   * server has lost both, and the others continued from the last confirmed position or shortly after it.
+   */
+  onLeaseLost(): void {
+    const { leases, tail } = this.#ports;
+    if (this.#sealing > 0 || this.#fenced.isPending || this.copy.isInStep) return;
+    // A sector that stays here may have handled sends of the lost ones, which repeated turns would send again.
+    if (leases.held > 0 || !this.#hasPromised || tail.copiedUpTo === undefined) return;
+    this.#partWithoutSeal(tail.copiedUpTo);
+  }
+
   /** Called several times per lease. `isSettled`: all lost sectors have stopped on this node. */
   poll(isSettled: boolean): void {
     const { leases, clock, endpoint, tail } = this.#ports;
     tail.retain(!this.isCopied);
     this.#fenced.poll(isSettled);
+    // The writer may have been held back for a copy that now waits.
+    if (this.#awaitsLease) tail.copied(false);
     if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
-    if (!this.#register.has(this.copy.name)) void this.copy.replicate();
+    if (this.#isCopyPaused || !this.#register.has(this.copy.name)) void this.copy.replicate();
     else if (this.copy.isInStep) {
       this.#hasPromised = true;
       this.#replaced = [];
@@ -227,8 +256,12 @@ export class LocalJournal {
     if (at === undefined) this.#hadAlone = this.#overtaken;
     if (at === undefined && this.#hadAlone.length === 0) return;
     // If in doubt, redeliver the whole journal. The sectors know which messages they have finished.
-    const place = at ?? tail.copiedUpTo ?? tail.begin;
-    const before = new OrphanedJournal(tail.filesUpTo(place));
+    this.#partWithoutSeal(at ?? tail.copiedUpTo ?? tail.begin);
+  }
+
+  /** Like {@link #part}, when no seal shows where the log ended or who has inherited its messages. */
+  #partWithoutSeal(place: JournalPlace): void {
+    const before = new OrphanedJournal(this.#ports.tail.filesUpTo(place));
     // The senders may not consider this node dead, and may be waiting for its acknowledgements.
     this.#part({ before, inboundIsResent: false, inherited: () => [] }, place);
   }

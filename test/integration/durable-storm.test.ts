@@ -1,6 +1,7 @@
 // Nodes with journals in virtual time: an acknowledged message is in its agent's state, whichever node dies.
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
+import { LocalJournal } from "../../nodes/replication/local-journal.ts";
 import { printedSeed } from "../support/mesh.ts";
 import { type NodeStormOptions, type NodeStormOutcome, nodeStorm } from "../support/node-storm.ts";
 
@@ -52,6 +53,19 @@ test("nodes recover when the server restarts without its last writes", async () 
   }
   for (const sum of Object.values(sums)) expect(sum).toBeGreaterThan(0);
 }, 120_000);
+
+// In each, a partitioned node is taken over, and the server loses the seal and the dead mark before the node returns.
+test.each([771085, 771099, 771126])(
+  "a node redelivers what it handled alone when the server has lost its seal (seed %i)",
+  async (seed) => {
+    expect((await storm(seed)).violation).toBeUndefined();
+    // The storm still reaches that case.
+    const unfenced = vi.spyOn(LocalJournal.prototype, "onLeaseLost").mockImplementation(() => {});
+    onTestFinished(() => unfenced.mockRestore());
+    expect((await storm(seed)).violation?.invariant).toBe("lost");
+  },
+  120_000,
+);
 
 test("the same seed gives the same storm", async () => {
   expect(await storm(5)).toEqual(await storm(5));
