@@ -72,7 +72,7 @@ export function countFreeNamedRows({ registry, topology }: ThreadView): number {
   return free;
 }
 
-/** Counts the agents that are not active through no fault of the mesh: they stopped themselves, or their device is away. */
+/** Counts the agents that are not active through no fault of the mesh: they stopped themselves, or their device is offline. */
 export function countExcused(view: ThreadView): number {
   const { state, presence, stoppedItself } = view.registry;
   let excused = 0;

@@ -91,7 +91,7 @@ export class MeshModes implements Modes {
     this.#activeRate = total > 0 ? active / total : 0;
     this.#agents = total;
     this.#isolatedRate = total > 0 ? countIsolated(this.#ports.thread.view) / total : 0;
-    // Restricting the mesh would not bring back an agent that has stopped itself, or whose device is away.
+    // Restricting the mesh would not bring back an agent that has stopped itself, or whose device is offline.
     const well = active < total ? active + countExcused(this.#ports.thread.view) : active;
     const from = this.mode;
     const isDue =
