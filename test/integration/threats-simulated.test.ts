@@ -103,7 +103,8 @@ test("rogue agents: one is detected within a second, three and their cluster wit
     const [first, second, third] = quick(
       clusters.find((cluster) => quick(cluster).length > 3) ?? 0,
     );
-    const operation = { payload: QUESTION, requiresCapabilities: ["elsewhere"] };
+    // The earliest T for a quorum of 10% could skip any of the three.
+    const operation = { payload: QUESTION, requiresCapabilities: ["elsewhere"], at: "in 500ms" };
     const ask = (): Promise<unknown> =>
       ingress.scatterGather(operation, { oneTruth: true, quorum: 0.1 });
     const found = (kind: Threat["kind"], count: number, withinMs: number): Promise<number> =>
