@@ -30,7 +30,8 @@ async function idle(): Promise<IdleAnswer> {
   const after = mesh.status();
   // It was alive: each agent beat once a period, give or take one.
   const beats = (after.heartbeats - before.heartbeats) / after.agents.total;
-  assert.ok(Math.abs(beats - used.elapsedMs / heartbeatMs) <= 1, `${beats} heartbeats an agent`);
+  const periods = Math.round(used.elapsedMs / heartbeatMs);
+  assert.ok(Math.abs(beats - periods) <= 1, `${beats} heartbeats an agent in ${periods} periods`);
   assert.equal(after.agents.active, after.agents.total);
   return { cpu: coresOf(used) * 100, rssBytes: process.memoryUsage().rss };
 }
