@@ -80,7 +80,10 @@ for (const subject of BENCHES)
         expect(figure.min).toBeLessThanOrEqual(figure.value);
         expect(figure.value).toBeLessThanOrEqual(figure.max);
         expect(figure.runs).toBe(1);
-        for (const theirs of Object.values(figure.peers)) expect(theirs).toBeGreaterThan(0);
+        // A weak predictor can score 0 % on a trace.
+        const least = figure.unit === "%" ? 0 : Number.MIN_VALUE;
+        for (const theirs of Object.values(figure.peers))
+          expect(theirs, figure.metric).toBeGreaterThanOrEqual(least);
       }
       const measured = new Set(figures.flatMap(({ peers }) => Object.keys(peers)));
       measured.delete(OPTIONAL_PEER);

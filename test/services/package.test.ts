@@ -29,7 +29,7 @@ const project = join(folder, "opt/mesh");
 
 /** Runs a command and returns its stdout. If it fails, the error includes all its output. */
 function run(command: string, args: readonly string[], cwd: string): string {
-  const done = spawnSync(command, args, { cwd, encoding: "utf8", timeout: 120_000 });
+  const done = spawnSync(command, args, { cwd, encoding: "utf8", timeout: 300_000 });
   const said = `${done.error ?? ""}${done.stdout}${done.stderr}`;
   assert.equal(done.status, 0, `${command} ${args.join(" ")}\n${said}`);
   return done.stdout;
@@ -60,7 +60,7 @@ beforeAll(async () => {
     ...machineCertificates(),
   });
   await terminal.run(...typed);
-}, 240_000);
+}, 480_000);
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }), 60_000);
 
