@@ -207,7 +207,9 @@ function page(reference) {
   });
   const bodies = [...sections].map(([heading, entries]) => {
     const note =
-      heading === REST ? "The declarations above refer to these, but they are not exported by name.\n\n" : "";
+      heading === REST
+        ? "The declarations above refer to these, but they are not exported by name.\n\n"
+        : "";
     return `\n## ${heading}\n\n${note}${entries.map(written).join("\n")}`;
   });
   return `${HEAD}## Contents\n\n${contents.join("")}${bodies.join("")}`;
