@@ -80,8 +80,8 @@ for (const subject of BENCHES)
         expect(figure.min).toBeLessThanOrEqual(figure.value);
         expect(figure.value).toBeLessThanOrEqual(figure.max);
         expect(figure.runs).toBe(1);
-        // A weak predictor can score 0 % on a trace.
-        const least = figure.unit === "%" ? 0 : Number.MIN_VALUE;
+        // On a short trace, a predictor can have a share or a median error of 0.
+        const least = subject.name === "arrival" ? 0 : Number.MIN_VALUE;
         for (const theirs of Object.values(figure.peers))
           expect(theirs, figure.metric).toBeGreaterThanOrEqual(least);
       }
