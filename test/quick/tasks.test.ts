@@ -116,9 +116,11 @@ test("a forecast names the first choice, its backlog, and the agents that get no
   expect(busy.queued).toBe(2);
   expect(busy.first?.p50Ms).toBeGreaterThan(first?.p50Ms ?? Infinity);
   expect(mesh.tasks.forecast().all.queued).toBe(2);
-  expect(mesh.tasks.forecast().all.first?.agent).not.toBe(PI);
 
   mesh.route.avoid(PI);
+  const other = mesh.tasks.forecast().all.first?.agent;
+  expect(other).toMatch(/^sector-/);
+  expect(other).not.toBe(PI);
   expect(mesh.tasks.forecast(PI).all).toMatchObject({ agents: 1, available: 0 });
   expect(mesh.tasks.forecast(PI).all.first).toBeUndefined();
   mesh.route.allow(PI);
