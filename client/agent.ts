@@ -62,7 +62,7 @@ export class Agent {
     const outlet: Outlet = {
       clock: connection.clock,
       encode: (frame) => connection.encode(frame),
-      send: (text, mayWait) => this.status === "online" && connection.send(text, mayWait),
+      send: (text) => this.status === "online" && connection.send(text),
     };
     this.#inbox = new Inbox(options, outlet);
     this.#calls = new Calls(number, `${randomHex(6)}-`, outlet);
@@ -130,6 +130,7 @@ export class Agent {
     if (this.status === "closed") return;
     const closed = new MeshError("MESH_LINK_CLOSED", `the link of ${this.address} is closed`);
     const failure = isWanted ? undefined : error;
+    this.#inbox.flush();
     if (isWanted && this.status === "online")
       this.#send(this.#joiningOn, { type: "leave", agent: this.number });
     this.#options.signal?.removeEventListener("abort", this.#onAbort);

@@ -109,6 +109,36 @@ describe("messages", () => {
     expect(mesh.sent("acted")).toEqual([{ type: "acted", agent: 0, id: "a", at: 4_000, value: 1 }]);
   });
 
+  test("every act of a gateway runs before the first result is encoded", async () => {
+    const mesh = new ScriptedMesh();
+    const gateway = createGateway({ transport: mesh, clock, keyStore: new Map() });
+    onTestFinished(() => gateway.close());
+    let acts = 0;
+    const act = () => (++acts === 1 ? 1n : mesh.sent("acted", "failed").length);
+    for (const key of ["a", "b", "c"]) await gateway.join({ kind: "lamp", key, act });
+    for (const agent of [0, 1, 2]) await mesh.message("m", { agent, act: true, at: 100 + agent });
+    await pass(200);
+    expect(mesh.sent("acted", "failed")).toMatchObject([
+      { agent: 0, error: { code: "MESH_UNSUPPORTED_VALUE" } },
+      { agent: 1, value: 0 },
+      { agent: 2, value: 0 },
+    ]);
+  });
+
+  test("a waiting report has the result as it was returned, and leaves before the link closes", async () => {
+    const state = { isOn: true };
+    const { mesh, link } = await joined({ act: () => state });
+    await mesh.message("a", { act: true, at: 100 });
+    await pass(100);
+    state.isOn = false;
+    await link.close();
+    expect(mesh.sent("acted", "leave")).toMatchObject([
+      { value: { isOn: true } },
+      { type: "leave" },
+    ]);
+    expect(vi.getTimerCount()).toBe(0);
+  });
+
   test("a repeated id repeats its answers, runs nothing again, and moves a waiting act", async () => {
     const [receive, act] = [vi.fn(), vi.fn()];
     const { mesh } = await joined({ receive, act });

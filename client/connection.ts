@@ -19,8 +19,6 @@ const RETRY: BackOff = { firstMs: 250, mostMs: 10_000, jitter: 0.75 };
 const WELCOME_MS = 15_000;
 /** How long `stop` waits for the mesh to confirm. */
 const GOODBYE_MS = 1_000;
-/** Sending takes longer than most acts, so a report waits until the other acts of its T have run. */
-const REPORT_DELAY_MS = 20;
 const ADVICE = "check the URL, and that the mesh is running with remote kinds";
 
 /** The delay before retry number `attempt` (from 1), ms: at least what the mesh asked for, plus jitter. */
@@ -62,7 +60,6 @@ export class Connection {
   #maxFrameBytes = 0;
   #lastRefusal: string | undefined;
   #outbox: string[] = [];
-  #flushing: "soon" | "later" | undefined;
 
   constructor(
     transport: Transport,
@@ -106,19 +103,14 @@ export class Connection {
   }
 
   /** Sends a frame with the others of this moment, or drops it if there is no connection. */
-  send(text: string, mayWait = false): void {
+  send(text: string): void {
     if (this.welcome === undefined) return;
-    this.#outbox.push(text);
-    if (this.#flushing === "soon" || (mayWait && this.#flushing === "later")) return;
-    this.#flushing = mayWait ? "later" : "soon";
-    if (mayWait) after(REPORT_DELAY_MS, () => this.#flush());
-    else queueMicrotask(() => this.#flush());
+    if (this.#outbox.push(text) === 1) queueMicrotask(() => this.#flush());
   }
 
   #flush(): void {
     const texts = this.#outbox;
     this.#outbox = [];
-    this.#flushing = undefined;
     for (const batch of batches(texts, this.#maxFrameBytes)) this.#channel?.send(batch);
   }
 

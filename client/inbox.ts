@@ -2,12 +2,12 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { Clock } from "../api/actor/ports.ts";
 import { evictOldest } from "../coordination/bounded-map.ts";
-import type { DeviceFrame, MessageFrame } from "../protocol/frames.ts";
+import type { ActedFrame, DeviceFrame, MessageFrame } from "../protocol/frames.ts";
 import type { HeartbeatRecord } from "../protocol/heartbeat.ts";
 import type { AgentOptions, DeviceContext } from "./api.ts";
 import { toWire } from "./errors.ts";
 import { type Steps, stepsOf } from "./handlers.ts";
-import { at, type Cancel } from "./timers.ts";
+import { after, at, type Cancel } from "./timers.ts";
 
 /** Finished messages whose answers are kept, for when the mesh sends one again. */
 const REMEMBERED = 256;
@@ -15,14 +15,16 @@ const REMEMBERED = 256;
 const MAX_OPEN = 1_024;
 /** The processing time is the median of this many recent messages. */
 const SAMPLES = 15;
+/** A report takes longer than most acts, so it waits this long for the other acts of its T, ms. */
+const REPORT_DELAY_MS = 20;
 
 /** An agent's end of the connection. */
 export interface Outlet {
   readonly clock: Clock;
   /** Throws if the frame cannot be encoded. */
   encode(frame: DeviceFrame): string;
-  /** Drops the frame while the agent is offline. `mayWait`: it may leave a moment later, after other agents' acts. */
-  send(text: string, mayWait?: boolean): void;
+  /** Drops the frame while the agent is offline. */
+  send(text: string): void;
 }
 
 interface OpenMessage {
@@ -31,6 +33,8 @@ interface OpenMessage {
   readonly abort: AbortController;
   /** Set while the message waits for T. */
   waiting?: { cancel: Cancel; readonly resume: () => void } | undefined;
+  /** Set while the report of its act waits. Sends it at once. */
+  report?: () => void;
 }
 
 /** The messages of one agent. */
@@ -62,11 +66,18 @@ export class Inbox {
 
   /** Aborts a message's signal, and prevents its act. */
   cancel(id: string): void {
+    // It is too late for a message that has been acted on, which its report finishes.
+    this.#open.get(id)?.report?.();
     const open = this.#open.get(id);
     if (open === undefined) return;
     open.waiting?.cancel();
     this.#finish(open);
     open.abort.abort();
+  }
+
+  /** Sends the reports that wait. */
+  flush(): void {
+    for (const open of this.#open.values()) open.report?.();
   }
 
   /** Cancels all messages. */
@@ -103,17 +114,39 @@ export class Inbox {
       const processingMs = clock.nowMs() - fromMs;
       if (this.#durationsMs.push(processingMs) > SAMPLES) this.#durationsMs.shift();
       const value = steps.isLocal ? undefined : prepared;
-      this.#answer(open, { type: "ready", agent, id, value, processingMs });
-      if (frame.act) {
-        await this.#untilT(open);
-        const beganMs = this.#begin(open);
-        const result = await steps.act?.(context(prepared));
-        this.#answer(open, { type: "acted", agent, id, at: beganMs, value: result });
-      }
+      this.#answer(open, this.#outlet.encode({ type: "ready", agent, id, value, processingMs }));
+      if (!frame.act) return this.#finish(open);
+      await this.#untilT(open);
+      const beganMs = this.#begin(open);
+      const result = await steps.act?.(context(prepared));
+      signal.throwIfAborted();
+      this.#report(open, { type: "acted", agent, id, at: beganMs, value: result });
     } catch (error) {
-      if (signal.aborted) return;
-      this.#answer(open, { type: "failed", agent, id, error: toWire(error) });
+      this.#fail(open, error);
     }
+  }
+
+  #report(open: OpenMessage, frame: ActedFrame): void {
+    // An object could change while the report waits.
+    const text = typeof frame.value === "object" ? this.#outlet.encode(frame) : undefined;
+    const send = (): void => {
+      cancel?.();
+      try {
+        this.#answer(open, text ?? this.#outlet.encode(frame));
+        this.#finish(open);
+      } catch (error) {
+        this.#fail(open, error);
+      }
+    };
+    const cancel = open.frame.at === undefined ? undefined : after(REPORT_DELAY_MS, send);
+    if (cancel === undefined) send();
+    else open.report = send;
+  }
+
+  #fail(open: OpenMessage, error: unknown): void {
+    if (open.abort.signal.aborted) return;
+    const { agent, id } = open.frame;
+    this.#answer(open, this.#outlet.encode({ type: "failed", agent, id, error: toWire(error) }));
     this.#finish(open);
   }
 
@@ -146,11 +179,10 @@ export class Inbox {
     throw new MeshError("MESH_EXPIRED", `the message expired ${Math.ceil(lateMs)} ms ago`);
   }
 
-  #answer(open: OpenMessage, frame: DeviceFrame): void {
+  #answer(open: OpenMessage, text: string): void {
     open.abort.signal.throwIfAborted();
-    const text = this.#outlet.encode(frame);
     open.answers.push(text);
-    this.#outlet.send(text, frame.type === "acted" && open.frame.at !== undefined);
+    this.#outlet.send(text);
   }
 
   #finish({ frame, answers }: OpenMessage): void {

@@ -5,6 +5,10 @@ import type { Clock } from "../api/actor/ports.ts";
 export type Cancel = () => void;
 
 const MAX_DELAY_MS = 2 ** 31 - 1;
+/** Timers and a clock may run at rates that differ by this share, so a long wait ends early and is measured again. */
+const RATE_ERROR = 0.01;
+/** That happens at least this long before the end, ms, so that it does not compete with acts for the CPU. */
+const FINAL_WAIT_MS = 100;
 
 const originMs = performance.timeOrigin || 0;
 
@@ -69,8 +73,11 @@ export function after(delayMs: number, run: () => void): Cancel {
  * would take the CPU from the other clients of the machine, whose T is the same.
  */
 export function at(clock: Clock, atMs: number, run: () => void): Cancel {
-  // A long wait ends 1% early and is measured again, because timers and `clock` may run at different rates.
-  const wait = (): Cancel => after(Math.max(0, Math.round((atMs - clock.nowMs()) * 0.99)), check);
+  const wait = (): Cancel => {
+    const leftMs = Math.max(0, atMs - clock.nowMs());
+    const isFinal = leftMs <= 2 * FINAL_WAIT_MS;
+    return after(Math.ceil(isFinal ? leftMs : leftMs * (1 - RATE_ERROR) - FINAL_WAIT_MS), check);
+  };
   const check = (): void => {
     if (clock.nowMs() < atMs) cancel = wait();
     else run();
