@@ -69,8 +69,18 @@ class DeviceSocket extends WebSocket implements DeviceTransport {
   }
 }
 
-function onMessage(this: WebSocket, data: unknown): void {
-  (this as DeviceSocket).receive(data as Buffer);
+function onMessage(this: WebSocket, data: unknown, isBinary: boolean): void {
+  (this as DeviceSocket).receive(isBinary ? take(data as Buffer[]) : (data as Buffer));
+}
+
+/**
+ * Joins the fragments of a message and empties their array. `ws` made that array at the previous message, so it is in
+ * the old generation by now, and would keep each heartbeat's buffer alive until a full collection.
+ */
+function take(fragments: Buffer[]): Buffer {
+  const bytes = fragments.length === 1 ? fragments[0] : Buffer.concat(fragments);
+  fragments.length = 0;
+  return bytes;
 }
 
 /** An empty batch, so that WebSocket pings and pongs count toward the rate limit. */
@@ -108,6 +118,7 @@ export class JoinRoute {
   accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const isAllowed = isPrivate(request);
     this.#server.handleUpgrade(request, socket, head, (device) => {
+      device.binaryType = "fragments";
       device.on("message", onMessage).on("ping", onControlFrame).on("pong", onControlFrame);
       device.on("error", onEnd).on("close", onEnd);
       device.connection = this.#endpoint.open(device);
