@@ -377,7 +377,7 @@ export class HttpServer {
 
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     // A client that disconnects during the handshake must not crash the process.
-    socket.on("error", () => socket.destroy());
+    socket.on("error", destroySocket);
     try {
       if (request.url?.split("?", 1)[0] === JOIN_PATH) {
         this.#running();
@@ -407,6 +407,11 @@ export class HttpServer {
       refuse(socket, error);
     }
   }
+}
+
+/** A shared listener, because each device keeps its socket. */
+function destroySocket(this: Duplex): void {
+  this.destroy();
 }
 
 function allow({ method = "" }: IncomingMessage, methods: readonly string[]): void {

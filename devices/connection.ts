@@ -69,8 +69,8 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
   readonly openedMs: number;
   readonly #host: ConnectionHost;
   readonly #transport: DeviceTransport;
-  /** By slot, joined or joining. */
-  readonly #agents: (JoinedAgent | undefined)[] = [];
+  /** By slot, joined or joining. It starts with room for two, because an empty array would grow to 17. */
+  readonly #agents: (JoinedAgent | undefined)[] = new Array(2);
   #joining = 0;
   #joined = 0;
   #joins = 0;
@@ -83,10 +83,10 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
   /** Frames that it may still send, and when that was last raised. */
   #budget = 2 * Limit.FRAMES_PER_SECOND;
   #refilledMs: number;
-  /** Timeouts are counted in ticks, so that a pause of the mesh does not count against its devices. */
-  #silentTicks = 0;
-  #unechoedTicks = 0;
-  #agentlessTicks = 0;
+  /** Timeouts are counted by ticks, so that a pause of the mesh does not count against its devices. */
+  #silentSeconds = 0;
+  #unechoedSeconds = 0;
+  #agentlessSeconds = 0;
   // These exist only while in use, because most connections are idle.
   #checks: (() => Promise<void>)[] | undefined;
   #awaitingClock: (() => void)[] | undefined = [];
@@ -108,7 +108,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
 
   receive(bytes: Uint8Array): void {
     if (this.#isClosed) return;
-    this.#silentTicks = 0;
+    this.#silentSeconds = 0;
     const { length } = bytes;
     try {
       if (length > Limit.MAX_FRAME_BYTES) {
@@ -151,19 +151,21 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     this.#host.onClosed(this);
   }
 
-  /** Applies the timeouts and pings. Call it once a second. */
-  tick(nowMs: number): void {
+  /** Applies the timeouts and pings. Call it every `seconds`. */
+  tick(nowMs: number, seconds: number): void {
     const { clock } = this;
     // What it has sent may be waiting behind its joins.
     if (this.#isPaused) return;
-    if (clock.awaits !== "nothing") this.#unechoedTicks++;
+    if (clock.awaits !== "nothing") this.#unechoedSeconds += seconds;
     // Before its first agent has joined, a gateway may be busy signing.
     const hasAgents = this.#joined > 0;
-    if (!hasAgents && ++this.#agentlessTicks > Limit.JOIN_SECONDS)
+    if (hasAgents) this.#silentSeconds += seconds;
+    else this.#agentlessSeconds += seconds;
+    if (!hasAgents && this.#agentlessSeconds > Limit.JOIN_SECONDS)
       this.close("timeout", `expected an agent to join within ${Limit.JOIN_SECONDS} s`);
-    else if (hasAgents && ++this.#silentTicks > Limit.SILENCE_SECONDS)
+    else if (hasAgents && this.#silentSeconds > Limit.SILENCE_SECONDS)
       this.close("timeout", `expected a frame within ${Limit.SILENCE_SECONDS} s`);
-    else if (hasAgents && this.#unechoedTicks - this.#silentTicks > Limit.ECHO_SECONDS)
+    else if (hasAgents && this.#unechoedSeconds - this.#silentSeconds > Limit.ECHO_SECONDS)
       this.close("slow-reader", `expected the echo of a ping within ${Limit.ECHO_SECONDS} s`);
     else if (this.#challenge !== "" && clock.awaits === "nothing") {
       const byAgeMs = Math.min(OLD_PING_MS, (nowMs - this.openedMs) / AGE_PER_INTERVAL);
@@ -283,7 +285,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
 
   #onEcho(nowMs: number): void {
     const { pingId, exchanges } = this.clock;
-    this.#unechoedTicks = 0;
+    this.#unechoedSeconds = 0;
     this.#budget++;
     for (const agent of this.#callers ?? []) {
       agent.calls?.confirm(pingId);
@@ -376,7 +378,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     else if (!this.spend(1)) return;
     this.#enqueue(agent, async () => {
       const admission = await this.#host.roster.authenticate(agent, frame, this.#challenge);
-      this.#agentlessTicks = 0;
+      this.#agentlessSeconds = 0;
       // Outside the queue, whose places must not wait for the device.
       this.#attach(agent, frame, admission).catch((error) => this.#fail(agent, error));
     });
@@ -412,7 +414,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     agent.heardMs = this.#host.clock.nowMs();
     this.#joining--;
     if (this.#joined++ === 0) this.#host.onJoined(this);
-    this.#agentlessTicks = 0;
+    this.#agentlessSeconds = 0;
     const resumed = roster.enter(agent);
     // One ping more than needed, in case the device sends its calls again only after the next one.
     agent.calls?.resume(agent, this.confirmLater(agent, false) + 1);

@@ -147,6 +147,24 @@ test("closes connections that are silent, never join or never read, but not for 
   expect(reasons).toEqual([undefined, "slow-reader", "timeout", "timeout"]);
 });
 
+test("a large fleet has the same timeouts, to within 5 s", async () => {
+  const { advance, connect } = createNode({ maxConnections: 20_000 });
+  const [healthy, silent] = [await connect().join("a"), await connect().join("b")];
+  const idle = Array.from({ length: 15_000 }, () => connect());
+  silent.isReading = false;
+  const reasonsAfter = async (seconds) => {
+    for (let left = seconds; left > 0; left--) {
+      healthy.heartbeat();
+      await advance(1000);
+    }
+    return [healthy.reason, silent.reason, idle.filter(({ reason }) => reason).length];
+  };
+  expect(await reasonsAfter(25)).toEqual([undefined, undefined, 0]);
+  expect(await reasonsAfter(11)).toEqual([undefined, "timeout", 0]);
+  expect(await reasonsAfter(19)).toEqual([undefined, "timeout", 0]);
+  expect(await reasonsAfter(11)).toEqual([undefined, "timeout", 15_000]);
+});
+
 test("a full endpoint refuses a connection, unless an old one has no agent", async () => {
   const { advance, connect } = createNode({ maxConnections: 2 });
   const [joined, idle] = [await connect().join("a"), connect()];

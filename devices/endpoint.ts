@@ -19,6 +19,8 @@ import { Roster } from "./roster.ts";
 
 /** Each second is cut into this many ticks, of which each serves a share of the connections. */
 const SLICES = 5;
+/** A round over all connections takes a second for each this many, up to a limit. Each visit misses the CPU's cache. */
+const [VISITS_PER_SECOND, MAX_ROUND_SECONDS] = [3000, 5];
 const MISSED_HEARTBEATS = 3;
 const PINGS_PER_SECOND = 200;
 /** The burst of pings is shorter once there are more than `CROWD` connections. */
@@ -56,7 +58,9 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   readonly #refusals: Partial<Record<CloseReason, number>> = {};
   readonly #loggedMs = new Map<string, number>();
   #serial = 0;
+  /** The next tick's place in its round, and the length of that round. */
   #slice = 0;
+  #roundSeconds = 1;
   #cancelTick: (() => void) | undefined;
   #isStopped = false;
 
@@ -150,10 +154,16 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   #tick(): void {
     const nowMs = this.clock.nowMs();
     const connections = this.#connections;
-    this.#slice = (this.#slice + 1) % SLICES;
-    for (let row = this.#slice; row < connections.length; row += SLICES)
-      connections[row]?.tick(nowMs);
-    if (this.#slice === 0) {
+    if (this.#slice === 0)
+      this.#roundSeconds = Math.min(
+        Math.ceil(this.#size / VISITS_PER_SECOND) || 1,
+        MAX_ROUND_SECONDS,
+      );
+    const slices = SLICES * this.#roundSeconds;
+    for (let row = this.#slice; row < connections.length; row += slices)
+      connections[row]?.tick(nowMs, this.#roundSeconds);
+    this.#slice = (this.#slice + 1) % slices;
+    if (this.#slice % SLICES === 0) {
       this.roster.expire(nowMs);
       if (this.#parts.isShared) void this.roster.sync();
     }

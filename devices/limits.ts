@@ -19,7 +19,7 @@ export const BUFFERED_BYTES_PER_AGENT: number = 16 * 1024;
 export const JOIN_SECONDS = 60;
 export const SILENCE_SECONDS = 30;
 export const ECHO_SECONDS = 20;
-/** The longest time between two pings, and the silence after which a device should reconnect, ms. */
+/** The longest interval of pings, which a tick may add 5 s to, and the silence after which a device should reconnect, ms. */
 export const MAX_PING_INTERVAL_MS = 30_000;
 export const DEVICE_SILENCE_MS = 45_000;
 

@@ -14,7 +14,6 @@ export interface Connection {
   readonly connection: number;
   /** The hash of its name, as a signed word. */
   readonly hash: number;
-  readonly capabilityBits: readonly [low: number, high: number];
 }
 
 function offsetOf(topology: Topology): number {
@@ -41,7 +40,7 @@ export class ConnectionTable {
     this.#words = new Int32Array(memory, at + threads * 8, topology.agents * ENTRY_WORDS);
   }
 
-  set(row: number, { connection, hash, capabilityBits }: Connection): void {
+  set(row: number, { connection, hash }: Connection, capabilityBits: readonly number[]): void {
     const at = row * ENTRY_WORDS;
     this.#words[at + HASH] = hash;
     this.#words.set(capabilityBits, at + CAPABILITIES_LOW);

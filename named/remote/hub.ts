@@ -115,9 +115,8 @@ export class LocalDevices implements DeviceHub {
   ): Promise<DeviceLink> {
     const [kind, capabilities] = this.admit(kindName, key, claimed);
     const name = `${kindName}:${key}`;
-    const capabilityBits = bitsOf(this.#grants.table, capabilities);
     const channel = this.#channelOfSector[this.#sectorOf(name)];
-    const facts = { name, kind, capabilities, capabilityBits, session, channel };
+    const facts = { name, kind, capabilities, session, channel };
     const link = new Link(this.#owner, facts);
     const previous = this.#links.get(name);
     previous?.outbox.replace();
@@ -167,7 +166,7 @@ export class LocalDevices implements DeviceHub {
     link.row = row;
     link.silentChecks = 0;
     this.#linkOfRow[row] = link;
-    this.#connections.set(row, link);
+    this.#connections.set(row, link, bitsOf(this.#grants.table, link.capabilities));
     link.channel.change(row);
   }
 

@@ -23,7 +23,6 @@ export interface LinkFacts {
   readonly name: string;
   readonly kind: RemoteKind;
   readonly capabilities: readonly string[];
-  readonly capabilityBits: readonly [low: number, high: number];
   readonly session: DeviceSession;
   /** The worker that has the agent's sector. */
   readonly channel: WorkerChannel;
@@ -35,7 +34,6 @@ export class Link implements DeviceLink, Connection {
   readonly hash: number;
   readonly kind: RemoteKind;
   readonly capabilities: readonly string[];
-  readonly capabilityBits: readonly [low: number, high: number];
   readonly session: DeviceSession;
   readonly channel: WorkerChannel;
   readonly outbox: SessionOutbox;
@@ -57,7 +55,6 @@ export class Link implements DeviceLink, Connection {
     this.hash = hashOf(facts.name) | 0;
     this.kind = facts.kind;
     this.capabilities = facts.capabilities;
-    this.capabilityBits = facts.capabilityBits;
     this.session = facts.session;
     this.channel = facts.channel;
     this.outbox = new SessionOutbox(facts.session, this);

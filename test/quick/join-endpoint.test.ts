@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { isPrivate } from "../../console/http/join-route.ts";
 import { serveMesh } from "../../dist/index.js";
+import { encodeHeartbeat } from "../../protocol/heartbeat.ts";
 import { selfSigned } from "../support/certificate.ts";
 import { until } from "../support/mesh.ts";
 import {
@@ -58,6 +59,18 @@ test("a gateway joins many agents, and one that is refused leaves the others joi
   await expectAnswers(mesh, gateway, "b77");
   gateway.send({ type: "leave", agent: 77 });
   await until("it has left", () => mesh.devices.endpoint.status().agents === 1198);
+});
+
+test("a heartbeat may arrive in fragments", async () => {
+  const { mesh, url } = await startJoinable();
+  const device = await RawDevice.joined(url, "porch");
+  const stamps = { pingId: 0, pingArrivedMs: 0, sentMs: device.now() };
+  const bytes = encodeHeartbeat(stamps, [{ agent: 0, processingMs: 30, queueDepth: 9 }]);
+  device.socket.send(bytes.subarray(0, 5), { fin: false });
+  device.socket.send(bytes.subarray(5));
+  const depth = async () => (await mesh.inspect("bulb:porch")).impedance.currentQueueDepth;
+  await until("the heartbeat", async () => (await depth()) === 9);
+  await expectAnswers(mesh, device, "porch");
 });
 
 test("after a reconnect a ticket joins once, messages come again and a call runs once", async () => {
