@@ -50,6 +50,8 @@ export const OperationFlag = {
   RELAYED: 256,
   /** The mesh chose T (`earliest-quorum`), not the caller. */
   EARLIEST: 512,
+  /** So many agents hold that they are sent to early, and their sectors report before T. */
+  LARGE: 1024,
 } as const;
 
 /*

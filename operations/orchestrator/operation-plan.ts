@@ -119,11 +119,20 @@ export function isInVain(arrivalMs: number, deadlineMs: number, nowMs: number): 
   return arrivalMs !== 0 && (deadlineMs < arrivalMs || deadlineMs <= nowMs);
 }
 
-/** The `OperationFlag` bits for an operation's frames. */
-export function flagsOf(plan: OperationPlan, settings: GatherSettings, isWave: boolean): number {
+/** From this many agents on, their acts keep a worker busy for milliseconds. */
+const LARGE_AGENTS = 2000;
+
+/** The `OperationFlag` bits for the frames of an operation on `agents` agents. */
+export function flagsOf(
+  plan: OperationPlan,
+  settings: GatherSettings,
+  isWave: boolean,
+  agents: number,
+): number {
   return (
     OperationFlag.ROWS |
     (plan.hold ? OperationFlag.HOLD : 0) |
+    (plan.hold && agents >= LARGE_AGENTS ? OperationFlag.LARGE : 0) |
     (plan.at.kind === "earliest-quorum" ? OperationFlag.EARLIEST : 0) |
     (isWave ? OperationFlag.WAVE : 0) |
     (settings.answers ? OperationFlag.ANSWERS : 0) |

@@ -437,16 +437,17 @@ export class Orchestrator {
     return end === "mesh-stopped" ? new MeshStoppedError() : undefined;
   }
 
-  /** Time since the start, if the quorum is READY and T has come. */
+  /** If the quorum is READY: the time from the start until now, or until T if that is later. */
   #quorumSince(gather: Gather, settings: GatherSettings, startedMs: number): number | undefined {
     const { ready, conflict } = gather.counts;
     const { addressed, plan } = gather;
     const nowMs = this.#ports.thread.nowMs;
     const { requiredReadyRate, maxConflictRate } = settings.thresholds;
-    if (nowMs < plan.arrivalMs || addressed === 0) return undefined;
+    const lastsUntilT = (plan.flags & OperationFlag.HOLD) !== 0;
+    if ((nowMs < plan.arrivalMs && !lastsUntilT) || addressed === 0) return undefined;
     if (ready < requiredReadyRate * addressed || conflict > maxConflictRate * addressed)
       return undefined;
-    return nowMs - startedMs;
+    return Math.max(nowMs, plan.arrivalMs) - startedMs;
   }
 
   #planGather(attempt: Attempt, operation: number, nowMs: number, sectors: number): GatherPlan {
@@ -475,7 +476,7 @@ export class Orchestrator {
       deadlineMs,
       readyBy: plan.readyBy,
       priority: plan.priority,
-      flags: flagsOf(plan, settings, attempt.isWave),
+      flags: flagsOf(plan, settings, attempt.isWave, attempt.agents.length),
       // A share of the sectors that have agents in the operation.
       threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
       requiresLow,

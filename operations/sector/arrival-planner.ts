@@ -53,6 +53,9 @@ const RELEASES_PER_MS = 64;
 /** The same for remote agents that hold. Their turns are suspended and resumed, which is twice the work. */
 const REMOTE_RELEASES_PER_MS = RELEASES_PER_MS / 2;
 
+/** How much earlier a large operation's messages are sent, ms. A short stall then delays no act. */
+const LARGE_MARGIN_MS = 50;
+
 /** A turn that began within this time of the send has not queued behind another, ms. */
 const WAITED_MS = 5;
 
@@ -271,14 +274,16 @@ export class ArrivalPlanner implements TurnTimings {
   }
 
   /**
-   * An agent that holds loses nothing by an early message. So a cold thread sends early, and a device is sent to at
-   * once if there is no time for its margin.
+   * An agent that holds loses nothing by an early message. So a large operation is sent early, by a cold thread even
+   * more so, and a device is sent to at once if there is no time for its margin.
    */
   #reserve(part: SectorOperation, agent: number, plannedMs: number): number {
     const { view, plan, nowMs, releases } = this.#thread;
     if (!part.holds) return this.#calendar.reserve(plannedMs, nowMs);
-    const dueMs =
-      plannedMs - this.#coldStart.earlierMs(part.operation, plannedMs - nowMs, releases.size);
+    const dueInMs = Math.max(0, plannedMs - nowMs);
+    const marginMs = part.has(OperationFlag.LARGE) ? Math.min(LARGE_MARGIN_MS, dueInMs) : 0;
+    const coldMs = this.#coldStart.earlierMs(part.operation, dueInMs, releases.size);
+    const dueMs = plannedMs - Math.max(marginMs, coldMs);
     if (!isDeviceRow(view.topology, view.registry, agent)) {
       const isRemote = (view.registry.flags[agent] & FLAG_LATENCY_REPORTED) !== 0;
       return (isRemote ? this.#remoteCalendar : this.#calendar).reserve(dueMs, nowMs);

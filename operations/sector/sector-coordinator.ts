@@ -33,6 +33,8 @@ import { PendingActs } from "./pending-acts.ts";
 import { type Hedge, SectorOperation } from "./sector-operation.ts";
 import { SectorReports } from "./sector-reports.ts";
 
+/** How long before T a large operation reports, ms. At T, its acts would delay the report. */
+const EARLY_REPORT_MS = 20;
 /** Time from the report at T to the next one, ms. */
 const FOLLOW_UP_MS = 8;
 /** How long after T the turns begin that only wait for devices' reports, ms. Devices on this machine need the CPU at T. */
@@ -84,6 +86,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   #last: SectorOperation | undefined;
   readonly #onRelease: TimerTarget = { onTimer: (data) => this.#due(data) };
   readonly #onArrival: TimerTarget = { onTimer: (slot) => this.#arrive(slot) };
+  readonly #onEarlyReport: TimerTarget = {
+    onTimer: (slot) => this.#reportEarly(this.#partOf(slot)),
+  };
   readonly #onFollowUp: TimerTarget = { onTimer: (slot) => this.#report(this.#partOf(slot)) };
 
   constructor({
@@ -155,9 +160,12 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       else
         for (let bit = 0; bit < part.agents; bit++) if (part.addresses(bit)) this.#take(part, bit);
       part.open--;
-      const { releases } = this.#thread;
+      const { releases, wheel, nowMs } = this.#thread;
       if (part.arrivalMs > 0)
         part.arrivalTimer = releases.schedule(part.arrivalMs, this.#onArrival, part.slot);
+      const reportMs = part.arrivalMs - EARLY_REPORT_MS;
+      if (part.has(OperationFlag.LARGE) && reportMs > nowMs && !part.closed)
+        part.reportTimer = wheel.schedule(reportMs, this.#onEarlyReport, part.slot);
     } else {
       part.open = 0;
     }
@@ -542,12 +550,20 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     }
     part.arrivalTimer = 0;
     part.arrived = true;
+    // After a stall, the early report may not have been sent yet.
+    if (part.reportTimer !== 0) this.#thread.wheel.cancel(part.reportTimer);
+    part.reportTimer = 0;
     for (let bit = 0; bit < part.agents && part.holding > 0; bit++) {
       if (part.addresses(bit) && part.progress.isHolding(bit)) this.#act(part, bit);
     }
     if (part.has(OperationFlag.HEDGE)) this.#hedges.begin(part);
     this.#settle(part);
     this.#report(part);
+  }
+
+  #reportEarly(part: SectorOperation): void {
+    part.reportTimer = 0;
+    this.#reports.send(part, 0);
   }
 
   /**

@@ -43,7 +43,8 @@ const STEP_MS = 1.25;
 const ARRIVAL_MS = 200;
 const OPERATION_MS = 400;
 /** As in a default cascade of a mesh with a data directory. */
-const TIMED_FLAGS = OperationFlag.HOLD | OperationFlag.WAVE | OperationFlag.JOURNALED;
+const TIMED_FLAGS =
+  OperationFlag.HOLD | OperationFlag.LARGE | OperationFlag.WAVE | OperationFlag.JOURNALED;
 const LEFT_OPEN_MS = 4 * STEP_MS;
 /** Messages waiting per agent in a takeover with a backlog: more than a queue's initial capacity. */
 const MANY = 5;
