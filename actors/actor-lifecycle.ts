@@ -563,7 +563,7 @@ export class ActorLifecycle implements LifecycleHooks {
     // Read it first: ending the turn clears it.
     const controller = extras?.controller;
     // A pending reload would convert, and might save, the half-changed state of the turn that is cut short.
-    if (extras?.nextBehavior !== undefined) delete extras.nextBehavior;
+    if (extras?.nextBehavior !== undefined) extras.nextBehavior = undefined;
     // The running turn's message counts as failed, and its caller is notified.
     turns.spend(cell, reason);
     cell.alive = false;

@@ -77,7 +77,7 @@ export class BehaviorSwap {
       for (const agent of agents) this.#turnOver(agent, next);
     } catch (error) {
       for (const { cell, behavior, state, timer } of this.#before.values()) {
-        if (cell.extras !== undefined) delete cell.extras.nextBehavior;
+        if (cell.extras !== undefined) cell.extras.nextBehavior = undefined;
         cell.extras?.timers?.endAfter(timer);
         const dropped = { behavior: cell.behavior, state: cell.state };
         this.#set(cell, behavior, state);
@@ -138,7 +138,7 @@ export class BehaviorSwap {
   late(cell: AgentCell): void {
     const next = cell.extras?.nextBehavior;
     if (next === undefined || cell.extras === undefined) return;
-    delete cell.extras.nextBehavior;
+    cell.extras.nextBehavior = undefined;
     if (!cell.alive) return;
     const before = this.#owed.get(cell.self);
     this.#owed.delete(cell.self);
@@ -185,7 +185,7 @@ export class BehaviorSwap {
 
   #turnBack(agent: number, old: Behavior, before: Before | undefined): void {
     const cell = this.#cells.cellOf(agent);
-    if (cell?.extras !== undefined) delete cell.extras.nextBehavior;
+    if (cell?.extras !== undefined) cell.extras.nextBehavior = undefined;
     if (cell === undefined || !cell.alive) {
       if (before !== undefined && !this.#continues(agent, cell, before)) this.#owe(agent, before);
       return;

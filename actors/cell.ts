@@ -27,30 +27,30 @@ import { ChildContext } from "./child-context.ts";
 import { deadlineOf } from "./current-message.ts";
 import type { TurnSends } from "./messaging/turn-sends.ts";
 
-/** Fields that few agents need; allocated on first use. */
-export interface CellExtras {
-  timers?: CellTimers;
-  controller?: AbortController | undefined;
+/** Fields that few agents need; allocated on first use. A class, so that compiled turns see only one shape. */
+export class CellExtras {
+  timers: CellTimers | undefined = undefined;
+  controller: AbortController | undefined = undefined;
   /** The timer that aborts `signal` at the message's deadline. */
-  deadlineTimer?: number;
-  stash?: number[];
-  log?: Log;
-  random?: Random;
-  envelope?: Envelope | undefined;
+  deadlineTimer = 0;
+  stash: number[] | undefined = undefined;
+  log: Log | undefined = undefined;
+  random: Random | undefined = undefined;
+  envelope: Envelope | undefined = undefined;
   /** Stop when the current turn is over. */
-  stopping?: boolean;
-  measured?: { rttMs: number; processingMs: number } | undefined;
-  remote?: RemoteSystem;
+  stopping = false;
+  measured: { rttMs: number; processingMs: number } | undefined = undefined;
+  remote: RemoteSystem | undefined = undefined;
   /** What the open turn gave to `ctx.remote.actedAt`; NaN for no report. */
-  actedMs?: number | undefined;
-  waitsFor?: string | undefined;
+  actedMs: number | undefined = undefined;
+  waitsFor: string | undefined = undefined;
   /** What the last turn was waiting for when its message timed out; cleared when a later turn ends in time. */
-  waitedFor?: string | undefined;
+  waitedFor: string | undefined = undefined;
   /** What the open turn has sent durably. */
-  sends?: TurnSends | undefined;
+  sends: TurnSends | undefined = undefined;
   /** The version that the agent switches to when the current turn is over. */
-  nextBehavior?: Behavior;
-  effects?: TurnEffects | undefined;
+  nextBehavior: Behavior | undefined = undefined;
+  effects: TurnEffects | undefined = undefined;
 }
 
 /** What a rollback of the open turn has to undo besides the state. */
@@ -100,19 +100,16 @@ export interface CellHost {
   ): Promise<Uint8Array>;
 }
 
-/**
- * Clears the per-turn fields. Avoids `delete`, which puts an object into dictionary mode, and writes only existing
- * fields, so that the object does not grow: the collector copies it for every suspended turn.
- */
+/** Clears the per-turn fields. */
 export function forgetTurn(extras: CellExtras): void {
-  if (extras.deadlineTimer !== undefined) extras.deadlineTimer = 0;
-  if (extras.controller !== undefined) extras.controller = undefined;
-  if (extras.effects !== undefined) extras.effects = undefined;
-  if (extras.envelope !== undefined) extras.envelope = undefined;
-  if (extras.measured !== undefined) extras.measured = undefined;
-  if (extras.actedMs !== undefined) extras.actedMs = undefined;
-  if (extras.waitsFor !== undefined) extras.waitsFor = undefined;
-  if (extras.waitedFor !== undefined) extras.waitedFor = undefined;
+  extras.deadlineTimer = 0;
+  extras.controller = undefined;
+  extras.effects = undefined;
+  extras.envelope = undefined;
+  extras.measured = undefined;
+  extras.actedMs = undefined;
+  extras.waitsFor = undefined;
+  extras.waitedFor = undefined;
 }
 
 /** Maximum length of a `waitsFor` text, characters. */
@@ -157,7 +154,7 @@ export class AgentCell implements ActorContext {
   }
 
   get more(): CellExtras {
-    this.extras ??= {};
+    this.extras ??= new CellExtras();
     return this.extras;
   }
 

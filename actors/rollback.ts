@@ -72,7 +72,7 @@ export class Rollback {
     }
     more.stopping = false;
     // A pending reload must convert the state that is rolled back to, not the one that is dropped.
-    delete more.nextBehavior;
+    more.nextBehavior = undefined;
     endTurn();
     if (!this.#checkpoints.isCurrent(cell)) this.#lifecycle.reloadState(cell);
     if (nextBehavior === undefined) return;

@@ -719,7 +719,7 @@ export class TurnRunner implements TurnHooks {
       return;
     }
     // Cancel the pending reload: the next incarnation starts with the current version and any rollback state.
-    if (cell.extras?.nextBehavior !== undefined) delete cell.extras.nextBehavior;
+    if (cell.extras?.nextBehavior !== undefined) cell.extras.nextBehavior = undefined;
     this.spend(cell, thrownMessage(error, MAX_REASON), error);
     // If the restart's `init` hangs, the watchdog blames this message.
     const { control } = view;

@@ -103,7 +103,7 @@ export class SendDeduplicator {
     if (turn === undefined) return;
     turn.isOver = true;
     this.#giveBack(turn.slots);
-    delete cell.more.sends;
+    cell.more.sends = undefined;
   }
 
   /** The agent's turn is cut off in the open cycle: keeps its send records for the repeat. */
