@@ -20,7 +20,7 @@ import { CAST, LINES } from "./warmup-behaviors.ts";
 
 /** Number of timed operations after which V8 has compiled their code path. */
 const OPERATIONS = 40;
-/** An operation without a T has a shorter path of its own, which needs fewer runs. */
+/** Operations without a T, or with one that is too soon, have short paths of their own, which need fewer runs. */
 const TIMED_PER_IMMEDIATE = 5;
 /** Number of takeovers after which V8 has compiled the recovery path, up to the answers of all agents. */
 const SUCCESSIONS = 12;
@@ -42,9 +42,15 @@ const CUSTODY_BYTES = 4 * 1024 * 1024;
 const STEP_MS = 1.25;
 const ARRIVAL_MS = 200;
 const OPERATION_MS = 400;
+/** A lead time for which some agents are skipped and some are late, as in a real mesh. */
+const SOON_MS = 45;
 /** As in a default cascade of a mesh with a data directory. */
 const TIMED_FLAGS =
-  OperationFlag.HOLD | OperationFlag.LARGE | OperationFlag.WAVE | OperationFlag.JOURNALED;
+  OperationFlag.EARLIEST |
+  OperationFlag.HOLD |
+  OperationFlag.LARGE |
+  OperationFlag.WAVE |
+  OperationFlag.JOURNALED;
 const LEFT_OPEN_MS = 4 * STEP_MS;
 /** Messages waiting per agent in a takeover with a backlog: more than a queue's initial capacity. */
 const MANY = 5;
@@ -114,7 +120,8 @@ export async function warmUp(
   await stage.succeed(CAST[0]);
   for (let i = 0; i < OPERATIONS; i++) {
     if (await stage.ask(ARRIVAL_MS)) return stage.readyCount;
-    if (i % TIMED_PER_IMMEDIATE === 0 && (await stage.ask(0))) return stage.readyCount;
+    if (i % TIMED_PER_IMMEDIATE !== 0) continue;
+    if ((await stage.ask(0)) || (await stage.ask(SOON_MS))) return stage.readyCount;
   }
   await stage.leaveOpen();
   return stage.readyCount;
