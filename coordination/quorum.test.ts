@@ -51,6 +51,17 @@ describe("the four quorum decisions", () => {
   });
 });
 
+test.each([
+  [50, 26, "26.0% of the agents failed or refused"],
+  [50, 25, "50.0% of the agents are still in transit"],
+  [92, 8, "8.0% of the agents failed or refused"],
+])(
+  "with %i of 100 READY and %i failed, the reason is the larger cause",
+  (ready, failed, reason) => {
+    expect(decideQuorum({ addressed: 100, ready, conflict: 0, failed }).reason).toBe(reason);
+  },
+);
+
 test("silent agents count as in transit, not as absent", () => {
   expect(decide(100, 50, 0)).toEqual({
     achieved: false,

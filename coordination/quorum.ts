@@ -9,6 +9,8 @@ export interface QuorumCounts {
   readonly addressed: number;
   readonly ready: number;
   readonly conflict: number;
+  /** Of those in TRANSIT, the agents that failed or refused. It changes only the reason and the recommendation. Default 0. */
+  readonly failed?: number;
 }
 
 /** Shares from 0 to 1. */
@@ -69,6 +71,12 @@ export function decideQuorum(
   const enough = readyRate >= requiredReadyRate;
   if (enough && conflictRate <= maxConflictRate)
     return { ...counted, achieved: true, decision: "PROCEED" };
+  const { failed = 0 } = counts;
+  // Neither more time nor better timing would help these.
+  const ofFailures = 2 * failed > addressed - ready && {
+    reason: `${percent(failed / addressed)} of the agents failed or refused`,
+    recommendation: "fix the cause of their errors first",
+  };
   if (!enough && transit / addressed > maxTransitRate) {
     return {
       ...counted,
@@ -76,6 +84,7 @@ export function decideQuorum(
       decision: "WAIT",
       reason: `${percent(transit / addressed)} of the agents are still in transit`,
       recommendation: "extend the arrival window",
+      ...ofFailures,
     };
   }
   if (conflictRate > maxConflictRate) {
@@ -93,6 +102,7 @@ export function decideQuorum(
     decision: "RETRY",
     reason: `${percent(readyRate)} of the agents are ready, ${percent(requiredReadyRate)} are required`,
     recommendation: "retry with adjusted impedance compensation",
+    ...ofFailures,
   };
 }
 

@@ -51,7 +51,10 @@ export function allResult(
   const quorum =
     selected === 0
       ? NO_AGENTS
-      : decideQuorum({ addressed, ready: counts.ready, conflict: 0 }, { requiredReadyRate });
+      : decideQuorum(
+          { addressed, ready: counts.ready, conflict: 0, failed: counts.failed },
+          { requiredReadyRate },
+        );
   return {
     status: quorum.achieved ? "SUCCESS" : "PARTIAL",
     ...{ quorum, values, outcomes, selected, ...counts, skippedBy, elapsedMs },

@@ -62,7 +62,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
   // With no agent addressed the quorum must fail; the plan has the skip reasons.
   const quorum = decideQuorum(
-    { addressed: Math.max(1, addressed), ready, conflict },
+    { addressed: Math.max(1, addressed), ready, conflict, failed: counts.failed },
     facts.thresholds,
   );
   const timed = plan.arrivalMs > 0;

@@ -227,7 +227,10 @@ describe("outcomes", () => {
       { select: "sector-1" },
     );
     expect(result).toMatchObject({ addressed: 10, ready: 0, transit: 10, failed: 10 });
-    expect(result.quorum).toMatchObject({ decision: "WAIT" });
+    expect(result.quorum).toMatchObject({
+      decision: "WAIT",
+      reason: "100.0% of the agents failed or refused",
+    });
   });
 
   test("an act that throws is failed, not READY", async () => {
