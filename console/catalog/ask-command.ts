@@ -2,8 +2,10 @@
 
 import type { AskOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
 import { systemClock } from "../../platform/clock.ts";
+import { kindOfName } from "../../thread/names.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE_OR_CALL,
@@ -35,9 +37,21 @@ const OF_SAMPLES: readonly string[] = ["sample", "capability", "select"];
 /** A word that can only be an address. If it stands alone, the message is missing. */
 const ADDRESSED = /^(?:\S+\/\S*|orchestrator|(?:sector|worker|spawned|outside)[-#]\S*)$/i;
 
+const ABSENCES = {
+  offline: "its device is offline",
+  unknown: "no device has enrolled under this name; `devices` lists the names",
+} as const;
+type Absence = keyof typeof ABSENCES;
+
 /** The result of `ask`. */
 type AskOutcome =
-  | (Answer & { readonly address: string; readonly elapsedMs: number; readonly truncated?: true })
+  | (Answer & {
+      readonly address: string;
+      readonly elapsedMs: number;
+      readonly truncated?: true;
+      /** Why a device did not answer. */
+      readonly device?: Absence;
+    })
   | AskGroups;
 
 /** `ask <address> <message>`, `ask <message>`, `ask --sample N <message>`. */
@@ -118,15 +132,27 @@ export const askCommand: MeshCommand = meshCommand({
       ? await askNamed(mesh, address, messageFor(mesh, address, "ask", message), options)
       : await mesh.ask(address, message, options);
     const elapsedMs = systemClock.nowMs() - startedMs;
-    return { address, ...answer, elapsedMs };
+    // Only a hint, so a store that is down does not replace the result.
+    const device =
+      answer.state === 0 ? await absenceOf(mesh, address).catch(() => undefined) : undefined;
+    return { address, ...answer, elapsedMs, ...(device !== undefined && { device }) };
   },
   render: (outcome, style) =>
     "groups" in outcome
       ? renderGroups(outcome, style)
       : renderAnswer(outcome, outcome.elapsedMs, style) +
+        (outcome.device === undefined ? "" : `: ${ABSENCES[outcome.device]}`) +
         (outcome.truncated ? `\n${style.yellow("the stream had not ended")}` : ""),
   failed: (outcome) => ("groups" in outcome ? outcome.responses === 0 : outcome.state === 0),
 });
+
+/** Undefined for a device that is online, and for any other agent. */
+async function absenceOf(mesh: Mesh, address: string): Promise<Absence | undefined> {
+  const { devices } = mesh;
+  if (!isNameIn(mesh, address) || !devices?.kinds.has(kindOfName(address))) return undefined;
+  if ((await devices.keys.get(address)) === undefined) return "unknown";
+  return (await mesh.why(address)).state === "offline" ? "offline" : undefined;
+}
 
 interface AskTargets {
   readonly sample: number | undefined;

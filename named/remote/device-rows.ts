@@ -27,12 +27,20 @@ export class DeviceRows {
   readonly #connections: ConnectionTable;
   /** By row: the connection that it shows; 0 while its device is offline, and for any other agent. */
   readonly #shown: Int32Array;
+  /** By row: 1 once it has shown a connection. */
+  readonly #wasOnline: Uint8Array;
 
   constructor(thread: NamedThread, names: NameTable, connections: ConnectionTable) {
     this.#thread = thread;
     this.#names = names;
     this.#connections = connections;
     this.#shown = new Int32Array(thread.view.topology.agents);
+    this.#wasOnline = new Uint8Array(thread.view.topology.agents);
+  }
+
+  /** Whether the device has been online since its agent got the row. */
+  wasOnline(row: number): boolean {
+    return this.#wasOnline[row] === 1;
   }
 
   isOnline(row: number): boolean {
@@ -52,6 +60,7 @@ export class DeviceRows {
     this.#shown[row] = connection;
     context.remotes.setPresence(row, connection === 0 ? ABSENT : PRESENT);
     if (connection !== 0 && isChanged) {
+      this.#wasOnline[row] = 1;
       const [low, high] = this.#connections.capabilityBitsOf(row);
       view.registry.capabilitiesLow[row] = low;
       view.registry.capabilitiesHigh[row] = high;
@@ -61,7 +70,7 @@ export class DeviceRows {
 
   /** The row has no device any more. */
   forget(row: number): void {
-    this.#shown[row] = 0;
+    this.#shown[row] = this.#wasOnline[row] = 0;
   }
 
   /** Applies the heartbeats that are in the ring now. */

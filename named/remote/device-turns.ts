@@ -206,6 +206,8 @@ export class DeviceTurns implements TimerTarget {
 
   #giveUp(wait: Wait): unknown {
     const { activation, cell } = wait;
+    // A mistyped name must not count as an offline device for the whole of `idleMs`.
+    if (!this.#parts.rows.wasOnline(activation.row)) activation.usedMs = Number.NEGATIVE_INFINITY;
     const signal = cell.extras?.controller?.signal;
     if (signal?.aborted === true) throw signal.reason;
     if (cell.deadlineMs <= this.#thread.context.nowMs) throw deadlineError();

@@ -5,6 +5,7 @@ import { cpSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { restoreBackup, writeBackup } from "../../dist/console/reports/backup-folder.js";
 import { readCut, serveMesh } from "../../dist/index.js";
+import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import {
   JOIN_TOKEN,
@@ -119,6 +120,29 @@ test("the command lists devices, and changes keys only for an admin", async () =
     endpoint: { refusals: { revoked: 1 } },
   });
   expect((await run({ device: "bulb", limit: 1 })).devices).toHaveLength(1);
+});
+
+test("an ask without an answer says whether the device is offline or unknown", async () => {
+  const { mesh, server, url } = await startJoinable();
+  const [, gone] = [await RawDevice.joined(url, "mute"), await RawDevice.joined(url, "gone")];
+  gone.socket.close();
+  await until("it is offline", async () => (await mesh.named.counts()).bulb.offline === 1);
+  const ask = async (address) => {
+    const headers = { authorization: `Bearer ${server.token}`, "content-type": "application/json" };
+    const body = JSON.stringify({ address, message: "read", timeout: 200 });
+    const response = await fetch(`${server.origin}/v1/commands/ask`, {
+      method: "POST",
+      headers,
+      body,
+    });
+    const { state, device } = await response.json();
+    return [state, device];
+  };
+  expect(await Promise.all(["bulb:mute", "bulb:gone", "bulb:typo"].map(ask))).toEqual([
+    [0, undefined],
+    [0, "offline"],
+    [0, "unknown"],
+  ]);
 });
 
 test("keys and revocations survive a restart, and are part of a backup", async () => {

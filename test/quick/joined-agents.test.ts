@@ -167,6 +167,18 @@ describe("a joined agent", () => {
     expect(online.isReplaced).toBe(true);
   });
 
+  test("that never joined is forgotten once no message waits for it", async () => {
+    const mesh = await start();
+    (await connect(mesh, "gone")).disconnect();
+    await offline(mesh, 1);
+    mesh.tell("lamp:late", "hello");
+    const ask = (name) => mesh.ask(name, "hello", { timeoutMs: 200 });
+    const answers = await Promise.all(["lamp:gone", "lamp:late", "lamp:typo"].map(ask));
+    expect(answers.map(({ state }) => state)).toEqual([0, 0, 0]);
+    await until("it is forgotten", () => mesh.named.rowOf("lamp:typo") < 0);
+    expect(await counts(mesh)).toMatchObject({ offline: 2 });
+  });
+
   test("takes the row of an offline device when all are in use, and is refused otherwise", async () => {
     const mesh = await start({ maxActive: 2, workers: 1 });
     const [first] = [await connect(mesh, "a"), await connect(mesh, "b")];
