@@ -7,7 +7,7 @@ import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { loaderFlags } from "../../platform/package-files.ts";
 import { type Bench, type Measured, parameter, percentile } from "../harness.ts";
 import { moduleUrl } from "../threads.ts";
-import type { Act, LampsQuestion } from "./lamps-process.ts";
+import type { LampsQuestion, LampsReport } from "./lamps-process.ts";
 import type { LinksQuestion } from "./links-process.ts";
 
 /*
@@ -74,20 +74,24 @@ async function ours(measured: Measured): Promise<void> {
     const round = async (): Promise<void> => {
       const at = new Date(systemClock.nowMs() + LEAD_MS);
       hostTs.push(at.getTime() - systemClock.nowMs() + Number(process.hrtime.bigint()) / 1e6);
-      const result = await mesh.all("lamp", { at }).flash(hostTs.length - 1);
+      const result = await mesh.all("lamp", { at }).flash(hostTs.length - 1, hostTs.at(-1));
       assert.equal(result.selected, CLIENTS);
       reported += result.ready;
     };
     await rounds.add("flash", round, { async: true }).run();
 
     for (const client of clients) client.send("acts");
-    const acts = (await Promise.all(clients.map(reply<Act[]>))).flat();
+    const reports = await Promise.all(clients.map(reply<LampsReport>));
+    const acts = reports.flatMap((report) => report.acts);
+    const timers = reports.flatMap((report) => report.timersLateMs);
     const distinct = new Set(acts.map(({ key, round }) => `${key} ${round}`));
     assert.equal(distinct.size, acts.length, "a client acted twice on one message");
     assert.ok(reported <= acts.length, "the results count acts that did not happen");
     const errorsMs = acts.map(({ round, actedMs }) => Math.abs(actedMs - hostTs[round]));
     const punctual = errorsMs.filter((errorMs) => errorMs <= TOLERANCE_MS).length;
     measured("within10", (100 * punctual) / (CLIENTS * hostTs.length));
+    const punctualTimers = timers.filter((lateMs) => Math.abs(lateMs) <= TOLERANCE_MS).length;
+    measured("timersWithin10", (100 * punctualTimers) / timers.length);
     measured("acted", (100 * acts.length) / (CLIENTS * hostTs.length));
     const inTime = acts.filter(({ round, receivedMs }) => receivedMs <= hostTs[round]).length;
     measured("receivedByT", (100 * inTime) / (CLIENTS * hostTs.length));
@@ -105,6 +109,7 @@ export const actAtT: Bench = {
     "How close to T do devices act, over links of 2 to 150 ms and with clocks that are wrong and drift?",
   metrics: {
     within10: { unit: "%", better: "more", goal: 99 },
+    timersWithin10: { unit: "%", better: "more" },
     acted: { unit: "%", better: "more" },
     receivedByT: { unit: "%", better: "more" },
     errorMedian: { unit: "ms", better: "less" },

@@ -10,7 +10,7 @@ export interface Lamp {
   readonly driftPpm: number;
 }
 
-/** The clients to join. The process answers once they have joined, and then answers any message with its acts. */
+/** The clients to join. The process answers once they have joined, and then answers any message with its report. */
 export interface LampsQuestion {
   readonly joinToken: string;
   readonly lamps: readonly Lamp[];
@@ -24,10 +24,22 @@ export interface Act {
   readonly actedMs: number;
 }
 
+/** What a process has seen. */
+export interface LampsReport {
+  readonly acts: readonly Act[];
+  /** How late a plain timer for the exact T fired in each round, ms. It shows the stalls of the host. */
+  readonly timersLateMs: readonly number[];
+}
+
 const { joinToken, lamps } = question<LampsQuestion>();
 const hostMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 const acts: Act[] = [];
+const timersLateMs: number[] = [];
 const keyStore = new Map<string, string>();
+
+function setPlainTimer(atMs: number): void {
+  setTimeout(() => timersLateMs.push(hostMs() - atMs), Math.round(atMs - hostMs()));
+}
 
 await Promise.all(
   lamps.map(({ key, port, offsetMs, driftPpm }) =>
@@ -42,7 +54,10 @@ await Promise.all(
       },
       actions: {
         flash: {
-          prepare: (_, round: number) => ({ key, round, receivedMs: hostMs() }),
+          prepare(_, round: number, hostT: number) {
+            if (key === lamps[0].key) setPlainTimer(hostT);
+            return { key, round, receivedMs: hostMs() };
+          },
           act(_, received: Omit<Act, "actedMs">) {
             acts.push({ actedMs: hostMs(), ...received });
           },
@@ -51,6 +66,6 @@ await Promise.all(
     }),
   ),
 );
-process.on("message", () => process.send?.(acts));
+process.on("message", () => process.send?.({ acts, timersLateMs } satisfies LampsReport));
 process.once("disconnect", () => process.exit());
 process.send?.("joined");
