@@ -1,12 +1,13 @@
 // A fleet of devices that only join and send heartbeats. It speaks the protocol itself, because it has to be much
 // cheaper than the server that it loads. It tells its parent when all have joined, and ends if a connection closes.
-import { generateKeyPairSync, randomBytes, sign } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import type { Duplex } from "node:stream";
 import { WebSocket } from "ws";
 import { systemClock } from "../../platform/clock.ts";
 import { PROTOCOL_VERSION, proofText } from "../../protocol/frames.ts";
 import { encodeHeartbeat } from "../../protocol/heartbeat.ts";
+import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { question } from "../processes.ts";
 
 /** What the fleet does. */
@@ -92,12 +93,13 @@ class Gateway {
   #enrol(challenge: string): void {
     const joins = records.map(({ agent }) => {
       const key = `${this.#id}-${agent}`;
-      const pair = generateKeyPairSync("ed25519");
-      const raw = Buffer.from(pair.publicKey.export({ format: "jwk" }).x as string, "base64url");
-      const signature = sign(null, Buffer.from(proofText(challenge, "lamp", key)), pair.privateKey);
+      // Not `generateKeyPairSync`: Node 20 deadlocks if it collects garbage while it exports such a key.
+      const signer = nativeSignatures.signer(randomBytes(32));
+      const signature = signer.sign(Buffer.from(proofText(challenge, "lamp", key)));
+      const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
       return {
         ...{ type: "join", agent, kind: "lamp", key, joinToken: options.joinToken },
-        ...{ publicKey: raw.toString("hex"), signature: signature.toString("hex") },
+        ...{ publicKey: hex(signer.publicKey), signature: hex(signature) },
       };
     });
     while (joins.length > 0) this.#socket.send(JSON.stringify(joins.splice(0, JOINS_PER_FRAME)));
