@@ -42,6 +42,7 @@ describe("each problem is reported with its fix", () => {
     ["memory", { memoryBytes: GIB }, "warn", /--sectors/],
     ["memory", { memoryBytes: GIB / 8 }, "fail", /--sectors/],
     ["node", { node: "18.20.4" }, "fail", /Node 20/],
+    ["node", { node: "20.9.0" }, "fail", /Node 20\.19/],
     ["open files", { openFiles: 1_000 }, "warn", /ulimit -n 4096/],
     ["open files", { openFiles: 64 }, "fail", /ulimit -n 4096/],
     ["open files", { openFiles: undefined }, "warn", /ulimit/],

@@ -26,7 +26,7 @@ const DEFAULT_AGENTS = 30_000;
 const TIGHT_MEMORY = 2 * GIB;
 /** Below this, no useful mesh fits, bytes. */
 const MIN_MEMORY = GIB / 4;
-const MIN_NODE = 20;
+const MIN_NODE = "20.19";
 const FEW_FILES = 1_024;
 const MIN_FILES = 256;
 const LITTLE_DISK = 2 * GIB;
@@ -103,7 +103,7 @@ function memory({ memoryBytes, freeBytes }: Machine): Check {
 }
 
 function node({ node: version }: Machine): Check {
-  const grade = Number.parseInt(version, 10) >= MIN_NODE ? "ok" : "fail";
+  const grade = version.localeCompare(MIN_NODE, "en", { numeric: true }) >= 0 ? "ok" : "fail";
   return line("node", grade, version, `install Node ${MIN_NODE} or later`);
 }
 
