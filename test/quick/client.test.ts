@@ -1,10 +1,10 @@
 // `mesh-30k/client` against a real mesh, with default options.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync, statSync } from "node:fs";
+import { cpSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { createGateway, joinMesh } from "../../dist/client/node.js";
+import { createGateway, fileKeyStore, joinMesh } from "../../dist/client/node.js";
 import { serveMesh } from "../../dist/index.js";
 import type { Mesh, MeshServer } from "../../index.ts";
 import { Cable } from "../support/cable.ts";
@@ -171,4 +171,15 @@ test("a device replaces its key when the mesh asks, and closes when it is revoke
   });
   expect((await mesh.devices.keys.revoke("bell:old")).publicKey).toBe(again.publicKey);
   expect(await again.closed).toMatchObject({ reason: "revoked" });
+});
+
+test("opens key files of format 1, also one in the middle of a rotation", async () => {
+  const directory = temporaryDirectory();
+  cpSync(new URL("../fixtures/client-keys/", import.meta.url), directory, { recursive: true });
+  const keyStore = fileKeyStore(directory);
+  const links = [await joined("stored", { keyStore }), await joined("Küche 1", { keyStore })];
+  expect(links.map(({ publicKey }) => publicKey)).toEqual([
+    "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a",
+    "3d4017c3e843895a92b70aa74d1b7ebc9c982ccf2ec4968cc0cd55f12af4660c",
+  ]);
 });
