@@ -62,3 +62,25 @@ test.each([
     counts.push((await mesh.scatterGather({ payload: 1, at: "in 900ms" }, { select })).skipped);
   expect([counts[0], counts.at(-1)]).toEqual([1, skipped]);
 });
+
+test("a large operation that holds knows its quorum before T, and acts at T", async () => {
+  const { options } = remote(({ random }) => 100 + 100 * random.next());
+  await using mesh = await testMesh({ ...options, topology: { ...options.topology, sectors: 14 } });
+  await mesh.advance(10_000);
+  const run = async (hold) => {
+    const at = mesh.nowMs + 1000;
+    let readyBeforeT = 0;
+    const onProgress = ({ ready }) => {
+      if (mesh.nowMs < at) readyBeforeT = ready;
+    };
+    const result = await mesh.scatterGather({ payload: 1, at, hold }, { onProgress });
+    return { result, readyBeforeT };
+  };
+  // The first two are sent early in any case, because the thread is cold.
+  for (let i = 0; i < 3; i++) await run(true);
+  const { result, readyBeforeT } = await run(true);
+  expect(readyBeforeT).toBeGreaterThan(0.99 * 2100);
+  expect(result.quorumMs).toBeCloseTo(1000, 0);
+  expect(result.acting.p99).toBeLessThan(2);
+  expect(result.idleMs - (await run(false)).result.idleMs).toBeGreaterThan(35);
+});
