@@ -9,6 +9,10 @@ const MS_PER_S = 1e3;
 const MS_PER_NS = 1e-6;
 /** The number of paired readings of both clocks; the closest pair is used. */
 const PAIRS = 16;
+/** The wall clock may differ by this much from its expected reading before that counts as a step, ms. */
+const WALL_TOLERANCE_MS = 1;
+/** Ends the measurement of a step if the wall clock does not tick, as under fake timers. */
+const MAX_WALL_READINGS = 50_000;
 
 /** The offset from `hrtime` to ms since the epoch. The two clocks tick at the same rate but have different origins. */
 const originMs = findOrigin();
@@ -16,14 +20,72 @@ const originMs = findOrigin();
 /**
  * The process clock: fractional ms since the epoch, monotonic, and equal on all threads to within about 1 µs, like
  * `performance.timeOrigin + performance.now()`. It is read once per turn, so it uses `hrtime`, which takes half the
- * time.
+ * time. Its `wallOffsetMs` is equal on all threads to within 3 ms.
  */
-export const systemClock: Clock = {
-  nowMs() {
-    const time = hrtime();
-    return originMs + time[0] * MS_PER_S + time[1] * MS_PER_NS;
-  },
+export const systemClock: Required<Clock> = {
+  nowMs: monotonicMs,
+  wallOffsetMs: trackWallOffset(monotonicMs, wallNow),
 };
+
+function monotonicMs(): number {
+  const time = hrtime();
+  return originMs + time[0] * MS_PER_S + time[1] * MS_PER_NS;
+}
+
+/**
+ * Makes a `wallOffsetMs` from a monotonic clock and a wall clock that counts whole ms. The offset starts at 0, and is
+ * measured again only when a reading contradicts it, so that it can be compared for equality.
+ */
+export function trackWallOffset(steadyMs: () => number, shownMs: () => number): () => number {
+  let offsetMs = 0;
+  return () => {
+    // The thread may be preempted at any point, so the wall clock is read between two monotonic readings.
+    const earliestMs = steadyMs() + offsetMs - 1 - WALL_TOLERANCE_MS;
+    const wallMs = shownMs();
+    if (wallMs >= earliestMs && wallMs <= steadyMs() + offsetMs + WALL_TOLERANCE_MS)
+      return offsetMs;
+    // Rounding and preemption can only lower a reading, so the highest over one tick of the wall clock is exact.
+    offsetMs = Number.NEGATIVE_INFINITY;
+    for (let i = 0, ticks = 0, lastMs = wallMs; i < MAX_WALL_READINGS && ticks < 2; i++) {
+      const nextMs = shownMs();
+      offsetMs = Math.max(offsetMs, nextMs - steadyMs());
+      if (nextMs !== lastMs) ticks++;
+      lastMs = nextMs;
+    }
+    return offsetMs;
+  };
+}
+
+/** The wall clock minus the monotonic clock, ms. Add it to get a date, and subtract it from a date to set a timer. */
+export function wallOffsetMs(clock: Clock): number {
+  return clock.wallOffsetMs?.() ?? 0;
+}
+
+/** The wall-clock time, ms since the epoch. It can jump in both directions. */
+export function wallNowMs(clock: Clock): number {
+  return wallOffsetMs(clock) + clock.nowMs();
+}
+
+/**
+ * Detects steps of the wall clock. A sleep of the machine is a step forward, because the monotonic clock stands still
+ * during it. The system announces neither, so poll this from a periodic task.
+ */
+export class WallStepDetector {
+  readonly #clock: Clock;
+  #offsetMs: number;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#offsetMs = wallOffsetMs(clock);
+  }
+
+  /** How far the wall clock has jumped since the last call, ms: positive forward, and 0 if it has not. */
+  takeStepMs(): number {
+    const lastMs = this.#offsetMs;
+    this.#offsetMs = wallOffsetMs(this.#clock);
+    return this.#offsetMs - lastMs;
+  }
+}
 
 function findOrigin(): number {
   let origin = Number.POSITIVE_INFINITY;

@@ -17,6 +17,7 @@ const TICKS_PER_MS = 16;
  */
 export class VirtualTime implements Clock {
   #nowMs: number;
+  #wallOffsetMs = 0;
   readonly #beginMs: number;
   readonly #readingMs: number;
   readonly #agenda: TimerWheel;
@@ -33,6 +34,16 @@ export class VirtualTime implements Clock {
   nowMs(): number {
     this.#nowMs += this.#readingMs;
     return this.#nowMs;
+  }
+
+  /** The wall clock minus this clock, ms: the sum of all steps. */
+  wallOffsetMs(): number {
+    return this.#wallOffsetMs;
+  }
+
+  /** Sets the wall clock forward, or back if `ms` is negative. To a process, a sleep of `ms` looks the same. */
+  stepWallClock(ms: number): void {
+    this.#wallOffsetMs += ms;
   }
 
   /** The time, without advancing the clock; for observers outside the mesh. */

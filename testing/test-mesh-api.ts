@@ -69,6 +69,13 @@ export interface TestControls {
   readonly seed: number;
   /** The virtual time, as `ctx.clock` gives it: ms since 1970. */
   readonly nowMs: number;
+  /** The virtual wall clock, which dates follow: ms since 1970. It equals `nowMs` until `stepWallClock` is called. */
+  readonly wallMs: number;
+  /**
+   * Sets the wall clock forward by `ms`, as NTP or a sleep of the machine does, or back if `ms` is negative. No time
+   * passes. The mesh notices within a second of virtual time. Throws InvalidOptionError unless `ms` is finite.
+   */
+  stepWallClock(ms: number): void;
   /** Lets `ms` of virtual time pass, and runs everything that is due until then. */
   advance(ms: number): Promise<void>;
   /**

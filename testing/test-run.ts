@@ -87,6 +87,15 @@ export class TestRun {
       get nowMs(): number {
         return time.currentMs;
       },
+      get wallMs(): number {
+        return time.currentMs + time.wallOffsetMs();
+      },
+      stepWallClock: (ms: number) => {
+        if (!Number.isFinite(ms))
+          throw new InvalidOptionError("ms", ms, "a number of ms, negative to set the clock back");
+        time.stepWallClock(ms);
+        this.#driver.wake();
+      },
       advance: async (ms: number) => {
         checkDuration("ms", ms);
         if (this.#isEnded) throw new MeshStoppedError();

@@ -2,6 +2,11 @@
 export interface Clock {
   /** Milliseconds since the epoch, with fractions, monotonic within the mesh and equal on all its threads. */
   nowMs(): number;
+  /**
+   * The wall clock minus `nowMs()`, ms. It changes only when the wall clock is set or the machine has slept. A clock
+   * without it is its own wall clock.
+   */
+  wallOffsetMs?(): number;
 }
 
 /** The source of randomness, injected so that a seed reproduces a run. */
