@@ -421,6 +421,7 @@ export class ActorLifecycle implements LifecycleHooks {
   #ready(cell: AgentCell): void {
     const { view, mailboxes, runQueue } = this.#thread;
     view.registry.state[cell.self] = ACTIVE;
+    cell.endWaits();
     view.control[CONTROL_BOOTED]++;
     this.#resourceSnapshots.onReady(cell);
     if (!this.#contextIntegrity.isWhole(cell)) return;

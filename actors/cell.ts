@@ -44,6 +44,8 @@ export class CellExtras {
   /** What the open turn gave to `ctx.remote.actedAt`; NaN for no report. */
   actedMs: number | undefined = undefined;
   waitsFor: string | undefined = undefined;
+  /** The open turn, or `init`, has added edges to the wait graph. */
+  hasAsked = false;
   /** What the last turn was waiting for when its message timed out; cleared when a later turn ends in time. */
   waitedFor: string | undefined = undefined;
   /** What the open turn has sent durably. */
@@ -310,6 +312,15 @@ export class AgentCell implements ActorContext {
 
   measured(rttMs: number, processingMs: number): void {
     this.more.measured = { rttMs, processingMs };
+  }
+
+  /** Call when a turn or `init` has ended: asks that are still open no longer block the agent. */
+  endWaits(): void {
+    if (this.extras?.hasAsked !== true) return;
+    const { waits, registry } = this.host.thread.view;
+    this.extras.hasAsked = false;
+    waits.endAll(this.self);
+    registry.waitsOn[this.self] = -1;
   }
 
   /** Call before the open turn starts a timer, spawns or changes behavior. Undefined where nothing is rolled back. */

@@ -842,6 +842,7 @@ export class TurnRunner implements TurnHooks {
     const { extras } = cell;
     if (extras === undefined) return;
     if (extras.deadlineTimer) this.#thread.wheel.cancel(extras.deadlineTimer);
+    cell.endWaits();
     forgetTurn(extras);
     if (extras.nextBehavior !== undefined) this.#behaviorSwap.late(cell);
   }

@@ -55,6 +55,8 @@ export class WaitEdges {
   #fresh: number;
   /** Each local edge's predecessor in its asker's list, for O(1) removal: an agent may wait for a thousand others. */
   readonly #before: Int32Array;
+  /** Marks the local edges that {@link endAll} has ended, so that it visits each only once. */
+  readonly #isDetached: Uint8Array;
   readonly #firstEdge: number;
 
   /**
@@ -72,6 +74,7 @@ export class WaitEdges {
     this.#edges = size.threads * size.edgesPerThread;
     this.#free = new Int32Array(size.edgesPerThread);
     this.#before = new Int32Array(size.edgesPerThread);
+    this.#isDetached = new Uint8Array(size.edgesPerThread);
     this.#firstEdge = thread * size.edgesPerThread;
     this.#fresh = this.#firstEdge;
     while (this.#fresh < this.#firstEdge + size.edgesPerThread && !this.#isFresh(this.#fresh))
@@ -106,6 +109,7 @@ export class WaitEdges {
     const head = words[asker];
     if (head !== 0) this.#before[head - 1 - this.#firstEdge] = edge;
     this.#before[edge - this.#firstEdge] = NO_EDGE;
+    this.#isDetached[edge - this.#firstEdge] = 0;
     words[at + NEXT] = head;
     Atomics.add(words, at + VERSION, 1);
     Atomics.store(words, asker, edge + 1);
@@ -129,6 +133,22 @@ export class WaitEdges {
     Atomics.store(words, before === NO_EDGE ? asker : this.#wordOf(before) + NEXT, after);
     if (after !== 0) this.#before[after - 1 - this.#firstEdge] = before;
     this.#release(edge);
+  }
+
+  /** Ends all edges of `asker`, which this thread owns. They stay in its list until they are removed. */
+  endAll(asker: number): void {
+    const words = this.#words;
+    for (
+      let edge = words[asker] - 1;
+      edge !== NO_EDGE;
+      edge = words[this.#wordOf(edge) + NEXT] - 1
+    ) {
+      // The list has its newest edge first.
+      if (this.#isDetached[edge - this.#firstEdge] !== 0) return;
+      this.#isDetached[edge - this.#firstEdge] = 1;
+      const version = this.versionOf(edge);
+      if (version & 1) this.#end(edge, version);
+    }
   }
 
   /** Ends the live edge `edge` from `asker` to `target`, which this thread owns. False if there is no such edge. */

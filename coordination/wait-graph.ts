@@ -4,7 +4,7 @@
  *
  *     asker's thread                         target's thread
  *     add(asker, target)
- *     findCycle(asker, target) → refuse?
+ *     findCycle(asker, target) → confirm later
  *     send the ask ────────────────────────▶ handle it
  *                                            settle(asker, target)
  *     remove(asker, edge)  ◀──────────────── send the answer
@@ -67,6 +67,16 @@ export class WaitGraph {
   /** Records that the wait has ended, with or without an answer. `edge` is the result of {@link add}. */
   remove(asker: number, edge: number): void {
     if (edge !== NO_EDGE) this.#edges.remove(asker, edge);
+  }
+
+  /** Records that `asker`, which this thread owns, awaits none of its open asks: its turn has ended. */
+  endAll(asker: number): void {
+    this.#edges.endAll(asker);
+  }
+
+  /** A number that is odd while the wait lasts, and changes when it ends. */
+  versionOf(edge: number): number {
+    return this.#edges.versionOf(edge);
   }
 
   /**

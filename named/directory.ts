@@ -1,3 +1,4 @@
+import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
 import { DeadLetterCode } from "../actors/messaging/dead-letter-code.ts";
 import { AskCycleError } from "../api/actor/errors.ts";
 import { ready } from "../api/actor/result.ts";
@@ -287,18 +288,28 @@ export class Directory {
   }
 
   #deliver(slot: number, row: number): void {
-    const { view, inbox, replyRouter, counters, plan } = this.#thread;
+    const { view, inbox } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
     view.traces.noteCall(words[at + FRAME_SOURCE], sequence, this.#parts.table.hashAt(row));
     const asker = this.#retarget(slot, row);
-    const cycle = asker < 0 ? undefined : view.waits.findCycle(asker, row);
-    if (cycle === undefined) {
-      inbox.deliver(slot);
-      return;
-    }
-    const path = [...cycle, asker].map(
+    if (asker >= 0 && view.waits.findCycle(asker, row) !== undefined)
+      this.#refuseCycle(slot, { asker, target: row, edge: words[at + FRAME_HASH] - 1 });
+    inbox.deliver(slot);
+  }
+
+  #refuseCycle(slot: number, wait: Wait): void {
+    const { context, mailboxes } = this.#thread;
+    confirmCycle(context, wait, (cycle) => {
+      if (mailboxes.remove(wait.target, (each) => each === slot) === slot)
+        this.#answerCycle(slot, cycle);
+    });
+  }
+
+  #answerCycle(slot: number, cycle: readonly number[]): void {
+    const { view, replyRouter, counters, plan } = this.#thread;
+    const path = cycle.map(
       (each) => this.#parts.table.nameOf(each) ?? addressOf(view.topology, each),
     );
     replyRouter.answer(

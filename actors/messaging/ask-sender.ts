@@ -1,11 +1,14 @@
 import type { AskOptions } from "../../api/actor/context.ts";
 import { AskCycleError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
+import { STARTING } from "../../coordination/agent-state.ts";
+import { NO_EDGE } from "../../coordination/wait-edges.ts";
 import { type AddressView, addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";
 import { isAtMessage } from "../current-message.ts";
 import type { Aborts } from "./aborts.ts";
+import { confirmCycle, type Wait } from "./ask-cycles.ts";
 import type { CapabilityGuard } from "./capability-guard.ts";
 import { isEnclosing } from "./capability-guard.ts";
 import { DEFAULT_PRIORITY } from "./fast-sender.ts";
@@ -80,13 +83,16 @@ export class AskSender {
       target >= view.topology.spawnBase &&
       tag !== undefined &&
       tag !== view.registry.childTag[target];
-    if (cell !== undefined && !hasEnded) {
+    let cycle: number[] | undefined;
+    // An ask from a callback between turns blocks no turn.
+    const mayWait =
+      cell !== undefined && (cell.slot !== 0 || view.registry.state[asker] === STARTING);
+    if (mayWait && !hasEnded) {
       edge = view.waits.add(asker, target);
-      const path = view.waits.findCycle(asker, target);
-      if (path !== undefined) {
-        view.waits.remove(asker, edge);
-        return Promise.reject(cycleError(view, [...path, asker]));
-      }
+      cycle = view.waits.findCycle(asker, target);
+      if (cycle !== undefined && edge === NO_EDGE)
+        return Promise.reject(cycleError(view, [...cycle, asker]));
+      cell.more.hasAsked = true;
       view.registry.waitsOn[asker] = target;
     }
     const { nowMs } = this.#thread;
@@ -105,6 +111,7 @@ export class AskSender {
       const outbox = this.#outbox;
       const sequence = outbox.ask(asker, target, sent, priority, id, expiresMs, cell, edge, tag);
       if (signal !== undefined) this.#abortWith(signal, id, asker, target, sequence, nowMs);
+      if (cycle !== undefined) this.#refuseCycle(id, { asker, target, edge }, sequence, nowMs);
       if (expiresMs !== deadlineMs) this.#expireAt(expiresMs, id, target, sequence);
     } catch (error) {
       if (id === 0) reject(error);
@@ -123,6 +130,13 @@ export class AskSender {
     createdMs: number,
   ): void {
     this.#asks.abortWith(id, signal, () => this.#aborts.send(asker, target, sequence, createdMs));
+  }
+
+  #refuseCycle(id: number, wait: Wait, sequence: number, createdMs: number): void {
+    confirmCycle(this.#thread, wait, (path) => {
+      this.#aborts.send(wait.asker, wait.target, sequence, createdMs);
+      this.#asks.reject(id, cycleError(this.#thread.view, path));
+    });
   }
 
   #expireAt(expiresMs: number, id: number, target: number, sequence: number): void {
