@@ -9,6 +9,7 @@ import { FRAME_TYPE, FrameKind, frameKind } from "../mailbox/frame.ts";
 import { SLOT_DEATHS, SLOT_FRAME } from "../mailbox/layout.ts";
 import type { NameTable } from "../thread/name-table.ts";
 import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
+import { ActionDeadline } from "./action-deadline.ts";
 import type { Activation } from "./activation.ts";
 import { type Call, errorReply, isCall, resultReply } from "./calls.ts";
 import type { KindEntry } from "./catalog.ts";
@@ -140,6 +141,7 @@ export class ActionRunner implements Steps {
 
   runStep(transaction: Transaction, call: Call, step: () => unknown): unknown {
     const { activation, kind } = transaction;
+    if (typeof call[1] === "string") transaction.action = call[1];
     let result: unknown;
     try {
       if (activation.record === undefined) this.#create(activation, kind);
@@ -182,6 +184,7 @@ export class ActionRunner implements Steps {
       const action = kind.actions.get(call[1] as string) ?? this.#resets.find(call[1], transaction);
       if (action === undefined) throw unknownAction(kind.outline, call[1]);
       if (activation.record === undefined) this.#create(activation, kind);
+      transaction.action = call[1] as string;
       const ctx = new ActionContext(this.#parts, transaction);
       result = call.length === 3 ? action(ctx, call[2]) : action(ctx, ...call.slice(2));
     } catch (error) {
@@ -204,12 +207,19 @@ export class ActionRunner implements Steps {
 
   #finish(transaction: Transaction, message: Call, result: unknown): unknown {
     if (!isThenable(result)) return this.#commit(transaction, message, result);
-    return this.#after(
-      transaction.cell,
-      result,
-      (value) => this.#commit(transaction, message, value),
-      (error) => this.#fail(transaction, message, error),
-    );
+    const { cell } = transaction;
+    const end = new TurnEnd();
+    const onValue = (value: unknown): void => {
+      if (deadline.end()) this.#resume(cell, end, () => this.#commit(transaction, message, value));
+    };
+    const onError = (error: unknown): void => {
+      if (deadline.end()) this.#resume(cell, end, () => this.#fail(transaction, message, error));
+    };
+    const hasCaller = this.#frameKind(cell) === FrameKind.ASK || Number.isFinite(cell.deadlineMs);
+    const leastMs = hasCaller ? cell.deadlineMs : 0;
+    const deadline = new ActionDeadline(this.#thread, transaction, leastMs, onError);
+    Promise.resolve(result).then(onValue, onError);
+    return end;
   }
 
   #commit(transaction: Transaction, message: Call, result: unknown): unknown {
@@ -307,7 +317,7 @@ export class ActionRunner implements Steps {
     }
   }
 
-  /** Continues the turn when `promise` settles, unless the incarnation has ended. */
+  /** Continues the turn when `promise` settles. */
   #after(
     cell: AgentCell,
     promise: PromiseLike<unknown>,
@@ -315,14 +325,16 @@ export class ActionRunner implements Steps {
     onError: (error: unknown) => unknown,
   ): TurnEnd {
     const end = new TurnEnd();
-    const { freezeBarrier } = this.#thread;
-    const resume = (step: (settled: unknown) => unknown, settled: unknown): void =>
-      freezeBarrier.whenGoing(() => end.settleWith(() => (cell.alive ? step(settled) : undefined)));
     Promise.resolve(promise).then(
-      (value) => resume(onValue, value),
-      (error) => resume(onError, error),
+      (value) => this.#resume(cell, end, () => onValue(value)),
+      (error) => this.#resume(cell, end, () => onError(error)),
     );
     return end;
+  }
+
+  /** Runs the next step of a turn that has waited, unless the incarnation has ended. */
+  #resume(cell: AgentCell, end: TurnEnd, step: () => unknown): void {
+    this.#thread.freezeBarrier.whenGoing(() => end.settleWith(cell.alive ? step : () => undefined));
   }
 
   #frameKind({ slot }: AgentCell): number {

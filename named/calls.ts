@@ -33,6 +33,19 @@ export function peekName(words: Int32Array, bytes: Buffer, word: number): string
   return marker === 0xd9 ? bytes.toString(undefined, at + 3, at + 3 + bytes[at + 2]) : undefined;
 }
 
+/** The verb of the call in the frame at `word`, read without decoding it; −1 if it has none. */
+export function peekVerb(words: Int32Array, bytes: Uint8Array, word: number): number {
+  const at = (word + FRAME_DATA) * 4;
+  if (words[word + FRAME_PAYLOAD] < 3 || (bytes[at] & 0xf0) !== 0x90 || bytes[at] < 0x92) return -1;
+  const marker = bytes[at + 1];
+  let next: number;
+  if ((marker & 0xe0) === 0xa0) next = at + 2 + (marker & 31);
+  else if (marker === 0xd9) next = at + 3 + bytes[at + 2];
+  else if (marker === 0xda) next = at + 4 + bytes[at + 2] * 256 + bytes[at + 3];
+  else return -1;
+  return bytes[next] < 0x20 ? bytes[next] : -1;
+}
+
 /** A hash of that name for {@link isNameAt} to confirm, without making a string; −1 unless it is short and ASCII. */
 export function peekHash(words: Int32Array, bytes: Uint8Array, word: number): number {
   const at = (word + FRAME_DATA) * 4;

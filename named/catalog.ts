@@ -4,6 +4,7 @@ import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
 import { isKindName, MAX_KIND_BYTES } from "../thread/names.ts";
+import { DEFAULT_DEADLINE_MS } from "./action-deadline.ts";
 import { ActionContext } from "./context.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { issuesText } from "./schema-issues.ts";
@@ -29,6 +30,7 @@ export interface KindEntry {
   readonly definition: Kind;
   readonly version: number;
   readonly idleMs: number;
+  readonly deadlineMs: number;
   /** Every action as a plain call, in which a generator throws and `{ prepare, act }` runs both. */
   readonly actions: ReadonlyMap<string, ActionFunction>;
   readonly streams: ReadonlyMap<string, ActionFunction>;
@@ -86,7 +88,7 @@ function entryOf(
     throw invalid("a default export has no name; write `export const lamp = defineKind({ … })`");
   if (!isKindName(name))
     throw invalid(`${JSON.stringify(name)} is not an identifier of up to ${MAX_KIND_BYTES} bytes`);
-  const { version = 1, idleMs = DEFAULT_IDLE_MS } = definition;
+  const { version = 1, idleMs = DEFAULT_IDLE_MS, deadlineMs = DEFAULT_DEADLINE_MS } = definition;
   const given = definition.actions as Record<string, ActionFunction | ActionObject>;
   const actions = new Map<string, ActionFunction>();
   const streams = new Map<string, ActionFunction>();
@@ -118,6 +120,7 @@ function entryOf(
     definition,
     version,
     idleMs,
+    deadlineMs,
     actions,
     streams,
     phases,

@@ -137,7 +137,16 @@ export class ActionContext implements KindContext {
   async #callMain(call: GroupCall | TaskCall, what: string): Promise<unknown> {
     this.#transaction.checkOpen();
     this.waitsFor(what);
-    return callMain(this.#parts.callMain, this.#parts.newId(), call);
+    return this.#waitFor(callMain(this.#parts.callMain, this.#parts.newId(), call));
+  }
+
+  async #waitFor<T>(call: Promise<T>): Promise<T> {
+    this.#transaction.openWaits++;
+    try {
+      return await call;
+    } finally {
+      this.#transaction.endWait();
+    }
   }
 
   #entryOf(kind: unknown): KindEntry {
@@ -150,9 +159,13 @@ export class ActionContext implements KindContext {
     );
   }
 
-  async ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
-    this.#transaction.checkOpen();
-    return this.#transaction.cell.ask(target, message, options);
+  ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
+    try {
+      this.#transaction.checkOpen();
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    return this.#waitFor(this.#transaction.cell.ask(target, message, options));
   }
 
   tell<M>(target: Target<M>, message: M, given?: TellOptions): void {
@@ -173,8 +186,9 @@ export class ActionContext implements KindContext {
 
   sleep(delayMs: number): Promise<void> {
     this.#transaction.checkOpen();
-    const { cell, signal, isCleaningUp } = this.#transaction;
+    const { cell, signal, isCleaningUp, waitsUntilMs } = this.#transaction;
     const sleep = cell.timers.sleep(delayMs);
+    this.#transaction.waitsUntilMs = Math.max(waitsUntilMs, cell.host.thread.nowMs + delayMs);
     if (signal === undefined || isCleaningUp) return sleep;
     // A cancelled stream must not keep its agent waiting.
     return new Promise((resolve, reject) => {

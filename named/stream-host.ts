@@ -1,9 +1,13 @@
 import { MeshError } from "../api/actor/errors.ts";
 import { isOver } from "../coordination/agent-state.ts";
 import { coordinatorOf, sectorOf } from "../coordination/topology.ts";
+import { FRAME_LENGTH, FRAME_TYPE, FrameKind, frameKind, framePriority } from "../mailbox/frame.ts";
+import { SLOT_FRAME } from "../mailbox/layout.ts";
+import { EMPTY } from "../mailbox/mailboxes.ts";
 import type { TimerId } from "../thread/timer-wheel.ts";
+import { GRACE_MS } from "./action-deadline.ts";
 import type { Activation } from "./activation.ts";
-import type { Call } from "./calls.ts";
+import { type Call, peekVerb } from "./calls.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import { Step, type StreamReply, Verb } from "./protocol.ts";
 import type { NamedThread } from "./thread.ts";
@@ -11,8 +15,8 @@ import type { Steps, Transaction } from "./transaction.ts";
 
 /** Open streams of one agent. */
 const MAX_STREAMS = 1000;
-/** Time that a cancelled step gets to end before its generator is given up, ms. */
-const GRACE_MS = 2000;
+/** After a step that took this long, the agent's waiting calls run before its waiting steps, ms. */
+const SLOW_STEP_MS = 1;
 /** Least delay before an expired stream is cancelled again, ms. */
 const EXPIRE_AGAIN_MS = 1000;
 
@@ -76,7 +80,8 @@ export class StreamHost {
   rollBack(transaction: Transaction): void {
     const { activation } = transaction;
     const streams = this.#open.get(activation);
-    if (streams !== undefined && !transaction.hasChangedState(this.#parts.codec)) return;
+    const mayKeep = streams !== undefined && !transaction.isAbandoned;
+    if (mayKeep && !transaction.hasChangedState(this.#parts.codec)) return;
     activation.rollBack();
     for (const stream of streams?.values() ?? []) stream.isStale ||= stream.transaction.hasState;
   }
@@ -98,6 +103,7 @@ export class StreamHost {
     const flags = { timer: 0, isExpired: false, isStale: false };
     const stream: Stream = { id, transaction, controller, idleMs, generator: undefined, ...flags };
     transaction.signal = controller.signal;
+    transaction.action = action;
     return steps.runStep(transaction, call, () => {
       this.#open.set(activation, streams.set(id, stream));
       return this.#step(stream, async () => {
@@ -133,8 +139,11 @@ export class StreamHost {
   /** Rejects with what the generator threw, which rolls the step back. */
   async #step(stream: Stream, work: () => Promise<StreamReply>): Promise<StreamReply> {
     const { signal } = stream.controller;
+    const { clock } = this.#thread.ports;
+    const sinceMs = clock.nowMs();
     try {
       const reply = await this.#untilGivenUp(stream, work);
+      if (clock.nowMs() - sinceMs >= SLOW_STEP_MS) this.#letCallsPass(stream.transaction);
       if (reply[0] === Step.YIELDED) this.#expireAfter(stream, stream.idleMs);
       else this.#forget(stream);
       return reply;
@@ -145,6 +154,30 @@ export class StreamHost {
       this.#discard(stream);
       if (isCancelled) return [Step.CANCELLED];
       throw error;
+    }
+  }
+
+  /**
+   * Moves the agent's waiting steps behind its other messages. A call then waits for one slow step, however many streams
+   * are open, and a step only for the calls that are already there.
+   */
+  #letCallsPass({ cell }: Transaction): void {
+    if (!cell.alive || cell.slot === 0) return;
+    const { mailboxes, view } = this.#thread;
+    const { words, bytes } = view.custody;
+    const priority = framePriority(words[cell.slot + SLOT_FRAME + FRAME_TYPE]);
+    const calls: number[] = [];
+    const steps: number[] = [];
+    for (;;) {
+      const slot = mailboxes.popOldest(cell.self, priority);
+      if (slot === EMPTY) break;
+      (peekVerb(words, bytes, slot + SLOT_FRAME) === Verb.NEXT ? steps : calls).push(slot);
+    }
+    for (const slot of [...calls, ...steps]) {
+      const at = slot + SLOT_FRAME;
+      // An operation counts no bytes against the mailbox.
+      const isOperation = frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION;
+      mailboxes.push(cell.self, priority, slot, isOperation ? 0 : words[at + FRAME_LENGTH]);
     }
   }
 
@@ -159,6 +192,7 @@ export class StreamHost {
         timer = 0;
         const text = `a stream of ${activation.name} ignored ctx.signal for ${GRACE_MS} ms, and was given up`;
         ports.log.warn({ actor: activation.name }, text);
+        stream.transaction.isAbandoned = true;
         reject(new MeshError("MESH_STREAM_LOST", text));
       };
       const cancel = (): void => {

@@ -1,6 +1,6 @@
 import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
 import type { Checkpoints } from "../actors/checkpoints.ts";
-import type { Cycle, Hooks } from "../actors/hooks.ts";
+import type { Cycle, Hooks, SupervisorHooks } from "../actors/hooks.ts";
 import type { DeadLetterRouter } from "../actors/messaging/dead-letter-router.ts";
 import type { Inbox } from "../actors/messaging/inbox.ts";
 import type { Outbox } from "../actors/messaging/outbox.ts";
@@ -18,7 +18,7 @@ import type { ThreadContext } from "../thread/context.ts";
 /** The parts of a worker thread that named agents run on. */
 export interface ThreadParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "cycle" | "named">;
+  readonly hooks: Pick<Hooks, "cycle" | "named" | "supervisor">;
   readonly inbox: Inbox;
   readonly payloadReader: PayloadReader;
   readonly checkpoints: Checkpoints;
@@ -40,6 +40,7 @@ export interface NamedThread
     Pick<ThreadContext, "plan" | "view" | "ports" | "codec" | "wheel" | "counters" | "mailboxes"> {
   readonly context: ThreadContext;
   readonly cycle: Cycle;
+  readonly supervisor: SupervisorHooks;
 }
 
 /** Collects the parts of a thread that has been built. */
@@ -53,6 +54,7 @@ export function namedThread(parts: ThreadParts): NamedThread {
     ...{ inbox, payloadReader, checkpoints, outbox, replyRouter, deadLetterRouter },
     ...{ lifecycle, turnRunner, journal, freezeBarrier, sectorCoordinator },
     ...{ arrivalPlanner: parts.arrivalPlanner, capabilities: parts.capabilities },
+    supervisor: hooks.supervisor,
   };
 }
 

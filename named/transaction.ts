@@ -48,6 +48,13 @@ export class Transaction {
   signal: AbortSignal | undefined = undefined;
   /** The step runs the `finally` of a cancelled stream. */
   isCleaningUp = false;
+  /** The action's name, for incidents. */
+  action = "";
+  /** The turn has ended while the action still runs, and may still refer to the live state. */
+  isAbandoned = false;
+  /** Calls and model requests that are in progress, and when the latest wait ends or has ended, ms. */
+  openWaits = 0;
+  waitsUntilMs = 0;
   #sendBytes = 0;
   /** Made only for an action that asks for {@link ended}; null once it has ended. */
   #ending: AbortController | null | undefined = undefined;
@@ -94,6 +101,12 @@ export class Transaction {
     this.newSchedule = undefined;
     this.sends = undefined;
     this.#sendBytes = 0;
+  }
+
+  /** Notes the end of a wait that was counted in `openWaits`. */
+  endWait(): void {
+    this.openWaits--;
+    this.waitsUntilMs = Math.max(this.waitsUntilMs, this.cell.host.thread.nowMs);
   }
 
   /** Whether the live state differs from the committed one. */

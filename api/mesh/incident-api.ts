@@ -22,6 +22,8 @@ export interface Incident {
     | "replace-worker"
     /** The turn's snapshot could not be saved: the turn failed, and the agent continues with its previous state. */
     | "rollback"
+    /** An action has outlived its deadline: its signal was aborted, and it is rolled back unless it ends at once. */
+    | "abort"
     /** The snapshot could not be restored: the agent is stopped, and the snapshot is kept. */
     | "keep-state"
     /** An unhandled rejection, or an exception outside any turn, on the subject's thread: the worker continues. */

@@ -4,7 +4,14 @@ import type { SchemaOutput } from "./standard-schema.ts";
 
 /** Identifies a kind even when its module has imported another copy of this package. */
 const BRAND = Symbol.for("mesh-30k.kind");
-const FIELDS: readonly string[] = ["state", "actions", "idleMs", "version", "migrate"];
+const FIELDS: readonly string[] = [
+  "state",
+  "actions",
+  "idleMs",
+  "deadlineMs",
+  "version",
+  "migrate",
+];
 /** A handle with a `then` method would be awaited as a promise. */
 const RESERVED_ACTIONS: readonly string[] = ["then", "constructor", "__proto__"];
 const MAX_VERSION = 2 ** 32 - 1;
@@ -16,6 +23,12 @@ export interface Kind<State = unknown, Actions = unknown> {
   readonly actions: Actions;
   /** An agent without calls for this long is saved and unloaded, ms. Default 60,000; Infinity for never. */
   readonly idleMs?: number;
+  /**
+   * The longest that a one-way or scheduled action may run, ms; Infinity for no limit. Then its signal aborts and an
+   * incident names it, and 2 s later it is rolled back. A direct call gets at least its `timeoutMs`. The default is
+   * 300,000, counted from the end of the action's last `ctx.sleep`, call or model request.
+   */
+  readonly deadlineMs?: number;
   /** The version of the state's layout, from 1. Default 1. */
   readonly version?: number;
   /**
@@ -80,13 +93,15 @@ export function defineKind<State, Schemas, Actions>(
 export function defineKind(definition: Kind): Kind {
   if (typeof definition !== "object" || definition === null)
     throw invalid("definition", definition, "an object with `state` and `actions`");
-  const { state, actions, idleMs = 0, version = 1, migrate } = definition;
+  const { state, actions, idleMs = 0, deadlineMs = 1, version = 1, migrate } = definition;
   const unknown = Object.keys(definition).find((field) => !FIELDS.includes(field));
   if (unknown !== undefined) throw invalid("field", unknown, `one of ${FIELDS.join(", ")}`);
   if (typeof state !== "function")
     throw invalid("state", state, "a function that returns a new state, such as () => ({})");
   if (typeof idleMs !== "number" || !(idleMs >= 0))
     throw invalid("idleMs", idleMs, "ms from 0 up, or Infinity");
+  if (typeof deadlineMs !== "number" || !(deadlineMs >= 1))
+    throw invalid("deadlineMs", deadlineMs, "ms from 1 up, or Infinity");
   if (!Number.isInteger(version) || version < 1 || version > MAX_VERSION)
     throw invalid("version", version, "a whole number from 1 up");
   if (migrate !== undefined && typeof migrate !== "function")

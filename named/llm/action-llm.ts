@@ -35,9 +35,11 @@ export function actionLlm(
       waitsFor: (what: string) => ctx.waitsFor(what),
       ...(sleep && { sleep }),
     };
+    transaction.openWaits++;
     try {
       return yield* runToolLoop({ ctx, client, call, isStreamed }, request);
     } finally {
+      transaction.endWait();
       cancel();
     }
   }

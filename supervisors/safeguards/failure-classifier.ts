@@ -83,8 +83,8 @@ export class FailureClassifier implements FailureReport {
     if (decision === "continue") return { ...incident, subject: `worker-${subject}` };
     const whole = { ...incident, subject: addressIn(this.#ports.thread.view, subject) };
     if (error === BY_OPERATOR || decision === "watch") return whole;
-    // A snapshot that cannot be saved or restored says nothing about the agent's neighbours.
-    if (decision === "rollback" || decision === "keep-state") return whole;
+    // A hung action, or a snapshot that cannot be saved or restored, says nothing about the agent's neighbours.
+    if (decision === "abort" || decision === "rollback" || decision === "keep-state") return whole;
     const failure = incident.class ?? "AGENT_CRASH";
     // A lead fails as the result of its agents' failures, which have already been counted.
     const isAgent = subject < topology.agents || subject >= topology.spawnBase;
