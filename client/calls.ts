@@ -1,5 +1,6 @@
 /** One agent's calls to named agents. */
 import { MeshError } from "../api/actor/errors.ts";
+import { displayAs, NOT_ACTIONS } from "../api/named/handle-display.ts";
 import { PendingRequests, type Waiter } from "../platform/pending-requests.ts";
 import type { CallFrame, ResultFrame } from "../protocol/frames.ts";
 import type { LinkCallOptions } from "./api.ts";
@@ -44,16 +45,17 @@ export class Calls {
     const { timeoutMs = TIMEOUT_MS, signal } = options;
     const method = (action: string, args: unknown[]): Promise<unknown> =>
       this.#call({ type: "call", agent: this.#agent, kind, key, action, args, timeoutMs }, signal);
-    return new Proxy(
+    const display = displayAs(
       {},
-      {
-        // A handle with a `then` method would be awaited as a promise.
-        get: (_, action) =>
-          typeof action === "string" && action !== "then"
-            ? (...args: unknown[]) => method(action, args)
-            : undefined,
-      },
+      () => `${kind}:${key}`,
+      (_, args) => method("toJSON", args),
     );
+    return new Proxy(display, {
+      get: (_, action) =>
+        typeof action === "string" && !NOT_ACTIONS.includes(action)
+          ? (...args: unknown[]) => method(action, args)
+          : Reflect.get(display, action),
+    });
   }
 
   settle({ id, value, error }: ResultFrame): void {

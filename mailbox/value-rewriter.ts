@@ -34,6 +34,8 @@ export interface ValuePolicy {
   readonly mode: ValueMode | "forward";
   /** Called for the first lossy conversion in mode `convert`, with its path and a description. */
   readonly onConversion?: ((path: string, change: string) => void) | undefined;
+  /** Called in mode `exact` for each object that is not plain or binary. It refuses one by throwing. */
+  readonly onInstance?: ((value: object, pathOf: () => string) => void) | undefined;
   /** Makes the error for a value that cannot be carried. Default: a TypeError. */
   readonly errorOf?: (path: string, problem: string) => Error;
 }
@@ -67,6 +69,7 @@ export class ValueRewriter {
   /** In exact mode: the part count of each finished object, and the ids of objects that occur more than once. */
   readonly #done = new Map<object, number>();
   readonly #sharedIds = new Map<object, number>();
+  readonly #pathOf = (): string => this.#path();
 
   constructor(policy: ValuePolicy) {
     this.#policy = policy;
@@ -143,8 +146,11 @@ export class ValueRewriter {
     let rewritten: unknown;
     if (Array.isArray(value)) rewritten = this.#array(value);
     else if (Object.getPrototypeOf(value) === Object.prototype) rewritten = this.#record(value);
-    else if (types.isDate(value)) rewritten = new Date(value.getTime());
-    else rewritten = this.#isExact ? this.#exactly(value) : this.#converted(value);
+    else {
+      if (!ArrayBuffer.isView(value)) this.#policy.onInstance?.(value, this.#pathOf);
+      if (types.isDate(value)) rewritten = new Date(value.getTime());
+      else rewritten = this.#isExact ? this.#exactly(value) : this.#converted(value);
+    }
     this.#ancestors.pop();
     this.#ancestorSteps.pop();
     this.#depth -= levels;

@@ -4,8 +4,6 @@ import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
 import type { NamedThread } from "./thread.ts";
 import type { Transaction } from "./transaction.ts";
 
-/** The deadline of a kind without `deadlineMs`, ms. */
-export const DEFAULT_DEADLINE_MS = 300_000;
 /** Time that an action gets to end after its signal has aborted, ms. */
 export const GRACE_MS = 2000;
 

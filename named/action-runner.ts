@@ -41,7 +41,12 @@ export interface RunnerParts extends ContextParts {
   readonly table: NameTable;
   /** Only in a mesh with remote kinds. */
   readonly devices: DeviceHost | undefined;
+  /** Only in a test. */
+  readonly inspectState: StateInspector | undefined;
 }
+
+/** Looks at the live state after an action, and returns the text of an incident if something is wrong with it. */
+export type StateInspector = (name: string, kind: string, state: unknown) => string | undefined;
 
 /**
  * Runs the turns of named agents: loads the agent, runs one action as a transaction, and commits or rolls back. An
@@ -140,8 +145,10 @@ export class ActionRunner implements Steps {
   }
 
   runStep(transaction: Transaction, call: Call, step: () => unknown): unknown {
-    const { activation, kind } = transaction;
+    const { activation, kind, cell } = transaction;
     if (typeof call[1] === "string") transaction.action = call[1];
+    if (this.#frameKind(cell) === FrameKind.OPERATION)
+      activation.isPrepared = !this.#thread.sectorCoordinator.isActing(cell.slot, activation.row);
     let result: unknown;
     try {
       if (activation.record === undefined) this.#create(activation, kind);
@@ -231,10 +238,22 @@ export class ActionRunner implements Steps {
       const outcome = this.#resultOutcome(cell, result);
       const pending = this.#parts.committer.commit(transaction);
       if (activation.record === undefined) this.#setListed(activation, false);
+      else if (transaction.hasState && !transaction.isDestroying)
+        this.#detachState(transaction, pending?.record);
       return pending === undefined ? outcome : this.#commitLater(pending, message, outcome);
     } catch (error) {
       return this.#fail(transaction, message, error);
     }
+  }
+
+  /** A generator or a prepared `act` continues with its references to the state. Any other action has lost them. */
+  #detachState({ activation, kind }: Transaction, next: Buffer | undefined): void {
+    const { streams, inspectState } = this.#parts;
+    const { sectorCoordinator, supervisor } = this.#thread;
+    const problem = inspectState?.(activation.name, kind.name, activation.state);
+    if (problem !== undefined) supervisor.found(activation.row, problem, "watch", undefined, false);
+    activation.isPrepared &&= sectorCoordinator.isAddressed(activation.row);
+    if (!activation.isPrepared && !streams.usesState(activation)) activation.detachState(next);
   }
 
   #commitLater(pending: PendingCommit, message: Call, outcome: unknown): TurnEnd {

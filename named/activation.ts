@@ -44,6 +44,8 @@ export class Activation {
   pins = 0;
   /** It is unloaded once it is saved, unless a call comes first. */
   isLeaving = false;
+  /** The result of a `prepare`, which may refer to the live state, waits for its `act`. */
+  isPrepared = false;
   /** The timer for `dueMs`; 0 for none. */
   timer: TimerId = 0;
   /** When it was last sent a wake call that it has not handled yet, ms; 0 for never. */
@@ -84,6 +86,23 @@ export class Activation {
     this.#state = state;
   }
 
+  /** Whether `value` is the live state itself. */
+  isLiveState(value: unknown): boolean {
+    return this.#state === value;
+  }
+
+  /**
+   * Replaces the live state by an equal one, so that the references that a finished action has kept change nothing.
+   * `next` is the record that is about to be committed, if it is not {@link record} yet.
+   */
+  detachState(next: Buffer | undefined): void {
+    const state = this.#state;
+    if (typeof state !== "object" || state === null) return;
+    if (isFlat(state)) this.#state = { ...state };
+    else if (next === undefined) this.#state = UNDECODED;
+    else this.#state = this.#codec.decode(next.subarray(stateAt(next)));
+  }
+
   /** The committed schedule. Needs a `record`. */
   get schedule(): ScheduleTable {
     if (this.#schedule === undefined) {
@@ -116,6 +135,16 @@ export class Activation {
   rollBack(): void {
     this.#state = UNDECODED;
   }
+}
+
+/** A plain object of primitives, which most states are, is copied much faster than it is decoded. */
+function isFlat(state: object): boolean {
+  if (state.constructor !== Object) return false;
+  for (const key in state) {
+    const value: unknown = state[key as keyof object];
+    if (typeof value === "object" && value !== null) return false;
+  }
+  return true;
 }
 
 // `inspect` shows the user's state.

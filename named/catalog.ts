@@ -4,7 +4,6 @@ import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
 import { isKindName, MAX_KIND_BYTES } from "../thread/names.ts";
-import { DEFAULT_DEADLINE_MS } from "./action-deadline.ts";
 import { ActionContext } from "./context.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { issuesText } from "./schema-issues.ts";
@@ -12,6 +11,7 @@ import type { StateCodec } from "./state-codec.ts";
 import { streamNeedsReader } from "./stream-reader.ts";
 
 const DEFAULT_IDLE_MS = 60_000;
+const DEFAULT_DEADLINE_MS = 300_000;
 
 /** An action as the runtime calls it. */
 export type ActionFunction = (ctx: KindContext, ...args: unknown[]) => unknown;

@@ -66,7 +66,9 @@ export class ActionContext implements KindContext {
   }
 
   set state(state: unknown) {
-    this.#openState().activation.state = state;
+    const { activation } = this.#openState();
+    // Copied, or a module's constant would become the state of every agent that assigns it.
+    if (!activation.isLiveState(state)) activation.state = this.#parts.codec.clone(state);
   }
 
   get schedule(): Schedule {

@@ -1,5 +1,6 @@
 /** The handles of `all` and `delegate`, and the requests that their calls become. Only main can carry those out. */
 import { InvalidOptionError } from "../api/actor/errors.ts";
+import { AnonymousHandle, displayAs } from "../api/named/handle-display.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import { streamNeedsReader } from "./stream-reader.ts";
 import { anyActions } from "./stubs.ts";
@@ -54,6 +55,11 @@ export function groupHandle(
       if (remote !== true && actions[action].stream) throw streamNeedsReader(kind, action);
       return send({ verb, kind, action, args, options: own });
     };
-  if (remote === true) return anyActions(method);
-  return Object.fromEntries(Object.keys(actions).map((action) => [action, method(action)]));
+  const methods = Object.fromEntries(Object.keys(actions).map((each) => [each, method(each)]));
+  const handle = displayAs(
+    Object.assign(new AnonymousHandle(), methods),
+    () => `${kind}:*`,
+    methods.toJSON && ((_, args) => methods.toJSON(...args)),
+  );
+  return remote === true ? anyActions(method, handle) : handle;
 }

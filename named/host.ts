@@ -6,7 +6,7 @@ import { sectorsOfShard } from "../coordination/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology.ts";
 import type { ListNamedRequest } from "../thread/control-requests.ts";
 import { NameTable } from "../thread/name-table.ts";
-import { ActionRunner } from "./action-runner.ts";
+import { ActionRunner, type StateInspector } from "./action-runner.ts";
 import type { Activation } from "./activation.ts";
 import { Catalog } from "./catalog.ts";
 import { Committer } from "./committer.ts";
@@ -20,6 +20,7 @@ import { DeviceHost } from "./remote/device-host.ts";
 import type { DeviceRequest, RemoteKindSettings } from "./remote/protocol.ts";
 import { StateCodec } from "./state-codec.ts";
 import type { StoreAccess } from "./store.ts";
+import type { ClassWarning } from "./stored-classes.ts";
 import { StreamHost } from "./stream-host.ts";
 import { callIds } from "./stream-reader.ts";
 import { Stubs } from "./stubs.ts";
@@ -40,7 +41,8 @@ export interface NamedHostOptions {
   /** The mesh's `NameTable`: `nameTableBytes` long, zeroed at first, and the same for all threads. */
   readonly table: SharedArrayBuffer;
   /** Reaches `NamedClient.serve`, for `ctx.all` and `ctx.delegate`. Without it they reject. */
-  readonly callMain?: (request: GroupRequest | DeviceRequest) => Promise<unknown>;
+  readonly callMain?: (request: GroupRequest | DeviceRequest | ClassWarning) => Promise<unknown>;
+  readonly inspectState?: StateInspector | undefined;
 }
 
 /** The behavior of named rows, and the last of a mesh's behaviors. A shard calls `attach` before any agent starts. */
@@ -59,7 +61,7 @@ async function noMain(): Promise<never> {
 export class NamedHost implements NamedRouter {
   readonly behavior: NamedBehavior;
   readonly #options: NamedHostOptions;
-  readonly #codec = new StateCodec();
+  readonly #codec = new StateCodec((warning) => this.#options.callMain?.(warning).catch(() => {}));
   readonly #catalog: Catalog;
   #thread!: NamedThread;
   #directory!: Directory;
@@ -93,7 +95,7 @@ export class NamedHost implements NamedRouter {
     const thread = namedThread(parts);
     const { plan, view } = thread;
     const { topology } = view;
-    const { store, model, callMain = noMain } = this.#options;
+    const { store, model, inspectState, callMain = noMain } = this.#options;
     // Only now: a module that is loaded with it must have `snapshot`, which here only a committing turn has.
     const behavior = Object.assign(this.behavior, { onFailure: "restore" } as const);
     const [catalog, codec] = [this.#catalog, this.#codec];
@@ -129,7 +131,7 @@ export class NamedHost implements NamedRouter {
     const devices = this.#openDevices(table, callMain);
     this.#devices = devices;
     const runnerParts = { ...shared, loader, committer, wakeups, streams, table, devices };
-    this.#runner = new ActionRunner(runnerParts);
+    this.#runner = new ActionRunner({ ...runnerParts, inspectState });
     parts.hooks.named = this;
     const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
     for (let sector = from; sector < to; sector++)

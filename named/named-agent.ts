@@ -4,6 +4,7 @@ import type { AgentHost } from "../api/mesh/agent-api.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { importUserModule } from "../platform/user-module.ts";
 import { nameTableBytes } from "../thread/name-table.ts";
+import type { StateInspector } from "./action-runner.ts";
 import { NamedHost } from "./host.ts";
 import {
   checkModel,
@@ -54,6 +55,7 @@ export function namedBehavior(
   kinds: object | undefined,
   host: AgentHost & ModelPorts,
   { remoteKinds, llm }: Partial<NamedModuleOptions> = {},
+  inspectState?: StateInspector,
 ): Behavior {
   if (host.thread === 0) {
     if (llm !== undefined) checkModel(llm);
@@ -62,5 +64,7 @@ export function namedBehavior(
   const model = llm && openThreadModel(llm, host);
   const callMain = (request: unknown): Promise<unknown> => host.call(request);
   const store = remoteStore(callMain);
-  return new NamedHost({ kinds, remoteKinds, model, store, table: host.shared, callMain }).behavior;
+  const table = host.shared;
+  return new NamedHost({ kinds, remoteKinds, model, store, table, callMain, inspectState })
+    .behavior;
 }

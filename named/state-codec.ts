@@ -1,15 +1,22 @@
 import { PayloadCodec } from "../mailbox/payload.ts";
 import { NOT_SMALL, SmallWriter } from "../mailbox/small-writer.ts";
 import { valuePolicy } from "../thread/value-policy.ts";
+import { type ClassWarning, instanceCheck } from "./stored-classes.ts";
 
 /** Below this many bytes, a loop is faster than a native call with its views. */
 const SHORT_BYTES = 128;
 
 /** Encodes states and schedules exactly and without the mesh's shape table, so that any later mesh can read them. */
 export class StateCodec {
-  readonly #codec = new PayloadCodec(undefined, valuePolicy("exact"));
+  readonly #codec: PayloadCodec;
   readonly #small = new SmallWriter(true);
   #bytes = this.#small.bytes;
+
+  /** `warn` is called for the first instance of each class, which is stored without it. */
+  constructor(warn?: (warning: ClassWarning) => void) {
+    const policy = { ...valuePolicy("exact"), onInstance: instanceCheck(warn) };
+    this.#codec = new PayloadCodec(undefined, policy);
+  }
 
   /** Encodes into a scratch buffer that the thread's next encoding overwrites; returns the length, bytes. */
   encode(value: unknown, root: string): number {
@@ -43,6 +50,12 @@ export class StateCodec {
     const bytes = this.#bytes;
     if (length > SHORT_BYTES) target.set(this.view(length), at);
     else for (let i = 0; i < length; i++) target[at + i] = bytes[i];
+  }
+
+  /** The state as it would be after it was stored and loaded. Throws UnsupportedValueError. */
+  clone(state: unknown): unknown {
+    if (typeof state !== "object" || state === null) return state;
+    return this.decode(this.view(this.encode(state, "state")));
   }
 
   decode(encoded: Uint8Array): unknown {

@@ -56,6 +56,14 @@ export class StreamHost {
     return this.#open.has(activation);
   }
 
+  /** Whether a suspended generator may refer to the agent's live state. */
+  usesState(activation: Activation): boolean {
+    if (this.#open.size === 0) return false;
+    for (const { transaction, isStale } of this.#open.get(activation)?.values() ?? [])
+      if (transaction.hasState && !isStale) return true;
+    return false;
+  }
+
   /** Runs the turn of a call with one of the streams' verbs. */
   run(steps: Steps, transaction: Transaction, call: Call): unknown {
     const { activation } = transaction;

@@ -4,6 +4,7 @@ import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
 import type { Answer } from "../api/actor/result.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
+import { displayAs, NOT_ACTIONS } from "../api/named/handle-display.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { declareTuple } from "../mailbox/small-writer.ts";
@@ -62,8 +63,17 @@ class Stub {
         return readStream(this.#caller, this.#target, call, this.#caller.newId(), this.#options);
       }
       const method = actions[action].stream ? stream : value;
-      Object.defineProperty(AgentHandle.prototype, action, { value: method });
+      Object.defineProperty(AgentHandle.prototype, action, { value: method, configurable: true });
     }
+    const { toJSON } = AgentHandle.prototype as { toJSON?: (...args: unknown[]) => unknown };
+    displayAs<Stub>(
+      AgentHandle.prototype,
+      (stub) => (#name in stub ? stub.#name : name),
+      toJSON && ((stub, args) => toJSON.apply(stub, args)),
+    );
+    // A stream runs only when it is read.
+    if (toJSON !== undefined && actions.toJSON.stream)
+      Object.defineProperty(AgentHandle.prototype, "toJSON", { value: toJSON });
     return AgentHandle;
   }
 
@@ -78,20 +88,14 @@ class Stub {
   }
 }
 
-/** Names that the language and its tools look for on any object. */
-const NO_ACTIONS: readonly string[] = ["then", "toJSON", "constructor", "__proto__"];
-
 /** An object with a method for any action: only a device knows its own. */
-export function anyActions(methodOf: (action: string) => unknown): object {
-  return new Proxy(
-    {},
-    {
-      get: (plain, action) =>
-        typeof action === "string" && !NO_ACTIONS.includes(action)
-          ? methodOf(action)
-          : Reflect.get(plain, action),
-    },
-  );
+export function anyActions(methodOf: (action: string) => unknown, target: object = {}): object {
+  return new Proxy(target, {
+    get: (plain, action) =>
+      typeof action === "string" && !NOT_ACTIONS.includes(action)
+        ? methodOf(action)
+        : Reflect.get(plain, action),
+  });
 }
 
 /** A reader of a stream may itself be waiting for the model, so it gets as long as a call. */

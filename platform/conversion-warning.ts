@@ -4,5 +4,10 @@ const warned = new WeakSet<object>();
 export function warnOfConversion(plan: object, text: string): void {
   if (warned.has(plan)) return;
   warned.add(plan);
+  emitConversionWarning(text);
+}
+
+/** Emits a process warning with the code MESH_VALUE_CONVERTED. */
+export function emitConversionWarning(text: string): void {
   process.emitWarning(text, { code: "MESH_VALUE_CONVERTED" });
 }

@@ -12,6 +12,7 @@ import { LocalDevices } from "../named/remote/hub.ts";
 import { isDeviceRequest } from "../named/remote/protocol.ts";
 import type { AgentStore } from "../named/store.ts";
 import { serveStore } from "../named/store-rpc.ts";
+import { withClassWarnings } from "../named/stored-classes.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
 import { callConfirmer } from "../nodes/replication/confirmed-calls.ts";
 import { systemClock } from "../platform/clock.ts";
@@ -60,7 +61,7 @@ export async function openNamed(
     if (isDeviceRequest(request)) return devices?.serve(request);
     return client.serve(request as GroupRequest);
   };
-  const attend = attendWithModel(call);
+  const attend = attendWithModel(withClassWarnings(call));
   return {
     store,
     modules: modules.with(-1, { ...own, module: { attend } }),

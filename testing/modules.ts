@@ -7,9 +7,11 @@ import { attendWithModel } from "../named/llm/thread-model.ts";
 import { type NamedModuleOptions, namedBehavior, sharedBytes } from "../named/named-agent.ts";
 import type { AgentStore } from "../named/store.ts";
 import { serveStore } from "../named/store-rpc.ts";
+import { withClassWarnings } from "../named/stored-classes.ts";
 import type { Settings } from "../runtime/config/options.ts";
 import { behaviorOf, type MainModule } from "../runtime/modules/behavior-modules.ts";
 import type { Code } from "./options.ts";
+import { sharedObjectCheck } from "./shared-objects.ts";
 
 /** What the modules need of the machine. */
 interface ModulePorts {
@@ -42,9 +44,11 @@ export function mainModules(
 function namedModule(kinds: object, store: AgentStore, client: () => NamedClient): AgentModule {
   const call = (request: unknown): Promise<unknown> =>
     Array.isArray(request) ? serveStore(store, request) : client().serve(request as GroupRequest);
+  const check = sharedObjectCheck();
   return {
     sharedBytes,
-    createAgent: (options, host) => namedBehavior(kinds, host, options as NamedModuleOptions),
-    attend: attendWithModel(call),
+    createAgent: (options, host) =>
+      namedBehavior(kinds, host, options as NamedModuleOptions, check),
+    attend: attendWithModel(withClassWarnings(call)),
   };
 }

@@ -113,7 +113,7 @@ export interface Envelope {
    * external effects may have happened.
    */
   readonly redelivered: boolean;
-  /** Identifies the message in conflicts and traces: sender and sequence, or the operation's id. */
+  /** Identifies the message in conflicts and traces: sender and sequence, or the operation's id. Another run may reuse it. */
   readonly messageId: string;
   /** The current Lamport timestamp: greater than that of every message that led to this turn. */
   readonly lamport: number;

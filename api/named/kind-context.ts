@@ -69,7 +69,10 @@ export interface KindContext<State = unknown, Name = string>
   readonly key: string;
   /** `kind:key` */
   readonly address: string;
-  /** Change it or replace it. Saved as `structuredClone` copies it, up to 16 MiB (MESH_STATE_TOO_LARGE). */
+  /**
+   * Change it, or assign a new one, which is copied. Saved as `structuredClone` copies it, up to 16 MiB
+   * (MESH_STATE_TOO_LARGE). A handle or an instance with private fields in it fails the action (MESH_UNSUPPORTED_VALUE).
+   */
   state: State;
   readonly schedule: Schedule<Name>;
   /** The mesh's language model. Throws MESH_NO_LLM if it has none. Model calls are not rolled back. */

@@ -52,6 +52,7 @@ test("it contains nothing of the runtime", async () => {
   // Each of these imports no other file of the project.
   expect(paths.filter((path) => !/^(client|protocol)\//.test(path)).sort()).toEqual([
     "api/actor/errors.ts",
+    "api/named/handle-display.ts",
     "coordination/bounded-map.ts",
     "platform/atomic-write.ts",
     "platform/back-off.ts",
