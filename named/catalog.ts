@@ -103,7 +103,11 @@ function entryOf(
     const bound = first.bind(isPlain ? given : value);
     const run = input === undefined ? bound : withValidation(label, { input, run: bound });
     const stream = isGenerator(first);
-    outline.actions[action] = { stream, validated: input !== undefined };
+    outline.actions[action] = {
+      stream,
+      validated: input !== undefined,
+      ...(act && { prepares: true }),
+    };
     if (stream) {
       streams.set(action, run);
       actions.set(action, () => Promise.reject(streamNeedsReader(name, action)));

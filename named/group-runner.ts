@@ -144,13 +144,16 @@ export class GroupRunner {
     return allResult(outcomes, result, gather.quorum ?? QUORUM, this.#nowMs() - startedMs);
   }
 
-  async #forecast({ kind, options }: GroupCall, { names }: Roster): Promise<Forecast> {
+  async #forecast({ kind, action, options }: GroupCall, { names }: Roster): Promise<Forecast> {
     const { topology } = this.#main.thread.view;
     const [operation, gather] = settingsOf(options);
     if (names.size === 0)
       throw new MeshError("MESH_NOBODY", `forecast: ${kind} has no active agent`);
     const forecast = await this.#selections.select(kind, names.keys(), (select) =>
-      this.#main.orchestrator.forecast(operation, { ...gather, select }),
+      this.#main.orchestrator.forecast(
+        { ...operation, payload: [kind, action] },
+        { ...gather, select },
+      ),
     );
     const skips = forecast.skips.map((skip) => ({
       ...skip,

@@ -1,5 +1,6 @@
 import { arrivalColumns, BINS, COUNT, FLOATS } from "../coordination/arrival-columns.ts";
 import { OLD_AGENT_FLOATS, upgradeAgent } from "../coordination/arrival-upgrade.ts";
+import { ActionEstimates, Evidence } from "../coordination/estimates.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import {
   FLAG_LATENCY_MEASURED,
@@ -38,22 +39,27 @@ export class Profiles {
   readonly #firstRow: number;
   /** Only the default predictor's layout is known. */
   readonly #predictor: ReturnType<typeof arrivalColumns> | undefined;
+  readonly #evidence: Evidence;
+  readonly #actions: ActionEstimates;
 
   constructor(plan: MeshPlan, view: ThreadView) {
     const { sectors, agentsPerSector } = view.topology;
     const { from, to } = sectorsOfShard(sectors, plan.threads - 1, view.thread);
     this.#view = view;
     this.#firstRow = from * agentsPerSector;
+    const agents = (to - from) * agentsPerSector;
+    const estimates = plan.memory.estimates[view.thread];
+    this.#evidence = new Evidence(estimates.evidence, agents);
+    this.#actions = new ActionEstimates(estimates, agents);
     if (plan.predictor === "arrival")
-      this.#predictor = arrivalColumns(
-        plan.memory.arrivals[view.thread],
-        (to - from) * agentsPerSector,
-      );
+      this.#predictor = arrivalColumns(plan.memory.arrivals[view.thread], agents);
   }
 
   /** Forgets what the predictor has learned of the row's previous agent. */
   clear(row: number): void {
     this.#view.registry.ownDelayMs[row] = 0;
+    this.#evidence.forget(row - this.#firstRow);
+    this.#actions.forget(row - this.#firstRow);
     if (this.#samples(row) > 0) for (const part of this.#predictorParts(row)) part.fill(0);
   }
 

@@ -1,5 +1,6 @@
 import type { RestartType, Supervision } from "../api/mesh/supervision.ts";
 import { VACANT_SLOT } from "../coordination/agent-state.ts";
+import { createEstimateMemory, type EstimateMemory } from "../coordination/estimates.ts";
 import { type PlacedChild, placeIndices, sectorsOfShard } from "../coordination/placement.ts";
 import { type PredictorKind, predictorBytes } from "../coordination/prediction.ts";
 import { createRegistry, type Registry, registryBytes } from "../coordination/registry.ts";
@@ -119,6 +120,8 @@ export interface MeshMemory {
   readonly reports: SharedArrayBuffer;
   /** By thread: the arrival predictor's state for its agents; empty for main. */
   readonly arrivals: readonly SharedArrayBuffer[];
+  /** By thread: the evidence behind those predictions, and the predictions by action. */
+  readonly estimates: readonly EstimateMemory[];
   /** By thread: recently sent messages and their causes. See `message-trace.ts`. */
   readonly traces: readonly SharedArrayBuffer[];
 }
@@ -167,6 +170,10 @@ export function createMemory(
     arrivals: Array.from({ length: threads }, (_, thread) => {
       const agents = thread === 0 ? 0 : agentsOfShard(topology, threads, thread);
       return new SharedArrayBuffer(agents === 0 ? 0 : predictorBytes({ agents, kind: predictor }));
+    }),
+    estimates: Array.from({ length: threads }, (_, thread) => {
+      const agents = thread === 0 ? 0 : agentsOfShard(topology, threads, thread);
+      return createEstimateMemory(agents, topology.named > 0);
     }),
     traces: Array.from({ length: threads }, () => new SharedArrayBuffer(TRACE_BYTES)),
   };

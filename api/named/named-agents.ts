@@ -6,6 +6,8 @@ export interface ActionOutline {
   readonly stream: boolean;
   /** It has an `input` schema. */
   readonly validated: boolean;
+  /** It has `prepare` and `act`. */
+  readonly prepares?: true;
 }
 
 /** A kind and its actions. */

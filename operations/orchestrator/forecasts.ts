@@ -11,22 +11,24 @@ import {
   expectedReady,
   quorumProbability,
 } from "../../coordination/schedule.ts";
-import { isPerson, timingClass } from "../../coordination/timing-class.ts";
+import { isPerson } from "../../coordination/timing-class.ts";
+import { isNamedRow } from "../../coordination/topology.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import {
-  isDelayedByWorker,
-  isTried,
-  openPredictor,
+  LeadTimes,
   outstandingWork,
   queuedWork,
   waitsOnlyForWorker,
-} from "../sector/arrival-planner.ts";
+} from "../sector/lead-times.ts";
+import { type TimedAction, timedActionOf } from "../sector/timed-action.ts";
 import type { GatherSettings, OperationPlan } from "./operation-plan.ts";
 import { countSkips, endedReason, type Skip, skipPlan, unroutable } from "./skips.ts";
 
 /** Dispatch overhead of an operation before lead times count, ms: a fixed part, and a part per agent. */
 const DISPATCH_MS = 2;
 const DISPATCH_MS_AN_AGENT = 1e-4;
+/** The part per named agent, all of which get their message at once. */
+const DISPATCH_MS_A_NAMED_AGENT = 5e-3;
 
 const MEASURED = FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED;
 
@@ -43,6 +45,8 @@ export interface Question {
   readonly readyBy: number;
   readonly weight: number;
   readonly payload: unknown;
+  /** Whether agents that are READY early wait for T. */
+  readonly hold?: boolean;
   readonly quorum: number;
   /** READY within this time after T counts, ms. */
   readonly windowMs: number;
@@ -56,8 +60,10 @@ export interface Question {
  */
 export class Forecasts {
   readonly #view: ThreadView;
-  readonly #predictors: readonly (Predictor | undefined)[];
-  readonly #firstAgents: readonly number[];
+  /** By thread; undefined for main, which stands for other nodes. */
+  readonly #leadTimes: readonly (LeadTimes | undefined)[];
+  /** The action of the question that is being answered. */
+  #action: TimedAction | undefined;
   #weighed = { payload: undefined as unknown, weights: new Map<object, number>() };
   readonly #load: Load = { tMs: 0, weight: 1, queuedWork: 0 };
 
@@ -67,11 +73,9 @@ export class Forecasts {
   constructor(plan: MeshPlan, view: ThreadView, behaviors: readonly Weighing[]) {
     this.#view = view;
     this.#behaviorOf = (agent) => behaviors[plan.moduleOf?.[agent] ?? 0];
-    const opened = Array.from({ length: plan.threads }, (_, thread) =>
-      thread === 0 ? undefined : openPredictor(plan, view, thread),
+    this.#leadTimes = Array.from({ length: plan.threads }, (_, thread) =>
+      thread === 0 ? undefined : new LeadTimes(plan, view, thread),
     );
-    this.#predictors = opened.map((entry) => entry?.predictor);
-    this.#firstAgents = opened.map((entry) => entry?.from ?? 0);
   }
 
   /**
@@ -114,7 +118,7 @@ export class Forecasts {
         arrivalMs === undefined && waitsOnlyForWorker(this.#view.registry, agent, availableMs);
       if (
         isInVain ||
-        (isLate && !isHeldUp && !this.#isTried(agent, question.readyBy, leads[i], availableMs))
+        (isLate && !isHeldUp && this.#isSkipped(agent, question, leads[i], availableMs))
       ) {
         slow.push({
           agent,
@@ -157,10 +161,10 @@ export class Forecasts {
    * the caller knows to be in transit to it.
    */
   leadMs(agent: number, q: number, weight: number, nowMs: number, out = 0): number {
-    const thread = this.#view.placement[agent];
-    const predictor = this.#predictors[thread];
-    if (predictor === undefined) return this.#awayMs(agent, q, out);
-    const index = agent - this.#firstAgents[thread];
+    const leads = this.#leadsOf(agent);
+    if (leads === undefined) return this.#awayMs(agent, q, out);
+    const { predictor } = leads.general;
+    const index = agent - leads.from;
     const load = this.#loadOf(agent, predictor, index, weight, nowMs);
     load.queuedWork = Math.max(load.queuedWork, out);
     return predictor.predict(index, q, load) * proportionOf(this.#behaviorOf(agent), weight);
@@ -177,6 +181,13 @@ export class Forecasts {
     return usualMs + (q > 0.5 ? SURE_SPREADS * spreadMs : 0);
   }
 
+  /** The same for an action without `prepare`, which needs only the delivery and the agent's backlog. */
+  #awayPlainMs(agent: number): number {
+    const { registry } = this.#view;
+    const wayMs = registry.latencyMs[agent] + SURE_SPREADS * registry.latencySpreadMs[agent];
+    return wayMs + outstandingWork(registry, agent) * registry.processingMs[agent];
+  }
+
   /** The inverse: the probability that another node's agent is READY within `availableMs`. */
   #probabilityAway(agent: number, availableMs: number): number {
     const usualMs = this.#awayMs(agent, 0.5, 0);
@@ -189,18 +200,38 @@ export class Forecasts {
     return probabilityAt(availableMs - usualMs, sureMs * NORMAL_90, sureMs, sureMs * NORMAL_99);
   }
 
-  /** Whether the agent's shard would send to it even though it is predicted to be too slow. */
-  #isTried(agent: number, q: number, leadMs: number, availableMs: number): boolean {
-    const thread = this.#view.placement[agent];
+  /** Whether the agent's worker would skip it, now that it is predicted to be too slow. */
+  #isSkipped(agent: number, question: Question, leadMs: number, availableMs: number): boolean {
+    const { readyBy: q, nowMs } = question;
+    const action = this.#actionAt(agent);
+    const leads = this.#leadsOf(agent);
+    if (leads !== undefined)
+      return leads.isSkipped({ agent, action, q, leadMs, availableMs, nowMs });
     const { registry } = this.#view;
-    const predictor = this.#predictors[thread];
-    // Another node reports only whether it has measured an agent, not how often.
-    if (predictor === undefined && (registry.flags[agent] & MEASURED) !== 0) return false;
-    const index = agent - this.#firstAgents[thread];
-    if (isTried(predictor?.samples(index) ?? 0, timingClass(registry, agent), availableMs))
-      return true;
-    if (predictor === undefined) return false;
-    return isDelayedByWorker(registry, agent, predictor, index, q, leadMs, availableMs);
+    if (availableMs <= 0 || isPerson(registry, agent)) return true;
+    // Another node reports only whether it has measured an agent, not how often or in which action.
+    return action === undefined && (registry.flags[agent] & MEASURED) !== 0;
+  }
+
+  /**
+   * When the measurement behind an agent's general estimate was taken, ms of the mesh clock: 0 if that is not known, and
+   * undefined if the agent has not been measured.
+   */
+  measuredMs(agent: number): number | undefined {
+    const leads = this.#leadsOf(agent);
+    if (leads === undefined)
+      return (this.#view.registry.flags[agent] & MEASURED) === 0 ? undefined : 0;
+    const { predictor, evidence } = leads.general;
+    const index = agent - leads.from;
+    return predictor.samples(index) > 0 ? evidence.measuredMs[index] : undefined;
+  }
+
+  #leadsOf(agent: number): LeadTimes | undefined {
+    return this.#leadTimes[this.#view.placement[agent]];
+  }
+
+  #actionAt(agent: number): TimedAction | undefined {
+    return this.#action && isNamedRow(this.#view.topology, agent) ? this.#action : undefined;
   }
 
   /** The weight of `payload` for `agent`. `weight` is the sender's value; 1 means unspecified. */
@@ -219,23 +250,34 @@ export class Forecasts {
 
   #probabilityReady(agent: number, availableMs: number, question: Question): number {
     const { weight, payload, nowMs } = question;
-    const thread = this.#view.placement[agent];
-    const predictor = this.#predictors[thread];
-    if (predictor === undefined) return this.#probabilityAway(agent, availableMs);
-    const index = agent - this.#firstAgents[thread];
+    const leads = this.#leadsOf(agent);
+    const action = this.#actionAt(agent);
+    if (leads === undefined) {
+      if (action?.prepares !== false) return this.#probabilityAway(agent, availableMs);
+      return Number(availableMs > this.#awayPlainMs(agent));
+    }
+    if (action !== undefined) return leads.actionProbability(agent, action, availableMs, nowMs);
+    const { predictor } = leads.general;
+    const index = agent - leads.from;
     const own = this.weightFor(agent, payload, weight);
     const load = this.#loadOf(agent, predictor, index, own, nowMs);
     const usualMs = availableMs / proportionOf(this.#behaviorOf(agent), own);
     return predictor.probabilityReady(index, usualMs, load);
   }
 
-  #leads({ agents, readyBy, weight, payload, nowMs }: Question): Float64Array {
+  #leads({ agents, readyBy, weight, payload, hold, nowMs }: Question): Float64Array {
     const leads = new Float64Array(agents.length);
     // Clear the cache: the payload object may have been mutated since the last forecast.
     this.#weighed = { payload: undefined, weights: new Map() };
+    this.#action = hold === true ? timedActionOf(this.#view.names, payload) : undefined;
     for (let i = 0; i < agents.length; i++) {
-      const load = this.weightFor(agents[i], payload, weight);
-      leads[i] = this.leadMs(agents[i], readyBy, load, nowMs);
+      const agent = agents[i];
+      const action = this.#actionAt(agent);
+      const local = this.#leadsOf(agent);
+      if (action !== undefined && local !== undefined)
+        leads[i] = local.actionLeadMs(agent, action, readyBy, nowMs);
+      else if (action?.prepares === false) leads[i] = this.#awayPlainMs(agent);
+      else leads[i] = this.leadMs(agent, readyBy, this.weightFor(agent, payload, weight), nowMs);
     }
     return leads;
   }
@@ -258,7 +300,8 @@ export class Forecasts {
     const counted = count > 0 ? machines.subarray(0, count) : leads.slice();
     const trafficMs = deviceTrafficMs(this.#view, agents);
     const devicesMs = trafficMs > 0 ? trafficMs + DEVICE_MARGIN_MS : 0;
-    const dispatchMs = DISPATCH_MS + DISPATCH_MS_AN_AGENT * agents.length + devicesMs;
+    const eachMs = this.#action === undefined ? DISPATCH_MS_AN_AGENT : DISPATCH_MS_A_NAMED_AGENT;
+    const dispatchMs = DISPATCH_MS + eachMs * agents.length + devicesMs;
     // Even with a quorum of 0, choose a T at which one agent can be READY.
     const share = Math.max(quorum, 1 / counted.length);
     return earliestArrivalMs(nowMs, counted, share) + dispatchMs;
@@ -272,7 +315,7 @@ export function questionOf(
   agents: Int32Array,
   nowMs: number,
 ): Question {
-  const { readyBy, weight, payload, ttlMs } = plan;
+  const { readyBy, weight, payload, hold, ttlMs } = plan;
   const quorum = thresholds.requiredReadyRate;
-  return { agents, nowMs, readyBy, weight, payload, windowMs, ttlMs, quorum };
+  return { agents, nowMs, readyBy, weight, payload, hold, windowMs, ttlMs, quorum };
 }

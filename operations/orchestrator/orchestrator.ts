@@ -59,6 +59,7 @@ import { PriorityPhases, type TurnPorts } from "./priority-phases.ts";
 import { readCarried } from "./resumed-operation.ts";
 import type { GatherAbout } from "./scatter-gather.ts";
 import { limitSectorTier } from "./sector-tier.ts";
+import { SkipStreaks } from "./skip-streaks.ts";
 import {
   addSkipCounts,
   countSkips,
@@ -100,10 +101,12 @@ export class Orchestrator {
   readonly #ports: OrchestratorPorts;
   readonly #tag: string;
   readonly #skips = new WeakMap<Attempt, readonly Skip[]>();
+  readonly #streaks: SkipStreaks;
   readonly #attempted = (attempt: Attempt): Promise<Ended> => this.#run(attempt);
 
   constructor(ports: OrchestratorPorts) {
     this.#ports = ports;
+    this.#streaks = new SkipStreaks(ports.thread);
     this.#tag = Math.floor(ports.random.next() * 2 ** 32).toString(36);
   }
 
@@ -387,6 +390,7 @@ export class Orchestrator {
         const resume: Ended["resume"] = (options, isLater) =>
           this.#resume(attempt, ended, options, isLater);
         const skips = skippedBySectors(view, ended);
+        this.#streaks.record(ended, [...leftOut, ...skips]);
         const facts: OutcomeFacts = {
           topology: view.topology,
           names: view.names,

@@ -10,22 +10,12 @@ import {
   DEVICES_PER_MS,
   isDeviceRow,
 } from "../../coordination/device-traffic.ts";
-import { PEOPLE } from "../../coordination/impedance-class.ts";
-import { sectorsOfShard } from "../../coordination/placement.ts";
-import {
-  createPredictor,
-  type Load,
-  type Observation,
-  type Predictor,
-} from "../../coordination/prediction.ts";
-import {
-  FLAG_LATENCY_REPORTED,
-  FLAG_PROCESSING_MEASURED,
-  type Registry,
-} from "../../coordination/registry.ts";
+import type { Load, Observation } from "../../coordination/prediction.ts";
+import { FLAG_LATENCY_REPORTED } from "../../coordination/registry.ts";
 import { ReleaseCalendar } from "../../coordination/release-calendar.ts";
 import { StallAllowance } from "../../coordination/stall-allowance.ts";
-import { isPerson, timingClass } from "../../coordination/timing-class.ts";
+import { isPerson } from "../../coordination/timing-class.ts";
+import { isNamedRow } from "../../coordination/topology.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_SOURCE,
@@ -43,10 +33,11 @@ import {
   ROW_RELEASE_ERROR,
 } from "../../mailbox/operation-frame.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import { longestStallMs } from "../../thread/stalls.ts";
+import { KNOWN, LeadTimes, queuedWork, waitsOnlyForWorker } from "./lead-times.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 import { SelfReportedTiming } from "./self-reported-timing.ts";
+import { type TimedAction, timedActionOf } from "./timed-action.ts";
 
 /** Releases per thread and millisecond: about half of its capacity, because each is also answered. */
 const RELEASES_PER_MS = 64;
@@ -56,126 +47,11 @@ const REMOTE_RELEASES_PER_MS = RELEASES_PER_MS / 2;
 /** How much earlier a large operation's messages are sent, ms. A short stall then delays no act. */
 const LARGE_MARGIN_MS = 50;
 
+/** The lead time of an action that has no `prepare` or is not measured yet, if T allows it, ms. */
+const EARLY_MS = 30_000;
+
 /** A turn that began within this time of the send has not queued behind another, ms. */
 const WAITED_MS = 5;
-
-/** A thread's predictor, which covers the agents [from, to). */
-export interface OpenPredictor {
-  readonly predictor: Predictor;
-  readonly from: number;
-  readonly to: number;
-}
-
-/** Opens the estimates of a thread's agents. Any thread may read them; only the owning thread writes. */
-export function openPredictor(plan: MeshPlan, view: ThreadView, thread: number): OpenPredictor {
-  const { topology } = view;
-  const sectors = sectorsOfShard(topology.sectors, plan.threads - 1, thread);
-  const from = sectors.from * topology.agentsPerSector;
-  const to = sectors.to * topology.agentsPerSector;
-  const predictor = createPredictor({
-    agents: to - from,
-    classes: topology.classOf
-      .subarray(from, to)
-      .map((label, at) => timingClass(view.registry, from + at, label)),
-    clusterOf: (agent) => Math.floor(agent / topology.agentsPerCluster),
-    kind: plan.predictor,
-    buffer: plan.memory.arrivals[thread],
-  });
-  return { predictor, from, to };
-}
-
-/** With fewer samples than this, an agent's estimate is unreliable. */
-const KNOWN = 3;
-
-/**
- * Whether to send to an agent that is predicted to be too slow. With few samples the prediction comes from its class or
- * from a cold start, and an agent that is never sent to is never measured. People are excluded, because a wasted
- * request costs them hours.
- */
-export function isTried(samples: number, classIndex: number, availableMs: number): boolean {
-  return samples < KNOWN && classIndex !== PEOPLE && availableMs > 0;
-}
-
-/**
- * Whether an agent in this process needs less than `availableMs` for its own work. If its lead time is longer all the
- * same, the rest is time spent waiting for its worker. The earliest T of a quorum always leaves out the agents that
- * were last in their worker's queue, so they are sent to at once instead of being skipped.
- */
-export function waitsOnlyForWorker(
-  registry: Registry,
-  agent: number,
-  availableMs: number,
-): boolean {
-  const flags = registry.flags[agent] & (FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED);
-  if (flags !== FLAG_PROCESSING_MEASURED) return false;
-  return registry.processingMs[agent] * (1 + outstandingWork(registry, agent)) < availableMs;
-}
-
-/** Messages that an agent must finish before it starts another, according to its registry row. */
-export function outstandingWork(registry: Registry, agent: number): number {
-  const running = registry.currentSinceMs[agent] > 0 ? 1 : 0;
-  return registry.queueDepth[agent] + registry.remoteQueueDepth[agent] + running;
-}
-
-/** The predictor input for a message with no queue ahead of it. */
-const UNLADEN: Load = { tMs: 0, weight: 1, queuedWork: 0 };
-
-/** An agent's own part of a lead is at most this many times its longest recent own delay. */
-const OWN_DELAY_MARGIN = 1.5;
-/** Decay of that longest delay per measurement. */
-const OWN_DELAY_KEPT = 31 / 32;
-/** Mean deviations above the median within which nearly all turns of an agent end. */
-const SURE_SPREADS = 2;
-/** A delay up to this may be just a garbage collection or a descheduled thread, ms. */
-const NOISE_MS = 50;
-
-/**
- * Whether a lead of `leadMs` exceeds `availableMs` only because agents have had to wait for their worker. The predictor
- * learns such waits, of the agent and of its class, so that operations which keep a worker busy are sent early enough.
- * They are no reason to leave an agent out.
- *
- * `index` is the agent's index in the predictor, and `q` the probability that the lead was predicted for.
- */
-export function isDelayedByWorker(
-  registry: Registry,
-  agent: number,
-  predictor: Predictor,
-  index: number,
-  q: number,
-  leadMs: number,
-  availableMs: number,
-): boolean {
-  if (!(availableMs > 0) || isPerson(registry, agent)) return false;
-  const isRemote = (registry.flags[agent] & FLAG_LATENCY_REPORTED) !== 0;
-  const usualMs = predictor.predict(index, q, UNLADEN);
-  const turnMs = registry.processingMs[agent] + SURE_SPREADS * registry.processingSpreadMs[agent];
-  const wayMs = registry.latencyMs[agent] + SURE_SPREADS * registry.latencySpreadMs[agent];
-  const ownMs = Math.max(
-    turnMs + (isRemote ? wayMs : 0),
-    OWN_DELAY_MARGIN * registry.ownDelayMs[agent],
-  );
-  // Its own queue and the payload's weight count as they do in the lead.
-  const needsMs = ownMs < usualMs ? (leadMs * ownMs) / usualMs : leadMs;
-  return needsMs <= (isRemote ? availableMs : Math.max(availableMs, NOISE_MS));
-}
-
-/**
- * Outstanding work, in units of the message to be sent; `index` is the agent's index in the predictor. Before any
- * operation has been measured for an agent, its class is a poor guide, because other members may do different work. So
- * the queue is scaled by the agent's own turn times, if it has any.
- */
-export function queuedWork(
-  registry: Registry,
-  agent: number,
-  predictor: Predictor,
-  index: number,
-): number {
-  const messages = outstandingWork(registry, agent);
-  if (messages === 0 || predictor.samples(index) > 0) return messages;
-  if ((registry.flags[agent] & FLAG_PROCESSING_MEASURED) === 0) return messages;
-  const usualMs = predictor.predict(index, 0.5, UNLADEN);
-  return messages * Math.min(1, registry.processingMs[agent] / Math.max(usualMs, 1e-3));
-}
 
 /** The collaborators of {@link ArrivalPlanner}. */
 export interface ArrivalPlannerParts {
@@ -208,9 +84,8 @@ export class ArrivalPlanner implements TurnTimings {
   readonly selfReported: SelfReportedTiming;
   /** Called after an operation with each agent, other than a person, that it skipped as too slow. */
   onTooSlow: ((agent: number) => void) | undefined;
-  #predictor: Predictor | undefined;
-  #firstAgent = 0;
-  #lastAgent = 0;
+  /** Undefined on main, which has no agents. */
+  #leads: LeadTimes | undefined;
 
   constructor({ thread, cells, payloads, payloadReader, turnRunner }: ArrivalPlannerParts) {
     this.#thread = thread;
@@ -224,53 +99,83 @@ export class ArrivalPlanner implements TurnTimings {
   /** Opens the estimates of this thread's agents, including what an earlier incarnation learned. */
   begin(): void {
     const { plan, view } = this.#thread;
-    const { predictor, from, to } = openPredictor(plan, view, view.thread);
-    this.#predictor = predictor;
-    this.#firstAgent = from;
-    this.#lastAgent = to;
-    this.selfReported.begin(from, to);
+    this.#leads = new LeadTimes(plan, view, view.thread);
+    this.selfReported.begin(this.#leads.from, this.#leads.to);
   }
 
   /** The number of the agent's timing samples. */
   samples(agent: number): number {
-    return this.#predictor?.samples(agent - this.#firstAgent) ?? 0;
+    return this.#leads?.general.predictor.samples(agent - this.#leads.from) ?? 0;
   }
 
   /** Whether the agent has any timing samples. */
   knows(agent: number): boolean {
-    return (this.#predictor?.samples(agent - this.#firstAgent) ?? 1) > 0;
+    return this.#leads === undefined || this.samples(agent) > 0;
   }
 
   /**
-   * Plans one agent's message: fills its row and returns the send time, ms of the mesh clock. Infinity (skip) if that
-   * time would be before the operation was created.
+   * Plans one agent's message: fills its row and returns the send time, ms of the mesh clock. Infinity if the agent is
+   * skipped, because that time would be before the operation was created.
    */
   plan(part: SectorOperation, bit: number): number {
     const agent = part.firstAgent + bit;
+    const leads = this.#leads as LeadTimes;
+    const { nowMs, view } = this.#thread;
+    const q = part.readyBy;
+    const action = this.#actionAt(part, agent);
     const load = this.#loadOf(part, agent);
     if (part.loads !== undefined) part.loads[bit] = load.queuedWork;
-    const ownMs = this.#predict(agent, part.readyBy, load);
+    const ownMs =
+      action === undefined
+        ? this.#predict(agent, q, load)
+        : leads.actionLeadMs(agent, action, q, nowMs);
     const leadMs = ownMs + this.#allowance.ms;
-    const { nowMs, view } = this.#thread;
     part.row(bit, ROW_PROCESSING, view.registry.processingMs[agent]);
     part.row(bit, ROW_LEAD, leadMs);
     const availableMs = part.arrivalMs - part.createdMs;
     // Decide by the agent's own lead, as main did when it chose T; the stall allowance only moves the send earlier.
     // Skipping for the allowance would skip all of the thread's agents, and its lateness would never be measured again.
-    if (ownMs > availableMs) {
-      const isHeldUp =
-        part.has(OperationFlag.EARLIEST) && waitsOnlyForWorker(view.registry, agent, availableMs);
-      if (!isHeldUp && !this.#isTried(agent, part.readyBy, ownMs, availableMs))
-        return Number.POSITIVE_INFINITY;
+    const isLate = ownMs > availableMs;
+    const isSkipped =
+      isLate &&
+      !(
+        part.has(OperationFlag.EARLIEST) && waitsOnlyForWorker(view.registry, agent, availableMs)
+      ) &&
+      leads.isSkipped({ agent, action, q, leadMs: ownMs, availableMs, nowMs });
+    leads.planned(agent, action, isSkipped);
+    if (isSkipped) return Number.POSITIVE_INFINITY;
+    if (isLate) {
       const leftMs = part.arrivalMs - nowMs;
+      const confidence =
+        action === undefined
+          ? this.#probabilityReady(agent, leftMs, load)
+          : leads.actionProbability(agent, action, leftMs, nowMs);
       part.row(bit, ROW_LEAD, leftMs);
-      part.row(bit, ROW_CONFIDENCE, this.#probabilityReady(agent, leftMs, load));
+      part.row(bit, ROW_CONFIDENCE, confidence);
       return nowMs;
     }
-    const sendAtMs = this.#reserve(part, agent, part.arrivalMs - leadMs);
+    const isEarly = action !== undefined && !leads.knowsAction(agent, action);
+    const earlyMs = Math.max(nowMs, part.arrivalMs - Math.max(leadMs, EARLY_MS));
+    const sendAtMs = isEarly ? earlyMs : this.#reserve(part, agent, part.arrivalMs - leadMs);
     part.row(bit, ROW_LEAD, part.arrivalMs - sendAtMs);
-    part.row(bit, ROW_CONFIDENCE, part.readyBy);
+    part.row(bit, ROW_CONFIDENCE, q);
     return sendAtMs;
+  }
+
+  /** The action that a named agent holds for; undefined for any other agent or payload. */
+  #actionAt(part: SectorOperation, agent: number): TimedAction | undefined {
+    const { topology, names, custody } = this.#thread.view;
+    if (!part.holds || !isNamedRow(topology, agent)) return undefined;
+    if (part.action === undefined) {
+      try {
+        const payload = this.#payloads.messageAt(custody.words, part.slot + SLOT_FRAME);
+        part.action = timedActionOf(names, payload) ?? null;
+      } catch {
+        // The agents' turns report a payload that is corrupted or gone.
+        part.action = null;
+      }
+    }
+    return part.action ?? undefined;
   }
 
   /**
@@ -291,16 +196,6 @@ export class ArrivalPlanner implements TurnTimings {
     this.#deviceCalendar ??= new ReleaseCalendar(Math.ceil(DEVICES_PER_MS / (plan.threads - 1)));
     const earlyMs = dueMs - (part.arrivalMs - dueMs) / 2 - DEVICE_MARGIN_MS;
     return this.#deviceCalendar.reserve(earlyMs, nowMs, Math.min(dueMs, nowMs));
-  }
-
-  #isTried(agent: number, q: number, leadMs: number, availableMs: number): boolean {
-    const { registry } = this.#thread.view;
-    const predictor = this.#predictor as Predictor;
-    const index = agent - this.#firstAgent;
-    return (
-      isTried(predictor.samples(index), timingClass(registry, agent), availableMs) ||
-      isDelayedByWorker(registry, agent, predictor, index, q, leadMs, availableMs)
-    );
   }
 
   /** Records a send: its deviation from the plan, and the agent's queue at that moment. */
@@ -335,7 +230,8 @@ export class ArrivalPlanner implements TurnTimings {
       // NaN (not READY yet) counts as late too.
       if (!(rows[at + ROW_READY_ERROR] <= 0)) late++;
     }
-    const whole = this.#lastAgent - this.#firstAgent;
+    const { from, to } = this.#leads as LeadTimes;
+    const whole = to - from;
     this.#allowance.observe(late, all, 1 - part.readyBy, all / whole);
     if (all > 0) this.#coldStart.finished(all / whole);
     this.#reportTooSlow(part);
@@ -366,8 +262,16 @@ export class ArrivalPlanner implements TurnTimings {
     const waitedMs = isAlone
       ? nowMs - sentMs - turnMs
       : longestStallMs(threadDoubles, sentMs, nowMs);
-    if (queuedWork === 0) this.selfReported.seen(agent, "operation", nowMs - sentMs);
-    this.observe(agent, nowMs - sentMs, this.#weightAt(part, agent), queuedWork, waitedMs);
+    const delayMs = nowMs - sentMs;
+    const action = this.#actionAt(part, agent);
+    if (action === undefined) {
+      if (queuedWork === 0) this.selfReported.seen(agent, "operation", delayMs);
+      this.observe(agent, delayMs, this.#weightAt(part, agent), queuedWork, waitedMs);
+    } else if (action.prepares && (queuedWork === 0 || turnMs !== undefined)) {
+      // Behind other calls, only its own turn says anything about the action.
+      const seen = this.#seen(queuedWork === 0 ? delayMs : (turnMs as number), 1, 0);
+      this.#leads?.observeAction(agent, action, seen, turnMs ?? delayMs - waitedMs);
+    }
   }
 
   /**
@@ -412,41 +316,55 @@ export class ArrivalPlanner implements TurnTimings {
    * for its worker.
    */
   observe(agent: number, delayMs: number, weight: number, queuedWork: number, waitedMs = 0): void {
-    if (agent < this.#firstAgent || agent >= this.#lastAgent) return;
+    if (!this.#covers(agent)) return;
+    const proportion = this.#proportionAt(agent, weight);
+    const ownMs = (delayMs - waitedMs) / proportion / (1 + queuedWork);
+    this.#leads?.observe(agent, this.#seen(delayMs / proportion, weight, queuedWork), ownMs);
+  }
+
+  /** See {@link LeadTimes.confirm}. */
+  confirm(agent: number, delayMs: number): void {
+    if (this.#covers(agent)) this.#leads?.confirm(agent, delayMs, this.#thread.nowMs);
+  }
+
+  #covers(agent: number): boolean {
+    return this.#leads !== undefined && agent >= this.#leads.from && agent < this.#leads.to;
+  }
+
+  #seen(delayMs: number, weight: number, queuedWork: number): Observation {
     const seen = this.#observation;
     seen.tMs = this.#thread.nowMs;
     seen.weight = weight;
     seen.queuedWork = queuedWork;
-    const proportion = this.#proportionAt(agent, weight);
-    seen.delayMs = delayMs / proportion;
-    const { ownDelayMs } = this.#thread.view.registry;
-    const ownMs = (delayMs - waitedMs) / proportion / (1 + queuedWork);
-    const keptMs = ownDelayMs[agent] * OWN_DELAY_KEPT;
-    ownDelayMs[agent] = ownMs > keptMs ? ownMs : keptMs;
-    this.#predictor?.observe(agent - this.#firstAgent, seen);
+    seen.delayMs = delayMs;
+    return seen;
   }
 
   #loadOf(part: SectorOperation, agent: number): Load {
     const load = this.#load;
+    const { general, from } = this.#leads as LeadTimes;
     load.tMs = this.#thread.nowMs;
     load.weight = this.#weightAt(part, agent);
-    const { registry } = this.#thread.view;
-    const predictor = this.#predictor;
-    load.queuedWork =
-      predictor === undefined
-        ? outstandingWork(registry, agent)
-        : queuedWork(registry, agent, predictor, agent - this.#firstAgent);
+    load.queuedWork = queuedWork(
+      this.#thread.view.registry,
+      agent,
+      general.predictor,
+      agent - from,
+    );
     return load;
   }
 
   #probabilityReady(agent: number, availableMs: number, load: Load): number {
+    const { general, from } = this.#leads as LeadTimes;
     const usualMs = availableMs / this.#proportionAt(agent, load.weight);
-    return this.#predictor?.probabilityReady(agent - this.#firstAgent, usualMs, load) ?? 0;
+    return general.predictor.probabilityReady(agent - from, usualMs, load);
   }
 
   #predict(agent: number, q: number, load: Load): number {
-    const usualMs = this.#predictor?.predict(agent - this.#firstAgent, q, load) ?? 0;
-    return usualMs * this.#proportionAt(agent, load.weight);
+    const { general, from } = this.#leads as LeadTimes;
+    return (
+      general.predictor.predict(agent - from, q, load) * this.#proportionAt(agent, load.weight)
+    );
   }
 
   #proportionAt(agent: number, weight: number): number {

@@ -30,6 +30,7 @@ import type { ThreadView } from "../../thread/memory.ts";
 import type { TimerId } from "../../thread/timer-wheel.ts";
 import type { PriorOutcomes } from "./attempts.ts";
 import { SectorProgress } from "./sector-progress.ts";
+import type { TimedAction } from "./timed-action.ts";
 
 /** An agent that makes a hedged attempt on behalf of a straggler. */
 export interface Hedge {
@@ -80,6 +81,8 @@ export class SectorOperation {
   devices = 0;
   /** The payload's weight, cached by behavior. */
   readonly weights: Map<object, number> = new Map();
+  /** The action that the payload calls at named agents; null if there is none, undefined until it is read. */
+  action: TimedAction | null | undefined;
   /** The outcomes of all attempts; undefined while there is only one. */
   known: PriorOutcomes | undefined;
   /** Hedged attempts, by the bit of the agent that makes them. */

@@ -48,6 +48,7 @@ export class SelfReportedTiming {
     const place = agent - this.#firstAgent;
     if (!this.#isOurs(place) || this.#reports.isUseful(place, delayMs, this.#thread.nowMs))
       this.#arrivalPlanner.observe(agent, delayMs, 1, 0);
+    else this.#arrivalPlanner.confirm(agent, delayMs);
   }
 
   /** Records what an agent measured of its remote system during a turn. */

@@ -28,6 +28,7 @@ import type { ThreadContext } from "../../thread/context.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";
 import type { ScoreAnswers } from "../orchestrator/kpi-recorder.ts";
 import type { Selector } from "../orchestrator/selection.ts";
+import { Retrials } from "./retrials.ts";
 import { firstOf, heard, LacksCapability, type Won } from "./task-race.ts";
 import { type Attempt, type Entry, TaskTable } from "./task-table.ts";
 
@@ -74,12 +75,14 @@ export class Delegations {
   readonly #ports: DelegationPorts;
   /** Open tasks per agent: its registry row does not include those still in transit. */
   readonly #out: Int32Array;
+  readonly #retrials: Retrials;
   /** Open tasks, and statistics of finished ones. */
   readonly taskTable: TaskTable = new TaskTable();
 
   constructor(ports: DelegationPorts) {
     this.#ports = ports;
     this.#out = new Int32Array(ports.thread.view.topology.rows);
+    this.#retrials = new Retrials(ports.thread, ports.forecasts);
   }
 
   /** Number of open tasks at an agent. */
@@ -342,13 +345,15 @@ export class Delegations {
     const isFree = (agent: number): boolean =>
       !tried.has(agent) && selector.isRoutable(agent, bits);
     const { registry } = thread.view;
+    const isIdle = (agent: number): boolean => this.outAt(agent) === 0 && isFree(agent);
     return {
       needs: bits,
       take: (suits = () => true) => {
-        const agent = earliestToFinish(registry, able, {
+        let agent = earliestToFinish(registry, able, {
           isRoutable: (row) => isFree(row) && suits(row),
-          predictMs: (row) => this.#finishMs(row, task),
+          predictMs: (row) => this.#finishMs(row, task) * this.#retrials.factor(row),
         });
+        if (agent >= 0 && tried.size === 0) agent = this.#retrials.choose(agent, able, isIdle);
         if (agent >= 0) tried.add(agent);
         return agent;
       },
@@ -394,6 +399,9 @@ export class Delegations {
       // Only the caller's abort reaches the agent: the loser of a race runs on, so that its time is learned.
       asks.abortWith(ask, race);
     };
+    const predictedMs = this.#finishMs(agent, task);
+    const startedMs = thread.nowMs;
+    let tookMs = Number.POSITIVE_INFINITY;
     this.#out[agent]++;
     try {
       this.#now();
@@ -407,9 +415,11 @@ export class Delegations {
         onOpen,
       )) as Answer<V>;
       if (isMismatch(answer)) throw new LacksCapability({ agent, answer });
+      if (answer.state === 1) tookMs = thread.ports.clock.nowMs() - startedMs;
       return { agent, answer };
     } finally {
       this.#out[agent]--;
+      this.#retrials.finished(agent, tookMs, predictedMs);
     }
   }
 

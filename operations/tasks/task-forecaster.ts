@@ -6,7 +6,7 @@ import { reportedState } from "../../coordination/presence.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";
 import type { Selector } from "../orchestrator/selection.ts";
-import { outstandingWork } from "../sector/arrival-planner.ts";
+import { outstandingWork } from "../sector/lead-times.ts";
 
 /** Dependencies of {@link TaskForecaster}. */
 export interface OutlookPorts {

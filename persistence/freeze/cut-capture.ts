@@ -56,7 +56,7 @@ import {
 import { OPERATION_FLAGS, OPERATION_MAP, OperationFlag } from "../../mailbox/operation-frame.ts";
 import { broughtNameAt } from "../../mailbox/origin-id.ts";
 import { broughtNotesAt } from "../../mailbox/sent-digests.ts";
-import { openPredictor } from "../../operations/sector/arrival-planner.ts";
+import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import { PROGRESS_MAPS } from "../../operations/sector/sector-progress.ts";
 import { type MeshPlan, type ThreadView, viewMemory } from "../../thread/memory.ts";

@@ -29,7 +29,7 @@ import {
 import { bytesOfFirstName, FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { ShapeTable } from "../../mailbox/shapes.ts";
-import { openPredictor } from "../../operations/sector/arrival-planner.ts";
+import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
 import { carriedOperations } from "./carried-operations.ts";
 import { spawnRowsNeeded } from "./cut-rows.ts";

@@ -42,6 +42,9 @@ const MUTANTS = [
           view.registry.ownDelayMs[part.firstAgent + bit] = Number.POSITIVE_INFINITY;
           return plan(part, bit);
         };
+        const observe = arrivalPlanner.observe.bind(arrivalPlanner);
+        arrivalPlanner.observe = (agent, ms, weight, queued) =>
+          observe(agent, ms, weight, queued, 0);
       }
     },
   },

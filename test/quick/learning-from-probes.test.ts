@@ -45,8 +45,8 @@ test("ten seconds after the start, agents are READY as asked and the quorum is n
 });
 
 test.each([
-  ["is sent to again when its probes say that it has recovered", 600, 0],
-  ["stays skipped when its probes are much lighter than its work", 5, 1],
+  ["is sent to again when its probes say that it has recovered", 600, [0, 0, 0]],
+  ["is only tried every third time when its probes are much lighter than its work", 5, [1, 1, 0]],
 ])("an agent that was skipped as too slow %s", async (_name, laterProbeMs, skipped) => {
   let probeMs = 1000;
   const { options } = remote(
@@ -60,7 +60,7 @@ test.each([
   const counts = [];
   for (let i = 0; i < 6; i++)
     counts.push((await mesh.scatterGather({ payload: 1, at: "in 900ms" }, { select })).skipped);
-  expect([counts[0], counts.at(-1)]).toEqual([1, skipped]);
+  expect([counts[0], ...counts.slice(3)]).toEqual([1, ...skipped]);
 });
 
 test("a large operation that holds knows its quorum before T, and acts at T", async () => {

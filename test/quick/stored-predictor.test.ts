@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { moveArrivals } from "../../coordination/arrival-move.ts";
 import { createPredictor, type Predictor, predictorBytes } from "../../coordination/prediction.ts";
 import { Profiles } from "../../named/profiles.ts";
-import { openPredictor } from "../../operations/sector/arrival-planner.ts";
+import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import { viewMemory } from "../../thread/memory.ts";
 

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { createPredictor } from "../../coordination/prediction.ts";
 import { observeProcessing, reportLatency } from "../../coordination/profile.ts";
 import { createRegistry, registryBytes } from "../../coordination/registry.ts";
-import { queuedWork, waitsOnlyForWorker } from "./arrival-planner.ts";
+import { queuedWork, waitsOnlyForWorker } from "./lead-times.ts";
 
 const BARE = { tMs: 0, weight: 1, queuedWork: 0 };
 
