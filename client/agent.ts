@@ -15,7 +15,7 @@ import { refusalError } from "./errors.ts";
 import { Identity, randomHex } from "./identity.ts";
 import { Inbox, type Outlet } from "./inbox.ts";
 import type { KeyStore } from "./key-store.ts";
-import { after, type Cancel } from "./timers.ts";
+import type { Cancel } from "./timers.ts";
 
 /** What the agents of one gateway share. */
 export interface AgentHost {
@@ -60,7 +60,8 @@ export class Agent {
     this.#host = host;
     this.#identity = new Identity(this.address, host.keyStore);
     const outlet: Outlet = {
-      clock: connection.clock,
+      ...connection.timing,
+      sleeps: connection.sleeps,
       encode: (frame) => connection.encode(frame),
       send: (text) => this.status === "online" && connection.send(text),
     };
@@ -168,10 +169,11 @@ export class Agent {
       this.#withKey(() => this.#identity.switchKey());
     }
     if (mayHaveOtherKey || frame.reason === "stale-ticket") this.join();
-    else
-      this.#cancelRetry = after(retryDelayMs(++this.#attempt, frame.retryAfterMs), () =>
-        this.join(),
-      );
+    else {
+      const { timing } = this.#host.connection;
+      const delayMs = retryDelayMs(timing, ++this.#attempt, frame.retryAfterMs);
+      this.#cancelRetry = timing.after(delayMs, () => this.join());
+    }
   }
 
   #rotate(): void {

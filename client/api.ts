@@ -50,7 +50,10 @@ export interface GatewayOptions {
    * its mesh. Once the mesh has answered, the client retries without end.
    */
   readonly connectTimeoutMs?: number | undefined;
-  /** The device's monotonic clock. It may be wrong by any amount. Default `performance`. */
+  /**
+   * The device's monotonic clock. It may be wrong by any amount. Default `performance`. One that stops while the device
+   * sleeps needs `wallOffsetMs`, or an act can run after it has expired.
+   */
   readonly clock?: Clock | undefined;
 }
 

@@ -7,7 +7,6 @@ import type { LinkCallOptions } from "./api.ts";
 import { fromWire } from "./errors.ts";
 import type { Outlet } from "./inbox.ts";
 import { CALL_RULES, checkOptions, NAME_RULES } from "./options.ts";
-import { after } from "./timers.ts";
 
 const TIMEOUT_MS = 30_000;
 /** Calls that may be unanswered. */
@@ -100,7 +99,7 @@ export class Calls {
       const frame = JSON.parse(this.#outlet.encode({ ...call, id: "" }));
       const { kind, key, action, timeoutMs = TIMEOUT_MS } = call;
       const onAbort = (): void => this.#pending.take(id)?.reject(signal?.reason);
-      const cancelTimer = after(timeoutMs, () => {
+      const cancelTimer = this.#outlet.after(timeoutMs, () => {
         const text = `${action} of ${kind}:${key} was not answered within ${timeoutMs} ms`;
         this.#pending.take(id)?.reject(new MeshError("MESH_TIMEOUT", text));
       });

@@ -11,7 +11,8 @@ import { encodeHeartbeat, type HeartbeatRecord, recordsPerFrame } from "../proto
 import { JoinError, refusalError } from "./errors.ts";
 import { batches, encodeFrame } from "./frame-text.ts";
 import { randomHex } from "./identity.ts";
-import { after, type Cancel } from "./timers.ts";
+import { SleepWatch } from "./sleep-watch.ts";
+import type { Cancel, Timing } from "./timers.ts";
 import type { Channel, Transport } from "./transport.ts";
 
 const RETRY: BackOff = { firstMs: 250, mostMs: 10_000, jitter: 0.75 };
@@ -22,8 +23,8 @@ const GOODBYE_MS = 1_000;
 const ADVICE = "check the URL, and that the mesh is running with remote kinds";
 
 /** The delay before retry number `attempt` (from 1), ms: at least what the mesh asked for, plus jitter. */
-export function retryDelayMs(attempt: number, askedMs = 0): number {
-  return askedMs + backOffMs(RETRY, attempt, Math.random());
+export function retryDelayMs({ random }: Timing, attempt: number, askedMs = 0): number {
+  return askedMs + backOffMs(RETRY, attempt, random());
 }
 
 /** The frames that are about one agent. */
@@ -41,6 +42,8 @@ export interface ConnectionListener {
 
 /** A connection that is reopened from `start` until `stop`. */
 export class Connection {
+  readonly timing: Timing;
+  readonly sleeps: SleepWatch;
   readonly clock: Clock;
   /** The greeting of the open connection; undefined while there is none. */
   welcome: WelcomeFrame | undefined;
@@ -63,12 +66,17 @@ export class Connection {
 
   constructor(
     transport: Transport,
-    clock: Clock,
+    timing: Timing,
     connectTimeoutMs: number,
     listener: ConnectionListener,
   ) {
     this.#transport = transport;
-    this.clock = clock;
+    this.timing = timing;
+    this.clock = timing.clock;
+    // A new connection measures the clock again, and gets all unfinished messages again, with any release of the mesh.
+    this.sleeps = new SleepWatch(timing, () => {
+      if (this.welcome) this.#unreachable("the device has slept, or its clock was set");
+    });
     this.#connectTimeoutMs = connectTimeoutMs;
     this.#listener = listener;
   }
@@ -89,7 +97,7 @@ export class Connection {
     channel?.close(wasOpen);
     if (!wasOpen) return;
     await new Promise<void>((resolve) => {
-      const cancel = after(GOODBYE_MS, () => {
+      const cancel = this.timing.after(GOODBYE_MS, () => {
         channel?.close(false);
         resolve();
       });
@@ -116,7 +124,12 @@ export class Connection {
 
   #connect(): void {
     this.#setTimer(WELCOME_MS, () => this.#unreachable("no mesh answered"));
-    const hello = { type: "hello", version: PROTOCOL_VERSION, instance: this.#instance };
+    const hello = {
+      type: "hello",
+      version: PROTOCOL_VERSION,
+      instance: this.#instance,
+      schedules: true,
+    };
     try {
       const channel = this.#transport.connect({
         open: () => channel === this.#channel && channel.send(JSON.stringify(hello)),
@@ -133,6 +146,7 @@ export class Connection {
   #onText(text: string): void {
     this.#heardMs = this.clock.nowMs();
     const channel = this.#channel;
+    this.sleeps.check();
     let frames: MeshFrame[];
     try {
       frames = [JSON.parse(text)].flat();
@@ -150,7 +164,7 @@ export class Connection {
       this.#maxFrameBytes = frame.maxFrameBytes;
       this.#giveUpMs = Number.POSITIVE_INFINITY;
       // A random phase, so that devices which connect together do not send heartbeats together.
-      this.#setTimer(frame.heartbeatMs * Math.random(), () => this.#beat(frame));
+      this.#setTimer(frame.heartbeatMs * this.timing.random(), () => this.#beat(frame));
       this.#listener.welcome();
     } else if (frame.type === "ping") {
       this.#pingId = frame.id;
@@ -169,6 +183,8 @@ export class Connection {
   }
 
   #beat(welcome: WelcomeFrame): void {
+    this.sleeps.check();
+    if (welcome !== this.welcome) return;
     if (this.clock.nowMs() - this.#heardMs > welcome.silenceMs) {
       this.#unreachable(`nothing arrived for ${welcome.silenceMs} ms`);
       return;
@@ -201,7 +217,7 @@ export class Connection {
   #lose(error: JoinError, isFinal: boolean, retryAfterMs?: number): void {
     this.#detach()?.close(false);
     if (!isFinal) {
-      const delayMs = retryDelayMs(++this.#attempt, retryAfterMs);
+      const delayMs = retryDelayMs(this.timing, ++this.#attempt, retryAfterMs);
       this.#setTimer(Math.min(delayMs, this.#giveUpMs - this.clock.nowMs()), () => this.#connect());
     }
     this.#listener.lost(error, isFinal);
@@ -218,6 +234,6 @@ export class Connection {
 
   #setTimer(delayMs: number, run: () => void): void {
     this.#cancelTimer?.();
-    this.#cancelTimer = after(Math.max(0, delayMs), run);
+    this.#cancelTimer = this.timing.after(Math.max(0, delayMs), run);
   }
 }

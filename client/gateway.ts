@@ -6,7 +6,7 @@ import type { AgentOptions, Gateway, GatewayOptions, JoinOptions, Link } from ".
 import { type AgentFrame, Connection } from "./connection.ts";
 import type { KeyStore } from "./key-store.ts";
 import { AGENT_RULES, checkOptions, GATEWAY_RULES } from "./options.ts";
-import { deviceClock } from "./timers.ts";
+import { after, deviceClock, type Timing } from "./timers.ts";
 import { type Socket, webSocketTransport } from "./websocket-transport.ts";
 
 const CONNECT_TIMEOUT_MS = 3_000;
@@ -19,6 +19,8 @@ export interface Runtime {
   check?(options: GatewayOptions): void;
   openSocket(url: string, options: GatewayOptions): Socket;
   defaultKeyStore(): KeyStore;
+  /** By default real timers and `Math.random`. */
+  readonly timing?: Omit<Timing, "clock">;
 }
 
 /** Implements `createGateway`. */
@@ -48,7 +50,8 @@ class SharedConnection implements Gateway {
     const transport =
       options.transport ?? webSocketTransport(url, (href) => runtime.openSocket(href, options));
     const agents = (): Agent[] => [...this.#agents.values()];
-    const connection = new Connection(transport, clock, connectTimeoutMs, {
+    const timing = { clock, after, random: Math.random, ...runtime.timing };
+    const connection = new Connection(transport, timing, connectTimeoutMs, {
       welcome() {
         for (const agent of agents()) agent.join();
       },

@@ -1,13 +1,13 @@
 /** Handles one agent's messages, each once by its id, and measures the profile that its heartbeats carry. */
 import { MeshError } from "../api/actor/errors.ts";
-import type { Clock } from "../api/actor/ports.ts";
 import { evictOldest } from "../coordination/bounded-map.ts";
 import type { ActedFrame, DeviceFrame, MessageFrame } from "../protocol/frames.ts";
 import type { HeartbeatRecord } from "../protocol/heartbeat.ts";
 import type { AgentOptions, DeviceContext } from "./api.ts";
 import { toWire } from "./errors.ts";
 import { type Steps, stepsOf } from "./handlers.ts";
-import { after, at, type Cancel } from "./timers.ts";
+import type { SleepWatch } from "./sleep-watch.ts";
+import { at, type Timing } from "./timers.ts";
 
 /** Finished messages whose answers are kept, for when the mesh sends one again. */
 const REMEMBERED = 256;
@@ -19,8 +19,8 @@ const SAMPLES = 15;
 const REPORT_DELAY_MS = 20;
 
 /** An agent's end of the connection. */
-export interface Outlet {
-  readonly clock: Clock;
+export interface Outlet extends Timing {
+  readonly sleeps: SleepWatch;
   /** Throws if the frame cannot be encoded. */
   encode(frame: DeviceFrame): string;
   /** Drops the frame while the agent is offline. */
@@ -29,10 +29,14 @@ export interface Outlet {
 
 interface OpenMessage {
   frame: MessageFrame;
+  /** How long the device may have slept in all when `frame` arrived, ms. */
+  sleptMs: number;
+  /** A handler has been called. */
+  hasBegun: boolean;
   readonly answers: string[];
   readonly abort: AbortController;
-  /** Set while the message waits for T. */
-  waiting?: { cancel: Cancel; readonly resume: () => void } | undefined;
+  /** Set while the message waits for the time of a step. Ends the wait. */
+  wake?: (() => void) | undefined;
   /** Set while the report of its act waits. Sends it at once. */
   report?: () => void;
 }
@@ -51,7 +55,7 @@ export class Inbox {
     this.#outlet = outlet;
   }
 
-  /** Handles a new message. For a known one, repeats the answers so far and moves its act to the new T. */
+  /** Handles a new message. For a known one, repeats the answers so far and takes the new times. */
   deliver(frame: MessageFrame): void {
     const open = this.#open.get(frame.id);
     const answers = open?.answers ?? this.#finished.get(frame.id);
@@ -59,9 +63,8 @@ export class Inbox {
     for (const text of answers) this.#outlet.send(text);
     if (open === undefined) return;
     open.frame = frame;
-    if (open.waiting === undefined) return;
-    open.waiting.cancel();
-    open.waiting.cancel = at(this.#outlet.clock, frame.at ?? 0, open.waiting.resume);
+    open.sleptMs = this.#outlet.sleeps.check();
+    open.wake?.();
   }
 
   /** Aborts a message's signal, and prevents its act. */
@@ -70,9 +73,11 @@ export class Inbox {
     this.#open.get(id)?.report?.();
     const open = this.#open.get(id);
     if (open === undefined) return;
-    open.waiting?.cancel();
-    this.#finish(open);
+    // A retry of its operation has the same id.
+    if (open.hasBegun) this.#finish(open);
+    else this.#open.delete(id);
     open.abort.abort();
+    open.wake?.();
   }
 
   /** Sends the reports that wait. */
@@ -97,8 +102,14 @@ export class Inbox {
 
   async #handle(frame: MessageFrame): Promise<void> {
     const { agent, id } = frame;
-    const { clock } = this.#outlet;
-    const open: OpenMessage = { frame, answers: [], abort: new AbortController() };
+    const { clock, sleeps } = this.#outlet;
+    const open: OpenMessage = {
+      frame,
+      sleptMs: sleeps.check(),
+      hasBegun: false,
+      answers: [],
+      abort: new AbortController(),
+    };
     const { signal } = open.abort;
     const { kind, key } = this.#agent;
     const context = (prepared?: unknown): DeviceContext => {
@@ -109,15 +120,17 @@ export class Inbox {
       if (this.#open.size > MAX_OPEN)
         throw new MeshError("MESH_DEVICE_BUSY", `the device has ${MAX_OPEN} unfinished messages`);
       const steps = stepsOf(this.#agent, frame);
-      const fromMs = this.#begin(open);
+      for (const untilMs of this.#waits(open, "prepareAt")) await this.#wait(open, untilMs);
+      open.hasBegun = true;
+      const fromMs = clock.nowMs();
       const prepared = await this.#prepare(steps, context());
       const processingMs = clock.nowMs() - fromMs;
       if (this.#durationsMs.push(processingMs) > SAMPLES) this.#durationsMs.shift();
       const value = steps.isLocal ? undefined : prepared;
       this.#answer(open, this.#outlet.encode({ type: "ready", agent, id, value, processingMs }));
       if (!frame.act) return this.#finish(open);
-      await this.#untilT(open);
-      const beganMs = this.#begin(open);
+      for (const untilMs of this.#waits(open, "at")) await this.#wait(open, untilMs);
+      const beganMs = clock.nowMs();
       const result = await steps.act?.(context(prepared));
       signal.throwIfAborted();
       this.#report(open, { type: "acted", agent, id, at: beganMs, value: result });
@@ -138,7 +151,8 @@ export class Inbox {
         this.#fail(open, error);
       }
     };
-    const cancel = open.frame.at === undefined ? undefined : after(REPORT_DELAY_MS, send);
+    const cancel =
+      open.frame.at === undefined ? undefined : this.#outlet.after(REPORT_DELAY_MS, send);
     if (cancel === undefined) send();
     else open.report = send;
   }
@@ -159,24 +173,41 @@ export class Inbox {
     }
   }
 
-  /** Never resolves if the message is cancelled meanwhile. */
-  async #untilT(open: OpenMessage): Promise<void> {
-    const { clock } = this.#outlet;
-    const atMs = open.frame.at;
-    if (atMs === undefined || atMs <= clock.nowMs()) return;
-    await new Promise<void>((resume) => {
-      open.waiting = { cancel: at(clock, atMs, resume), resume };
-    });
-    open.waiting = undefined;
+  /**
+   * The times to wait for, until a step is due and has not expired even if the device has slept since it got the message.
+   * Throws if the message has been cancelled, or has certainly expired.
+   */
+  *#waits(open: OpenMessage, step: "prepareAt" | "at"): Iterable<number> {
+    for (;;) {
+      open.abort.signal.throwIfAborted();
+      const sleptMs = this.#outlet.sleeps.check() - open.sleptMs;
+      const nowMs = this.#outlet.clock.nowMs();
+      const dueMs = open.frame[step] ?? nowMs;
+      const untilMs = open.frame.until ?? Number.POSITIVE_INFINITY;
+      if (nowMs > untilMs)
+        throw new MeshError(
+          "MESH_EXPIRED",
+          `the message expired ${Math.ceil(nowMs - untilMs)} ms ago`,
+        );
+      if (nowMs < dueMs) yield dueMs;
+      else if (nowMs + sleptMs > untilMs) yield untilMs + 1;
+      else return;
+    }
   }
 
-  /** The time at which a step begins. Throws if the message has been cancelled or has expired. */
-  #begin({ frame, abort }: OpenMessage): number {
-    abort.signal.throwIfAborted();
-    const nowMs = this.#outlet.clock.nowMs();
-    const lateMs = nowMs - (frame.until ?? nowMs);
-    if (lateMs <= 0) return nowMs;
-    throw new MeshError("MESH_EXPIRED", `the message expired ${Math.ceil(lateMs)} ms ago`);
+  /** New times and a cancellation end the wait early. */
+  #wait(open: OpenMessage, untilMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        open.wake = undefined;
+        cancelTimer();
+        stopPolling();
+        resolve();
+      };
+      const cancelTimer = at(this.#outlet, untilMs, wake);
+      const stopPolling = this.#outlet.sleeps.poll();
+      open.wake = wake;
+    });
   }
 
   #answer(open: OpenMessage, text: string): void {

@@ -12,8 +12,29 @@ const FINAL_WAIT_MS = 100;
 
 const originMs = performance.timeOrigin || 0;
 
-/** Monotonic ms since the epoch. Setting the system time does not move it. */
-export const deviceClock: Clock = { nowMs: () => originMs + performance.now() };
+/** Readings of the wall clock that are tried, until one is not disturbed for longer than the time after it, ms. */
+const [WALL_READINGS, WALL_READING_MS] = [4, 20];
+
+/** Monotonic ms since the epoch. Setting the system time does not move it, and on most systems it stops during a sleep. */
+export const deviceClock: Required<Clock> = {
+  nowMs: () => originMs + performance.now(),
+  wallOffsetMs() {
+    for (let reading = 1; ; reading++) {
+      const beforeMs = deviceClock.nowMs();
+      const offsetMs = Date.now() - beforeMs;
+      if (deviceClock.nowMs() - beforeMs < WALL_READING_MS || reading === WALL_READINGS)
+        return offsetMs;
+    }
+  },
+};
+
+/** The client's sources of time and chance, which the simulator replaces. */
+export interface Timing {
+  readonly clock: Clock;
+  readonly after: typeof after;
+  /** Uniform in [0, 1). */
+  readonly random: () => number;
+}
 
 interface TimerWorker {
   postMessage(timer: [id: number, delayMs?: number]): void;
@@ -72,7 +93,7 @@ export function after(delayMs: number, run: () => void): Cancel {
  * Calls `run` once, within about 1 ms after `clock` has reached `atMs` and never before. It does not busy-wait: that
  * would take the CPU from the other clients of the machine, whose T is the same.
  */
-export function at(clock: Clock, atMs: number, run: () => void): Cancel {
+export function at({ clock, after }: Timing, atMs: number, run: () => void): Cancel {
   const wait = (): Cancel => {
     const leftMs = Math.max(0, atMs - clock.nowMs());
     const isFinal = leftMs <= 2 * FINAL_WAIT_MS;

@@ -10,7 +10,7 @@ test.each([
   ["in 1m30s", 91_000],
   ["in 0.5 s", 1500],
 ])("%s is a valid time", (at, atMs) => {
-  expect(readArrivalTime(at, 1000)).toEqual({ kind: "time", atMs });
+  expect(readArrivalTime(at, 1000)).toMatchObject({ kind: "time", atMs });
 });
 
 test("the keywords now and earliest-quorum are accepted", () => {

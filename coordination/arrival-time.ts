@@ -1,37 +1,46 @@
 /**
  * When the agents of an operation should be READY: a time (ms since the epoch, a Date, ISO 8601), `"in 500ms"` (also
  * `in 2s`, `in 1m30s`), `"now"` (as soon as possible, without a plan), or `"earliest-quorum"` (the earliest time by
- * which the quorum is expected to be READY).
+ * which the quorum is expected to be READY). A time follows the wall clock when that is set, and a delay does not.
  */
 export type ArrivalTime = number | Date | string;
 
-/** A parsed {@link ArrivalTime}. `atMs` is ms since the epoch; `orLater` allows a later T if the quorum needs it. */
+/** A parsed {@link ArrivalTime}. */
 export type Arrival =
   | { readonly kind: "now" }
   | { readonly kind: "earliest-quorum" }
-  | { readonly kind: "time"; readonly atMs: number; readonly orLater?: boolean };
+  | {
+      readonly kind: "time";
+      /** T, ms of the mesh clock. */
+      readonly atMs: number;
+      /** For a date: the wall clock's offset with which it was converted, ms. */
+      readonly wallOffsetMs?: number;
+      /** Allows a later T if the quorum needs it. */
+      readonly orLater?: boolean;
+    };
 
 const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+const DELAY = /^in\s+((?:\d+(?:\.\d+)?\s*(?:ms|s|m|h)\s*)+)$/;
 const EXPECTED =
   'a time (ms of the epoch, a Date, ISO 8601), "in 500ms", "now" or "earliest-quorum"';
 
-/** Parses an arrival time relative to `nowMs`. Throws a RangeError (`at: expected …, got …`) if it is invalid. */
-export function readArrivalTime(at: ArrivalTime, nowMs: number): Arrival {
+/**
+ * Parses an arrival time. `nowMs` is of the mesh clock, and `wallOffsetMs` is the wall clock minus that. Throws a
+ * RangeError (`at: expected …, got …`) if it is invalid.
+ */
+export function readArrivalTime(at: ArrivalTime, nowMs: number, wallOffsetMs = 0): Arrival {
   if (at === "now" || at === "earliest-quorum") return { kind: at };
-  const atMs = typeof at === "string" ? textMs(at, nowMs) : Number(at);
-  if (
-    Number.isFinite(atMs) &&
-    (typeof at === "number" || at instanceof Date || typeof at === "string")
-  )
-    return { kind: "time", atMs };
-  throw new RangeError(`at: expected ${EXPECTED}, got ${String(at)}`);
+  const delay = typeof at === "string" ? DELAY.exec(at.trim()) : null;
+  const atMs = delay === null ? dateMs(at) - wallOffsetMs : nowMs + durationMs(delay[1]);
+  if (!Number.isFinite(atMs)) throw new RangeError(`at: expected ${EXPECTED}, got ${String(at)}`);
+  return delay === null ? { kind: "time", atMs, wallOffsetMs } : { kind: "time", atMs };
 }
 
-function textMs(text: string, nowMs: number): number {
-  const ahead = /^in\s+((?:\d+(?:\.\d+)?\s*(?:ms|s|m|h)\s*)+)$/.exec(text.trim());
-  if (ahead !== null) return nowMs + durationMs(ahead[1]);
+function dateMs(at: ArrivalTime): number {
+  if (typeof at === "number" || at instanceof Date) return Number(at);
   // Date.parse accepts far more than ISO 8601, and inconsistently across engines.
-  return /^\d{4}-\d\d-\d\dT\d\d:\d\d/.test(text) ? Date.parse(text) : Number.NaN;
+  const isIso = typeof at === "string" && /^\d{4}-\d\d-\d\dT\d\d:\d\d/.test(at);
+  return isIso ? Date.parse(at) : Number.NaN;
 }
 
 function durationMs(text: string): number {

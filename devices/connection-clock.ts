@@ -4,6 +4,14 @@ import type { PingFrame } from "../protocol/frames.ts";
 
 /** A heartbeat that comes this long after the last exchange is paired with that exchange's ping, ms. */
 const REUSE_MS = 4000;
+/** Times that a device has got are converted again once the estimate has moved by this much, ms. */
+const TOLERANCE_MS = 2;
+
+/** The estimate with which times were converted, as of `sinceMs`. The last of them is `untilMs`. */
+interface Conversion extends DeviceClock {
+  readonly sinceMs: number;
+  untilMs: number;
+}
 
 /** The clock and latency of one connection, from pings and the stamps of heartbeats. One ping is open at a time. */
 export class ConnectionClock {
@@ -22,6 +30,7 @@ export class ConnectionClock {
   #exchangedMs = Number.NaN;
   #lastMs = Number.NaN;
   #beforeLastMs = Number.NaN;
+  #conversion: Conversion | undefined;
   readonly #clocks: RemoteClocks;
   /** Its row in the table of clocks. */
   readonly row: number;
@@ -30,6 +39,37 @@ export class ConnectionClock {
     this.#clocks = clocks;
     this.row = row;
     clocks.reset(row);
+  }
+
+  /** Forgets the estimate, because one of the two clocks may have stood still. */
+  reset(): void {
+    this.#clocks.reset(this.row);
+    this.exchanges = 0;
+    this.#exchangedMs = Number.NaN;
+    this.#conversion = undefined;
+  }
+
+  /** Notes that the device is being sent times up to `untilMs`, by the current estimate. */
+  noteConverted(untilMs: number, nowMs: number): void {
+    const offsetMs = this.#clocks.offsetAt(this.row, nowMs);
+    this.#conversion ??= { ...(this.reading() as DeviceClock), offsetMs, sinceMs: nowMs, untilMs };
+    this.#conversion.untilMs = Math.max(this.#conversion.untilMs, untilMs);
+  }
+
+  /** Whether the times that the device has got are still `right`, have gone `wrong` since, or have all `passed`. */
+  checkConverted(nowMs: number): "right" | "wrong" | "passed" {
+    const then = this.#conversion;
+    if (then === undefined) return "passed";
+    if (nowMs <= then.untilMs) {
+      const expectedMs = then.offsetMs + (then.driftPpm / 1e6) * (nowMs - then.sinceMs);
+      const errorMs = Math.abs(this.#clocks.offsetAt(this.row, nowMs) - expectedMs);
+      const { boundMs } = this.reading() as DeviceClock;
+      // Congestion makes the estimate worse. It then counts only if it contradicts the earlier one.
+      const isWorse = boundMs > 2 * then.boundMs + TOLERANCE_MS;
+      if (errorMs <= TOLERANCE_MS + (isWorse ? boundMs + then.boundMs : 0)) return "right";
+    }
+    this.#conversion = undefined;
+    return nowMs <= then.untilMs ? "wrong" : "passed";
   }
 
   /** The next ping, which must be sent at once. */

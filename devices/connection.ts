@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { Clock } from "../api/actor/ports.ts";
 import type { DeviceConnection, DeviceTransport } from "../api/named/device-access.ts";
-import type { DeviceHub } from "../api/named/devices.ts";
+import type { Delivery, DeviceHub } from "../api/named/devices.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
 import {
   CLOSE_CODES,
@@ -40,6 +40,9 @@ export interface ConnectionHost {
   readonly burstPings: number;
   /** The shortest time between two pings of a connection, ms. */
   readonly leastPingMs: number;
+  /** How often the mesh's machine may have slept, as of the last `checkSleep`, which returns the same. */
+  readonly sleeps: number;
+  checkSleep(): number;
   onJoined(connection: Connection): void;
   onClosed(connection: Connection): void;
   onRefusal(reason: CloseReason, message: string): void;
@@ -67,6 +70,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
   readonly serial: number;
   readonly clock: ConnectionClock;
   readonly openedMs: number;
+  schedules = false;
   readonly #host: ConnectionHost;
   readonly #transport: DeviceTransport;
   /** By slot, joined or joining. It starts with room for two, because an empty array would grow to 17. */
@@ -87,11 +91,18 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
   #silentSeconds = 0;
   #unechoedSeconds = 0;
   #agentlessSeconds = 0;
+  /** The host's `sleeps` when the clock was last measured from scratch, and the last ping before that. */
+  #sleeps: number;
+  #burstAfterPing = 0;
   // These exist only while in use, because most connections are idle.
   #checks: (() => Promise<void>)[] | undefined;
   #awaitingClock: (() => void)[] | undefined = [];
   #unsent: string[] | undefined;
   #callers: Set<JoinedAgent> | undefined;
+  /** Agents whose messages are sent again if the estimate of the clock changes. */
+  #timed: Set<JoinedAgent> | undefined;
+  /** Cancellations that have arrived once the ping with that id is echoed. */
+  #cancels: (readonly [pingId: number, agent: JoinedAgent, id: string])[] | undefined;
 
   constructor(
     host: ConnectionHost,
@@ -103,6 +114,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     this.#transport = transport;
     this.clock = clock;
     this.serial = serial;
+    this.#sleeps = host.sleeps;
     this.openedMs = this.#refilledMs = host.clock.nowMs();
   }
 
@@ -156,6 +168,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     const { clock } = this;
     // What it has sent may be waiting behind its joins.
     if (this.#isPaused) return;
+    this.#noteSleeps(this.#host.sleeps);
     if (clock.awaits !== "nothing") this.#unechoedSeconds += seconds;
     // Before its first agent has joined, a gateway may be busy signing.
     const hasAgents = this.#joined > 0;
@@ -181,6 +194,47 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     if (this.#unsent?.push(text) !== undefined) return;
     this.#unsent = [text];
     afterMicrotasks(() => this.#flush());
+  }
+
+  convertsFor(agent: JoinedAgent, delivery?: Delivery): boolean {
+    this.#noteSleeps(this.#host.checkSleep());
+    const isMeasured = this.clock.exchanges > 0;
+    if (isMeasured && delivery?.atMs === undefined) return true;
+    this.#timed ??= new Set();
+    this.#timed.add(agent);
+    if (isMeasured) this.clock.noteConverted(delivery?.untilMs ?? 0, this.#host.clock.nowMs());
+    return isMeasured;
+  }
+
+  /** The mesh clock stands still during a sleep, which puts every device's clock ahead of its estimate. */
+  #noteSleeps(sleeps: number): void {
+    if (sleeps === this.#sleeps) return;
+    this.#sleeps = sleeps;
+    if (this.#challenge === "") return;
+    this.clock.reset();
+    this.#burstAfterPing = this.clock.pingId;
+    this.#ping(true);
+  }
+
+  /** After an exchange: has messages sent again whose times are wrong, or could not be converted. */
+  #convertAgain(timed: Set<JoinedAgent>, wasMeasured: boolean, nowMs: number): void {
+    const state = wasMeasured ? this.clock.checkConverted(nowMs) : "wrong";
+    if (state === "right") return;
+    this.#timed = undefined;
+    if (state === "wrong") for (const agent of timed) agent.link?.resend();
+  }
+
+  confirmCancel(agent: JoinedAgent, id: string): void {
+    this.#cancels ??= [];
+    this.#cancels.push([this.clock.pingId + 1, agent, id]);
+    if (this.clock.awaits !== "reply") this.#ping(true);
+  }
+
+  #confirmCancels(echoedId: number): void {
+    const cancels = this.#cancels ?? [];
+    for (const [pingId, agent, id] of cancels) if (pingId <= echoedId) agent.link?.cancelled(id);
+    const left = cancels.filter(([pingId]) => pingId > echoedId);
+    this.#cancels = left.length > 0 ? left : undefined;
   }
 
   confirmLater(agent: JoinedAgent, isUrgent: boolean): number {
@@ -261,6 +315,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
       HEARTBEAT_HEADER_BYTES + checkHeartbeat(view, bytes.length) * HEARTBEAT_RECORD_BYTES;
     if (this.#challenge === "") throw new FrameError("expected hello first, got a heartbeat");
     const nowMs = this.#host.clock.nowMs();
+    const { exchanges } = this.clock;
     const isEcho = this.clock.observe(
       view.getUint32(HeaderAt.PING_ID, true),
       view.getFloat64(HeaderAt.PING_ARRIVED, true),
@@ -280,6 +335,8 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
         Math.min(view.getUint32(at + RecordAt.QUEUE, true), MAX_QUEUE_DEPTH),
       );
     }
+    if (this.#timed !== undefined && this.clock.exchanges > exchanges)
+      this.#convertAgain(this.#timed, exchanges > 0, nowMs);
     if (isEcho) this.#onEcho(nowMs);
   }
 
@@ -291,8 +348,9 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
       agent.calls?.confirm(pingId);
       if (!agent.calls?.size) this.#callers?.delete(agent);
     }
-    const isBurstOver = pingId >= this.#host.burstPings;
-    if (!isBurstOver) this.#ping(true);
+    if (this.#cancels !== undefined) this.#confirmCancels(pingId);
+    const isBurstOver = pingId >= this.#burstAfterPing + this.#host.burstPings;
+    if (!isBurstOver || this.#cancels !== undefined) this.#ping(true);
     if (exchanges > 0 && (isBurstOver || nowMs - this.openedMs >= BURST_MS)) this.#releaseJoins();
     else if (isBurstOver)
       throw new FrameError("heartbeat: expected clock stamps in ms of one monotonic clock");
@@ -327,6 +385,8 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
         return;
       }
       case "acted":
+        // The device repeats the report when its message is sent again.
+        if (!this.convertsFor(agent)) return;
         // No device can have acted after its report arrived.
         link.acted(
           frame.id,
@@ -347,13 +407,14 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     }
   }
 
-  #onHello({ version, instance }: HelloFrame): void {
+  #onHello({ version, instance, schedules }: HelloFrame): void {
     if (version !== PROTOCOL_VERSION)
       throw new RefusalError(
         "unsupported-version",
         `version: expected ${PROTOCOL_VERSION}, got ${version}`,
       );
     this.#instance = instance;
+    this.schedules = schedules === true;
     this.#challenge = randomBytes(16).toString("base64url");
     const welcome = encodeFrame({
       type: "welcome",
@@ -444,6 +505,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     const { link } = agent;
     agent.line = agent.link = this.#agents[agent.slot] = undefined;
     this.#callers?.delete(agent);
+    this.#timed?.delete(agent);
     if (link === undefined) {
       this.#joining--;
       return;

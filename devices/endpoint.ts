@@ -8,6 +8,7 @@ import type {
 } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
 import { RemoteClocks } from "../coordination/remote-clocks.ts";
+import { WallStepDetector } from "../platform/clock.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import type { CloseReason } from "../protocol/frames.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
@@ -27,6 +28,8 @@ const PINGS_PER_SECOND = 200;
 const [BURST_PINGS, CROWDED_BURST_PINGS, CROWD] = [8, 3, 1000];
 /** A full endpoint closes a connection that has gone this long without joining, to take a new one, ms. */
 const EVICTION_MS = 5000;
+/** A smaller step of the wall clock is no sleep, ms. */
+const LEAST_SLEEP_MS = 50;
 /** Each reason is logged at most once in this time, ms. */
 const LOG_INTERVAL_MS = 10_000;
 
@@ -48,7 +51,9 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   readonly clock: Clock;
   readonly roster: Roster;
   readonly joins: JoinQueue = new JoinQueue();
+  sleeps = 0;
   readonly #parts: JoinEndpointParts;
+  readonly #steps: WallStepDetector;
   readonly #clocks = new RemoteClocks();
   /** By the row of their clocks. */
   readonly #connections: (Connection | undefined)[] = [];
@@ -68,6 +73,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
     this.#parts = parts;
     this.hub = parts.hub;
     this.clock = parts.clock;
+    this.#steps = new WallStepDetector(parts.clock);
     this.roster = new Roster(parts.hub, parts.keys);
     parts.hub.onStop(() => this.#stop());
   }
@@ -80,6 +86,12 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
     return Math.min(MAX_PING_INTERVAL_MS, (this.#size * 1000) / PINGS_PER_SECOND);
   }
 
+  /** A step forward cannot be told from a sleep. */
+  checkSleep(): number {
+    if (this.#steps.takeStepMs() >= LEAST_SLEEP_MS) this.sleeps++;
+    return this.sleeps;
+  }
+
   open(transport: DeviceTransport): Connection {
     const { maxConnections, clock } = this.#parts;
     if (this.#size >= maxConnections) {
@@ -87,6 +99,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
       if (oldest !== undefined && clock.nowMs() - oldest.openedMs >= EVICTION_MS)
         oldest.close("busy", "the mesh is full, and no agent has joined on this connection");
     }
+    this.checkSleep();
     const row = this.#freeRows.pop() ?? this.#connections.length;
     const ownClock = new ConnectionClock(this.#clocks, row);
     const connection = new Connection(this, transport, ownClock, ++this.#serial);
@@ -152,6 +165,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   }
 
   #tick(): void {
+    this.checkSleep();
     const nowMs = this.clock.nowMs();
     const connections = this.#connections;
     if (this.#slice === 0)

@@ -10,6 +10,12 @@ export interface AgentLine {
   /** Higher for a later connection. */
   readonly serial: number;
   readonly clock: ConnectionClock;
+  /** The device obeys `prepareAt`. */
+  readonly schedules: boolean;
+  /** False if the clock is being measured again. The agent's messages are then resent, as they are if it changes. */
+  convertsFor(agent: JoinedAgent, delivery?: Delivery): boolean;
+  /** Tells the agent's link when the cancellation that was just sent has arrived. */
+  confirmCancel(agent: JoinedAgent, id: string): void;
   /** Sends an encoded frame, and lets the device send `credit` more frames. */
   send(text: string, credit: number): void;
   /** The id of the next ping, whose echo the agent is told of. With `isUrgent`, that ping is sent at once. */
@@ -28,6 +34,7 @@ export class JoinedAgent implements DeviceSession, ResultSink {
   /** `kind:key` */
   readonly address: string;
   readonly instance: string;
+  readonly schedules: boolean;
   /** Undefined once it has left. */
   line: AgentLine | undefined;
   /** Undefined until it has joined. */
@@ -46,6 +53,7 @@ export class JoinedAgent implements DeviceSession, ResultSink {
     this.slot = slot;
     this.address = address;
     this.instance = instance;
+    this.schedules = line.schedules;
   }
 
   /** The table of calls, made on first use. */
@@ -55,12 +63,27 @@ export class JoinedAgent implements DeviceSession, ResultSink {
     return this.calls;
   }
 
-  deliver({ id, action, args, payload, from, act, atMs, untilMs }: Delivery): void {
+  deliver(delivery: Delivery): void {
     const { line, slot: agent } = this;
-    if (line === undefined) return;
-    const [at, until] = [line.clock.toDevice(atMs), line.clock.toDevice(untilMs)];
+    if (line === undefined || !line.convertsFor(this, delivery)) return;
+    const { id, action, args, payload, from, act, prepareAtMs, atMs, untilMs } = delivery;
+    const [prepareAt, at, until] = [prepareAtMs, atMs, untilMs].map((ms) =>
+      line.clock.toDevice(ms),
+    );
     const text = encodeFrame(
-      { type: "message", agent, id, action, args, payload, from, act: act || undefined, at, until },
+      {
+        type: "message",
+        agent,
+        id,
+        action,
+        args,
+        payload,
+        from,
+        act: act || undefined,
+        prepareAt,
+        at,
+        until,
+      },
       args ?? payload,
     );
     line.send(text, MESSAGE_CREDIT);
@@ -68,6 +91,7 @@ export class JoinedAgent implements DeviceSession, ResultSink {
 
   cancel(id: string): void {
     this.line?.send(encodeFrame({ type: "cancel", agent: this.slot, id }), 0);
+    this.line?.confirmCancel(this, id);
   }
 
   /** Sends `rotate` or `rekeyed`. */

@@ -3,6 +3,7 @@ import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import type { Clock } from "../api/actor/ports.ts";
 import type { DeviceKey, DeviceKeyQuery, DeviceKeys } from "../api/named/device-access.ts";
 import type { RemoteKind } from "../api/named/devices.ts";
+import { wallNowMs } from "../platform/clock.ts";
 import { Batcher } from "./batcher.ts";
 import { KeyRecords, type KeyStore } from "./key-records.ts";
 import { DEFAULT_MAX_DEVICES } from "./limits.ts";
@@ -193,7 +194,7 @@ export class KeyRegistry implements DeviceKeys {
           `this key belongs to another name; make a new one for ${address}`,
         );
       if (entry.value !== undefined || (await entry.replace({ address })))
-        return { publicKey, enrolledMs: Math.round(this.#clock.nowMs()), state: "valid" };
+        return { publicKey, enrolledMs: Math.round(wallNowMs(this.#clock)), state: "valid" };
     }
   }
 

@@ -66,6 +66,8 @@ export interface HelloFrame {
   readonly type: "hello";
   readonly version: number;
   readonly instance: string;
+  /** The device obeys `prepareAt`, so it can be sent a timed message at once. */
+  readonly schedules?: boolean | undefined;
 }
 
 /** Joins one agent, with either `publicKey` and `signature` (hex), or the `ticket` of its last join. */
@@ -189,7 +191,7 @@ export interface PingFrame {
   readonly reply?: boolean | undefined;
 }
 
-/** A message for an agent. With `act`, the device acts at `at`, and does not begin after `until`. */
+/** A message for an agent. The device prepares at `prepareAt`, with `act` acts at `at`, and begins nothing after `until`. */
 export interface MessageFrame {
   readonly type: "message";
   readonly agent: number;
@@ -199,6 +201,7 @@ export interface MessageFrame {
   readonly payload?: unknown;
   readonly from?: string | undefined;
   readonly act?: boolean | undefined;
+  readonly prepareAt?: number | undefined;
   readonly at?: number | undefined;
   readonly until?: number | undefined;
 }

@@ -34,6 +34,7 @@ import { LiveMesh } from "../operations/history/live.ts";
 import { OperationHistory } from "../operations/history/operation-history.ts";
 import { OperationSpans } from "../operations/history/operation-spans.ts";
 import { PastOperations } from "../operations/history/past-operations.ts";
+import { DatedOperations } from "../operations/orchestrator/dated-operations.ts";
 import type { Ended } from "../operations/orchestrator/ended.ts";
 import { Forecasts } from "../operations/orchestrator/forecasts.ts";
 import { KpiRecorder } from "../operations/orchestrator/kpi-recorder.ts";
@@ -152,6 +153,7 @@ export class MainServices {
   /** True once main's duty cycle has stopped. */
   halted = false;
   readonly #clock: Clock;
+  readonly #dated: DatedOperations;
   readonly #peers: Peers;
   readonly requests: ControlSender;
   readonly #resends: Resends;
@@ -209,6 +211,8 @@ export class MainServices {
     this.live = new LiveMesh(view, this.gathers, this.scores, clock);
     this.history = new OperationHistory(view, this.gathers, clock);
     this.past = this.#watchOperations(outside);
+    this.#dated = new DatedOperations(dispatcher.thread, this.gathers);
+    this.gathers.watch(this.#dated);
     this.listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
     const scoreAnswers: DelegationPorts["scoreAnswers"] = (kind, answers, elapsedMs) =>
       this.scores.answers(kind, answers, clock.nowMs(), elapsedMs);
@@ -514,6 +518,7 @@ export class MainServices {
 
   /** Periodic housekeeping; called about once a second. */
   tick(): void {
+    this.#dated.tick();
     this.deadLetterStore.tick();
     this.conflicts.tick();
     const { agents, messages } = this.statusReader.read(this.#state, this.stats());

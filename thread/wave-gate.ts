@@ -5,15 +5,19 @@ import { mapWords, popCount } from "../coordination/bitmap.ts";
  * operation. The thread whose confirmation reaches the threshold opens the gate, so sectors proceed together even if
  * the orchestrator's thread is blocked or gone.
  *
- *   word of a gate 0              2       3           4           6       16
- *        ├ operation f64 (0: free) ┼ state ┼ threshold ┼ opened f64 ┼ spare ┼ sectors confirmed, bitmap ┤
+ *   word of a gate 0              2       3           4            6       8             14      16
+ *        ├ operation f64 (0: free) ┼ state ┼ threshold ┼ opened f64 ┼ spare ┼ times 3 f64 ┼ spare ┼ sectors confirmed ┤
  *
- * The first spare word of the first gate counts cancellations at all gates.
+ * The times are those of an operation whose T can move, and replace those of its frames; T is 0 for any other. The first
+ * spare word of the first gate counts cancellations and moves at all gates.
  */
 const STATE = 2;
 const THRESHOLD = 3;
 const OPENED_F64 = 2;
-const CANCELLATIONS = 6;
+const CHANGES = 6;
+const ARRIVAL_F64 = 4;
+const CLOSE_F64 = 5;
+const DEADLINE_F64 = 6;
 const MAP = 16;
 
 const MAX_GATES = 4096;
@@ -31,6 +35,13 @@ export const GateState = {
   /** The caller cancelled the operation: nothing more is sent. */
   CANCELLED: 3,
 } as const;
+
+/** An operation's T, the time of its final reports, and the time after which no turn begins; ms of the mesh clock. */
+export interface OperationTimes {
+  readonly arrivalMs: number;
+  readonly closeMs: number;
+  readonly deadlineMs: number;
+}
 
 function gateWords(sectors: number): number {
   return MAP + ((mapWords(sectors) + 15) & ~15);
@@ -73,6 +84,7 @@ export class WaveGates {
     this.#words.fill(0, at + MAP, at + MAP + this.#map);
     this.#words[at + THRESHOLD] = threshold;
     this.#doubles[(at >>> 1) + OPENED_F64] = 0;
+    this.#doubles[(at >>> 1) + ARRIVAL_F64] = 0;
     Atomics.store(this.#words, at + STATE, threshold === 0 ? GateState.OPEN : GateState.WAITING);
     this.#doubles[at >>> 1] = operation;
     return gate;
@@ -144,12 +156,32 @@ export class WaveGates {
   /** Stops any further sends, whatever the gate's state. */
   cancel(gate: number): void {
     Atomics.store(this.#words, gate * this.#stride + STATE, GateState.CANCELLED);
-    Atomics.add(this.#words, CANCELLATIONS, 1);
+    Atomics.add(this.#words, CHANGES, 1);
   }
 
-  /** Changes with every cancellation, so that threads need not poll each gate. */
-  get cancellations(): number {
-    return Atomics.load(this.#words, CANCELLATIONS);
+  /** Sets the times of an operation whose T can move. Orchestrator only. */
+  setTimes(gate: number, { arrivalMs, closeMs, deadlineMs }: OperationTimes): void {
+    const at = (gate * this.#stride) >>> 1;
+    this.#doubles[at + CLOSE_F64] = closeMs;
+    this.#doubles[at + DEADLINE_F64] = deadlineMs;
+    this.#doubles[at + ARRIVAL_F64] = arrivalMs;
+    Atomics.add(this.#words, CHANGES, 1);
+  }
+
+  /** The last times that were set for an operation; undefined if there are none, or it has ended. */
+  timesOf(gate: number, operation: number): OperationTimes | undefined {
+    if (gate < 0) return undefined;
+    const at = (gate * this.#stride) >>> 1;
+    const arrivalMs = this.#doubles[at + ARRIVAL_F64];
+    const closeMs = this.#doubles[at + CLOSE_F64];
+    const deadlineMs = this.#doubles[at + DEADLINE_F64];
+    if (arrivalMs === 0 || this.#doubles[at] !== operation) return undefined;
+    return { arrivalMs, closeMs, deadlineMs };
+  }
+
+  /** Changes with every cancellation and every move, so that threads need not poll each gate. */
+  get changes(): number {
+    return Atomics.load(this.#words, CHANGES);
   }
 
   #settle(at: number, state: number): boolean {

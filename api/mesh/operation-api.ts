@@ -149,7 +149,7 @@ export interface GatherResult {
   readonly operationId: string;
   /** The message as sent, with the whole plan in `compensationApplied` (built on access). */
   readonly message: MeshMessage;
-  /** T, ms of the mesh clock; undefined when there was none (`at: "now"`). */
+  /** T, ms since the epoch by the wall clock; undefined when there was none (`at: "now"`). */
   readonly arrivalMs: number | undefined;
   /** Agents that match the selection and have the required capabilities. For `resume()`: those not yet done. */
   readonly selected: number;

@@ -67,7 +67,7 @@ export interface AllResult<Value> {
   readonly skippedBy: Readonly<Partial<Record<AllSkipReason, number>>>;
   /** For `trace`; undefined if nothing was sent. */
   readonly operationId: string | undefined;
-  /** T, ms of the mesh clock; undefined without one. */
+  /** T, ms since the epoch by the wall clock; undefined without one. */
   readonly arrivalMs: number | undefined;
   /** The distribution of |end of the action − T|. */
   readonly acting: ErrorSummary;

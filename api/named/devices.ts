@@ -56,6 +56,8 @@ export interface Delivery {
   readonly act: boolean;
   /** T, ms; absent if the device acts at once. */
   readonly atMs?: number | undefined;
+  /** When the device begins to prepare, ms; absent for at once. Only a session that `schedules` gets one. */
+  readonly prepareAtMs?: number | undefined;
   /** The device begins nothing after this time, ms. */
   readonly untilMs?: number | undefined;
 }
@@ -79,9 +81,11 @@ export interface DeviceClock {
 
 /** The transport's side of one joined agent. It need not keep messages: the mesh sends them again after each attach. */
 export interface DeviceSession {
+  /** The device obeys `prepareAtMs`, so it gets a timed message at once. Otherwise it gets it when it should prepare. */
+  readonly schedules?: boolean | undefined;
   /** Throws if the message cannot be encoded, which fails that message. */
   deliver(delivery: Delivery): void;
-  /** The device must not act on this message. */
+  /** The device must not act on this message. Call the link's `cancelled` once it is known to have got this. */
   cancel(id: string): void;
   /** Another session has attached under this name, and this one's link is detached. */
   replaced(): void;
@@ -99,6 +103,10 @@ export interface DeviceLink {
   /** The device began to act at `atMs`, and has finished. */
   acted(id: string, atMs: number, value: unknown): void;
   failed(id: string, error: DeviceError): void;
+  /** The device has got the cancellation of a message. */
+  cancelled(id: string): void;
+  /** Makes the mesh deliver the unfinished messages again, so that their times can be converted again. */
+  resend(): void;
   /** Calls a named agent for the device. Rejects with MESH_FORBIDDEN unless the kind's `calls` allows it. */
   call(
     kind: string,

@@ -72,6 +72,7 @@ export type AgentPlan =
 
 /** The predicted outcome of an operation, computed without sending anything. */
 export interface Forecast {
+  /** T. This and `earliestQuorumMs` are ms since the epoch by the wall clock, like a number in `at`. */
   readonly arrivalMs: number;
   /** T − now. */
   readonly availableMs: number;

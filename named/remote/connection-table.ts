@@ -6,7 +6,8 @@ const CONNECTION = 0;
 const HASH = 1;
 const CAPABILITIES_LOW = 2;
 const CAPABILITIES_HIGH = 3;
-const ENTRY_WORDS = 4;
+const SCHEDULES = 4;
+const ENTRY_WORDS = 5;
 
 /** An online device, as its row's entry describes it. */
 export interface Connection {
@@ -14,6 +15,8 @@ export interface Connection {
   readonly connection: number;
   /** The hash of its name, as a signed word. */
   readonly hash: number;
+  /** See `DeviceSession.schedules`. */
+  readonly schedules: boolean;
 }
 
 function offsetOf(topology: Topology): number {
@@ -40,9 +43,14 @@ export class ConnectionTable {
     this.#words = new Int32Array(memory, at + threads * 8, topology.agents * ENTRY_WORDS);
   }
 
-  set(row: number, { connection, hash }: Connection, capabilityBits: readonly number[]): void {
+  set(
+    row: number,
+    { connection, hash, schedules }: Connection,
+    capabilityBits: readonly number[],
+  ): void {
     const at = row * ENTRY_WORDS;
     this.#words[at + HASH] = hash;
+    this.#words[at + SCHEDULES] = Number(schedules);
     this.#words.set(capabilityBits, at + CAPABILITIES_LOW);
     Atomics.store(this.#words, at + CONNECTION, connection);
   }
@@ -57,6 +65,10 @@ export class ConnectionTable {
     const at = row * ENTRY_WORDS;
     const connection = Atomics.load(this.#words, at + CONNECTION);
     return this.#words[at + HASH] === hash ? connection : 0;
+  }
+
+  schedules(row: number): boolean {
+    return this.#words[row * ENTRY_WORDS + SCHEDULES] === 1;
   }
 
   capabilityBitsOf(row: number): readonly [low: number, high: number] {

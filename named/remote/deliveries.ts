@@ -26,32 +26,57 @@ export function deliveryIdOf(originId: string): string {
   return createHash("sha256").update(originId).digest("base64url").slice(0, ID_LENGTH);
 }
 
-/** The delivery for the open turn of `cell`. `part` is its operation, if it is one. */
-export function deliveryOf(
-  message: unknown,
-  isCalled: boolean,
-  cell: AgentCell,
-  part: SectorOperation | undefined,
-): Delivery {
+/** The delivery for the open turn of `cell`, which is not that of an operation. */
+export function turnDelivery(message: unknown, isCalled: boolean, cell: AgentCell): Delivery {
   const { envelope, deadlineMs } = cell;
   const { sender } = envelope;
-  const call = message as Call;
-  const isAction = isCalled && call[1] !== Verb.MESSAGE;
-  const actionAt = isAction && call[1] === Verb.LISTED ? 3 : 1;
-  const holds = part?.holds === true;
-  const atMs = holds && part.arrivalMs > 0 ? part.arrivalMs : undefined;
-  const payload = isCalled ? call[2] : message;
+  const content = contentOf(message, isCalled);
   return {
     id: deliveryIdOf(envelope.originId),
-    action: isAction ? String(call[actionAt]) : undefined,
-    args: isAction ? call.slice(actionAt + 1) : undefined,
-    payload: isAction ? undefined : payload,
+    ...content,
     from: sender === undefined ? undefined : addressIn(cell.host.thread.view, sender),
     // Like an action with `prepare` and `act`, a call runs both.
-    act: holds || (isAction && part?.has(OperationFlag.LOOKS) !== true),
-    atMs,
-    untilMs: Number.isFinite(deadlineMs)
-      ? Math.max(deadlineMs, (atMs ?? 0) + LEEWAY_MS)
-      : undefined,
+    act: content.action !== undefined,
+    untilMs: Number.isFinite(deadlineMs) ? deadlineMs : undefined,
   };
+}
+
+/** The delivery of an operation, whose devices know it by `id`. */
+export function operationDelivery(
+  message: unknown,
+  isCalled: boolean,
+  id: string,
+  part: SectorOperation,
+): Delivery {
+  const content = contentOf(message, isCalled);
+  const act = part.holds || (content.action !== undefined && !part.has(OperationFlag.LOOKS));
+  return { id, ...content, act, ...timesOf(part) };
+}
+
+/** The times of an operation's delivery. */
+export function timesOf(part: SectorOperation): Pick<Delivery, "atMs" | "untilMs"> {
+  const { holds, arrivalMs, deadlineMs } = part;
+  const atMs = holds && arrivalMs > 0 ? arrivalMs : undefined;
+  return { atMs, untilMs: Math.max(deadlineMs, (atMs ?? 0) + LEEWAY_MS) };
+}
+
+function contentOf(
+  message: unknown,
+  isCalled: boolean,
+): Pick<Delivery, "action" | "args" | "payload"> {
+  const call = message as Call;
+  if (!isCalled) return { payload: message };
+  if (call[1] === Verb.MESSAGE) return { payload: call[2] };
+  const actionAt = call[1] === Verb.LISTED ? 3 : 1;
+  return { action: String(call[actionAt]), args: call.slice(actionAt + 1) };
+}
+
+/** Whether an operation was meant for the agent that had this row when its kind was listed. */
+export function isForEarlierAgent(
+  { boundMs }: Activation,
+  call: Call,
+  part: SectorOperation,
+): boolean {
+  const [, verb, listedMs] = call;
+  return verb === Verb.LISTED && Array.isArray(listedMs) && boundMs > listedMs[part.sector];
 }

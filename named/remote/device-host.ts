@@ -7,10 +7,12 @@ import type { Directory } from "../directory.ts";
 import { type NamedThread, thawed } from "../thread.ts";
 import type { Unloader } from "../unloader.ts";
 import { ConnectionTable } from "./connection-table.ts";
+import { deliveryIdOf } from "./deliveries.ts";
 import { DeviceRows } from "./device-rows.ts";
 import { DeviceTurns } from "./device-turns.ts";
 import { HeartbeatReader } from "./heartbeat-ring.ts";
 import { OpenMessages } from "./open-messages.ts";
+import { OperationDeliveries } from "./operation-deliveries.ts";
 import {
   type DeviceRequest,
   OUTGOING_ITEMS,
@@ -51,8 +53,9 @@ export class DeviceHost {
     this.#parts = parts;
     this.#rows = rows;
     this.#messages = messages;
-    this.#turns = new DeviceTurns({ thread, directory, rows, messages });
-    thread.sectorCoordinator.onClosed = (part) => this.#turns.onClosed(part);
+    const operations = new OperationDeliveries(thread, directory, messages);
+    this.#turns = new DeviceTurns({ thread, rows, messages, operations });
+    thread.sectorCoordinator.devices = operations;
     void this.#poll();
   }
 
@@ -75,6 +78,11 @@ export class DeviceHost {
   /** An agent keeps its row while its device is online. */
   isOnline({ row }: Activation): boolean {
     return this.#rows.isOnline(row);
+  }
+
+  /** Whether the device may act on the operation with this id, although that was aborted. */
+  mayStillAct(row: number, name: string, operationId: string): boolean {
+    return this.#messages.mayStillAct(row, name, deliveryIdOf(operationId));
   }
 
   async #send(messages: Outgoing): Promise<void> {
@@ -119,9 +127,10 @@ export class DeviceHost {
     }
     // The last changes may have gone to the previous worker.
     const changed = isFirst ? Array.from(directory.activations, ({ row }) => row) : updates.changed;
-    for (const row of changed) this.#refresh(row);
+    const returned = changed.filter((row) => this.#refresh(row));
     this.#takeReports(updates.reports);
     if (this.#ring !== undefined) this.#rows.absorb(this.#ring);
+    for (const row of returned) thread.sectorCoordinator.onPresent(row);
     if (updates.isStopping) this.#turns.beginStop();
   }
 
@@ -129,7 +138,13 @@ export class DeviceHost {
     for (let at = 0; at < reports.length; at += REPORT_ITEMS) {
       const [type, row, ms] = [reports[at], reports[at + 1] as number, reports[at + 5] as number];
       if (this.#parts.table.hashAt(row) !== reports[at + 2]) continue;
-      const message = this.#messages.find(row, reports[at + 3] as string);
+      const id = reports[at + 3] as string;
+      if (type === ReportType.CANCELLED) {
+        const name = this.#parts.directory.at(row)?.name ?? "";
+        this.#messages.confirmCancel(name, id, this.#parts.thread.context.nowMs);
+        continue;
+      }
+      const message = this.#messages.find(row, id);
       if (message === undefined) continue;
       if (type === ReportType.READY) message.noteReady(reports[at + 4], ms);
       else if (type === ReportType.ACTED) message.noteActed(reports[at + 4], ms);
@@ -138,14 +153,19 @@ export class DeviceHost {
     }
   }
 
-  #refresh(row: number): void {
-    const activation = this.#parts.directory.at(row);
-    if (activation?.kind?.outline.remote !== true) this.#rows.forget(row);
-    else if (this.#rows.refresh(row)) {
-      activation.usedMs = this.#parts.thread.context.nowMs;
-      activation.isLeaving = false;
-      this.#messages.resend(row, activation.name);
-      this.#turns.check(row);
+  /** True if the row's device is online on a new connection. */
+  #refresh(row: number): boolean {
+    const { directory, thread } = this.#parts;
+    const activation = directory.at(row);
+    if (activation?.kind?.outline.remote !== true) {
+      this.#rows.forget(row);
+      return false;
     }
+    if (!this.#rows.refresh(row)) return false;
+    activation.usedMs = thread.context.nowMs;
+    activation.isLeaving = false;
+    this.#messages.resend(row, activation.name, (part) => thread.sectorCoordinator.isOpen(part));
+    this.#turns.check(row);
+    return this.#rows.isOnline(row);
   }
 }

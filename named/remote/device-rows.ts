@@ -52,6 +52,11 @@ export class DeviceRows {
     return this.#shown[row];
   }
 
+  /** Whether the row's device is online, and can be sent a message before it should prepare. */
+  schedules(row: number): boolean {
+    return this.isOnline(row) && this.#connections.schedules(row);
+  }
+
   /** Makes a device's row show its entry in the connection table. True if it showed another connection. */
   refresh(row: number): boolean {
     const { view, context } = this.#thread;

@@ -3,19 +3,20 @@ import { TurnEnd } from "../../actors/turn-end.ts";
 import { deadlineError } from "../../api/actor/errors.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
-import type { Delivery, DeviceError } from "../../api/named/devices.ts";
+import type { DeviceError } from "../../api/named/devices.ts";
 import { FRAME_TYPE, FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { ROW_RELEASE_ERROR } from "../../mailbox/operation-frame.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import type { Activation } from "../activation.ts";
-import { type Call, errorReply, resultReply } from "../calls.ts";
-import type { Directory } from "../directory.ts";
-import { UNLOADED, Verb } from "../protocol.ts";
+import { errorReply, resultReply } from "../calls.ts";
+import { UNLOADED } from "../protocol.ts";
 import type { NamedThread } from "../thread.ts";
-import { deliveryIdOf, deliveryOf, isCallOf } from "./deliveries.ts";
+import { isCallOf, isForEarlierAgent, turnDelivery } from "./deliveries.ts";
 import type { DeviceRows } from "./device-rows.ts";
 import type { OpenMessage, OpenMessages } from "./open-messages.ts";
+import type { OperationDeliveries } from "./operation-deliveries.ts";
 
 /** Time for the report of an act that began at the last moment, ms. */
 const REPORT_MS = 1000;
@@ -23,9 +24,9 @@ const REPORT_MS = 1000;
 /** The dependencies of {@link DeviceTurns}. */
 export interface DeviceTurnsParts {
   readonly thread: NamedThread;
-  readonly directory: Directory;
   readonly rows: DeviceRows;
   readonly messages: OpenMessages;
+  readonly operations: OperationDeliveries;
 }
 
 /** One turn, while it waits for its device. */
@@ -48,7 +49,7 @@ interface Wait {
 /**
  * Runs the turns of joined agents. A turn sends its message to the device and stays open until the device reports, so
  * the message stays in custody and the mailbox keeps the order. An operation that holds has two turns for one delivery:
- * the first ends with READY, and the second, at T, with the report of the act.
+ * the first ends with READY, and the second, at T, with the report of the act. The device may have it before either.
  *
  * An absent device and an error of its handler are no failures of the agent, so nothing here throws to the supervisor.
  */
@@ -57,8 +58,6 @@ export class DeviceTurns implements TimerTarget {
   readonly #thread: NamedThread;
   /** By row. */
   readonly #waits: (Wait | undefined)[];
-  /** An operation's delivery, shared by its agents: first for those that it does not name, then for those it does. */
-  readonly #deliveries = new WeakMap<SectorOperation, Delivery[]>();
   #isStopping = false;
 
   constructor(parts: DeviceTurnsParts) {
@@ -70,7 +69,7 @@ export class DeviceTurns implements TimerTarget {
   /** The `receive` and `act` of a joined agent. */
   run(activation: Activation, payload: unknown, cell: AgentCell): unknown {
     const { sectorCoordinator, view } = this.#thread;
-    const { messages } = this.#parts;
+    const { messages, operations } = this.#parts;
     const { row } = activation;
     const { slot } = cell;
     activation.isLeaving = false;
@@ -82,14 +81,18 @@ export class DeviceTurns implements TimerTarget {
       return refuse("MESH_INVALID_OPTION", "no other agent can stand in for a joined one");
     const isActing = part !== undefined && sectorCoordinator.isActing(slot, row);
     if (isActing) cell.remote.actedAt(undefined);
-    const delivery = this.#deliveryOf(payload, isCalled, cell, part);
-    const held = isActing ? messages.find(row, delivery.id) : undefined;
+    const delivery =
+      part === undefined
+        ? turnDelivery(payload, isCalled, cell)
+        : operations.deliveryOf(part, payload, isCalled);
+    const message = messages.add(row, delivery, part?.holds && !part.closed ? part : undefined);
+    message.hasTurn = true;
     const wait: Wait = {
       activation,
       cell,
       slot,
       type: view.custody.words[slot + SLOT_FRAME + FRAME_TYPE],
-      message: held ?? messages.add(row, delivery),
+      message,
       part,
       isCalled,
       isActing,
@@ -98,23 +101,6 @@ export class DeviceTurns implements TimerTarget {
     };
     this.#waits[row] = wait;
     return this.#isOver(wait) ? this.#finish(wait) : this.#suspend(wait);
-  }
-
-  #deliveryOf(
-    payload: unknown,
-    isCalled: boolean,
-    cell: AgentCell,
-    part: SectorOperation | undefined,
-  ): Delivery {
-    if (part === undefined) return deliveryOf(payload, isCalled, cell, part);
-    let shared = this.#deliveries.get(part);
-    if (shared === undefined) {
-      shared = [];
-      this.#deliveries.set(part, shared);
-    }
-    const form = Number(isCalled);
-    shared[form] ??= deliveryOf(payload, isCalled, cell, part);
-    return shared[form];
   }
 
   #suspend(wait: Wait): TurnEnd {
@@ -132,7 +118,7 @@ export class DeviceTurns implements TimerTarget {
   check(row: number): void {
     const wait = this.#waits[row];
     if (wait === undefined) return;
-    if (!wait.cell.alive || wait.cell.slot !== wait.slot) this.#release(wait, false);
+    if (!wait.cell.alive || wait.cell.slot !== wait.slot) this.#release(wait);
     else if (this.#isOver(wait)) wait.end?.settleWith(() => this.#finish(wait));
     else this.#explain(wait);
   }
@@ -153,7 +139,7 @@ export class DeviceTurns implements TimerTarget {
   /** The agent's incarnation has ended, and with it any turn. */
   abandon(row: number): void {
     const wait = this.#waits[row];
-    if (wait !== undefined) this.#release(wait, false);
+    if (wait !== undefined) this.#release(wait);
   }
 
   /** The mesh drains, so messages no longer wait for devices that are offline. */
@@ -190,7 +176,10 @@ export class DeviceTurns implements TimerTarget {
     const { activation, cell, message, part, isActing } = wait;
     // An act that has failed already is the outcome of the second turn.
     const holds = part?.holds === true && !isActing && message.isReady;
-    this.#release(wait, holds && !part.closed);
+    this.#release(wait);
+    // Without its send time, the delay is not learned. An outage says nothing of the next delay.
+    if (!isActing && (message.sends > 1 || !this.#parts.rows.isOnline(activation.row)))
+      part?.row(activation.row - part.firstAgent, ROW_RELEASE_ERROR, Number.NaN);
     // The turn's length is mostly the network's, and must not be learned as the processing time.
     cell.measured(Number.NaN, isActing ? Number.NaN : message.processingMs);
     if (!isAnswered(wait)) return this.#giveUp(wait);
@@ -244,49 +233,15 @@ export class DeviceTurns implements TimerTarget {
     return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
   }
 
-  #release({ activation, message, timer }: Wait, keepsMessage: boolean): void {
+  #release({ activation, message, timer }: Wait): void {
     this.#waits[activation.row] = undefined;
     if (timer !== 0) this.#thread.wheel.cancel(timer);
-    if (!keepsMessage) this.#parts.messages.remove(activation.row, message);
-  }
-
-  /** An operation is over in one sector. If it was aborted, its devices must not act. */
-  onClosed(part: SectorOperation): void {
-    const { sectorCoordinator, wheel, context } = this.#thread;
-    const { directory, messages } = this.#parts;
-    if (!part.holds) return;
-    const isAborted = !sectorCoordinator.isOpen(part);
-    const cancelled: string[] = [];
-    let id = "";
-    for (let bit = 0; bit < part.agents; bit++) {
-      const row = part.firstAgent + bit;
-      const activation = part.addresses(bit) ? directory.at(row) : undefined;
-      if (activation?.kind?.outline.remote !== true) continue;
-      id ||= deliveryIdOf(sectorCoordinator.envelopeOf(part.slot, row).id);
-      const message = messages.find(row, id);
-      // After a worker's death, only the progress says that a device holds.
-      if (isAborted && (message !== undefined || part.progress.isHolding(bit))) {
-        messages.cancel(row, activation.name, id);
-        cancelled.push(activation.name);
-      }
-      if (message !== undefined && this.#waits[row]?.message !== message)
-        messages.remove(row, message);
-    }
-    if (cancelled.length === 0) return;
-    const onTimer = (): void => {
-      for (const name of cancelled) messages.forgetCancel(name, id);
-    };
-    wheel.schedule(Math.max(part.arrivalMs, context.nowMs) + REPORT_MS, { onTimer }, 0);
+    message.hasTurn = false;
+    if (message.part === undefined) this.#parts.messages.remove(activation.row, message);
   }
 }
 
 function isAnswered({ message, part, isActing }: Wait): boolean {
   const endsAtReady = !message.delivery.act || (part?.holds === true && !isActing);
   return message.isEnded || (endsAtReady && message.isReady);
-}
-
-/** Whether an operation was meant for the agent that had this row when its kind was listed. */
-function isForEarlierAgent({ boundMs }: Activation, call: Call, part: SectorOperation): boolean {
-  const [, verb, listedMs] = call;
-  return verb === Verb.LISTED && Array.isArray(listedMs) && boundMs > listedMs[part.sector];
 }

@@ -61,6 +61,7 @@ export class LocalDevices implements DeviceHub {
   readonly #stopListeners = new Set<() => void>();
   readonly #owner: LinkOwner = {
     revive: (link) => this.#revive(link),
+    renew: (link) => this.#goOnline(link, link.row),
     detach: (link) => this.#detach(link),
     call: (link, ...call) => this.call(link.isDetached ? undefined : link.kind, ...call),
   };
@@ -160,7 +161,7 @@ export class LocalDevices implements DeviceHub {
   }
 
   #goOnline(link: Link, row: number): void {
-    this.#goOffline(link);
+    if (link.row !== row) this.#goOffline(link);
     this.#lastConnection = (this.#lastConnection % 0x7fffffff) + 1;
     link.connection = this.#lastConnection;
     link.row = row;
@@ -228,8 +229,10 @@ export class LocalDevices implements DeviceHub {
     for (let at = 0; at < messages.length; at += OUTGOING_ITEMS) {
       const link = this.#linkOfRow[messages[at] as number];
       // Otherwise the worker is about to learn of the change, and sends the message again then.
-      if (link !== undefined && link.connection === messages[at + 1])
-        link.outbox.send(messages[at + 2] as Delivery | string);
+      if (link === undefined || link.connection !== messages[at + 1]) continue;
+      const [message, prepareAtMs] = [messages[at + 2], messages[at + 3] as number];
+      if (prepareAtMs === 0) link.outbox.send(message as Delivery | string);
+      else link.outbox.send({ ...(message as Delivery), prepareAtMs });
     }
     return undefined;
   }

@@ -14,6 +14,8 @@ import type { WorkerChannel } from "./worker-channel.ts";
 export interface LinkOwner {
   /** Puts a link online under a new connection number, which makes the worker send its open messages again. */
   revive(link: Link): void;
+  /** Gives a link that is online a new connection number. */
+  renew(link: Link): void;
   detach(link: Link): void;
   call(link: Link, ...call: Parameters<DeviceLink["call"]>): Promise<unknown>;
 }
@@ -37,6 +39,7 @@ export class Link implements DeviceLink, Connection {
   readonly session: DeviceSession;
   readonly channel: WorkerChannel;
   readonly outbox: SessionOutbox;
+  readonly schedules: boolean;
   readonly #owner: LinkOwner;
   /** Its agent's row; −1 while the device is offline. */
   row = -1;
@@ -56,6 +59,7 @@ export class Link implements DeviceLink, Connection {
     this.kind = facts.kind;
     this.capabilities = facts.capabilities;
     this.session = facts.session;
+    this.schedules = facts.session.schedules === true;
     this.channel = facts.channel;
     this.outbox = new SessionOutbox(facts.session, this);
   }
@@ -83,6 +87,14 @@ export class Link implements DeviceLink, Connection {
 
   failed(id: string, error: DeviceError): void {
     this.#report(ReportType.FAILED, id, error, 0);
+  }
+
+  cancelled(id: string): void {
+    this.#report(ReportType.CANCELLED, id, undefined, 0);
+  }
+
+  resend(): void {
+    if (this.row >= 0) this.#owner.renew(this);
   }
 
   /** A report that cannot be passed on is not lost: the worker sends its message again, and the device repeats it. */

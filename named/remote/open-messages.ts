@@ -1,15 +1,30 @@
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
+import { evictOldest } from "../../coordination/bounded-map.ts";
+import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { DeviceRows } from "./device-rows.ts";
 import type { Outgoing } from "./protocol.ts";
 
 /** Cancellations that are remembered for one device, in case it has not got them. */
-const MAX_CANCELS = 64;
+const MAX_CANCELS = 256;
+/** A device with this many unfinished messages gets no more ahead of their turns. A client remembers 256 ids. */
+const MAX_ANNOUNCED = 128;
 
 /** A message that a device has not finished, with what it has reported so far. */
 export class OpenMessage {
   delivery: Delivery;
   /** The device's next open message. It has one for its turn, and one for each operation that it holds. */
   next: OpenMessage | undefined = undefined;
+  /** Its operation, if that holds. The message is then kept until the part closes. */
+  part: SectorOperation | undefined = undefined;
+  /** How long before T the device should prepare, ms; undefined once the message's turn has begun. */
+  leadMs: number | undefined = undefined;
+  /** The connection on which this delivery was last sent, and how often the message was sent. */
+  connection = 0;
+  sends = 0;
+  /** The latest time at which the device was ever told that it may act, ms. */
+  toldUntilMs = 0;
+  /** A turn waits for it. */
+  hasTurn = false;
   isReady = false;
   hasActed = false;
   /** That of the act, or else of READY. */
@@ -56,8 +71,8 @@ export class OpenMessages {
   readonly #send: (messages: Outgoing) => Promise<void>;
   /** The oldest message of each row. An agent keeps its row while it has any. */
   readonly #open: (OpenMessage | undefined)[];
-  /** By name, because the agent may be unloaded before its device returns. */
-  readonly #cancels = new Map<string, readonly string[]>();
+  /** The T of each unconfirmed cancellation. By name and id, because the agent may be unloaded before its device returns. */
+  readonly #cancels = new Map<string, Map<string, number>>();
   #outgoing: Outgoing = [];
   #isSending = false;
 
@@ -74,12 +89,47 @@ export class OpenMessages {
     return message;
   }
 
-  /** Opens a message, or updates the one with its id, and sends it if its device is online. */
-  add(row: number, delivery: Delivery): OpenMessage {
+  /** A turn begins: opens its message, or updates the one with its id, and sends it unless the device has it. */
+  add(row: number, delivery: Delivery, part: SectorOperation | undefined): OpenMessage {
+    return this.#put(row, delivery, part, undefined);
+  }
+
+  /** Opens an operation's message ahead of its turn, unless the device has too many. It should prepare `leadMs` before T. */
+  announce(row: number, delivery: Delivery, part: SectorOperation, leadMs: number): void {
+    let count = 0;
+    for (let each = this.#open[row]; each !== undefined; each = each.next) count++;
+    if (count < MAX_ANNOUNCED) this.#put(row, delivery, part, leadMs);
+  }
+
+  #put(
+    row: number,
+    delivery: Delivery,
+    part: SectorOperation | undefined,
+    leadMs: number | undefined,
+  ): OpenMessage {
     const message = this.find(row, delivery.id) ?? this.#append(row, new OpenMessage(delivery));
-    message.delivery = delivery;
-    this.#queue(row, delivery);
+    message.part = part;
+    message.leadMs = leadMs;
+    this.update(row, message, delivery);
     return message;
+  }
+
+  /** Gives a message the delivery that it should have, and sends that unless the device has it. */
+  update(row: number, message: OpenMessage, delivery: Delivery): void {
+    if (delivery !== message.delivery) message.connection = 0;
+    message.delivery = delivery;
+    this.#deliver(row, message);
+  }
+
+  #deliver(row: number, message: OpenMessage): void {
+    const { delivery, leadMs } = message;
+    const connection = this.#rows.connectionOf(row);
+    if (connection === 0 || connection === message.connection || message.isEnded) return;
+    if (leadMs !== undefined && !this.#rows.schedules(row)) return;
+    message.connection = connection;
+    message.sends++;
+    message.toldUntilMs = Math.max(message.toldUntilMs, delivery.untilMs ?? 0);
+    this.#queue(row, delivery, leadMs === undefined ? 0 : (delivery.atMs as number) - leadMs);
   }
 
   #append(row: number, message: OpenMessage): OpenMessage {
@@ -96,31 +146,47 @@ export class OpenMessages {
       if (each.next === message) each.next = message.next;
   }
 
-  /** Tells a device not to act on a message, now and after each reconnect until {@link forgetCancel}. */
-  cancel(row: number, name: string, id: string): void {
-    this.#cancels.set(name, [...(this.#cancels.get(name) ?? []), id].slice(-MAX_CANCELS));
+  /**
+   * Tells a device not to act on a message whose T is `atMs`: now, and after each reconnect until it confirms that or
+   * {@link forgetCancel} is called.
+   */
+  cancel(row: number, name: string, id: string, atMs: number): void {
+    const cancels = this.#cancels.get(name) ?? new Map();
+    this.#cancels.set(name, cancels.set(id, atMs));
+    evictOldest(cancels, MAX_CANCELS);
     this.#queue(row, id);
   }
 
+  /** The device has got a cancellation. After T that proves nothing, because it may have acted first. */
+  confirmCancel(name: string, id: string, nowMs: number): void {
+    if (nowMs < (this.#cancels.get(name)?.get(id) ?? 0)) this.forgetCancel(name, id);
+  }
+
   forgetCancel(name: string, id: string): void {
-    const others = this.#cancels.get(name)?.filter((each) => each !== id) ?? [];
-    if (others.length > 0) this.#cancels.set(name, others);
-    else this.#cancels.delete(name);
+    const cancels = this.#cancels.get(name);
+    if (cancels?.delete(id) === true && cancels.size === 0) this.#cancels.delete(name);
   }
 
-  /** The device has come online. */
-  resend(row: number, name: string): void {
-    const cancels = this.#cancels.get(name) ?? [];
-    for (const id of cancels) this.#queue(row, id);
-    for (let message = this.#open[row]; message !== undefined; message = message.next)
-      if (!message.isEnded && !cancels.includes(message.delivery.id))
-        this.#queue(row, message.delivery);
+  /** Whether the device may have a message, and has not confirmed its cancellation. */
+  mayStillAct(row: number, name: string, id: string): boolean {
+    return this.#cancels.get(name)?.has(id) === true || (this.find(row, id)?.sends ?? 0) > 0;
   }
 
-  #queue(row: number, message: Delivery | string): void {
+  /** The device has come online. It does not get the messages of operations that are no longer open. */
+  resend(row: number, name: string, isOpen: (part: SectorOperation) => boolean): void {
+    const cancels = this.#cancels.get(name);
+    for (const id of cancels?.keys() ?? []) this.#queue(row, id);
+    for (let message = this.#open[row]; message !== undefined; message = message.next) {
+      const { delivery, part } = message;
+      if (cancels?.has(delivery.id) !== true && (part === undefined || isOpen(part)))
+        this.#deliver(row, message);
+    }
+  }
+
+  #queue(row: number, message: Delivery | string, prepareAtMs = 0): void {
     const connection = this.#rows.connectionOf(row);
     if (connection === 0) return;
-    this.#outgoing.push(row, connection, message);
+    this.#outgoing.push(row, connection, message, prepareAtMs);
     if (this.#isSending) return;
     this.#isSending = true;
     queueMicrotask(() => void this.#flush());

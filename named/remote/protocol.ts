@@ -9,12 +9,15 @@ export interface RemoteKindSettings {
 
 // Batches are flat arrays, because copying an object between threads costs as much as a dozen numbers.
 
-/** Three items for each message: its row, the connection that the row shows, and the delivery or the id to cancel. */
+/**
+ * Four items for each message: its row, the connection that the row shows, the delivery or the id to cancel, and the
+ * time to prepare, or 0. That time is the only part of an operation's delivery that its agents do not share.
+ */
 export type Outgoing = (number | Delivery | string)[];
-export const OUTGOING_ITEMS = 3;
+export const OUTGOING_ITEMS = 4;
 
 /** What a device reports of a message. */
-export const ReportType = { READY: 0, ACTED: 1, FAILED: 2 } as const;
+export const ReportType = { READY: 0, ACTED: 1, FAILED: 2, CANCELLED: 3 } as const;
 
 /** Six items for each report: its type, the row, the name's hash, the id, the value or error, and a time in ms. */
 export type Reports = unknown[];

@@ -58,13 +58,14 @@ export class DistributedDevices implements DeviceHub {
       forget: (link) => this.#links.delete(link),
     };
     nodes.handle({
-      "devices.attach": (from, link, kind, key, claimed, joinedMs) =>
+      "devices.attach": (from, link, kind, key, claimed, joinedMs, schedules) =>
         this.#peerOf(from).sessions.attach(
           link,
           kind,
           key,
           claimed,
           joinedMs - endpoint.offsetOf(from),
+          schedules,
         ),
       "devices.from": (from, items) =>
         this.#peerOf(from).sessions.receive(items, endpoint.offsetOf(from)),

@@ -42,6 +42,8 @@ export class LatestJoins {
       ready: (id, value, processingMs) => link.ready(id, value, processingMs),
       acted: (id, atMs, value) => link.acted(id, atMs, value),
       failed: (id, error) => link.failed(id, error),
+      cancelled: (id) => link.cancelled(id),
+      resend: () => link.resend(),
       detach() {
         release();
         link.detach();

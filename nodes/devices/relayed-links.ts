@@ -23,6 +23,7 @@ export interface RelayCalls {
     key: string,
     claimed: readonly string[],
     joinedMs: number,
+    schedules: boolean,
   ): Promise<unknown>;
   send(items: readonly FromDevice[]): Promise<unknown>;
 }
@@ -58,7 +59,7 @@ export class RelayedLinks {
     const link = this.#linkOf(id, session);
     this.#sessions.set(id, session);
     try {
-      await this.#calls.attach(id, kind, key, claimed, joinedMs);
+      await this.#calls.attach(id, kind, key, claimed, joinedMs, session.schedules === true);
     } catch (error) {
       // It may succeed after the timeout.
       link.detach();
@@ -83,6 +84,8 @@ export class RelayedLinks {
         queue.push(["ready", id, message, value, processingMs]),
       acted: (message, atMs, value) => queue.push(["acted", id, message, value, atMs]),
       failed: (message, error) => queue.push(["failed", id, message, error]),
+      cancelled: (message) => queue.push(["cancelled", id, message]),
+      resend: () => queue.push(["resend", id]),
       detach: () => {
         this.#sessions.delete(id);
         queue.push(["detach", id]);
@@ -112,6 +115,9 @@ export class RelayedLinks {
 }
 
 function shifted(delivery: Delivery, byMs: number): Delivery {
-  const { atMs, untilMs } = delivery;
-  return { ...delivery, atMs: atMs && atMs + byMs, untilMs: untilMs && untilMs + byMs };
+  const shift = (ms: number | undefined): number | undefined => ms && ms + byMs;
+  const [prepareAtMs, atMs, untilMs] = [delivery.prepareAtMs, delivery.atMs, delivery.untilMs].map(
+    shift,
+  );
+  return { ...delivery, prepareAtMs, atMs, untilMs };
 }

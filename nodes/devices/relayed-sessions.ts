@@ -33,9 +33,11 @@ export class RelayedSessions {
     key: string,
     claimed: readonly string[],
     joinedMs: number,
+    schedules: boolean | undefined,
   ): Promise<void> {
     const device: Relayed = {};
     const session: DeviceSession = {
+      schedules,
       deliver: (delivery) => this.#queue.push(["deliver", id, delivery]),
       cancel: (message) => this.#queue.push(["cancel", id, message]),
       replaced: () => {
@@ -66,6 +68,8 @@ export class RelayedSessions {
       else if (item[0] === "clock") device.clock = item[2];
       else if (item[0] === "ready") device.link.ready(item[2], item[3], item[4]);
       else if (item[0] === "acted") device.link.acted(item[2], item[4] - offsetMs, item[3]);
+      else if (item[0] === "cancelled") device.link.cancelled(item[2]);
+      else if (item[0] === "resend") device.link.resend();
       else device.link.failed(item[2], item[3]);
     }
   }

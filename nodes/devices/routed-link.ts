@@ -73,6 +73,7 @@ export class RoutedLink implements DeviceLink {
       if (this.#attempt === attempt) this.outbox.send(message);
     };
     return {
+      schedules: this.facts.session.schedules,
       deliver: send,
       cancel: send,
       clock: () => (this.outbox.isOpen ? this.facts.session.clock() : undefined),
@@ -113,6 +114,14 @@ export class RoutedLink implements DeviceLink {
 
   failed(id: string, error: DeviceError): void {
     this.#uplink?.failed(id, error);
+  }
+
+  cancelled(id: string): void {
+    this.#uplink?.cancelled(id);
+  }
+
+  resend(): void {
+    this.#uplink?.resend();
   }
 
   call(...call: Parameters<DeviceLink["call"]>): Promise<unknown> {

@@ -5,10 +5,10 @@ import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { type Gather, type GatherPlan, SectorShare } from "../../operations/orchestrator/gather.ts";
-import { laterClasses } from "../../operations/orchestrator/priority-cascade.ts";
+import { laterClasses } from "../../operations/orchestrator/operation-times.ts";
 import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import { GateState } from "../../thread/wave-gate.ts";
+import { GateState, type OperationTimes } from "../../thread/wave-gate.ts";
 import {
   MAX_MESSAGE_BYTES,
   NodeKind,
@@ -54,6 +54,9 @@ export class InboundOperations {
         return true;
       case NodeKind.GATE:
         this.#onGate(this.records.find(node, message[1]), message[2]);
+        return true;
+      case NodeKind.TIMES:
+        this.#onTimes(this.records.find(node, message[1]), movedTimes(message[2], -offsetMs));
         return true;
       case NodeKind.OVER:
         for (const gather of this.records.find(node, message[1])?.gathers ?? [])
@@ -171,6 +174,12 @@ export class InboundOperations {
     wheel.schedule(nowMs + POLL_MS, { onTimer: again }, 0);
   }
 
+  #onTimes(record: OperationRecord | undefined, times: OperationTimes): void {
+    if (record === undefined) return;
+    record.plan = { ...record.plan, ...times };
+    for (const gather of record.gathers) this.#ports.gathers.move(gather, times);
+  }
+
   #onGate(record: OperationRecord | undefined, state: number): void {
     if (record === undefined) return;
     record.isOpen = state === GateState.OPEN;
@@ -195,12 +204,16 @@ export class InboundOperations {
 
 /** Converts a plan's times to a clock that is `byMs` ahead. */
 function moved(plan: SentPlan, byMs: number): SentPlan {
+  return { ...plan, createdMs: plan.createdMs + byMs, ...movedTimes(plan, byMs) };
+}
+
+function movedTimes(times: OperationTimes, byMs: number): OperationTimes {
+  // A date that the wall clock has long passed can be before the other clock's origin.
+  const move = (ms: number): number => Math.max(1, ms + byMs);
   return {
-    ...plan,
-    createdMs: plan.createdMs + byMs,
-    arrivalMs: plan.arrivalMs === 0 ? 0 : plan.arrivalMs + byMs,
-    closeMs: plan.closeMs + byMs,
-    deadlineMs: plan.deadlineMs + byMs,
+    arrivalMs: times.arrivalMs === 0 ? 0 : move(times.arrivalMs),
+    closeMs: move(times.closeMs),
+    deadlineMs: move(times.deadlineMs),
   };
 }
 

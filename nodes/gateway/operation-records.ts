@@ -13,7 +13,7 @@ export interface OperationRecord {
   /** The coordinating node and its number for the operation. Both change if that node is lost. */
   node: string;
   operation: number;
-  readonly plan: SentPlan;
+  plan: SentPlan;
   /** The encoded payload for the agents. */
   readonly payload: Uint8Array;
   /** This and the next field arrive right after the plan. */

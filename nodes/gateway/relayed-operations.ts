@@ -298,6 +298,12 @@ export class RelayedOperations implements GatherRelay {
       this.#send(node, [NodeKind.GATE, operation, state]);
   }
 
+  timesMoved({ operation, plan: { arrivalMs, closeMs, deadlineMs } }: Gather): void {
+    const sent = this.#sent.get(operation);
+    for (const node of new Set(sent && [...sent.nodeOf.values(), ...sent.keepers]))
+      this.#send(node, [NodeKind.TIMES, operation, { arrivalMs, closeMs, deadlineMs }]);
+  }
+
   ended({ operation }: Gather, end: GatherEnd): void {
     const sent = this.#sent.get(operation);
     if (sent === undefined) return;

@@ -86,6 +86,7 @@ export interface Calls {
     key: string,
     claimed: readonly string[],
     joinedMs: number,
+    schedules: boolean | undefined,
   ): void;
   "devices.from"(from: string, items: readonly FromDevice[]): void;
   "devices.to"(from: string, items: readonly ToDevice[]): void;

@@ -8,6 +8,8 @@ export type FromDevice =
   | readonly ["ready", link: number, id: string, value: unknown, processingMs: number]
   | readonly ["acted", link: number, id: string, value: unknown, atMs: number]
   | readonly ["failed", link: number, id: string, error: DeviceError]
+  | readonly ["cancelled", link: number, id: string]
+  | readonly ["resend", link: number]
   | readonly ["detach", link: number];
 
 /** From the sector's node. `lost`: it has no such link, which must attach again. */

@@ -5,6 +5,7 @@
 
 import { FRAME_BYTES, FrameFlag } from "../../mailbox/frame.ts";
 import type { GatherAbout } from "../../operations/orchestrator/scatter-gather.ts";
+import type { OperationTimes } from "../../thread/wave-gate.ts";
 
 /** The first element of each tuple. */
 export const NodeKind = {
@@ -44,6 +45,8 @@ export const NodeKind = {
   PROGRESS: 17,
   /** Parts that the sender cannot accept yet, because their sectors are still moving to it. */
   UNTAKEN: 18,
+  /** The T of an operation has moved with the wall clock. */
+  TIMES: 19,
 } as const;
 
 /**
@@ -119,6 +122,7 @@ export type NodeMessage =
     ]
   | readonly [tag: typeof NodeKind.CONFIRMED, operation: number, sectors: readonly number[]]
   | readonly [tag: typeof NodeKind.GATE, operation: number, state: number]
+  | readonly [tag: typeof NodeKind.TIMES, operation: number, times: OperationTimes]
   | readonly [tag: typeof NodeKind.OVER, operation: number]
   | readonly [tag: typeof NodeKind.GOSSIP, gossip: Uint8Array]
   | readonly [tag: typeof NodeKind.REQUEST, id: number, call: string, args: Uint8Array]

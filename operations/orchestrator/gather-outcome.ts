@@ -41,6 +41,8 @@ export interface OutcomeFacts {
   readonly skips: readonly Skip[];
   /** Both, counted by reason. If another process began the operation, `leftOut` is known only by these counts. */
   readonly skippedBy: SkipCounts;
+  /** The wall clock minus the mesh clock, ms. */
+  readonly wallOffsetMs: number;
   readonly elapsedMs: number;
   /** From the start until the quorum was known to be READY, ms; undefined when it never was. */
   readonly quorumMs: number | undefined;
@@ -75,7 +77,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   return {
     status: quorum.achieved ? "SUCCESS" : "PARTIAL",
     operationId: plan.facts.messageId,
-    arrivalMs: plan.arrivalMs || undefined,
+    arrivalMs: timed ? plan.arrivalMs + facts.wallOffsetMs : undefined,
     selected: addressed + skipped,
     addressed,
     ready,
@@ -92,7 +94,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     elapsedMs: facts.elapsedMs,
     quorumMs: facts.quorumMs,
     get message(): MeshMessage {
-      return makeMessage(gathers, topology, skips);
+      return makeMessage(gathers, facts);
     },
     get arrival() {
       return summarizeErrors(readyErrors(), windowMs);
@@ -308,8 +310,7 @@ function* leftOutOutcomes(skips: readonly Skip[], topology: Topology): Iterable<
 
 function makeMessage(
   gathers: readonly Gather[],
-  topology: Topology,
-  skips: readonly Skip[],
+  { topology, skips, wallOffsetMs }: OutcomeFacts,
 ): MeshMessage {
   const [{ plan, digest }] = gathers;
   const { facts } = plan;
@@ -326,8 +327,10 @@ function makeMessage(
     sourceAgentId: "orchestrator",
     targetAgentIds: Array.from(agentsOf(gathers, topology), ({ address }) => address),
     routingStrategy: facts.strategy,
-    createdAt: new Date(plan.createdMs).toISOString(),
-    ...(plan.arrivalMs > 0 && { targetArrivalTime: new Date(plan.arrivalMs).toISOString() }),
+    createdAt: new Date(plan.createdMs + wallOffsetMs).toISOString(),
+    ...(plan.arrivalMs > 0 && {
+      targetArrivalTime: new Date(plan.arrivalMs + wallOffsetMs).toISOString(),
+    }),
     ttlMs: facts.ttlMs,
     priority: plan.priority as MeshMessage["priority"],
     payloadWeight: facts.payloadWeight,

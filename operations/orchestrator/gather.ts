@@ -21,6 +21,7 @@ import {
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { SectorOperation } from "../sector/sector-operation.ts";
 import { PROGRESS_MAPS, ProgressMap } from "../sector/sector-progress.ts";
+import type { DatedTime } from "./operation-times.ts";
 
 /** Conflict details, and refusal messages, that an operation keeps. Further ones are only counted. */
 const MAX_CONFLICTS = 10_000;
@@ -36,6 +37,8 @@ export interface GatherPlan {
   readonly arrivalMs: number;
   readonly closeMs: number;
   readonly deadlineMs: number;
+  /** Set if T follows the wall clock. */
+  readonly dated?: DatedTime;
   readonly readyBy: number;
   readonly priority: number;
   /** `OperationFlag`s. */
@@ -247,7 +250,8 @@ export type GatherEnd = "reported" | "timeout" | "gate-failed" | "aborted" | "me
 /** The orchestrator's state of a running operation: what its sectors have reported. */
 export class Gather {
   readonly operation: number;
-  readonly plan: GatherPlan;
+  /** Replaced when T moves. */
+  plan: GatherPlan;
   readonly shares: ReadonlyMap<number, SectorShare>;
   /** Agents in its shares. */
   readonly selected: number;

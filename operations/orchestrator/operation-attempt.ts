@@ -47,15 +47,29 @@ export interface ClassTurn {
 }
 
 /** The attempt that resumes a journaled operation of the previous process, with its remaining time. */
-export function attemptOf(journaled: JournaledOperation, nowMs: number): Attempt {
+export function attemptOf(
+  journaled: JournaledOperation,
+  nowMs: number,
+  wallOffsetMs: number,
+): Attempt {
   const { operation, messageId, kind, agents, plan, arrivalMs, deadlineMs, windowMs } = journaled;
-  const { next } = journaled;
+  const { next, isDate } = journaled;
   const leftMs = Math.max(0, deadlineMs - nowMs);
   // If T has passed, agents still run until the deadline, and act immediately.
   const at: OperationPlan["at"] =
-    arrivalMs > nowMs ? { kind: "time", atMs: arrivalMs } : { kind: "now" };
+    arrivalMs > nowMs
+      ? { kind: "time", atMs: arrivalMs, ...(isDate && { wallOffsetMs }) }
+      : { kind: "now" };
   return {
-    plan: { ...plan, at, ttlMs: leftMs },
+    // The deadline of a date moves with it, unless it came from a limit.
+    plan: {
+      ...plan,
+      at,
+      ttlMs:
+        isDate && at.kind === "time" && deadlineMs >= arrivalMs + windowMs
+          ? Number.POSITIVE_INFINITY
+          : leftMs,
+    },
     settings: planGather({ windowMs }, 0.95, leftMs),
     agents,
     shut: new Int32Array(0),
@@ -99,7 +113,7 @@ export function broadcastAttempt(
 export function journaledOf(
   { agents, kind, plan: { at: _, ...plan }, settings, next }: Attempt,
   operation: number,
-  { facts, arrivalMs, deadlineMs }: GatherPlan,
+  { facts, arrivalMs, deadlineMs, dated }: GatherPlan,
 ): JournaledOperation {
   const { windowMs } = settings;
   return {
@@ -110,6 +124,7 @@ export function journaledOf(
     windowMs,
     arrivalMs,
     deadlineMs,
+    ...(dated !== undefined && { isDate: true }),
     agents,
     ...(next !== undefined && { next }),
   };
@@ -162,6 +177,7 @@ export function attemptAfter(
   options: ResumeOptions,
   mesh: {
     readonly nowMs: number;
+    readonly wallOffsetMs: number;
     readonly agentsPerSector: number;
     readonly isRoutable: (agent: number) => boolean;
   },
@@ -183,7 +199,7 @@ export function attemptAfter(
   const { next: _, turn: __, ...rest } = attempt;
   const { settings, plan } = attempt;
   const at: ArrivalTime = options.at ?? "now";
-  const replanned = planOperation({ payload: plan.payload, at }, mesh.nowMs);
+  const replanned = planOperation({ payload: plan.payload, at }, mesh.nowMs, mesh.wallOffsetMs);
   const root = attempt.root ?? {
     operation: gather.operation,
     messageId: gather.plan.facts.messageId,

@@ -3,8 +3,10 @@ import { PayloadTooLargeError } from "../../api/actor/errors.ts";
 import type { CutClasses } from "../../api/mesh/cut.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { OperationPlan } from "./operation-plan.ts";
+import { laterClasses } from "./operation-times.ts";
 
 /** The journal record of an operation: what is needed to resume it after a crash of the process. */
 export interface JournaledOperation {
@@ -18,6 +20,8 @@ export interface JournaledOperation {
   readonly arrivalMs: number;
   /** No turn begins after it, ms of the mesh clock. */
   readonly deadlineMs: number;
+  /** T follows the wall clock. */
+  readonly isDate?: true;
   /** For a priority-first cascade: the classes after this one. */
   readonly next?: CutClasses;
   /** The target agents. */
@@ -51,7 +55,7 @@ interface RecoveredOperation {
   readonly outcomes: ReadonlyMap<number, number>;
 }
 
-/** The stored form, with the agents as a bitmap. */
+/** The stored form, with the agents as a bitmap. Its times are dates, because the next process has another mesh clock. */
 type Encoded = Omit<JournaledOperation, "agents"> & { readonly map: Uint8Array };
 
 /**
@@ -77,7 +81,7 @@ export class OperationJournal {
   open(operation: JournaledOperation): boolean {
     const { fault } = this.#journal;
     if (fault !== undefined) throw fault;
-    const { agents, ...rest } = operation;
+    const { agents, ...rest } = shifted(operation, wallOffsetMs(this.#thread.ports.clock));
     const map = new Uint8Array(Math.ceil(this.#thread.view.topology.agents / 8));
     for (const agent of agents) map[agent >>> 3] |= 1 << (agent & 7);
     // Store the payload as its agents get it, whichever value mode the next process has.
@@ -132,7 +136,8 @@ export class OperationJournal {
     const left: UnfinishedOperation[] = [];
     const { operations, states } = this.#mesh.takeUnfinished();
     for (const [operation, { opened, outcomes }] of operations) {
-      const { map, ...rest } = this.#decode(opened.value as Uint8Array);
+      const stored = this.#decode(opened.value as Uint8Array);
+      const { map, ...rest } = shifted(stored, -wallOffsetMs(this.#thread.ports.clock));
       const agents: number[] = [];
       const ready: number[] = [];
       const end = rest.deadlineMs > nowMs ? map.length * 8 : 0;
@@ -159,4 +164,14 @@ export class OperationJournal {
   get #journal(): JournalHooks {
     return this.#hooks.journal as JournalHooks;
   }
+}
+
+function shifted<T extends Omit<JournaledOperation, "agents">>(operation: T, byMs: number): T {
+  const { arrivalMs, deadlineMs, next } = operation;
+  return {
+    ...operation,
+    arrivalMs: arrivalMs === 0 ? 0 : arrivalMs + byMs,
+    deadlineMs: deadlineMs + byMs,
+    ...(next !== undefined && { next: laterClasses(next, byMs) }),
+  };
 }

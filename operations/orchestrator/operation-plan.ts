@@ -3,7 +3,11 @@ import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { type RoutingStrategy, VERBS, type Verb } from "../../api/actor/message.ts";
 import type { GatherOptions, Operation } from "../../api/mesh/operation-api.ts";
-import { type ArrivalTime, readArrivalTime } from "../../coordination/arrival-time.ts";
+import {
+  type Arrival,
+  type ArrivalTime,
+  readArrivalTime,
+} from "../../coordination/arrival-time.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 
 /** Read-only verbs: they are safe to repeat, and change nothing that would have to be saved. */
@@ -13,7 +17,7 @@ const LOOKING: ReadonlySet<Verb> = new Set(["observe", "orient"]);
 export interface OperationPlan {
   readonly payload: unknown;
   readonly verb: Verb;
-  readonly at: ReturnType<typeof readArrivalTime>;
+  readonly at: Arrival;
   readonly readyBy: number;
   readonly hold: boolean;
   readonly idempotent: boolean;
@@ -49,8 +53,15 @@ export interface GatherSettings {
   readonly onProgress: GatherOptions["onProgress"];
 }
 
-/** Validates an operation and fills in defaults. InvalidOptionError names the field, its value and what is valid. */
-export function planOperation(operation: Operation, nowMs: number): OperationPlan {
+/**
+ * Validates an operation and fills in defaults. InvalidOptionError names the field, its value and what is valid.
+ * `wallOffsetMs` is the wall clock minus `nowMs`.
+ */
+export function planOperation(
+  operation: Operation,
+  nowMs: number,
+  wallOffsetMs = 0,
+): OperationPlan {
   if (typeof operation !== "object" || operation === null)
     throw new InvalidOptionError("operation", operation, "an object with at least `payload`");
   if (!("payload" in operation))
@@ -62,7 +73,7 @@ export function planOperation(operation: Operation, nowMs: number): OperationPla
   const { trinaryExpectation = 1 } = operation;
   if (trinaryExpectation !== 1 && trinaryExpectation !== 0 && trinaryExpectation !== -1)
     throw new InvalidOptionError("trinaryExpectation", trinaryExpectation, "1, 0 or -1");
-  const at = readAt(operation.at ?? "earliest-quorum", nowMs);
+  const at = readAt(operation.at ?? "earliest-quorum", nowMs, wallOffsetMs);
   return {
     payload: operation.payload,
     verb,
@@ -163,9 +174,9 @@ export function factsOf(
   };
 }
 
-function readAt(at: ArrivalTime, nowMs: number): ReturnType<typeof readArrivalTime> {
+function readAt(at: ArrivalTime, nowMs: number, wallOffsetMs: number): Arrival {
   try {
-    return readArrivalTime(at, nowMs);
+    return readArrivalTime(at, nowMs, wallOffsetMs);
   } catch (error) {
     const message = /^at: expected (.+), got /s.exec((error as Error).message);
     throw new InvalidOptionError("at", at, message?.[1] ?? "a time");

@@ -21,6 +21,7 @@ import { contradicting } from "../../coordination/disagreement.ts";
 import type { OperationKind } from "../../coordination/operation-record.ts";
 import { writeMeaning } from "../../coordination/written-value.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { type Forecasts, questionOf } from "./forecasts.ts";
@@ -47,11 +48,11 @@ import {
   planGather,
   planOperation,
 } from "./operation-plan.ts";
+import { laterClasses, type TimeLimits, timesAt } from "./operation-times.ts";
 import {
   afterOthers,
   askPeople,
   cascadeByClass,
-  laterClasses,
   peopleOf,
   wholeAfter,
 } from "./priority-cascade.ts";
@@ -114,12 +115,24 @@ export class Orchestrator {
     const listed = this.#ports.selector.refresh(options.select);
     if (listed !== undefined) await listed;
     const nowMs = this.#now();
-    const plan = planOperation(operation, nowMs);
+    const offsetMs = this.#wallOffsetMs();
+    const plan = planOperation(operation, nowMs, offsetMs);
     const settings = planGather(options, 0.95);
     const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
     const question = questionOf(plan, settings, agents, nowMs);
     const arrivalMs = plan.at.kind === "time" ? plan.at.atMs : undefined;
-    return this.#ports.forecasts.forecast(question, arrivalMs, options.limit ?? 100, shut);
+    const forecast = this.#ports.forecasts.forecast(
+      question,
+      arrivalMs,
+      options.limit ?? 100,
+      shut,
+    );
+    // As dates, so that they can be given as `at`.
+    return {
+      ...forecast,
+      arrivalMs: forecast.arrivalMs + offsetMs,
+      earliestQuorumMs: forecast.earliestQuorumMs + offsetMs,
+    };
   }
 
   /** Sends to every selected agent as soon as possible, and counts the outcomes. */
@@ -255,13 +268,17 @@ export class Orchestrator {
     return nowMs;
   }
 
+  #wallOffsetMs(): number {
+    return wallOffsetMs(this.#ports.thread.ports.clock);
+  }
+
   #attempt(
     operation: Operation,
     settings: GatherSettings,
     kind: OperationKind,
     isWave: boolean,
   ): Attempt {
-    const plan = planOperation(operation, this.#now());
+    const plan = planOperation(operation, this.#now(), this.#wallOffsetMs());
     settings.signal?.throwIfAborted();
     const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
     const strategy = kind === "cascade" ? "broadcast" : "scatter-gather";
@@ -270,7 +287,10 @@ export class Orchestrator {
 
   /** Resumes a journaled operation of the previous process in its remaining time. No caller waits for the result. */
   async resumePending(journaled: UnfinishedOperation): Promise<void> {
-    const attempt = { ...attemptOf(journaled, this.#now()), ready: journaled.ready };
+    const attempt = {
+      ...attemptOf(journaled, this.#now(), this.#wallOffsetMs()),
+      ready: journaled.ready,
+    };
     // The process may have ended between two phases.
     const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
     await this.#goThroughClasses(attempt, attempt.next, journaled.operation, ended);
@@ -399,6 +419,7 @@ export class Orchestrator {
           leftOut,
           skips,
           skippedBy: skippedByOf(ended, skips),
+          wallOffsetMs: ended.plan.dated?.wallOffsetMs ?? this.#wallOffsetMs(),
           elapsedMs: endedMs - startedMs,
           quorumMs,
           resume: async (options) => conclude([await resume(options, false)])[0].outcome,
@@ -456,15 +477,19 @@ export class Orchestrator {
 
   #planGather(attempt: Attempt, operation: number, nowMs: number, sectors: number): GatherPlan {
     const { plan, settings } = attempt;
-    const arrivalMs = this.#arrivalMs(attempt, nowMs);
-    const latestMs = nowMs + settings.timeoutMs;
+    const offsetMs = this.#wallOffsetMs();
+    const arrivalMs = this.#arrivalMs(attempt, nowMs, offsetMs);
     const reportsMs = settings.isWindowChosen
       ? 0
       : deviceTrafficMs(this.#ports.thread.view, attempt.agents);
-    const windowEndMs = arrivalMs === 0 ? latestMs : arrivalMs + settings.windowMs + reportsMs;
-    const closeMs = settings.isTimeoutChosen ? Math.min(windowEndMs, latestMs) : windowEndMs;
-    const expiresMs = attempt.turn?.expiresMs ?? nowMs + plan.ttlMs;
-    const deadlineMs = Math.min(closeMs, expiresMs);
+    const hasTimeout = arrivalMs === 0 || settings.isTimeoutChosen;
+    const limits: TimeLimits = {
+      afterMs: settings.windowMs + reportsMs,
+      closeByMs: hasTimeout ? nowMs + settings.timeoutMs : Number.POSITIVE_INFINITY,
+      expiresMs: attempt.turn?.expiresMs ?? nowMs + plan.ttlMs,
+    };
+    const { closeMs, deadlineMs } = timesAt(arrivalMs, limits);
+    const isDate = plan.at.kind === "time" && plan.at.wallOffsetMs !== undefined;
     const messageId =
       attempt.root?.messageId ?? `${Math.floor(nowMs).toString(36)}-${this.#tag}-${operation}`;
     const ttlMs = deadlineMs - nowMs;
@@ -478,6 +503,7 @@ export class Orchestrator {
       arrivalMs,
       closeMs,
       deadlineMs,
+      ...(isDate && { dated: { ...limits, wallOffsetMs: offsetMs } }),
       readyBy: plan.readyBy,
       priority: plan.priority,
       flags: flagsOf(plan, settings, attempt.isWave, attempt.agents.length),
@@ -496,15 +522,17 @@ export class Orchestrator {
     return skips;
   }
 
-  #arrivalMs(attempt: Attempt, nowMs: number): number {
+  #arrivalMs(attempt: Attempt, nowMs: number, offsetMs: number): number {
     const { plan } = attempt;
     switch (plan.at.kind) {
       case "now":
         return 0;
-      case "time":
+      case "time": {
+        // The wall clock may have stepped since the date was read, as during an earlier phase.
+        const atMs = plan.at.atMs + ((plan.at.wallOffsetMs ?? offsetMs) - offsetMs);
         // 0 would mean that there is no T.
-        if (plan.at.orLater !== true) return Math.max(1, plan.at.atMs);
-        return Math.max(plan.at.atMs, this.#earliestMs(attempt, nowMs));
+        return Math.max(atMs, plan.at.orLater === true ? this.#earliestMs(attempt, nowMs) : 1);
+      }
       case "earliest-quorum":
         return this.#earliestMs(attempt, nowMs);
     }
@@ -542,7 +570,12 @@ export class Orchestrator {
     const isRoutable = (agent: number): boolean => selector.isRoutable(agent, bits);
     const { agentsPerSector } = view.topology;
     const rest = (): Attempt =>
-      attemptAfter(attempt, gather, options, { nowMs: this.#now(), agentsPerSector, isRoutable });
+      attemptAfter(attempt, gather, options, {
+        nowMs: this.#now(),
+        wallOffsetMs: this.#wallOffsetMs(),
+        agentsPerSector,
+        isRoutable,
+      });
     const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
     const request: AttemptRequest = {
       operation: "resume",

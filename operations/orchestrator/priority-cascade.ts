@@ -91,16 +91,6 @@ function classesFrom(from: number, { plan, settings, turn }: Attempt): CutClasse
   };
 }
 
-/** The remaining phases with their times shifted by `byMs`. */
-export function laterClasses(next: CutClasses, byMs: number): CutClasses {
-  const { at, expiresMs } = next;
-  return {
-    ...next,
-    at: at.kind === "time" ? { ...at, atMs: at.atMs + byMs } : at,
-    expiresMs: expiresMs === null ? null : expiresMs + byMs,
-  };
-}
-
 /**
  * Rebuilds the overall attempt of a cascade whose process ended with phases remaining. `attempt` is the phase that was
  * running.

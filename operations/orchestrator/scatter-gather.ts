@@ -31,7 +31,7 @@ import {
 } from "../../mailbox/operation-frame.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import { GateState } from "../../thread/wave-gate.ts";
+import { GateState, type OperationTimes } from "../../thread/wave-gate.ts";
 import { CustodyReader } from "../sector/custody-reader.ts";
 import { PendingActs } from "../sector/pending-acts.ts";
 import { operationBytes } from "../sector/sector-operation.ts";
@@ -63,6 +63,8 @@ export interface GatherRelay {
   began(gather: Gather, about: GatherAbout | undefined): void;
   /** Sends a sector its part; false if the sector's host is unknown. */
   send(gather: Gather, share: SectorShare): boolean;
+  /** The operation's T has moved. */
+  timesMoved(gather: Gather): void;
   ended(gather: Gather, end: GatherEnd): void;
 }
 
@@ -189,9 +191,7 @@ export class ScatterGather {
     const wantsValues = (plan.flags & OperationFlag.ANSWERS) !== 0;
     const gather = new Gather(operation, plan, shares, held, gate, wantsValues);
     this.#gathers.set(operation, { gather, listener });
-    const deadline = { onTimer: () => this.end(gather, "timeout") };
-    const endMs = Math.max(plan.closeMs, plan.deadlineMs) + REPORT_GRACE_MS;
-    gather.timer = wheel.schedule(endMs, deadline, 0);
+    this.#setTimeout(gather, 0);
     for (const share of shares.values())
       if (!share.final && !share.sent) this.#waiting.push({ gather, share });
     for (const watcher of this.#watchers) watcher.began(gather);
@@ -202,6 +202,26 @@ export class ScatterGather {
     if (gather.complete)
       wheel.schedule(this.#thread.nowMs, { onTimer: () => this.#reportedAll(gather) }, 0);
     return gather;
+  }
+
+  /** `leastMs` is the earliest time at which the sectors can close. */
+  #setTimeout(gather: Gather, leastMs: number): void {
+    const { closeMs, deadlineMs } = gather.plan;
+    const endMs = Math.max(closeMs, deadlineMs, leastMs) + REPORT_GRACE_MS;
+    const timeout = { onTimer: () => this.end(gather, "timeout") };
+    gather.timer = this.#thread.wheel.schedule(endMs, timeout, 0);
+  }
+
+  /** Gives a running operation new times, on all threads and nodes. Sectors whose T has come keep theirs. */
+  move(gather: Gather, times: OperationTimes): void {
+    if (!this.#gathers.has(gather.operation)) return;
+    const { wheel, view, nowMs } = this.#thread;
+    gather.plan = { ...gather.plan, ...times };
+    wheel.cancel(gather.timer);
+    this.#setTimeout(gather, nowMs);
+    view.gates.setTimes(gather.gate, times);
+    view.lanes.wakeAll();
+    this.relay?.timesMoved(gather);
   }
 
   /** The running operation with this number. */

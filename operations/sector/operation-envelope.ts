@@ -11,6 +11,7 @@ import {
   ROW_LEAD,
   ROW_PROCESSING,
 } from "../../mailbox/operation-frame.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
@@ -66,6 +67,7 @@ function messageFor(
   const address = addressOf(topology, agent);
   const bit = agent - part.firstAgent;
   const digest = custody.words.slice(at + OPERATION_DIGEST, at + OPERATION_DIGEST + DIGEST_WORDS);
+  const offsetMs = wallOffsetMs(thread.ports.clock);
   return Object.freeze({
     messageId: facts.messageId,
     correlationId: facts.correlationId,
@@ -73,8 +75,10 @@ function messageFor(
     sourceAgentId: "orchestrator",
     targetAgentIds: [address],
     routingStrategy: facts.strategy,
-    createdAt: new Date(part.createdMs).toISOString(),
-    ...(part.arrivalMs > 0 && { targetArrivalTime: new Date(part.arrivalMs).toISOString() }),
+    createdAt: new Date(part.createdMs + offsetMs).toISOString(),
+    ...(part.arrivalMs > 0 && {
+      targetArrivalTime: new Date(part.arrivalMs + offsetMs).toISOString(),
+    }),
     ttlMs: facts.ttlMs,
     priority: part.priority as MeshMessage["priority"],
     payloadWeight: facts.payloadWeight,

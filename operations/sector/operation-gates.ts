@@ -1,15 +1,19 @@
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import { GateState } from "../../thread/wave-gate.ts";
+import { GateState, type OperationTimes } from "../../thread/wave-gate.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
-/** Tracks the gates of a thread's operation parts: when they open, and whether an operation was aborted. */
+/** A smaller step of the wall clock may be noticed by only one thread, ms. */
+const LEAST_STEP_MS = 10;
+
+/** Tracks the gates of a thread's operation parts: when they open, and whether an operation was aborted or moved. */
 export class OperationGates {
   readonly #thread: ThreadContext;
   /** Parts whose gate has not opened yet. One may have ended already, and its slot been reused. */
   #waiting: SectorOperation[] = [];
-  /** The count of aborted operations as of the last check. */
-  #cancellations = 0;
+  /** The count of aborts and moves as of the last check. */
+  #changes = 0;
 
   constructor(thread: ThreadContext) {
     this.#thread = thread;
@@ -30,10 +34,10 @@ export class OperationGates {
     return this.#thread.view.gates.of(part) === GateState.OPEN;
   }
 
-  /** True if a gate has opened or failed, or an operation was aborted, since the last check. */
+  /** True if a gate has opened or failed, or an operation was aborted or moved, since the last check. */
   get hasUpdates(): boolean {
     const { gates } = this.#thread.view;
-    if (gates.cancellations !== this.#cancellations) return true;
+    if (gates.changes !== this.#changes) return true;
     for (const part of this.#waiting) if (gates.of(part) !== GateState.WAITING) return true;
     return false;
   }
@@ -46,12 +50,33 @@ export class OperationGates {
     return passed;
   }
 
-  /** Those of `parts` that were aborted before their T; empty if nothing was aborted since the last check. */
-  cancelled(parts: Iterable<SectorOperation>): readonly SectorOperation[] {
-    const { gates } = this.#thread.view;
-    const { cancellations } = gates;
-    if (cancellations === this.#cancellations) return [];
-    this.#cancellations = cancellations;
-    return [...parts].filter((part) => !part.arrived && gates.of(part) === GateState.CANCELLED);
+  /** Those of `parts` whose T has not come; empty if nothing was aborted or moved since the last check. */
+  changeable(parts: Iterable<SectorOperation>): readonly SectorOperation[] {
+    const { changes } = this.#thread.view.gates;
+    if (changes === this.#changes) return [];
+    this.#changes = changes;
+    return [...parts].filter((part) => !part.arrived);
+  }
+
+  isCancelled(part: SectorOperation): boolean {
+    return this.#thread.view.gates.of(part) === GateState.CANCELLED;
+  }
+
+  /** The part's new times, if its T has moved. Call it when the part begins, and after each change. */
+  movedTimes(part: SectorOperation): OperationTimes | undefined {
+    const { view, ports } = this.#thread;
+    const times = view.gates.timesOf(part.gate, part.operation);
+    if (times === undefined) return undefined;
+    const hasMoved = times.arrivalMs !== part.arrivalMs || times.deadlineMs !== part.deadlineMs;
+    if (hasMoved || part.wallOffsetMs === undefined) part.wallOffsetMs = wallOffsetMs(ports.clock);
+    return hasMoved ? times : undefined;
+  }
+
+  /** True once for each step of the wall clock that the part's T has yet to follow. */
+  takeWallStep(part: SectorOperation): boolean {
+    const knownMs = part.wallOffsetMs;
+    if (knownMs === undefined) return false;
+    part.wallOffsetMs = wallOffsetMs(this.#thread.ports.clock);
+    return Math.abs(part.wallOffsetMs - knownMs) > LEAST_STEP_MS;
   }
 }

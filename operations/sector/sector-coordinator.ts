@@ -18,12 +18,18 @@ import { ABSENT } from "../../coordination/presence.ts";
 import { SKIP_MARKS } from "../../coordination/routes.ts";
 import { isNamedRow } from "../../coordination/topology.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
-import { Count } from "../../mailbox/layout.ts";
-import { OperationFlag, ReportFlag, ROW_READY_ERROR } from "../../mailbox/operation-frame.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import {
+  OperationFlag,
+  ReportFlag,
+  ROW_LEAD,
+  ROW_READY_ERROR,
+} from "../../mailbox/operation-frame.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { ArrivalPlanner } from "./arrival-planner.ts";
 import { Attempts } from "./attempts.ts";
+import type { DeviceOperations } from "./device-operations.ts";
 import { HedgedRequests } from "./hedged-requests.ts";
 import { SectorOperationEnvelope } from "./operation-envelope.ts";
 import { OperationGates } from "./operation-gates.ts";
@@ -39,6 +45,8 @@ const EARLY_REPORT_MS = 20;
 const FOLLOW_UP_MS = 8;
 /** How long after T the turns begin that only wait for devices' reports, ms. Devices on this machine need the CPU at T. */
 const DEVICE_ACTS_MS = 15;
+/** Time that main gets to move T, if the wall clock has stepped just before it, ms. */
+const MOVE_MS = 250;
 
 /** A release is scheduled under its slot times this, plus its agent's bit. */
 const BITS = 2 ** 24;
@@ -74,8 +82,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #arrivalPlanner: ArrivalPlanner;
   /** The custody slots of the parts. */
   readonly slots: OperationSlots;
-  /** Called when a part closes, while its frame can still be read. */
-  onClosed: ((part: SectorOperation) => void) | undefined;
+  /** Set in a mesh with remote kinds. */
+  devices: DeviceOperations | undefined;
   readonly #reports: SectorReports;
   readonly #hedges: HedgedRequests;
   readonly #gates: OperationGates;
@@ -123,24 +131,51 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   /** Begins a sector's part: confirms it, and starts it as soon as its gate is open. */
   begin(slot: number): void {
-    const { view, wheel } = this.#thread;
-    const part = new SectorOperation(view, slot);
+    const part = new SectorOperation(this.#thread.view, slot);
+    const times = this.#gates.movedTimes(part);
+    if (times !== undefined) part.moveTo(times);
     part.takenMs = this.#thread.refreshClock();
     this.#attempts.begin(part, this.#parts.values());
     this.#parts.set(slot, part);
-    const endMs = part.closeMs || part.deadlineMs;
-    if (endMs !== 0) part.closeTimer = wheel.schedule(endMs, this, slot);
+    this.#setCloseTimer(part);
     if (!this.#gates.confirm(part)) this.#start(part);
   }
 
-  /** Starts parts whose gate has opened, ends those whose gate will not or that were aborted; returns how many. */
+  #setCloseTimer(part: SectorOperation): void {
+    const endMs = part.closeMs || part.deadlineMs;
+    if (endMs !== 0) part.closeTimer = this.#thread.wheel.schedule(endMs, this, part.slot);
+  }
+
+  /** Starts parts whose gate has opened, ends those whose gate will not, and applies aborts and moves of T. */
   passGates(): number {
     if (!this.hasGateUpdates) return 0;
     const passed = this.#gates.passed();
     for (const part of passed) if (this.#parts.get(part.slot) === part) this.#start(part);
-    const cancelled = this.#gates.cancelled(this.#parts.values());
-    for (const part of cancelled) this.#cancel(part);
-    return passed.length + cancelled.length;
+    const changeable = this.#gates.changeable(this.#parts.values());
+    for (const part of changeable) {
+      if (this.#gates.isCancelled(part)) this.#cancel(part);
+      else if (!part.closed) this.#move(part);
+    }
+    return passed.length + changeable.length;
+  }
+
+  /** Sets the part's timers again if its T has moved. */
+  #move(part: SectorOperation): void {
+    const times = this.#gates.movedTimes(part);
+    if (times === undefined) return;
+    const { releases, wheel } = this.#thread;
+    part.moveTo(times);
+    for (const [i, bit] of part.releaseBits.entries()) {
+      if (!releases.cancel(part.releases[i])) continue;
+      const sendAtMs = Math.max(0, part.arrivalMs - part.at(bit, ROW_LEAD));
+      part.releases[i] = releases.schedule(sendAtMs, this.#onRelease, part.slot * BITS + bit);
+    }
+    wheel.cancel(part.closeTimer);
+    wheel.cancel(part.reportTimer);
+    part.reportTimer = 0;
+    this.#setCloseTimer(part);
+    if (releases.cancel(part.arrivalTimer)) this.#setArrivalTimers(part);
+    this.devices?.onMoved(part);
   }
 
   get hasGateUpdates(): boolean {
@@ -160,17 +195,20 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       else
         for (let bit = 0; bit < part.agents; bit++) if (part.addresses(bit)) this.#take(part, bit);
       part.open--;
-      const { releases, wheel, nowMs } = this.#thread;
-      if (part.arrivalMs > 0)
-        part.arrivalTimer = releases.schedule(part.arrivalMs, this.#onArrival, part.slot);
-      const reportMs = part.arrivalMs - EARLY_REPORT_MS;
-      if (part.has(OperationFlag.LARGE) && reportMs > nowMs && !part.closed)
-        part.reportTimer = wheel.schedule(reportMs, this.#onEarlyReport, part.slot);
+      if (part.arrivalMs > 0) this.#setArrivalTimers(part);
     } else {
       part.open = 0;
     }
     part.plannedMs = this.#thread.refreshClock();
     this.#settle(part);
+  }
+
+  #setArrivalTimers(part: SectorOperation): void {
+    const { releases, wheel, nowMs } = this.#thread;
+    part.arrivalTimer = releases.schedule(part.arrivalMs, this.#onArrival, part.slot);
+    const reportMs = part.arrivalMs - EARLY_REPORT_MS;
+    if (part.has(OperationFlag.LARGE) && reportMs > nowMs && !part.closed)
+      part.reportTimer = wheel.schedule(reportMs, this.#onEarlyReport, part.slot);
   }
 
   /** The fast path of {@link #take}, for an immediate part that has just begun: it needs no plan and no timers. */
@@ -201,8 +239,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   /** Schedules one agent's message, or sends it immediately if there is no T. */
   #take(part: SectorOperation, bit: number): void {
-    const { view, nowMs, releases } = this.#thread;
-    const { probes } = this.#hooks;
+    const { view } = this.#thread;
     const agent = part.firstAgent + bit;
     const { progress } = part;
     // Work that a dead thread had committed is not repeated.
@@ -219,11 +256,48 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.waitFor(bit);
     // Reuse the outcome of an earlier attempt, even if the agent is busy with something else now.
     if (this.#recall(part, bit)) return;
-    if (view.registry.presence[agent] === ABSENT) {
+    if (view.registry.presence[agent] !== ABSENT) this.#schedule(part, bit);
+    else if (!this.#awaitDevice(part, bit, false)) {
       part.waitNoMoreFor(bit);
       this.#noteSkipped(part, bit);
-      return;
     }
+  }
+
+  /** Keeps the place of an absent agent, if it is a device and the part has a T. */
+  #awaitDevice(part: SectorOperation, bit: number, isDue: boolean): boolean {
+    if (part.arrivalMs === 0 || this.devices?.has(part.firstAgent + bit) !== true) return false;
+    part.absent ??= new Map();
+    part.absent.set(bit, isDue);
+    return true;
+  }
+
+  /** A device has come online, and takes part in the operations that have kept its place. */
+  onPresent(agent: number): void {
+    for (const part of this.#parts.values()) {
+      const bit = agent - part.firstAgent;
+      const isDue = part.absent?.get(bit);
+      if (isDue === undefined || part.closed || !this.isOpen(part)) continue;
+      part.absent?.delete(bit);
+      if (isDue) this.#send(part, bit);
+      else this.#schedule(part, bit, true);
+    }
+  }
+
+  /** At T: an absent device is skipped, unless it may act by itself. Then its report is awaited. */
+  #skipAbsent(part: SectorOperation): void {
+    for (const bit of part.absent?.keys() ?? []) {
+      if (this.devices?.mayKnow(part, part.firstAgent + bit) === true) continue;
+      part.absent?.delete(bit);
+      part.waitNoMoreFor(bit);
+      this.#noteSkipped(part, bit);
+    }
+  }
+
+  /** `hasReturned`: the agent was absent, so its measurements are too old to skip it. */
+  #schedule(part: SectorOperation, bit: number, hasReturned = false): void {
+    const { view, nowMs, releases } = this.#thread;
+    const { probes } = this.#hooks;
+    const agent = part.firstAgent + bit;
     if (!part.suits(view.registry, agent)) {
       part.standing++;
       this.#conflict(part, agent, {
@@ -239,22 +313,27 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     }
     if (!this.#arrivalPlanner.knows(agent)) probes.probe(agent);
     const sendAtMs = this.#arrivalPlanner.plan(part, bit);
-    if (sendAtMs === Number.POSITIVE_INFINITY) {
+    if (sendAtMs === Number.POSITIVE_INFINITY && !hasReturned) {
       part.waitNoMoreFor(bit);
       this.#noteSkipped(part, bit);
-    } else if (sendAtMs <= nowMs) {
+    } else if (sendAtMs <= nowMs || sendAtMs === Number.POSITIVE_INFINITY) {
       this.#release(part, bit);
     } else {
       part.scheduled++;
       this.#outcomes.mark(part, bit, MARK_PLANNED);
       part.releases.push(releases.schedule(sendAtMs, this.#onRelease, part.slot * BITS + bit));
+      part.releaseBits.push(bit);
+      this.devices?.announce(part, agent, sendAtMs);
     }
   }
 
   #due(data: number): void {
     const part = this.#partOf(Math.floor(data / BITS));
     part.scheduled--;
-    const bit = data % BITS;
+    this.#send(part, data % BITS);
+  }
+
+  #send(part: SectorOperation, bit: number): void {
     const { registry, routes } = this.#thread.view;
     const state = registry.state[part.firstAgent + bit];
     // Skip an agent whose breaker has opened, or whose keys were revoked, since it was selected.
@@ -266,12 +345,14 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       this.#settle(part);
       return;
     }
-    this.#release(part, bit);
+    const isAbsent = registry.presence[part.firstAgent + bit] === ABSENT;
+    if (!(isAbsent && this.#awaitDevice(part, bit, true))) this.#release(part, bit);
   }
 
   #noteSkipped(part: SectorOperation, bit: number): void {
     part.progress.noteSkipped(bit, this.#thread.counters.cycle);
     this.#outcomes.mark(part, bit, MARK_SKIPPED);
+    this.devices?.onSkipped(part, part.firstAgent + bit);
   }
 
   #release(part: SectorOperation, bit: number): void {
@@ -335,6 +416,11 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       agent,
       this.isActing(slot, agent),
     );
+  }
+
+  /** The part's message. Throws if it is corrupted, or the operation has ended. */
+  payloadOf(part: SectorOperation): unknown {
+    return this.#payloads.messageAt(this.#thread.view.custody.words, part.slot + SLOT_FRAME);
   }
 
   /** Whether the operation is read-only, so that the agent's state need not be saved. */
@@ -537,6 +623,11 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   #arrive(slot: number): void {
     const part = this.#partOf(slot);
     const { nowMs, releases } = this.#thread;
+    if (this.#gates.takeWallStep(part)) {
+      part.arrivalTimer = releases.schedule(nowMs + MOVE_MS, this.#onArrival, slot);
+      return;
+    }
+    this.#skipAbsent(part);
     const laterMs = part.arrivalMs + DEVICE_ACTS_MS;
     if (
       part.holding > 0 &&
@@ -658,8 +749,10 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }
 
   #close(part: SectorOperation): void {
+    // A window of 0, or a step of the wall clock, can close a part before its T is handled.
+    if (!part.hasLeft) this.#skipAbsent(part);
     part.closed = true;
-    this.onClosed?.(part);
+    this.devices?.onClosed(part);
     const { wheel } = this.#thread;
     if (!part.hasLeft) this.#arrivalPlanner.closed(part);
     if (part.holding > 0) this.#heldActs.giveUp(part);

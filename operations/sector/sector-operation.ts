@@ -23,11 +23,14 @@ import {
   OPERATION_ROOT_F64,
   OPERATION_WEIGHT_F64,
   OperationFlag,
+  ROW_LEAD,
   ROW_READY_ERROR,
+  ROW_RELEASE_ERROR,
   rowFloats,
 } from "../../mailbox/operation-frame.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { TimerId } from "../../thread/timer-wheel.ts";
+import type { OperationTimes } from "../../thread/wave-gate.ts";
 import type { PriorOutcomes } from "./attempts.ts";
 import { SectorProgress } from "./sector-progress.ts";
 import type { TimedAction } from "./timed-action.ts";
@@ -51,11 +54,13 @@ export class SectorOperation {
   readonly agents: number;
   readonly priority: number;
   readonly createdMs: number;
-  /** T; 0 means as soon as possible. */
-  readonly arrivalMs: number;
-  readonly deadlineMs: number;
+  /** T; 0 means as soon as possible. Only {@link moveTo} changes these three times. */
+  arrivalMs: number;
+  deadlineMs: number;
   /** When the sector sends its final report; 0 if there is no limit. */
-  readonly closeMs: number;
+  closeMs: number;
+  /** If T is a date: this thread's offset of the wall clock when T was last set, ms. */
+  wallOffsetMs: number | undefined;
   readonly readyBy: number;
   readonly weight: number;
   readonly flags: number;
@@ -104,12 +109,17 @@ export class SectorOperation {
   reportTimer = 0;
   /** Timers of its scheduled sends, including those that have fired. */
   readonly releases: TimerId[] = [];
+  /** The agent of each of these timers. */
+  readonly releaseBits: number[] = [];
+  /** Devices that are offline and may still return, by bit: whether their sends were due already. */
+  absent: Map<number, boolean> | undefined;
   /** T has come, or there is none, so READY agents act. */
   arrived: boolean;
   hedgeTimer = 0;
   /** The close time has passed; the part waits only for agents that were READY by then to act. */
   isOverdue = false;
   readonly #words: Int32Array;
+  readonly #doubles: Float64Array;
   readonly #waited: Int32Array;
   /** Bitmap of agents that are done but are not reported as done. */
   #leftOut: Int32Array | undefined;
@@ -128,6 +138,7 @@ export class SectorOperation {
     const at = slot + SLOT_FRAME;
     const double = (field: number): number => doubles[(at >>> 1) + field];
     this.#words = words;
+    this.#doubles = doubles;
     this.slot = slot;
     this.operation = double(FRAME_OPERATION_F64);
     this.root = double(OPERATION_ROOT_F64);
@@ -155,6 +166,21 @@ export class SectorOperation {
     if (this.has(OperationFlag.ROWS) && committed === undefined) {
       this.rows = new Float32Array(this.agents * this.stride).fill(Number.NaN);
       if (this.arrivalMs > 0) this.loads = new Float32Array(this.agents);
+    }
+  }
+
+  /** Changes the times, also in the frame, from which turns and a replacement thread read them. */
+  moveTo({ arrivalMs, closeMs, deadlineMs }: OperationTimes): void {
+    const byMs = arrivalMs - this.arrivalMs;
+    const at = (this.slot + SLOT_FRAME) >>> 1;
+    this.#doubles[at + FRAME_RELEASE_F64] = this.arrivalMs = arrivalMs;
+    this.#doubles[at + OPERATION_CLOSE_F64] = this.closeMs = closeMs;
+    this.#doubles[at + FRAME_DEADLINE_F64] = this.deadlineMs = deadlineMs;
+    // Rows count from T, and what has happened stays where it was.
+    for (let bit = 0; bit < this.agents; bit++) {
+      if (Number.isNaN(this.at(bit, ROW_RELEASE_ERROR))) continue;
+      this.row(bit, ROW_LEAD, this.at(bit, ROW_LEAD) + byMs);
+      this.row(bit, ROW_READY_ERROR, this.at(bit, ROW_READY_ERROR) - byMs);
     }
   }
 

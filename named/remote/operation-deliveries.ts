@@ -1,0 +1,167 @@
+import type { Delivery } from "../../api/named/devices.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { DeviceOperations } from "../../operations/sector/device-operations.ts";
+import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
+import type { Activation } from "../activation.ts";
+import type { Directory } from "../directory.ts";
+import type { NamedThread } from "../thread.ts";
+import {
+  deliveryIdOf,
+  isCallOf,
+  isForEarlierAgent,
+  operationDelivery,
+  timesOf,
+} from "./deliveries.ts";
+import type { OpenMessages } from "./open-messages.ts";
+
+/** A cancellation is kept this long after its message has expired, for a device whose clock is slow, ms. */
+const CANCEL_MARGIN_MS = 1000;
+
+/** What the devices of one part share. */
+interface Shared {
+  readonly id: string;
+  /** First for the agents that the payload does not name, then for those that it does. */
+  readonly deliveries: Delivery[];
+}
+
+/**
+ * The messages of operations to devices. A timed one is sent as soon as its agent is planned, so that the device acts
+ * even if its link fails before T. From then on the device is told when T moves, and when it must not act after all.
+ */
+export class OperationDeliveries implements DeviceOperations {
+  readonly #thread: NamedThread;
+  readonly #directory: Directory;
+  readonly #messages: OpenMessages;
+  readonly #shared = new WeakMap<SectorOperation, Shared>();
+  readonly #startedMs: number;
+
+  constructor(thread: NamedThread, directory: Directory, messages: OpenMessages) {
+    this.#thread = thread;
+    this.#directory = directory;
+    this.#messages = messages;
+    this.#startedMs = thread.ports.clock.nowMs();
+  }
+
+  has(row: number): boolean {
+    return this.#deviceAt(row) !== undefined;
+  }
+
+  /** The delivery of a part for a turn whose message is `payload`. */
+  deliveryOf(part: SectorOperation, payload: unknown, isCalled: boolean): Delivery {
+    const { id, deliveries } = this.#sharedOf(part) as Shared;
+    const form = Number(isCalled);
+    deliveries[form] ??= operationDelivery(payload, isCalled, id, part);
+    return deliveries[form];
+  }
+
+  announce(part: SectorOperation, row: number, sendAtMs: number): void {
+    const activation = part.holds ? this.#deviceAt(row) : undefined;
+    const shared = activation && this.#sharedOf(part);
+    if (activation === undefined || shared === undefined) return;
+    const { sectorCoordinator, view } = this.#thread;
+    const payload = sectorCoordinator.payloadOf(part);
+    const isCalled = isCallOf(payload, activation);
+    // The turn refuses it.
+    if (isCalled && isForEarlierAgent(activation, payload, part)) return;
+    const leadMs = part.arrivalMs - sendAtMs;
+    // The lead time includes the way to the device, which this message has behind it by then.
+    const ownLeadMs = Math.max(leadMs / 2, leadMs - view.registry.latencyMs[row]);
+    this.#messages.forgetCancel(activation.name, shared.id);
+    this.#messages.announce(row, this.deliveryOf(part, payload, isCalled), part, ownLeadMs);
+  }
+
+  mayKnow(part: SectorOperation, row: number): boolean {
+    const id = this.#shared.get(part)?.id ?? "";
+    return (this.#messages.find(row, id)?.sends ?? 0) > 0 || this.#isInherited(part);
+  }
+
+  /** Whether another worker, node or process may have sent the operation. */
+  #isInherited(part: SectorOperation): boolean {
+    const isRetry = part.root !== part.operation || part.has(OperationFlag.CARRIED);
+    return part.holds && (isRetry || part.createdMs < this.#startedMs);
+  }
+
+  onSkipped(part: SectorOperation, row: number): void {
+    const activation = part.holds ? this.#deviceAt(row) : undefined;
+    if (activation !== undefined) this.#end(part, [activation], true);
+  }
+
+  onMoved(part: SectorOperation): void {
+    const shared = this.#shared.get(part);
+    if (shared === undefined) return;
+    const moved = new Map<Delivery, Delivery>();
+    shared.deliveries.forEach((delivery, form, all) => {
+      all[form] = { ...delivery, ...timesOf(part) };
+      moved.set(delivery, all[form]);
+    });
+    for (const { row } of this.#devicesOf(part)) {
+      const message = this.#messages.find(row, shared.id);
+      const delivery = message && moved.get(message.delivery);
+      if (message && delivery) this.#messages.update(row, message, delivery);
+    }
+  }
+
+  onClosed(part: SectorOperation): void {
+    if (!part.holds) return;
+    const devices = this.#devicesOf(part);
+    if (devices.length > 0) this.#end(part, devices, !this.#thread.sectorCoordinator.isOpen(part));
+  }
+
+  /** Drops the devices' messages, and cancels those that must not be acted on. */
+  #end(part: SectorOperation, devices: readonly Activation[], isWithdrawn: boolean): void {
+    const { wheel, context } = this.#thread;
+    const id = this.#sharedOf(part)?.id;
+    if (id === undefined) return;
+    const untilMs = timesOf(part).untilMs as number;
+    const cancelled: string[] = [];
+    let keptUntilMs = Math.max(untilMs, context.nowMs);
+    for (const { row, name } of devices) {
+      const message = this.#messages.find(row, id);
+      const toldUntilMs = message?.toldUntilMs ?? 0;
+      // If T has moved to an earlier time, the device may have missed that.
+      const isOutdated = toldUntilMs > untilMs && !part.hasLeft;
+      if ((isWithdrawn || isOutdated) && this.mayKnow(part, row) && message?.isEnded !== true) {
+        this.#messages.cancel(row, name, id, part.arrivalMs);
+        cancelled.push(name);
+        keptUntilMs = Math.max(keptUntilMs, toldUntilMs);
+      }
+      if (message?.part !== part) continue;
+      // A turn that still waits for the message removes it.
+      message.part = undefined;
+      if (!message.hasTurn) this.#messages.remove(row, message);
+    }
+    if (cancelled.length === 0) return;
+    const onTimer = (): void => {
+      for (const name of cancelled) this.#messages.forgetCancel(name, id);
+    };
+    wheel.schedule(keptUntilMs + CANCEL_MARGIN_MS, { onTimer }, 0);
+  }
+
+  /** Undefined if the payload is corrupted or gone, which the agents' turns report. */
+  #sharedOf(part: SectorOperation): Shared | undefined {
+    let shared = this.#shared.get(part);
+    if (shared !== undefined) return shared;
+    try {
+      const { id } = this.#thread.sectorCoordinator.envelopeOf(part.slot, part.firstAgent);
+      shared = { id: deliveryIdOf(id), deliveries: [] };
+    } catch {
+      return undefined;
+    }
+    this.#shared.set(part, shared);
+    return shared;
+  }
+
+  #deviceAt(row: number): Activation | undefined {
+    const activation = this.#directory.at(row);
+    return activation?.kind?.outline.remote === true ? activation : undefined;
+  }
+
+  #devicesOf(part: SectorOperation): Activation[] {
+    const devices: Activation[] = [];
+    for (let bit = 0; bit < part.agents; bit++) {
+      const activation = part.addresses(bit) ? this.#deviceAt(part.firstAgent + bit) : undefined;
+      if (activation !== undefined) devices.push(activation);
+    }
+    return devices;
+  }
+}

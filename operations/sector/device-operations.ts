@@ -1,0 +1,20 @@
+import type { SectorOperation } from "./sector-operation.ts";
+
+/**
+ * What a sector coordinator tells the joined agents of its thread. A device has its own clock, so it gets an operation
+ * ahead of its agent's turn, and must hear of every later change.
+ */
+export interface DeviceOperations {
+  /** Whether the row has a joined agent. */
+  has(agent: number): boolean;
+  /** The agent's turn is planned for `sendAtMs`. Does nothing unless the part holds and the agent is a joined one. */
+  announce(part: SectorOperation, agent: number, sendAtMs: number): void;
+  /** Whether the device may have got the operation, and so may act although it is offline. */
+  mayKnow(part: SectorOperation, agent: number): boolean;
+  /** The agent is skipped, perhaps after an announcement. */
+  onSkipped(part: SectorOperation, agent: number): void;
+  /** T has moved. */
+  onMoved(part: SectorOperation): void;
+  /** The part has closed. Its frame can still be read. */
+  onClosed(part: SectorOperation): void;
+}
