@@ -7,6 +7,7 @@ import { isRefusal, refuse } from "../api/actor/refusal.ts";
 import { ready } from "../api/actor/result.ts";
 import { FRAME_TYPE, FrameKind, frameKind } from "../mailbox/frame.ts";
 import { SLOT_DEATHS, SLOT_FRAME } from "../mailbox/layout.ts";
+import { wallNowMs } from "../platform/clock.ts";
 import type { NameTable } from "../thread/name-table.ts";
 import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
 import { ActionDeadline } from "./action-deadline.ts";
@@ -19,7 +20,16 @@ import type { Loader } from "./loader.ts";
 import { OperationTurns } from "./operation-turns.ts";
 import { DESTROYED, Verb } from "./protocol.ts";
 import type { DeviceHost } from "./remote/device-host.ts";
-import { afterFailure, afterRun, isRetried } from "./schedule-table.ts";
+import {
+  afterRun,
+  dueOf,
+  hasOutdatedDelays,
+  hasRetries,
+  isPeriodic,
+  NO_SCHEDULE,
+  withRetry,
+} from "./schedule-table.ts";
+import { deadLetterScheduled, fitsDeadLetter } from "./scheduled-letters.ts";
 import { StateResets } from "./state-resets.ts";
 import type { StreamHost } from "./stream-host.ts";
 import { unknownAction } from "./stubs.ts";
@@ -167,18 +177,28 @@ export class ActionRunner implements Steps {
   #runScheduled(transaction: Transaction): unknown {
     const { activation, cell } = transaction;
     const { view, ports, plan } = this.#thread;
-    const nowMs = ports.clock.nowMs();
+    const { wakeups } = this.#parts;
     const wake: Call = [activation.name];
     activation.wokenMs = 0;
-    if (activation.record === undefined || activation.dueMs > nowMs) {
-      this.#parts.wakeups.arm(activation);
-      return undefined;
+    const schedule = activation.record === undefined ? NO_SCHEDULE : transaction.schedule;
+    const nowMs = wallNowMs(ports.clock);
+    if (dueOf(schedule) > nowMs) {
+      if (schedule.clock === undefined || !hasOutdatedDelays(activation.schedule, schedule.clock)) {
+        wakeups.arm(activation);
+        return undefined;
+      }
+      transaction.schedule = schedule;
+      return this.#commit(transaction, [activation.name, schedule.calls[0].action], undefined);
     }
+    const [call] = schedule.calls;
+    const { action, args, failures, dueMs, createdMs = 0 } = call;
+    // Nothing records that a call has begun, so any that was due before this thread had the agent may have.
+    const mayRepeat = failures > 0 || Math.max(dueMs, createdMs) < wakeups.takenOverMs;
+    transaction.scheduled = { call, mayRepeat };
     // Otherwise a call that kills its worker would stay due, and do so without end.
     if (view.custody.words[cell.slot + SLOT_DEATHS] >= Math.max(1, plan.maxDeliveries - 1))
       return this.#fail(transaction, wake, new Error("its worker died while it ran"));
-    const [{ action, args }] = activation.schedule.calls;
-    transaction.schedule = afterRun(activation.schedule, nowMs);
+    transaction.schedule = afterRun(schedule, nowMs);
     const decoded = this.#parts.codec.decode(args) as unknown[];
     return this.#runAction(transaction, [activation.name, action, ...decoded], wake);
   }
@@ -278,7 +298,7 @@ export class ActionRunner implements Steps {
 
   /** Rolls back, and gives the error to the caller, the dead letters or the schedule. */
   #fail(transaction: Transaction, message: Call, error: unknown): unknown {
-    const { activation, kind, cell, hasState } = transaction;
+    const { activation, cell, hasState } = transaction;
     transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
     if (hasState) this.#parts.streams.rollBack(transaction);
@@ -288,19 +308,28 @@ export class ActionRunner implements Steps {
         this.#log(activation, message, error, "a one-way call failed, and is a dead letter");
       return this.#errorOutcome(cell, error);
     }
-    const { schedule } = activation;
-    const [failed] = schedule.calls;
-    const fate = isRetried(failed) || failed.everyMs > 0 ? "will run again" : "is dropped";
-    this.#log(
-      activation,
-      [activation.name, failed.action],
-      error,
-      `a scheduled call failed, and ${fate}`,
-    );
+    return this.#failScheduled(transaction, error);
+  }
+
+  /** Commits what becomes of a scheduled call that has failed: its next period, a retry, or a dead letter. */
+  #failScheduled({ activation, kind, cell, scheduled }: Transaction, error: unknown): unknown {
+    const { call } = scheduled as NonNullable<typeof scheduled>;
     const next = new Transaction(activation, kind, cell);
-    next.schedule = afterFailure(schedule, this.#thread.ports.clock.nowMs());
+    const { calls, ...table } = next.schedule;
+    // A step of the wall clock during the action may have changed the order.
+    const schedule = { ...table, calls: [call, ...calls.filter(({ id }) => id !== call.id)] };
+    const nowMs = wallNowMs(this.#thread.ports.clock);
+    const args = this.#parts.codec.decode(call.args) as unknown[];
+    const letter: Call = [activation.name, call.action, ...args];
+    const isRetried =
+      !isPeriodic(call) && (hasRetries(call) || !fitsDeadLetter(this.#thread, letter));
+    const isDead = !isPeriodic(call) && !isRetried;
+    const fate = isDead ? "is a dead letter" : "will run again";
+    this.#log(activation, letter, error, `a scheduled call failed, and ${fate}`);
+    next.schedule = isRetried ? withRetry(schedule, nowMs) : afterRun(schedule, nowMs);
+    if (isDead) next.onCommit = () => deadLetterScheduled(this.#thread, activation.row, letter);
     // Not as a wake: if this commit fails too, the call stays due.
-    return this.#commit(next, [activation.name, failed.action], undefined);
+    return this.#commit(next, letter, undefined);
   }
 
   /** Throws if the caller could not be sent the result, which must be known before the commit. */

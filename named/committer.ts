@@ -228,6 +228,7 @@ export class Committer {
     else if (sends !== undefined) cell.behavior = this.#waiting;
     else this.endRead(activation, cell);
     if (activation.snapshot === undefined) activation.isUnsaved = true;
+    transaction.onCommit?.();
     if (sends === undefined) return;
     for (const { target, message, options } of sends) {
       try {

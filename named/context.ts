@@ -13,6 +13,7 @@ import { type GroupCall, groupHandle, type TaskCall } from "./group-calls.ts";
 import { callMain, type GroupRequest } from "./group-rpc.ts";
 import { actionLlm } from "./llm/action-llm.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
+import { originIdOf } from "./schedule-table.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { StateCodec } from "./state-codec.ts";
 import { type Caller, type GetOptions, type Stubs, unknownKind } from "./stubs.ts";
@@ -81,7 +82,17 @@ export class ActionContext implements KindContext {
 
   get envelope(): Envelope {
     this.#transaction.checkOpen();
-    return this.#transaction.cell.envelope;
+    const { cell, scheduled } = this.#transaction;
+    const { envelope } = cell;
+    if (scheduled === undefined) return envelope;
+    // The turn's message is only a wake, of which one call may get many.
+    return {
+      ...envelope,
+      originId: originIdOf(this.address, scheduled.call),
+      redelivered: envelope.redelivered || scheduled.mayRepeat,
+      causationId: undefined,
+      granted: [],
+    };
   }
 
   get signal(): AbortSignal {

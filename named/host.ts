@@ -184,6 +184,10 @@ export class NamedHost implements NamedRouter {
     for (let row = from; row < to; row++) if (this.#directory.at(row) !== undefined) yield row;
   }
 
+  checkClock(): void {
+    this.#wakeups.checkClock();
+  }
+
   list(request: ListNamedRequest): object {
     const kind = this.#catalog.find(request.kind);
     if (kind === undefined) throw new Error(`this node has no kind ${request.kind}`);

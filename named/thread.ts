@@ -13,7 +13,9 @@ import type { SectorCoordinator } from "../operations/sector/sector-coordinator.
 import type { FreezeBarrier } from "../persistence/freeze/freeze-barrier.ts";
 import type { ThreadJournal } from "../persistence/journal/thread-journal.ts";
 import { backOffMs } from "../platform/back-off.ts";
+import { wallOffsetMs } from "../platform/clock.ts";
 import type { ThreadContext } from "../thread/context.ts";
+import type { ScheduleClock } from "./schedule-table.ts";
 
 /** The parts of a worker thread that named agents run on. */
 export interface ThreadParts {
@@ -56,6 +58,14 @@ export function namedThread(parts: ThreadParts): NamedThread {
     ...{ arrivalPlanner: parts.arrivalPlanner, capabilities: parts.capabilities },
     supervisor: hooks.supervisor,
   };
+}
+
+/** The clock by which this run of the mesh converts delays to dates. Without a journal, no schedule outlives the run. */
+export function scheduleClock(
+  { plan, ports }: Pick<ThreadContext, "plan" | "ports">,
+  offsetMs: number = wallOffsetMs(ports.clock),
+): ScheduleClock {
+  return { run: plan.journal?.run ?? 0, offsetMs };
 }
 
 /** Resolves after `delayMs` on the thread's timer wheel, which is paused while the mesh is frozen. */

@@ -5,8 +5,9 @@ import type { Activation } from "./activation.ts";
 import type { Call } from "./calls.ts";
 import type { KindEntry } from "./catalog.ts";
 import { stateAt } from "./record.ts";
-import type { ScheduleTable } from "./schedule-table.ts";
+import { onClock, type ScheduleEntry, type ScheduleTable } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
+import { scheduleClock } from "./thread.ts";
 
 /** Limits on the one-way calls and tells of one action, which must fit into the journal's ring together. */
 const MAX_SENDS = 10_000;
@@ -50,6 +51,10 @@ export class Transaction {
   isCleaningUp = false;
   /** The action's name, for incidents. */
   action = "";
+  /** For a scheduled call: its entry, and whether it may have run before. */
+  scheduled: { readonly call: ScheduleEntry; readonly mayRepeat: boolean } | undefined = undefined;
+  /** Runs in the cycle that commits the transaction. */
+  onCommit: (() => void) | undefined = undefined;
   /** The turn has ended while the action still runs, and may still refer to the live state. */
   isAbandoned = false;
   /** Calls and model requests that are in progress, and when the latest wait ends or has ended, ms. */
@@ -65,9 +70,11 @@ export class Transaction {
     this.cell = cell;
   }
 
+  /** With its delays converted by the wall clock as it is now. */
   get schedule(): ScheduleTable {
     this.checkOpen();
-    return this.newSchedule ?? this.activation.schedule;
+    const table = this.newSchedule ?? this.activation.schedule;
+    return onClock(table, scheduleClock(this.cell.host.thread));
   }
 
   set schedule(table: ScheduleTable) {

@@ -85,8 +85,7 @@ export class Unloader implements TimerTarget {
       const idleMs = activation.kind?.idleMs ?? 0;
       if (nowMs - activation.usedMs >= idleMs && !activation.isLeaving && this.#isIdle(activation))
         this.#release(activation);
-      else if (activation.timer === 0 && activation.dueMs < nowMs + HORIZON_MS)
-        wakeups.arm(activation);
+      else wakeups.armIfUnset(activation);
     }
   }
 

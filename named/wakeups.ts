@@ -1,24 +1,21 @@
-import { thrownMessage } from "../api/actor/error-details.ts";
-import { sectorsOfShard } from "../coordination/placement.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
-import { hashOf, hashRange, kindOfName, sectorOfHash } from "../thread/names.ts";
-import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
+import { wallNowMs, wallOffsetMs } from "../platform/clock.ts";
+import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
+import type { TimerTarget } from "../thread/timer-wheel.ts";
 import type { Activation } from "./activation.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Directory } from "./directory.ts";
-import type { DueAgent, StoreAccess } from "./store.ts";
-import { type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
+import { DueScan } from "./due-scan.ts";
+import { hasOutdatedDelays, OFFSET_TOLERANCE_MS } from "./schedule-table.ts";
+import type { StoreAccess } from "./store.ts";
+import { type NamedThread, scheduleClock } from "./thread.ts";
 
 /** An active agent gets a timer only this long before its call is due, ms. The unloader's sweep sets it. */
 export const HORIZON_MS = 4000;
 /** A wake can be lost, to an open breaker for one. It is repeated after this time, ms. */
 const REPEAT_MS = 30_000;
-/** Entries of the store's index per request, and so the most agents that are woken at once. */
-const PAGE = 256;
 /** With more calls than this waiting for rows, no more agents are woken. */
 const MAX_WAITING = 1024;
-/** The timer's datum for a scan of the store; any other is a row. */
-const SCAN = -1;
 
 /** The dependencies of {@link Wakeups}. */
 export interface WakeupParts {
@@ -31,133 +28,112 @@ export interface WakeupParts {
 /**
  * Wakes agents whose scheduled calls are due: active ones by a timer, unloaded ones by the store's index. A wake is
  * only a hint. The agent's record says what is due, so a repeated wake runs nothing twice.
+ *
+ * Records and the index hold dates. After a step of the wall clock, the dates of delays are wrong until a wake has
+ * corrected them: at once for an active agent, and for an unloaded one no later than the delay's end.
  */
 export class Wakeups implements TimerTarget {
+  /** When this thread last took over agents, ms since the epoch. A call that was due by then may have run elsewhere. */
+  takenOverMs = 0;
   readonly #parts: WakeupParts;
   readonly #thread: NamedThread;
-  /** The index has been handled up to this entry, in a pass that began at `#passMs`. */
-  #cursor: DueAgent | undefined;
-  #passMs = 0;
-  /** The earliest due time of the agents that were unloaded since the last request to the store, ms. */
-  #unloadedDueMs = Number.POSITIVE_INFINITY;
-  #scanTimer: TimerId = 0;
-  #scanMs = Number.POSITIVE_INFINITY;
-  #isScanning = false;
+  readonly #scan: DueScan;
+  /** After a step back: reads the index by the clock as it was before, which is when the stored delays end. */
+  readonly #delayScan: DueScan;
+  /** The wall clock's offset when it was last read, and the largest so far, ms. */
+  #offsetMs = 0;
+  #maxOffsetMs = 0;
+  #hasStepped = false;
   #isStopped = false;
 
   constructor(parts: WakeupParts) {
+    const { thread, store, directory, catalog } = parts;
     this.#parts = parts;
-    this.#thread = parts.thread;
+    this.#thread = thread;
+    const isCrowded = (): boolean => this.#isCrowded();
+    const onDue = (name: string): void => {
+      // A loaded agent has its own timer, and its entry may be out of date.
+      if (directory.find(name)?.isLoaded !== true && catalog.find(kindOfName(name)) !== undefined)
+        this.#wake(name);
+    };
+    const scanOf = (repeatMs: number, offsetMs: () => number): DueScan =>
+      new DueScan({ thread, store, isCrowded, onDue, repeatMs, offsetMs });
+    this.#scan = scanOf(REPEAT_MS, () => wallOffsetMs(thread.ports.clock));
+    this.#delayScan = scanOf(Number.POSITIVE_INFINITY, () => this.#maxOffsetMs);
   }
 
   /** Reads the store's index from its start: at the thread's start, and when a sector has arrived. */
   rescan(): void {
-    this.#noteDue(0);
+    this.takenOverMs = wallNowMs(this.#thread.ports.clock);
+    this.checkClock();
+    this.#scan.restart();
   }
 
   /** Wakes no more agents, so that a stopping mesh comes to rest. */
   stop(): void {
     this.#isStopped = true;
+    this.#scan.stop();
+    this.#delayScan.stop();
+  }
+
+  /** Sets all timers again if the wall clock has stepped. Nothing announces a step, so call it periodically. */
+  checkClock(): void {
+    const offsetMs = wallOffsetMs(this.#thread.ports.clock);
+    if (offsetMs === this.#offsetMs) return;
+    const isBack = offsetMs < this.#offsetMs;
+    this.#offsetMs = offsetMs;
+    this.#maxOffsetMs = Math.max(this.#maxOffsetMs, offsetMs);
+    this.#hasStepped = true;
+    for (const activation of this.#parts.directory.activations) this.#setTimer(activation);
+    this.#scan.restart();
+    if (isBack && this.#maxOffsetMs - offsetMs > OFFSET_TOLERANCE_MS) this.#delayScan.restart();
   }
 
   /** Sets an active agent's timer from its `dueMs`. */
   arm(activation: Activation): void {
+    if (Number.isFinite(activation.dueMs)) this.checkClock();
+    this.#setTimer(activation);
+  }
+
+  /** Like {@link arm}, for the periodic visit of every agent. */
+  armIfUnset(activation: Activation): void {
+    if (activation.timer === 0 && Number.isFinite(activation.dueMs)) this.#setTimer(activation);
+  }
+
+  #setTimer(activation: Activation): void {
     const { wheel, nowMs } = this.#thread.context;
     if (activation.timer !== 0) wheel.cancel(activation.timer);
-    const { dueMs, wokenMs, row } = activation;
-    const atMs = wokenMs === 0 ? dueMs : Math.max(dueMs, wokenMs + REPEAT_MS);
+    const { wokenMs, row } = activation;
+    const atMs = Math.max(this.#wakeMs(activation), wokenMs === 0 ? 0 : wokenMs + REPEAT_MS);
     activation.timer = atMs < nowMs + HORIZON_MS ? wheel.schedule(atMs, this, row) : 0;
+  }
+
+  /** When the agent needs a turn, ms of the monotonic clock. */
+  #wakeMs(activation: Activation): number {
+    const { dueMs, record } = activation;
+    const mayBeOutdated = this.#hasStepped && record !== undefined && Number.isFinite(dueMs);
+    const clock = mayBeOutdated && scheduleClock(this.#thread, this.#offsetMs);
+    return clock && hasOutdatedDelays(activation.schedule, clock) ? 0 : dueMs - this.#offsetMs;
   }
 
   /** The store's index now stands in for the agent's timer. */
   onUnloaded({ timer, dueMs, kind }: Activation): void {
     if (timer !== 0) this.#thread.wheel.cancel(timer);
-    if (kind !== undefined && Number.isFinite(dueMs)) this.#noteDue(dueMs);
+    if (kind !== undefined && Number.isFinite(dueMs)) this.#scan.noteEntry(dueMs);
   }
 
   onTimer(row: number, nowMs: number): void {
-    if (this.#isStopped) return;
-    if (row === SCAN) {
-      this.#scanTimer = 0;
-      this.#scanMs = Number.POSITIVE_INFINITY;
-      void this.#scan();
-      return;
-    }
     const activation = this.#parts.directory.at(row);
-    if (activation?.kind === undefined) return;
-    activation.timer = 0;
-    if (activation.dueMs > nowMs) {
-      this.arm(activation);
+    if (this.#isStopped || activation?.kind === undefined) return;
+    this.checkClock();
+    if (this.#wakeMs(activation) > nowMs) {
+      this.#setTimer(activation);
       return;
     }
+    this.#thread.wheel.cancel(activation.timer);
+    activation.timer = 0;
     activation.wokenMs = nowMs;
     this.#wake(activation.name);
-  }
-
-  #noteDue(dueMs: number): void {
-    this.#unloadedDueMs = Math.min(this.#unloadedDueMs, dueMs);
-    if (!this.#isScanning) this.#scanAt(dueMs);
-  }
-
-  #scanAt(atMs: number): void {
-    if (atMs >= this.#scanMs) return;
-    const { wheel } = this.#thread;
-    if (this.#scanTimer !== 0) wheel.cancel(this.#scanTimer);
-    this.#scanMs = atMs;
-    this.#scanTimer = wheel.schedule(atMs, this, SCAN);
-    this.#thread.context.nudge();
-  }
-
-  async #scan(): Promise<void> {
-    this.#isScanning = true;
-    let nextMs: number | undefined;
-    for (let failures = 0; nextMs === undefined && !this.#isStopped; ) {
-      try {
-        nextMs = await this.#wakePage();
-        failures = 0;
-        if (nextMs === undefined)
-          do await pause(this.#thread, 1);
-          while (this.#isCrowded());
-      } catch (error) {
-        if (failures === 0)
-          this.#thread.ports.log.error(
-            { error: thrownMessage(error, 500) },
-            "scheduled calls could not be read from the store",
-          );
-        await pause(this.#thread, retryDelayMs(failures++));
-      }
-    }
-    this.#isScanning = false;
-    // Another pass finds the agents whose wake was lost. A thread that has woken none needs no timer for that.
-    const repeatMs =
-      this.#cursor === undefined ? Number.POSITIVE_INFINITY : this.#passMs + REPEAT_MS;
-    this.#scanAt(Math.min(nextMs ?? repeatMs, repeatMs, this.#unloadedDueMs));
-  }
-
-  /** Wakes the due agents of the next page. Returns when the next one is due, ms; undefined if it may be due now. */
-  async #wakePage(): Promise<number | undefined> {
-    const { plan, view, ports } = this.#thread;
-    const { store, directory, catalog } = this.#parts;
-    const isBehindCursor = this.#unloadedDueMs <= (this.#cursor?.dueMs ?? Number.POSITIVE_INFINITY);
-    if (isBehindCursor || ports.clock.nowMs() >= this.#passMs + REPEAT_MS) {
-      this.#cursor = undefined;
-      this.#passMs = ports.clock.nowMs();
-    }
-    this.#unloadedDueMs = Number.POSITIVE_INFINITY;
-    const { from, to } = sectorsOfShard(view.topology.sectors, plan.threads - 1, view.thread);
-    const [fromHash, toHash] = hashRange(from, view.topology.sectors, to - from);
-    const page = await store.due({ fromHash, toHash, after: this.#cursor, limit: PAGE });
-    await thawed(this.#thread);
-    const nowMs = ports.clock.nowMs();
-    for (const entry of page) {
-      const { name, dueMs } = entry;
-      if (dueMs > nowMs) return dueMs;
-      this.#cursor = entry;
-      // A loaded agent has its own timer, and its entry may be out of date.
-      if (directory.find(name)?.isLoaded !== true && catalog.find(kindOfName(name)) !== undefined)
-        this.#wake(name);
-    }
-    return page.length < PAGE ? Number.POSITIVE_INFINITY : undefined;
   }
 
   #isCrowded(): boolean {

@@ -29,7 +29,7 @@ const SPARSE_ROUNDS = 6;
 /** The collaborators of {@link Heartbeats}. */
 export interface HeartbeatsParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "freezeGate">;
+  readonly hooks: Pick<Hooks, "freezeGate" | "named">;
   readonly cells: CellTable;
   readonly contextIntegrity: ContextIntegrity;
   readonly arrivalPlanner: ArrivalPlanner;
@@ -42,7 +42,7 @@ export interface HeartbeatsParts {
  */
 export class Heartbeats implements Probes, TimerTarget {
   readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "freezeGate">;
+  readonly #hooks: Pick<Hooks, "freezeGate" | "named">;
   readonly #cells: CellTable;
   readonly #contextIntegrity: ContextIntegrity;
   readonly #arrivalPlanner: ArrivalPlanner;
@@ -108,6 +108,7 @@ export class Heartbeats implements Probes, TimerTarget {
       this.#next = (this.#next + 1) % this.#clusters;
       this.#beaten++;
     }
+    this.#hooks.named?.checkClock();
     this.#schedule();
   }
 

@@ -6,6 +6,8 @@ export interface NamedRouter {
   route(slot: number): boolean;
   /** The rows that a message sent to `target` may be in. */
   rowsBehind(target: number): Iterable<number>;
+  /** Called at each heartbeat: follows a step of the wall clock. */
+  checkClock(): void;
   /** The reply to a `list-named` request. */
   list(request: ListNamedRequest): object;
   /** Resolves when the store has this thread's agents. With `isFinal`, scheduled calls stop first. */

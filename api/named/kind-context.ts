@@ -34,23 +34,42 @@ export interface ScheduledCall {
   readonly args: readonly unknown[];
   /** When it runs next, ms since the epoch. */
   readonly dueMs: number;
-  /** Absent for a call that runs once. */
+  /** Only for a call of `every`. */
   readonly everyMs?: number;
+  /** Only for a call of `cron`: its expression and time zone. */
+  readonly cron?: string;
+  readonly timeZone?: string;
+}
+
+/** Options of `ctx.schedule.cron`. */
+export interface CronOptions<Args extends readonly unknown[] = readonly unknown[]> {
+  /** An IANA name, such as `Europe/Berlin`. Default UTC, whatever the machine's zone. */
+  readonly timeZone?: string;
+  /** The action's arguments. */
+  readonly args?: Args;
 }
 
 /**
  * Schedules calls of the agent's own actions. They are saved with the state and wake an unloaded agent. An agent may
- * have 1,000; one more throws MESH_SCHEDULE_LIMIT. `after`, `at` and `every` return an id for `cancel`.
+ * have 1,000; one more throws MESH_SCHEDULE_LIMIT. `after`, `at`, `every` and `cron` return an id for `cancel`.
  */
 export interface Schedule<Name = string> {
-  /** Runs the action once after `delayMs`. If it throws, it is retried five times, after 1, 2, 4, 8 and 16 s. */
+  /**
+   * Runs the action once after `delayMs`, whatever the wall clock does. If it throws, it is retried after 1, 2, 4, 8 and
+   * 16 s, and then becomes a dead letter.
+   */
   after(delayMs: number, action: Name, ...args: unknown[]): number;
-  /** Like `after`, at a date or at ms since the epoch. */
+  /** Like `after`, when the wall clock shows a date, or ms since the epoch. */
   at(time: Date | number, action: Name, ...args: unknown[]): number;
   /** Runs the action every `periodMs` (≥ 1), skipping missed periods. Repeating the same call adds no second one. */
   every(periodMs: number, action: Name, ...args: unknown[]): number;
-  /** Cancels one call by its id, or all calls of an action. Returns how many. */
-  cancel(idOrAction: number | Name): number;
+  /**
+   * Like `every`, at the times of a cron expression, with an optional first field for seconds. Throws InvalidOptionError
+   * for an invalid expression or time zone, and if no date matches.
+   */
+  cron(expression: string, action: Name, options?: CronOptions): number;
+  /** Cancels one call by its id, or all calls of an action, even one that has been renamed. Returns how many. */
+  cancel(idOrAction: number | Name | (string & Record<never, never>)): number;
   /** The scheduled calls, earliest first. */
   list(): ScheduledCall[];
 }
