@@ -41,6 +41,11 @@ export class ConnectionClock {
     clocks.reset(row);
   }
 
+  /** Whether times may be converted. A single exchange that an outage has delayed would be wrong by half of that. */
+  get isMeasured(): boolean {
+    return this.exchanges >= 2;
+  }
+
   /** Forgets the estimate, because one of the two clocks may have stood still. */
   reset(): void {
     this.#clocks.reset(this.row);

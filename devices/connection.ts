@@ -198,7 +198,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
 
   convertsFor(agent: JoinedAgent, delivery?: Delivery): boolean {
     this.#noteSleeps(this.#host.checkSleep());
-    const isMeasured = this.clock.exchanges > 0;
+    const { isMeasured } = this.clock;
     if (isMeasured && delivery?.atMs === undefined) return true;
     this.#timed ??= new Set();
     this.#timed.add(agent);
@@ -315,7 +315,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
       HEARTBEAT_HEADER_BYTES + checkHeartbeat(view, bytes.length) * HEARTBEAT_RECORD_BYTES;
     if (this.#challenge === "") throw new FrameError("expected hello first, got a heartbeat");
     const nowMs = this.#host.clock.nowMs();
-    const { exchanges } = this.clock;
+    const { exchanges, isMeasured } = this.clock;
     const isEcho = this.clock.observe(
       view.getUint32(HeaderAt.PING_ID, true),
       view.getFloat64(HeaderAt.PING_ARRIVED, true),
@@ -335,8 +335,8 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
         Math.min(view.getUint32(at + RecordAt.QUEUE, true), MAX_QUEUE_DEPTH),
       );
     }
-    if (this.#timed !== undefined && this.clock.exchanges > exchanges)
-      this.#convertAgain(this.#timed, exchanges > 0, nowMs);
+    if (this.#timed !== undefined && this.clock.isMeasured && this.clock.exchanges > exchanges)
+      this.#convertAgain(this.#timed, isMeasured, nowMs);
     if (isEcho) this.#onEcho(nowMs);
   }
 

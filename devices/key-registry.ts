@@ -44,9 +44,11 @@ export function checkEnrolled(
 export class KeyRegistry implements DeviceKeys {
   /** Called when an operator's change is stored. */
   onChange: (address: string) => void = () => {};
+  /** Devices that this node has enrolled. */
+  enrolments = 0;
   readonly #records: KeyRecords;
   readonly #clock: Clock;
-  readonly #enrolments = new Batcher((all: readonly Enrolment[]) => this.#enrolAll(all));
+  readonly #enrolling = new Batcher((all: readonly Enrolment[]) => this.#enrolAll(all));
 
   constructor(store: KeyStore, clock: Clock) {
     this.#records = new KeyRecords(store);
@@ -69,6 +71,11 @@ export class KeyRegistry implements DeviceKeys {
     return (await Promise.all(addresses.map((each) => this.get(each)))).flatMap((key) => key ?? []);
   }
 
+  /** Like {@link list}, without reading the records. */
+  addresses(kind: string, after: string | undefined, limit: number): Promise<string[]> {
+    return this.#records.addresses(kind, after, limit);
+  }
+
   async counts(): Promise<Record<string, number>> {
     return Object.fromEntries(await this.#records.counts());
   }
@@ -80,8 +87,9 @@ export class KeyRegistry implements DeviceKeys {
 
   /** Stores the first key of a device. Rejects with RefusalError if the key, the address or the kind is taken. */
   async enrol(kind: RemoteKind, address: string, publicKey: string): Promise<DeviceKey> {
-    const outcome = await this.#enrolments.add({ kind, address, publicKey });
+    const outcome = await this.#enrolling.add({ kind, address, publicKey });
     if (outcome.status === "rejected") throw outcome.reason;
+    this.enrolments++;
     return outcome.value;
   }
 

@@ -98,6 +98,8 @@ export function rowFloats(timed: boolean): number {
 }
 /** Planned lead time before T. For a skipped agent, the lead time it would have needed. */
 export const ROW_LEAD = 0;
+/** The lead time of a device that was skipped because it was still offline at T. */
+export const ABSENT_LEAD: number = Number.POSITIVE_INFINITY;
 export const ROW_PROCESSING = 1;
 /** Probability of READY by T when it was sent. */
 export const ROW_CONFIDENCE = 2;

@@ -38,6 +38,7 @@ export interface NamedClientOptions {
 export class NamedClient implements NamedAgents {
   readonly table: NameTable;
   readonly store: AgentStore;
+  readonly selections: KindSelections;
   readonly #main: NamedMain;
   readonly #caller: Caller;
   readonly #groups: Pick<GroupRunner, "run">;
@@ -51,7 +52,7 @@ export class NamedClient implements NamedAgents {
     this.#main = main;
     const newId = callIds(main.thread.ports);
     const selections = new KindSelections(main, this.table, () => this.kinds);
-    main.selector.kinds = selections;
+    main.selector.kinds = this.selections = selections;
     const groups = new GroupRunner(main, store, selections, newId);
     // T may be far away: a takeover counts from the start, but the time to confirm only from the result.
     const confirmed = (result: unknown): Promise<unknown> =>

@@ -23,6 +23,8 @@ const PAGE = 1000;
 /** How long `stored` keeps a kind loaded if its caller dies, ms. */
 const LEASE_MS = 120_000;
 
+const OFFLINE = Object.freeze({ status: "skipped", reason: "offline" } as const);
+
 /** Carries out `all` as a scatter-gather and `delegate` as a delegation, on main. */
 export class GroupRunner {
   readonly #main: NamedMain;
@@ -51,11 +53,16 @@ export class GroupRunner {
     planOperation(operation, startedMs);
     planGather(gather, QUORUM);
     options.signal?.throwIfAborted();
-    const lease = options.stored === true ? { id: this.#newId(), ms: LEASE_MS } : undefined;
+    const isRemote = this.#selections.isRemote(kind);
+    const lease =
+      options.stored === true && !isRemote ? { id: this.#newId(), ms: LEASE_MS } : undefined;
     const outcomes: Outcomes = new Map();
     try {
       // With the lease first, every agent is in this roster or already in the store.
-      let roster = await this.#selections.roster(kind, lease);
+      let roster = isRemote
+        ? await this.#selections.devices(kind, () => operation.at !== "now")
+        : await this.#selections.roster(kind, lease);
+      for (const name of roster.offline ?? []) outcomes.set(keyOfName(name), OFFLINE);
       if (lease !== undefined) {
         await this.#load(await this.#inactive(kind, roster), outcomes, options);
         roster = await this.#selections.roster(kind, lease);
@@ -132,9 +139,16 @@ export class GroupRunner {
     const result =
       names.size === 0
         ? undefined
-        : await this.#selections.select(kind, names.keys(), (select) =>
-            this.#main.ingress.scatterGather({ ...operation, payload }, { ...gather, select }),
-          );
+        : await this.#selections
+            .select(kind, names.keys(), (select) =>
+              this.#main.ingress.scatterGather({ ...operation, payload }, { ...gather, select }),
+            )
+            .catch((error) => {
+              // A fleet that is offline is a result, as a part of it is.
+              if (error?.skippedBy?.offline !== names.size) throw error;
+              for (const name of names.values()) outcomes.set(keyOfName(name), OFFLINE);
+              return undefined;
+            });
     for (const each of result?.outcomes() ?? []) {
       const key = keyOfName(names.get(indexOfAddress(topology, each.address)) as string);
       const outcome = outcomeOf(each);

@@ -3,14 +3,23 @@ import type { KindOutline } from "../api/named/named-agents.ts";
 import { addressOf } from "../coordination/address.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
 import type { NamedSelections } from "../operations/orchestrator/selection.ts";
-import type { ListNamedRequest } from "../thread/control-requests.ts";
+import type { ListNamedRequest, ListUnreachedRequest } from "../thread/control-requests.ts";
 import type { NameTable } from "../thread/name-table.ts";
-import { keyOfName, kindOfName } from "../thread/names.ts";
-import { type Listing, listSector } from "./listing.ts";
+import { hashOf, keyOfName, kindOfName, sectorOfHash } from "../thread/names.ts";
+import { fittingNames, type Listing, listSector } from "./listing.ts";
 import type { NamedMain } from "./main.ts";
 
 /** Time that a sector gets to list its agents, ms. */
 const LIST_MS = 5000;
+/** Time that it gets to give rows to offline devices, ms. The operation can do without them. */
+const LOAD_MS = 1000;
+
+/** The devices of a remote kind that have keys, by name. */
+export interface Enrolment {
+  readonly valid: ReadonlySet<string>;
+  /** Revoked or forgotten. Their rows may outlast their keys. */
+  readonly removed: ReadonlySet<string>;
+}
 
 /** The active agents of a kind on all nodes. */
 export interface Roster {
@@ -18,6 +27,8 @@ export interface Roster {
   readonly names: Map<number, string>;
   /** By sector: see `Listing.listedMs`. */
   readonly listedMs: readonly number[];
+  /** Enrolled devices that have no row, and so are offline. */
+  readonly offline?: readonly string[];
 }
 
 /** Finds the rows of named agents for operations and delegations, and resolves `kind:*` and `kind:key`. */
@@ -28,7 +39,11 @@ export class KindSelections implements NamedSelections {
   /** By kind, its latest roster. Only the rows on other nodes are used. */
   readonly #rosters = new Map<string, Roster>();
   readonly #temporary = new Map<string, Int32Array>();
+  /** By remote kind, as of its latest selection. */
+  readonly #removed = new Map<string, ReadonlySet<string>>();
   #count = 0;
+  /** Set in a mesh with remote kinds. */
+  enrolmentOf: ((kind: string) => Promise<Enrolment>) | undefined;
 
   constructor(main: NamedMain, table: NameTable, kinds: () => readonly KindOutline[]) {
     this.#main = main;
@@ -40,23 +55,29 @@ export class KindSelections implements NamedSelections {
     const kind = this.#kindIn(selection);
     if (kind === undefined) return this.#temporary.get(selection);
     const isAll = keyOfName(selection) === "*";
+    const removed = this.#removed.get(kind);
+    const isMeant = (name: string): boolean =>
+      isAll ? removed?.has(name) !== true : name === selection;
     const rows: number[] = [];
     const { topology, placement } = this.#main.thread.view;
     for (let sector = 0; sector < topology.sectors; sector++) {
       if (!this.#isHere(sector)) continue;
       for (const [row, name] of this.#listHere(sector, kind).agents)
-        if (isAll || name === selection) rows.push(row);
+        if (isMeant(name)) rows.push(row);
     }
     for (const [row, name] of (isLocal ? undefined : this.#rosters.get(kind)?.names) ?? [])
-      if (placement[row] === 0 && (isAll || name === selection)) rows.push(row);
+      if (placement[row] === 0 && isMeant(name)) rows.push(row);
     return Int32Array.from(rows).sort();
   }
 
   refresh(selection: string): Promise<void> | undefined {
     const kind = this.#kindIn(selection);
-    if (kind === undefined || this.#sectors().every((sector) => this.#isHere(sector)))
-      return undefined;
-    return this.roster(kind).then((roster) => {
+    if (kind === undefined) return undefined;
+    const isLocal = this.#sectors().every((sector) => this.#isHere(sector));
+    if (isLocal && !this.isRemote(kind)) return undefined;
+    const isMeant = (name: string): boolean => keyOfName(selection) === "*" || name === selection;
+    const listed = this.isRemote(kind) ? this.devices(kind, isMeant) : this.roster(kind);
+    return listed.then((roster) => {
       this.#rosters.set(kind, roster);
     });
   }
@@ -79,6 +100,63 @@ export class KindSelections implements NamedSelections {
     };
   }
 
+  /** Whether the kind's agents are devices. */
+  isRemote(kind: string): boolean {
+    return this.#kinds().some(({ name, remote }) => name === kind && remote === true);
+  }
+
+  /**
+   * Lists a remote kind with all its enrolled devices. Offline ones that `needsRow` get one if their sector can spare
+   * it, so that they take part if they return. Rejects like {@link roster}, and with MESH_STORE.
+   */
+  async devices(kind: string, needsRow: (name: string) => boolean): Promise<Roster> {
+    const enrolment = await this.enrolmentOf?.(kind);
+    let roster = await this.roster(kind);
+    if (enrolment === undefined) return roster;
+    const withoutRow = ({ names }: Roster): string[] => {
+      const listed = new Set(names.values());
+      return [...enrolment.valid].filter((name) => !listed.has(name));
+    };
+    let offline = withoutRow(roster);
+    const wanted = offline.filter(needsRow);
+    if (wanted.length > 0) {
+      await this.#load(wanted);
+      roster = await this.roster(kind);
+      offline = withoutRow(roster);
+    }
+    this.#removed.set(kind, enrolment.removed);
+    for (const [row, name] of roster.names)
+      if (enrolment.removed.has(name)) roster.names.delete(row);
+    return { ...roster, offline };
+  }
+
+  async #load(all: readonly string[]): Promise<void> {
+    const { view, plan } = this.#main.thread;
+    const bySector = this.#sectors().map((): string[] => []);
+    for (const name of all) bySector[sectorOfHash(hashOf(name), bySector.length)].push(name);
+    await Promise.all(
+      bySector.map(async (left, sector) => {
+        const target = coordinatorOf(view.topology, sector);
+        while (left.length > 0) {
+          const names = left.splice(0, fittingNames(left, plan.maxPayloadBytes));
+          const request = { verb: "load-devices", sector, names } as const;
+          if ((await this.#main.requests.ask(target, request, LOAD_MS)) === undefined) return;
+        }
+      }),
+    );
+  }
+
+  /** The devices of a sector that may act on an aborted operation. Rejects with MESH_SECTOR_SILENT. */
+  async unreached(operationId: string, sector: number): Promise<string[]> {
+    const { agents } = await this.#request({
+      verb: "list-unreached",
+      operationId,
+      sector,
+      from: 0,
+    });
+    return agents.map(([, name]) => name);
+  }
+
   /** Runs `work` with a selection of exactly these rows. */
   async select<T>(
     kind: string,
@@ -94,12 +172,13 @@ export class KindSelections implements NamedSelections {
     }
   }
 
-  async #request(request: ListNamedRequest): Promise<Listing> {
+  async #request(request: ListNamedRequest | ListUnreachedRequest): Promise<Listing> {
     const { topology } = this.#main.thread.view;
     const target = coordinatorOf(topology, request.sector);
     const page = (await this.#main.requests.ask(target, request, LIST_MS)) as Listing | undefined;
     if (page === undefined) {
-      const text = `${addressOf(topology, target)} did not list its agents of ${request.kind} within ${LIST_MS} ms, so nothing was sent; retry when its worker or node is back`;
+      const what = request.verb === "list-named" ? `agents of ${request.kind}` : "devices";
+      const text = `${addressOf(topology, target)} did not list its ${what} within ${LIST_MS} ms, so nothing was sent; retry when its worker or node is back`;
       throw new MeshError("MESH_SECTOR_SILENT", text);
     }
     if (page.next === undefined) return page;

@@ -41,6 +41,27 @@ export function listSector(
   return { agents, listedMs };
 }
 
+/** The part of a listing from the row `from` on that fits in a reply. */
+export function pageOf(whole: Listing, from: number, maxBytes: number): Listing {
+  const agents = whole.agents.filter(([row]) => row >= from);
+  const count = fittingNames(
+    agents.map(([, name]) => name),
+    maxBytes,
+  );
+  if (count === agents.length) return { ...whole, agents };
+  return { ...whole, agents: agents.slice(0, count), next: agents[count][0] };
+}
+
+/** How many of the first names fit in one request or reply; at least one, if there are any. */
+export function fittingNames(names: readonly string[], maxBytes: number): number {
+  let bytes = REPLY_BYTES;
+  for (const [i, name] of names.entries()) {
+    bytes += ENTRY_BYTES + Buffer.byteLength(name);
+    if (bytes > maxBytes && i > 0) return i;
+  }
+  return names.length;
+}
+
 /** A worker's answers to `list-named` requests, and the leases by which they keep a kind's agents loaded. */
 export class KindLeases {
   readonly #thread: NamedThread;
@@ -71,13 +92,6 @@ export class KindLeases {
     if (lease !== undefined)
       this.#leases.set(lease.id, { kind, untilMs: ports.clock.nowMs() + lease.ms });
     const whole = listSector(this.#table, view.topology, ports.clock, sector, kind);
-    const agents = whole.agents.filter(([row]) => row >= from);
-    let bytes = REPLY_BYTES;
-    for (const [i, [row, name]] of agents.entries()) {
-      bytes += ENTRY_BYTES + Buffer.byteLength(name);
-      if (bytes > plan.maxPayloadBytes && i > 0)
-        return { ...whole, agents: agents.slice(0, i), next: row };
-    }
-    return { ...whole, agents };
+    return pageOf(whole, from, plan.maxPayloadBytes);
   }
 }

@@ -1,4 +1,5 @@
 import { resolve } from "../actors/resolve.ts";
+import { MeshStoppedError } from "../api/actor/errors.ts";
 import type { LogEntry } from "../api/mesh/log-api.ts";
 import type { Mesh, MeshOptions, MeshStatus } from "../api/mesh/mesh-api.ts";
 import type { MeshServices } from "../api/mesh/mesh-services.ts";
@@ -11,6 +12,7 @@ import { createCapabilityTable } from "../coordination/capability.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
 import type { NamedClient } from "../named/client.ts";
+import type { AbortReports } from "../named/remote/abort-reports.ts";
 import type { LocalDevices } from "../named/remote/hub.ts";
 import type * as MultiNode from "../nodes/node-layer.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
@@ -68,6 +70,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   readonly journal: MeshJournal | undefined;
   readonly named: NamedClient | undefined;
   readonly devices: Devices | undefined;
+  readonly #aborts: AbortReports | undefined;
   readonly #localDevices: LocalDevices | undefined;
   readonly #listenForDevices: () => Promise<(() => Promise<void>) | undefined>;
   #stopListening: (() => Promise<void>) | undefined;
@@ -143,9 +146,10 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     trust?.nodes.revoked.lead(this.#mainServices.dispatcher.view.routes);
     const { losses, conflicts, nodes: endpoint } = this.#mainServices;
     this.audits = conflicts.audits;
-    const { client, devices } = named?.connect(this.#mainServices, capabilityTable) ?? {};
+    const { client, devices, aborts } = named?.connect(this.#mainServices, capabilityTable) ?? {};
     this.named = client;
     this.#localDevices = devices;
+    this.#aborts = aborts;
     const versions = new ModuleVersions(settings.modules, settings.dataDir, log);
     this.#pool = new ShardPool(
       this.#plan,
@@ -313,6 +317,11 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       const endMs = systemClock.nowMs() + deadlineMs;
       await drain(this.#mainServices, endMs);
       if (this.dataDir !== undefined) await this.named?.stop(endMs - systemClock.nowMs());
+      else if (this.#aborts !== undefined) {
+        // No later start resumes these operations, so devices must not act on them.
+        this.#mainServices.gathers.cancelScheduled(new MeshStoppedError());
+        await this.#aborts.settled();
+      }
     }
     this.#localDevices?.close();
     // Before the shards stop: a waiting message that found capacity now would be accepted but never handled.

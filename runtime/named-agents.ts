@@ -1,13 +1,14 @@
 /** Main's side of named agents. Loaded only by a mesh with `kinds` or `remoteKinds`. */
 
 import type { Log } from "../api/actor/ports.ts";
-import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import type { MeshEvents, MeshOptions } from "../api/mesh/mesh-api.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
 import type { GrowingCapabilityTable } from "../coordination/capability.ts";
 import { NamedClient } from "../named/client.ts";
 import type { GroupRequest } from "../named/group-rpc.ts";
 import { attendWithModel } from "../named/llm/thread-model.ts";
+import { AbortReports } from "../named/remote/abort-reports.ts";
 import { LocalDevices } from "../named/remote/hub.ts";
 import { isDeviceRequest } from "../named/remote/protocol.ts";
 import type { AgentStore } from "../named/store.ts";
@@ -16,7 +17,7 @@ import { withClassWarnings } from "../named/stored-classes.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
 import { callConfirmer } from "../nodes/replication/confirmed-calls.ts";
 import { systemClock } from "../platform/clock.ts";
-import { systemLater } from "../platform/scheduler.ts";
+import { type Scheduler, systemLater } from "../platform/scheduler.ts";
 import { openStore } from "./agent-store.ts";
 import type { Settings } from "./config/options.ts";
 import { readRemoteKinds } from "./config/remote-kinds.ts";
@@ -42,6 +43,7 @@ export interface NamedServices {
   readonly client: NamedClient;
   /** Only with `remoteKinds`. */
   readonly devices: LocalDevices | undefined;
+  readonly aborts: AbortReports | undefined;
 }
 
 /** Opens the store. Call it with the data directory locked. The named rows' module is the last of `modules`. */
@@ -65,7 +67,11 @@ export async function openNamed(
   return {
     store,
     modules: modules.with(-1, { ...own, module: { attend } }),
-    openDevices: (hub, log) => joining?.openDevices(hub, store, options.nodes !== undefined, log),
+    openDevices: (hub, log) =>
+      joining?.openDevices(hub, {
+        ...{ store, log, isShared: options.nodes !== undefined, selections: client.selections },
+        ...{ clock: systemClock, later: systemLater },
+      }),
     async listen({ endpoint }, log) {
       if (options.nodes === undefined) return undefined;
       const { listenOnNats } = await import("../devices/open-nats.ts");
@@ -82,9 +88,23 @@ export async function openNamed(
           capabilities: [capabilities, main.dispatcher.capabilities],
           ...{ later: systemLater, soon: setImmediate },
         });
-      return { client, devices };
+      const aborts = devices && watchAborts(main, client, systemLater);
+      return { client, devices, aborts };
     },
   };
+}
+
+/** Makes main emit `aborted`. */
+export function watchAborts(
+  main: MainServices,
+  { selections }: NamedClient,
+  later: Scheduler,
+): AbortReports {
+  const { clock, log } = main.thread.ports;
+  const emit = (report: MeshEvents["aborted"]): void => main.listeners.emit("aborted", report);
+  const aborts = new AbortReports({ clock, log, later, selections, emit });
+  main.gathers.watch(aborts);
+  return aborts;
 }
 
 /** Cuts include the store, and several nodes fence it. */

@@ -72,12 +72,29 @@ export interface ListNamedRequest {
   readonly lease?: { readonly id: string; readonly ms: number };
 }
 
+/** Gives rows to devices of one sector that are offline, as far as it can spare them. */
+export interface LoadDevicesRequest {
+  readonly verb: "load-devices";
+  readonly sector: number;
+  readonly names: readonly string[];
+}
+
+/** Lists a sector's devices that may act on an operation although it was aborted, from the row `from` on. */
+export interface ListUnreachedRequest {
+  readonly verb: "list-unreached";
+  readonly operationId: string;
+  readonly sector: number;
+  readonly from: number;
+}
+
 /** A control request from main to a shard, or from one thread to another. */
 export type Request =
   | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
   | { readonly verb: "inspect" }
   | { readonly verb: "flush-named"; readonly isFinal: boolean }
   | ListNamedRequest
+  | LoadDevicesRequest
+  | ListUnreachedRequest
   | RestartRequest
   | AbortRequest
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }

@@ -268,6 +268,21 @@ export interface MeshEvents {
   circuit: CircuitEvent;
   /** `mesh.restart`, or the `restart` command, has restarted agents. A restart after a failure is an `incident`. */
   restart: { readonly address: string; readonly restarted: number };
+  /**
+   * In a mesh with remote kinds: an operation that was started on this node has been aborted before its T. Emitted once
+   * all devices that had got it have confirmed the abort, and after 2 s at the latest.
+   */
+  aborted: {
+    readonly operationId: string;
+    /** T, ms since the epoch. */
+    readonly arrivalMs: number;
+    /** What the operation's call was rejected with. */
+    readonly reason: unknown;
+    /** The devices that have not confirmed it, as `kind:key`. They act at T unless they reconnect before. */
+    readonly unreached: readonly string[];
+    /** False if a sector did not answer, so that its devices are missing from `unreached`. */
+    readonly isComplete: boolean;
+  };
   /** A scatter-gather or a cascade has ended without its quorum. */
   quorumMissed: {
     readonly kind: string;

@@ -7,7 +7,6 @@ import type { Directory } from "../directory.ts";
 import { type NamedThread, thawed } from "../thread.ts";
 import type { Unloader } from "../unloader.ts";
 import { ConnectionTable } from "./connection-table.ts";
-import { deliveryIdOf } from "./deliveries.ts";
 import { DeviceRows } from "./device-rows.ts";
 import { DeviceTurns } from "./device-turns.ts";
 import { HeartbeatReader } from "./heartbeat-ring.ts";
@@ -47,8 +46,11 @@ export class DeviceHost {
     const { thread, directory, table, shared } = parts;
     const connections = new ConnectionTable(shared, thread.view.topology, thread.plan.threads);
     const rows = new DeviceRows(thread, table, connections);
-    const messages = new OpenMessages(thread.view.topology.agents, rows, (batch) =>
-      this.#send(batch),
+    const messages = new OpenMessages(
+      thread.view.topology.agents,
+      rows,
+      thread.sectorCoordinator,
+      (batch) => this.#send(batch),
     );
     this.#parts = parts;
     this.#rows = rows;
@@ -75,14 +77,9 @@ export class DeviceHost {
     return this.#turns.run(activation, message, cell);
   }
 
-  /** An agent keeps its row while its device is online. */
-  isOnline({ row }: Activation): boolean {
-    return this.#rows.isOnline(row);
-  }
-
-  /** Whether the device may act on the operation with this id, although that was aborted. */
-  mayStillAct(row: number, name: string, operationId: string): boolean {
-    return this.#messages.mayStillAct(row, name, deliveryIdOf(operationId));
+  /** An agent keeps its row while its device is online, or has a cancellation to confirm. */
+  isOnline({ row, name }: Activation): boolean {
+    return this.#rows.isOnline(row) || this.#messages.hasCancels(name);
   }
 
   async #send(messages: Outgoing): Promise<void> {
@@ -164,7 +161,7 @@ export class DeviceHost {
     if (!this.#rows.refresh(row)) return false;
     activation.usedMs = thread.context.nowMs;
     activation.isLeaving = false;
-    this.#messages.resend(row, activation.name, (part) => thread.sectorCoordinator.isOpen(part));
+    this.#messages.resend(row, activation.name);
     this.#turns.check(row);
     return this.#rows.isOnline(row);
   }

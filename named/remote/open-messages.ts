@@ -1,5 +1,6 @@
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { evictOldest } from "../../coordination/bounded-map.ts";
+import type { SectorCoordinator } from "../../operations/sector/sector-coordinator.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { DeviceRows } from "./device-rows.ts";
 import type { Outgoing } from "./protocol.ts";
@@ -8,6 +9,8 @@ import type { Outgoing } from "./protocol.ts";
 const MAX_CANCELS = 256;
 /** A device with this many unfinished messages gets no more ahead of their turns. A client remembers 256 ids. */
 const MAX_ANNOUNCED = 128;
+
+type Parts = Pick<SectorCoordinator, "isOpen" | "lostMs">;
 
 /** A message that a device has not finished, with what it has reported so far. */
 export class OpenMessage {
@@ -68,18 +71,25 @@ export class OpenMessage {
  */
 export class OpenMessages {
   readonly #rows: DeviceRows;
+  readonly #parts: Parts;
   readonly #send: (messages: Outgoing) => Promise<void>;
   /** The oldest message of each row. An agent keeps its row while it has any. */
   readonly #open: (OpenMessage | undefined)[];
-  /** The T of each unconfirmed cancellation. By name and id, because the agent may be unloaded before its device returns. */
+  /** The T of each unconfirmed cancellation. By name and id. */
   readonly #cancels = new Map<string, Map<string, number>>();
   #outgoing: Outgoing = [];
   #isSending = false;
 
   /** `send` must not reject. */
-  constructor(agents: number, rows: DeviceRows, send: (messages: Outgoing) => Promise<void>) {
+  constructor(
+    agents: number,
+    rows: DeviceRows,
+    parts: Parts,
+    send: (messages: Outgoing) => Promise<void>,
+  ) {
     this.#open = new Array(agents).fill(undefined);
     this.#rows = rows;
+    this.#parts = parts;
     this.#send = send;
   }
 
@@ -122,14 +132,18 @@ export class OpenMessages {
   }
 
   #deliver(row: number, message: OpenMessage): void {
-    const { delivery, leadMs } = message;
+    const { delivery, leadMs, part } = message;
     const connection = this.#rows.connectionOf(row);
     if (connection === 0 || connection === message.connection || message.isEnded) return;
     if (leadMs !== undefined && !this.#rows.schedules(row)) return;
+    if (part !== undefined && !this.#parts.isOpen(part)) return;
     message.connection = connection;
     message.sends++;
     message.toldUntilMs = Math.max(message.toldUntilMs, delivery.untilMs ?? 0);
-    this.#queue(row, delivery, leadMs === undefined ? 0 : (delivery.atMs as number) - leadMs);
+    const lostMs = part === undefined ? 0 : this.#parts.lostMs(part);
+    const sent =
+      lostMs === 0 ? delivery : { ...delivery, untilMs: (delivery.untilMs as number) - lostMs };
+    this.#queue(row, sent, leadMs === undefined ? 0 : (delivery.atMs as number) - leadMs);
   }
 
   #append(row: number, message: OpenMessage): OpenMessage {
@@ -172,15 +186,16 @@ export class OpenMessages {
     return this.#cancels.get(name)?.has(id) === true || (this.find(row, id)?.sends ?? 0) > 0;
   }
 
-  /** The device has come online. It does not get the messages of operations that are no longer open. */
-  resend(row: number, name: string, isOpen: (part: SectorOperation) => boolean): void {
+  hasCancels(name: string): boolean {
+    return this.#cancels.has(name);
+  }
+
+  /** The device has come online. */
+  resend(row: number, name: string): void {
     const cancels = this.#cancels.get(name);
     for (const id of cancels?.keys() ?? []) this.#queue(row, id);
-    for (let message = this.#open[row]; message !== undefined; message = message.next) {
-      const { delivery, part } = message;
-      if (cancels?.has(delivery.id) !== true && (part === undefined || isOpen(part)))
-        this.#deliver(row, message);
-    }
+    for (let message = this.#open[row]; message !== undefined; message = message.next)
+      if (cancels?.has(message.delivery.id) !== true) this.#deliver(row, message);
   }
 
   #queue(row: number, message: Delivery | string, prepareAtMs = 0): void {

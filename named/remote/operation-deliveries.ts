@@ -1,9 +1,12 @@
 import type { Delivery } from "../../api/named/devices.ts";
+import { namedRowsOf } from "../../coordination/topology.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { DeviceOperations } from "../../operations/sector/device-operations.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
+import type { ListUnreachedRequest, LoadDevicesRequest } from "../../thread/control-requests.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
+import { type Listing, pageOf } from "../listing.ts";
 import type { NamedThread } from "../thread.ts";
 import {
   deliveryIdOf,
@@ -16,6 +19,9 @@ import type { OpenMessages } from "./open-messages.ts";
 
 /** A cancellation is kept this long after its message has expired, for a device whose clock is slow, ms. */
 const CANCEL_MARGIN_MS = 1000;
+
+/** Share of a sector's rows that offline devices leave free, because an operation keeps them in theirs until T. */
+const FREE_SHARE = 1 / 16;
 
 /** What the devices of one part share. */
 interface Shared {
@@ -135,6 +141,26 @@ export class OperationDeliveries implements DeviceOperations {
       for (const name of cancelled) this.#messages.forgetCancel(name, id);
     };
     wheel.schedule(keptUntilMs + CANCEL_MARGIN_MS, { onTimer }, 0);
+  }
+
+  load({ sector, names }: LoadDevicesRequest): object {
+    const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
+    const free = [...this.#directory.sectors].find((rows) => rows.sector === sector)?.free ?? [];
+    for (const name of names)
+      if (free.length > Math.floor((to - from) * FREE_SHARE)) this.#directory.ensure(name);
+    return {};
+  }
+
+  listUnreached({ operationId, sector, from }: ListUnreachedRequest): Listing {
+    const { view, plan, context } = this.#thread;
+    const rows = namedRowsOf(view.topology, sector);
+    const id = deliveryIdOf(operationId);
+    const agents: [number, string][] = [];
+    for (let row = rows.from; row < rows.to; row++) {
+      const name = this.#deviceAt(row)?.name;
+      if (name !== undefined && this.#messages.mayStillAct(row, name, id)) agents.push([row, name]);
+    }
+    return pageOf({ agents, listedMs: context.nowMs }, from, plan.maxPayloadBytes);
   }
 
   /** Undefined if the payload is corrupted or gone, which the agents' turns report. */

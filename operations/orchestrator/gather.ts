@@ -269,8 +269,8 @@ export class Gather {
   /** Sectors whose final report is in. */
   finals = 0;
   timer = 0;
-  /** The reason, if the mesh rather than the caller cancelled the operation before T. */
-  cancelled: Error | undefined;
+  /** The reason, if the caller or the mesh has aborted the operation. */
+  cancelled: unknown;
 
   constructor(
     operation: number,

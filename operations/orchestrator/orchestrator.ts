@@ -384,7 +384,10 @@ export class Orchestrator {
       let fault: { readonly error: unknown } | undefined;
       let gather: Gather;
       let cancelTier: (() => void) | undefined;
-      const abort = (): void => gathers.end(gather, "aborted");
+      const abort = (): void => {
+        gather.cancelled = settings.signal?.reason;
+        gathers.end(gather, "aborted");
+      };
       const look = (): void => {
         quorumMs ??= this.#quorumSince(gather, settings, startedMs);
         try {
@@ -397,7 +400,7 @@ export class Orchestrator {
       const onEnd = (ended: Gather, end: GatherEnd): void => {
         cancelTier?.();
         settings.signal?.removeEventListener("abort", abort);
-        const failure = this.#failureOf(attempt, ended, end);
+        const failure = this.#failureOf(ended, end);
         if (failure !== undefined) {
           reject(failure);
           return;
@@ -457,8 +460,8 @@ export class Orchestrator {
   }
 
   /** Why there is no result; undefined when there is one. */
-  #failureOf(attempt: Attempt, gather: Gather, end: GatherEnd): unknown {
-    if (end === "aborted") return gather.cancelled ?? attempt.settings.signal?.reason;
+  #failureOf(gather: Gather, end: GatherEnd): unknown {
+    if (end === "aborted") return gather.cancelled;
     return end === "mesh-stopped" ? new MeshStoppedError() : undefined;
   }
 
@@ -552,7 +555,7 @@ export class Orchestrator {
       return noAgentInTime(attempt, plan, this.#earliestMs(attempt, nowMs) - nowMs);
     const why = `every agent was skipped: ${describeSkips(skippedBy)}`;
     return attempt.root === undefined
-      ? new MeshError("MESH_NOBODY", `select: ${why}`)
+      ? Object.assign(new MeshError("MESH_NOBODY", `select: ${why}`), { skippedBy })
       : new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
   }
 

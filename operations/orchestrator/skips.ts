@@ -7,7 +7,12 @@ import { popCount } from "../../coordination/bitmap.ts";
 import { ABSENT } from "../../coordination/presence.ts";
 import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routes.ts";
 import type { Topology } from "../../coordination/topology.ts";
-import { ROW_CONFIDENCE, ROW_FLOATS, ROW_LEAD } from "../../mailbox/operation-frame.ts";
+import {
+  ABSENT_LEAD,
+  ROW_CONFIDENCE,
+  ROW_FLOATS,
+  ROW_LEAD,
+} from "../../mailbox/operation-frame.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import { bitsOf, type Gather, type SectorShare } from "./gather.ts";
@@ -63,7 +68,8 @@ export function skippedBySectors(view: View, gather: Gather): Skip[] {
     for (const bit of bitsOf(share.maps.subarray(from, from + share.map.length))) {
       const agent = share.sector * share.agents + bit;
       const wouldNeedMs = arrivalMs > 0 ? refusedLeadMs(share, bit) : Number.NaN;
-      if (Number.isNaN(wouldNeedMs)) {
+      if (wouldNeedMs === ABSENT_LEAD) skips.push({ agent, reason: "offline" });
+      else if (Number.isNaN(wouldNeedMs)) {
         const reason = share.skipReason ?? endedReason(view, agent) ?? markedReason(view, agent);
         // A sector sends lead times only with its final report, and with a T they are the usual cause.
         const isUnreported = reason === undefined && arrivalMs > 0 && share.rows === undefined;

@@ -1,3 +1,4 @@
+import type { ListUnreachedRequest, LoadDevicesRequest } from "../../thread/control-requests.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /**
@@ -17,4 +18,7 @@ export interface DeviceOperations {
   onMoved(part: SectorOperation): void;
   /** The part has closed. Its frame can still be read. */
   onClosed(part: SectorOperation): void;
+  /** These answer main's requests before an operation, and after its abort. */
+  load(request: LoadDevicesRequest): object;
+  listUnreached(request: ListUnreachedRequest): object;
 }

@@ -1,5 +1,6 @@
 import type { CellTable } from "../../actors/cell-table.ts";
 import { FLAG_ACTS } from "../../coordination/registry.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
@@ -35,6 +36,21 @@ export class PendingActs {
   /** Whether the holding agent `bit` may still begin to act. */
   mayBegin(part: SectorOperation, bit: number): boolean {
     return !part.closed && !part.isLeftOut(bit) && this.#thread.nowMs < this.endMs(part);
+  }
+
+  /**
+   * If T is a date: how far the wall clock has jumped forward since T was last set, ms. After T that moves no timer, but
+   * the time to begin acting is over so much sooner.
+   */
+  lostMs({ wallOffsetMs: knownMs }: SectorOperation): number {
+    if (knownMs === undefined) return 0;
+    return Math.max(0, wallOffsetMs(this.#thread.ports.clock) - knownMs);
+  }
+
+  /** Whether such a jump has ended the time to begin acting. */
+  hasLapsed(part: SectorOperation): boolean {
+    const lostMs = this.lostMs(part);
+    return lostMs > 0 && this.#thread.nowMs + lostMs >= this.endMs(part);
   }
 
   /** The latest time to begin acting, ms of the mesh clock. */

@@ -20,8 +20,10 @@ import { isNamedRow } from "../../coordination/topology.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
+  ABSENT_LEAD,
   OperationFlag,
   ReportFlag,
+  ROW_CONFIDENCE,
   ROW_LEAD,
   ROW_READY_ERROR,
 } from "../../mailbox/operation-frame.ts";
@@ -289,6 +291,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       if (this.devices?.mayKnow(part, part.firstAgent + bit) === true) continue;
       part.absent?.delete(bit);
       part.waitNoMoreFor(bit);
+      part.row(bit, ROW_LEAD, ABSENT_LEAD);
+      part.row(bit, ROW_CONFIDENCE, Number.NaN);
       this.#noteSkipped(part, bit);
     }
   }
@@ -418,6 +422,11 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     );
   }
 
+  /** See {@link PendingActs.lostMs}. */
+  lostMs(part: SectorOperation): number {
+    return this.#heldActs.lostMs(part);
+  }
+
   /** The part's message. Throws if it is corrupted, or the operation has ended. */
   payloadOf(part: SectorOperation): unknown {
     return this.#payloads.messageAt(this.#thread.view.custody.words, part.slot + SLOT_FRAME);
@@ -463,14 +472,14 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return part?.hedges.has(agent - part.firstAgent) === true;
   }
 
-  /** True if no turn is needed: its work was done elsewhere, or it is an `act` that was aborted after T. */
+  /** True if no turn is needed: its work was done elsewhere, or it is an `act` that was aborted or has lapsed after T. */
   isKnown(slot: number, agent: number): boolean {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
     const isActing = part.isActing(bit);
     const hedge = part.hedges.get(bit);
     const isInVain = hedge !== undefined && !part.waitsFor(hedge.straggler);
-    if (isActing && (isInVain || !this.isOpen(part))) {
+    if (isActing && (isInVain || !this.isOpen(part) || this.#heldActs.hasLapsed(part))) {
       this.skip(slot, agent);
       return true;
     }

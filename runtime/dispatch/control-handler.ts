@@ -99,6 +99,10 @@ export class ControlHandler {
         return undefined;
       case "list-named":
         return this.#dispatcher.hooks.named?.list(request);
+      case "load-devices":
+        return this.#dispatcher.sectorCoordinator.devices?.load(request) ?? {};
+      case "list-unreached":
+        return this.#dispatcher.sectorCoordinator.devices?.listUnreached(request);
       case "flush-named":
         return this.#dispatcher.hooks.named?.flush(request.isFinal);
       case "renew":
