@@ -1,5 +1,5 @@
 /** Chooses and opens the store of named agents. */
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
@@ -10,6 +10,7 @@ import { restoreDump } from "../named/stores/dump.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
 import { SqliteStore } from "../named/stores/sqlite-store.ts";
 import { JOURNAL_FOLDER } from "../persistence/journal/journal-files.ts";
+import { sizeOfJournal } from "../persistence/journal/journal-size.ts";
 import { replaceFile } from "../platform/atomic-write.ts";
 import type { Settings } from "./config/options.ts";
 
@@ -19,10 +20,13 @@ import type { Settings } from "./config/options.ts";
  */
 const SQLITE_FILE = "agents.sqlite";
 const SHARED_FILE = "agents.shared";
+/** The size of an SQLite file without tables, bytes. */
+const EMPTY_BYTES = 4096;
 
 /**
  * Opens PostgreSQL on several nodes, else SQLite in the data directory, else memory. A single node's store gets the
- * agents of `from`. Call it with the journal open. Rejects with MESH_STORE or MESH_JOURNAL_NOT_EMPTY.
+ * agents of `from`. Call it with the journal open. Rejects with MESH_STORE, MESH_JOURNAL_NOT_EMPTY, or
+ * MESH_JOURNAL_CORRUPT if the SQLite file is lost.
  */
 export async function openStore(
   { dataDir, store: plan, topology }: Settings,
@@ -33,7 +37,10 @@ export async function openStore(
   const [sqlite, shared] = [join(folder, SQLITE_FILE), join(folder, SHARED_FILE)];
   if (nodes === undefined) {
     if (existsSync(shared)) throw otherStore(dataDir, "several nodes, in PostgreSQL");
-    return withAgentsOf(from, await SqliteStore.open(sqlite));
+    const isEmpty = (statSync(sqlite, { throwIfNoEntry: false })?.size ?? 0) <= EMPTY_BYTES;
+    // The store is created before the journal's first entry, so a journal with named rows has had one.
+    const mayCreate = isEmpty && !sizeOfJournal(dataDir)?.named;
+    return withAgentsOf(from, await SqliteStore.open(sqlite, { mayCreate }));
   }
   if (existsSync(sqlite)) throw otherStore(dataDir, "a single node, in SQLite");
   if (!existsSync(shared)) replaceFile(shared, new Uint8Array(0));

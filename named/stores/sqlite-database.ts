@@ -1,4 +1,4 @@
-import { closeSync, openSync } from "node:fs";
+import { closeSync, openSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncFolder } from "../../platform/atomic-write.ts";
 import { openSqlite, type SqliteDatabase, type SqliteStatement } from "../../platform/sqlite.ts";
@@ -12,6 +12,10 @@ const FORMAT = 1;
 const CACHE_KIB = 8 * 1024;
 /** The write-ahead log shrinks to this size after a large transaction, bytes. */
 const WAL_BYTES = 16 * 1024 * 1024;
+/** Free space that the file keeps for reuse while it is open, bytes: two of the largest states. */
+const SPARE_BYTES = 32 * 1024 * 1024;
+/** `PRAGMA auto_vacuum` of a file that can shrink without being rewritten. */
+const INCREMENTAL = 2;
 /** Agents in one page of a dump. */
 const PAGE = 1024;
 
@@ -49,6 +53,15 @@ const UPSERT = `
   SET revision = excluded.revision, due_ms = excluded.due_ms, profile = excluded.profile, record = excluded.record
   WHERE excluded.revision >= revision`;
 
+/** Where the file is, and whether it may be missing or empty. */
+export interface SqliteFile {
+  readonly path: string;
+  readonly mayCreate: boolean;
+}
+
+/** The message of the error for a file that should have had the agents. */
+export const NO_STORE = "it is missing or empty";
+
 /**
  * The agents' SQLite file. Its methods are those of `AgentStore`, but they block, so it runs on its own thread. A write
  * is synced before it returns. They throw SQLite's errors, after which nothing of the call is written.
@@ -57,21 +70,26 @@ export class SqliteAgents {
   readonly #db: SqliteDatabase;
   readonly #statements = new Map<string, SqliteStatement>();
 
-  /** Opens the file, or creates it. Throws if it is damaged or of a later format. */
-  constructor(path: string) {
+  /** Opens the file, or creates it. Throws if it is damaged, of a later format, or lost. */
+  constructor({ path, mayCreate }: SqliteFile) {
+    // Before SQLite sees an empty file, because it would delete that file's log.
+    if (!mayCreate && !statSync(path, { throwIfNoEntry: false })?.size) throw new Error(NO_STORE);
     // Create the file here, because SQLite would make it world-readable.
     closeSync(openSync(path, "a", 0o600));
     this.#db = openSqlite(path);
     // This keeps the log's index in memory instead of a file, so the store also opens on a full disk.
     this.#db.exec("PRAGMA locking_mode = EXCLUSIVE");
-    const format = this.#sql("PRAGMA user_version").get()?.user_version;
+    const format = this.#pragma("user_version");
+    if (format === 0 && !mayCreate) throw new Error(NO_STORE);
     if (format !== 0 && format !== FORMAT)
       throw new Error(`it has format ${format}, and this release reads ${FORMAT}`);
+    if (format === 0) this.#db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}`);
     this.#sql("PRAGMA journal_mode = WAL").get();
     this.#sql(`PRAGMA journal_size_limit = ${WAL_BYTES}`).get();
     this.#db.exec(`PRAGMA synchronous = FULL; PRAGMA cache_size = -${CACHE_KIB}`);
     if (format === 0) this.#transaction(() => this.#db.exec(SCHEMA));
     syncFolder(dirname(path));
+    this.#convertIfMostlyFree();
   }
 
   load(names: readonly string[]): (StoredAgent | undefined)[] {
@@ -90,6 +108,7 @@ export class SqliteAgents {
       const hasBodies = this.#sql("SELECT 1 FROM bodies LIMIT 1").get() !== undefined;
       for (const agent of agents) this.#put(agent, hasBodies);
     });
+    this.#shrink(SPARE_BYTES);
     return [];
   }
 
@@ -161,7 +180,37 @@ export class SqliteAgents {
     for (; rows.length > 0; rows = select.all(rows[rows.length - 1].rowid, limit)) yield* rows;
   }
 
+  /** Returns the free pages to the file system, if they take more than `spareBytes`. */
+  #shrink(spareBytes: number): void {
+    try {
+      if (this.#pragma("freelist_count") * this.#pragma("page_size") <= spareBytes) return;
+      if (this.#pragma("auto_vacuum") !== INCREMENTAL) return;
+      // It frees one page for each row that is read.
+      this.#sql("PRAGMA incremental_vacuum").all();
+      this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
+    } catch {
+      // The disk is full. Nothing is lost, and the next write tries again.
+    }
+  }
+
+  /** A file of an earlier release can shrink only after it has been rewritten once. */
+  #convertIfMostlyFree(): void {
+    if (this.#pragma("auto_vacuum") === INCREMENTAL) return;
+    if (this.#pragma("freelist_count") * 2 < this.#pragma("page_count")) return;
+    try {
+      this.#db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}; VACUUM`);
+      this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
+    } catch {
+      // The disk is full. The file is unchanged, and the next start tries again.
+    }
+  }
+
+  #pragma(name: string): number {
+    return Number(this.#sql(`PRAGMA ${name}`).get()?.[name]);
+  }
+
   close(): void {
+    this.#shrink(0);
     try {
       this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
     } catch {

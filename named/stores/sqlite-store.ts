@@ -4,7 +4,7 @@ import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { PendingRequests } from "../../platform/pending-requests.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "../store.ts";
 import type { Dump } from "./dump.ts";
-import type { SqliteAgents } from "./sqlite-database.ts";
+import { NO_STORE, type SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
 
 /** A method call for the store's thread. */
 export interface SqliteRequest {
@@ -31,19 +31,28 @@ const YOUNG_MIB = 4;
  */
 export class SqliteStore implements AgentStore {
   readonly #path: string;
+  #mayCreate: boolean;
   readonly #pending = new PendingRequests();
   #worker: Worker | undefined;
   #closed: Promise<void> | undefined;
 
-  private constructor(path: string) {
+  private constructor(path: string, mayCreate: boolean) {
     this.#path = path;
+    this.#mayCreate = mayCreate;
   }
 
-  /** Opens or creates the file, in a directory that exists. Rejects, and changes nothing, if it cannot be read. */
-  static async open(path: string): Promise<SqliteStore> {
-    const store = new SqliteStore(path);
+  /**
+   * Opens or creates the file, in a directory that exists. Rejects, and changes nothing, if it cannot be read, and
+   * with MESH_JOURNAL_CORRUPT if it is missing or empty and may not be created.
+   */
+  static async open(
+    path: string,
+    { mayCreate }: Pick<SqliteFile, "mayCreate"> = { mayCreate: true },
+  ): Promise<SqliteStore> {
+    const store = new SqliteStore(path, mayCreate);
     try {
       await store.counts();
+      store.#mayCreate = false;
     } catch (error) {
       await store.close();
       throw error;
@@ -114,7 +123,7 @@ export class SqliteStore implements AgentStore {
 
   #start(): Worker {
     const worker = new Worker(codeUrl("named/stores/sqlite-thread.ts"), {
-      workerData: this.#path,
+      workerData: { path: this.#path, mayCreate: this.#mayCreate } satisfies SqliteFile,
       execArgv: loaderFlags(),
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
     });
@@ -136,6 +145,13 @@ export class SqliteStore implements AgentStore {
 
   #error(reason: string): MeshError {
     const text = `the store of named agents, ${this.#path}: ${reason}`;
+    if (reason === NO_STORE)
+      return new MeshError(
+        "MESH_JOURNAL_CORRUPT",
+        `${text}, but the journal has used it; nothing was changed. To recover, copy the journal's directory back ` +
+          "from a complete copy; restore a backup into a new directory (mesh-30k restore BACKUP --data DIR); or set " +
+          "the journal aside and start empty (start --fresh, or fresh: true)",
+      );
     return /disk is full|ENOSPC|EDQUOT/.test(reason)
       ? new MeshError("MESH_STORE_FULL", `${text}; free some disk space`)
       : new MeshError("MESH_STORE", text);

@@ -2,7 +2,7 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Dump } from "./dump.ts";
-import { SqliteAgents } from "./sqlite-database.ts";
+import { SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
 import type { SqliteAnswer, SqliteRequest } from "./sqlite-store.ts";
 
 const port = parentPort;
@@ -12,7 +12,7 @@ let agents: SqliteAgents | undefined;
 function answer({ id, method, args }: SqliteRequest): SqliteAnswer {
   try {
     if (method === "close" && agents === undefined) return { id };
-    agents ??= new SqliteAgents(workerData as string);
+    agents ??= new SqliteAgents(workerData as SqliteFile);
     return { id, value: Reflect.apply(agents[method], agents, args) };
   } catch (error) {
     if (error instanceof MeshError) return { id, error: error.message, code: error.code };

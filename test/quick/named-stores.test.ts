@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
@@ -25,6 +25,39 @@ describe("the SQLite store", () => {
     expect(await recordsOf(second, "a:1")).toEqual(["kept"]);
     await second.close();
     expect(statSync(path).mode & 0o777).toBe(0o600);
+  });
+
+  const MIB = 2 ** 20;
+  const names = Array.from({ length: 40 }, (_, i) => `large:${i}`);
+  const fill = (store) => store.save(names.map((name) => stored(name, 1, "x".repeat(MIB))));
+  const destroy = (store, some) =>
+    store.save(some.map((name) => ({ ...stored(name, 2, ""), record: undefined })));
+
+  test("gives back the space of destroyed agents: much at once, the rest when it closes", async () => {
+    const path = newPath();
+    const store = await SqliteStore.open(path);
+    await fill(store);
+    await store.save([stored("a:1", 1, "kept")]);
+    await destroy(store, names.slice(5));
+    expect(statSync(path).size + statSync(`${path}-wal`).size).toBeLessThan(6 * MIB);
+    await destroy(store, names);
+    expect(await recordsOf(store, "a:1")).toEqual(["kept"]);
+    await store.close();
+    expect(statSync(path).size).toBeLessThan(MIB);
+  });
+
+  test("shrinks a file of an earlier release when it opens", async () => {
+    const path = newPath();
+    copyFileSync(new URL("../fixtures/device-keys/agents.sqlite", import.meta.url), path);
+    const first = await SqliteStore.open(path);
+    const counts = await first.counts();
+    await fill(first);
+    await destroy(first, names);
+    await first.close();
+    const second = await SqliteStore.open(path);
+    expect(statSync(path).size).toBeLessThan(MIB);
+    expect(await second.counts()).toEqual(counts);
+    await second.close();
   });
 
   test("refuses a damaged file, and leaves it as it is", async () => {
