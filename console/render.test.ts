@@ -109,10 +109,12 @@ describe("values that JSON cannot represent", () => {
     assert.equal(JSON.stringify(copy), '{"__proto__":{"polluted":1}}');
     assert.isUndefined((copy as { polluted?: number }).polluted);
   });
-  test("depth is limited", () => {
-    let deep: unknown = 1;
+  test("a deep value is whole, or refused", () => {
+    let deep: unknown = "core";
+    for (let level = 0; level < 1000; level++) deep = new Map([["key", deep]]);
+    assert.include(JSON.stringify(toPlain(deep)), '"core"');
     for (let level = 0; level < 10_000; level++) deep = [deep];
-    assert.include(JSON.stringify(toPlain(deep)), "[deep]");
+    assert.throws(() => toPlain(deep), /nested more than 1000 levels/);
   });
 });
 

@@ -176,7 +176,7 @@ describe("a mesh of kinds", () => {
       expect((await type(line)).page, line).not.toMatch(RAW);
   });
 
-  test("HTTP calls actions and has metrics by kind", async () => {
+  test("HTTP calls actions, returns deep values whole, and has metrics by kind", async () => {
     const server = await serveMesh(mesh);
     try {
       const { origin } = new URL(server.url);
@@ -190,6 +190,15 @@ describe("a mesh of kinds", () => {
       });
       const asked = await fetch(`${origin}/v1/commands/ask`, { method: "POST", headers, body });
       expect(await asked.text()).toContain('["red",1]');
+      let deep = "core";
+      for (let level = 0; level < 990; level++) deep = { deep };
+      const echo = JSON.stringify({ address: "lamp:deep", message: ["set", deep] });
+      const echoed = await fetch(`${origin}/v1/commands/ask`, {
+        method: "POST",
+        headers,
+        body: echo,
+      });
+      expect(JSON.stringify((await echoed.json()).value)).toBe(JSON.stringify([deep]));
       const metrics = await (await fetch(`${origin}/metrics`, { headers })).text();
       expect(metrics).toMatch(/^mesh_named_agents_active\{kind="lamp"\} [1-9]/m);
       expect(metrics).toMatch(/^mesh_named_agents_stored\{kind="note"\} [1-9]/m);
