@@ -14,6 +14,7 @@ import { typedAddress } from "../terminal/names.ts";
 import { type AgentRow, agentTable } from "../terminal/row.ts";
 
 const STATES = ["active", "degraded", "offline", "quarantined"] as const;
+const WHOLE_KIND = /^[^:]+:\*$/;
 const CLASSES = IMPEDANCE_CLASSES.map((known) => known.name);
 /** `CLASS_D_GPU`, `D_GPU`, `GPU` and `D` name the same class. */
 const CLASS_WORDS = CLASSES.flatMap((name) => {
@@ -97,7 +98,7 @@ export const agentsCommand: MeshCommand = meshCommand({
   changes: false,
   check: ({ within, stored, after, limit, ...filters }) => {
     if (stored !== true && after === undefined) return;
-    if (stored === true && /^[^:]+:\*$/.test(within ?? "") && Object.keys(filters).length === 0)
+    if (stored === true && WHOLE_KIND.test(within ?? "") && Object.keys(filters).length === 0)
       return;
     const expected =
       "a kind and no other filter, as in `agents 'lamp:*' --stored --after lamp:porch`";
@@ -156,7 +157,8 @@ export const restartCommand: MeshCommand = meshCommand({
   details:
     "Resets stored states unless --keep-state is given. `undo` restores them as long as their workers are still " +
     "running. A named agent is reset by its name, which deletes its state and schedule, and `lamp:*` restarts the " +
-    "active agents of a kind. In a cluster or a sector, named agents keep their states.",
+    "active agents of a kind, which without --keep-state requires the admin role and a step-up. In a cluster or a " +
+    "sector, named agents keep their states.",
   parameters: {
     address: ADDRESS,
     keepState: { schema: flag().optional(), help: "restart from the last snapshot" },
@@ -172,8 +174,13 @@ export const restartCommand: MeshCommand = meshCommand({
     "restart lamp:porch",
   ],
   changes: true,
+  // Not `destroys`, which would hide the dashboard's restart button from the role operate.
+  need: (args) =>
+    WHOLE_KIND.test(args.address) && args.keepState !== true && !("dryRun" in args && args.dryRun)
+      ? { role: "admin", stepUp: true }
+      : {},
   find: (mesh, { address, restore }) =>
-    isNameIn(mesh, address) && !/^[^:]+:\*$/.test(address) && restore === undefined
+    isNameIn(mesh, address) && !WHOLE_KIND.test(address) && restore === undefined
       ? mesh.why(address)
       : undefined,
   run: async ({ mesh }, { address, keepState, restore }) => {
