@@ -4,6 +4,8 @@ import { availableParallelism } from "node:os";
 import { basename, join } from "node:path";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
+import { countNamed } from "../named/cut-counts.ts";
+import { countStates } from "../persistence/freeze/cut-states.ts";
 import { renderReload } from "./catalog/reload-command.ts";
 import { type FrontEnd, say } from "./command/front-end.ts";
 import { localLine } from "./command/line.ts";
@@ -28,7 +30,13 @@ import { runLines } from "./run-lines.ts";
 import type { StartOutcome } from "./start.ts";
 import { Deferred } from "./terminal/deferred.ts";
 import { ConsoleError, EXIT } from "./terminal/exit.ts";
-import { formatCount, formatDuration, formatMoment, formatNumber } from "./terminal/format.ts";
+import {
+  formatCount,
+  formatDuration,
+  formatMoment,
+  formatNamed,
+  formatNumber,
+} from "./terminal/format.ts";
 import { Progress } from "./terminal/progress.ts";
 import { createStyle } from "./terminal/style.ts";
 import { escapeControls } from "./terminal/text-width.ts";
@@ -211,7 +219,7 @@ export class RunningMesh {
     );
     const restored = restoredLine(mesh);
     if (restored !== undefined) say(this.#frontEnd, restored);
-    if (this.#from !== undefined) say(this.#frontEnd, thawMessage(this.#from, agents.total));
+    if (this.#from !== undefined) say(this.#frontEnd, thawMessage(this.#from));
     if (http !== undefined) say(this.#frontEnd, http.sentence);
     for (const line of joinLines(mesh, this.#settings, http?.server.url)) say(this.#frontEnd, line);
     const repl = this.#settings.repl
@@ -364,15 +372,18 @@ function restoredLine({ journal }: Mesh): string | undefined {
 }
 
 /** Describes what was and was not restored from a frozen mesh. */
-function thawMessage({ takenMs, snapshots, messages, operations }: Cut, agents: number): string {
-  const stateless = agents - snapshots.length;
+function thawMessage(cut: Cut): string {
+  const { takenMs, messages, operations } = cut;
+  const { snapshots, withoutSnapshot: stateless } = countStates(cut);
+  const named = countNamed(cut);
   const parts = [
-    `thawed as of ${formatMoment(takenMs)}: ${formatNumber(snapshots.length)} states`,
+    ...(named === undefined ? [] : [formatNamed(named)]),
+    ...(named === undefined || snapshots > 0 ? [`${formatNumber(snapshots)} states`] : []),
     `${formatNumber(messages.length)} messages`,
   ];
   if (stateless > 0)
     parts.push(`${formatNumber(stateless)} agents without a snapshot start from scratch`);
   if (operations.length > 0)
     parts.push(`${formatNumber(operations.length)} operation parts are not resumed`);
-  return parts.join(", ");
+  return `thawed as of ${formatMoment(takenMs)}: ${parts.join(", ")}`;
 }

@@ -6,6 +6,7 @@ import type { Devices } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
 import type { GrowingCapabilityTable } from "../coordination/capability.ts";
 import { NamedClient } from "../named/client.ts";
+import { countNamed } from "../named/cut-counts.ts";
 import type { GroupRequest } from "../named/group-rpc.ts";
 import { attendWithModel } from "../named/llm/thread-model.ts";
 import { AbortReports } from "../named/remote/abort-reports.ts";
@@ -109,6 +110,7 @@ export function watchAborts(
 
 /** Cuts include the store, and several nodes fence it. */
 function connectStore({ freezer, nodes }: MainServices, store: AgentStore): void {
+  freezer.countNamed = countNamed;
   if (nodes !== undefined && store instanceof PostgresStore) {
     nodes.store = store;
     store.isCopied = () => nodes.isCopied();

@@ -31,7 +31,10 @@ export interface Preserved {
   readonly bytes?: number;
   /** How long it took to write, ms. */
   readonly writeMs?: number;
+  /** Saved states, without those of named agents. */
   readonly snapshots: number;
+  /** The number of named agents by kind, whether active or stored. Only with `kinds` or `remoteKinds`. */
+  readonly named?: Readonly<Record<string, number>>;
   /** Agents whose state is not saved: after a start from the file they begin with `init`. */
   readonly withoutSnapshot: number;
   readonly messages: number;

@@ -17,7 +17,13 @@ import {
   writeBackup,
 } from "../reports/backup-folder.ts";
 import { UsageError } from "../terminal/exit.ts";
-import { formatBytes, formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
+import {
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatNamed,
+  formatNumber,
+} from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 
@@ -28,6 +34,7 @@ const COLUMNS: readonly Column[] = [
   { heading: "TAKEN" },
   { heading: "AGENTS", align: "right" },
   { heading: "STATES", align: "right" },
+  { heading: "NAMED", align: "right" },
   { heading: "MESSAGES", align: "right" },
   { heading: "CONFLICT LOG", align: "right" },
   { heading: "SIZE", align: "right" },
@@ -109,6 +116,9 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       new Date(backup.takenMs).toISOString(),
       formatNumber(backup.agents),
       formatNumber(backup.snapshots),
+      backup.named === undefined
+        ? "–"
+        : formatNumber(Object.values(backup.named).reduce((sum, count) => sum + count, 0)),
       formatNumber(backup.messages),
       backup.conflictEntries === null ? "none" : formatNumber(backup.conflictEntries),
       formatBytes(sizeOf(backup)),
@@ -127,15 +137,19 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   ].join("\n");
 }
 
-function contentsOf({ snapshots, agents, messages, conflictEntries }: Backup): string {
+function contentsOf({ snapshots, agents, named, messages, conflictEntries }: Backup): string {
   const log =
     conflictEntries === null
       ? "no conflict log"
       : `a conflict log of ${formatCount(conflictEntries, "entry", "entries")}`;
-  return (
-    `states of ${formatNumber(snapshots)} of ${formatNumber(agents)} agents, latency statistics of all agents, ` +
-    `${formatNumber(messages)} messages, ${log}`
-  );
+  const fixed = `states of ${formatNumber(snapshots)} of ${formatNumber(agents)} agents`;
+  return [
+    ...(named === undefined ? [] : [formatNamed(named)]),
+    ...(named === undefined || agents > 0 ? [fixed] : []),
+    "latency statistics of all agents",
+    `${formatNumber(messages)} messages`,
+    log,
+  ].join(", ");
 }
 
 function sizeOf({ files }: Backup): number {

@@ -13,6 +13,7 @@ import {
   formatCount,
   formatDuration,
   formatMoment,
+  formatNamed,
   formatNumber,
 } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -75,8 +76,13 @@ function renderFreeze(result: FreezeResult, style: Style): string {
   const facts = [`paused within ${formatDuration(barrierMs)}`];
   if (suspended > 0) facts.push(`${formatNumber(suspended)} turns suspended in await`);
   if (preserved !== undefined) {
-    const { snapshots, messages, bytes, withoutSnapshot, unkept } = preserved;
-    facts.push(`${formatNumber(snapshots)} states, ${formatNumber(messages)} messages`);
+    const { snapshots, named, messages, bytes, withoutSnapshot, unkept } = preserved;
+    const contents = [
+      ...(named === undefined ? [] : [formatNamed(named)]),
+      ...(named === undefined || snapshots > 0 ? [`${formatNumber(snapshots)} states`] : []),
+      `${formatNumber(messages)} messages`,
+    ];
+    facts.push(contents.join(", "));
     for (const what of ["timers", "children", "operations"] as const)
       if (preserved[what] > 0) facts.push(`${formatNumber(preserved[what])} ${what}`);
     if (unkept > 0) facts.push(`${formatNumber(unkept)} timers and children cannot be preserved`);

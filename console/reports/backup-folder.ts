@@ -26,8 +26,10 @@ import type { Cut } from "../../api/mesh/cut.ts";
 import { copyLog } from "../../conflicts/store/log-copier.ts";
 import { adoptLog } from "../../conflicts/store/sqlite-log.ts";
 import { VACANT_SLOT } from "../../coordination/agent-state.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology, isNamedRow } from "../../coordination/topology.ts";
+import { countNamed } from "../../named/cut-counts.ts";
 import { frozenFile, readCut, writeCut } from "../../persistence/freeze/cut-file.ts";
+import { countStates } from "../../persistence/freeze/cut-states.ts";
 import { makeFolder } from "../../platform/make-directory.ts";
 import { packageVersion } from "../../platform/version.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
@@ -56,8 +58,11 @@ export interface Manifest {
   readonly takenMs: number;
   /** Version of the package that made it. */
   readonly madeBy: string;
+  /** Agents of the fixed topology, and their saved states. */
   readonly agents: number;
   readonly snapshots: number;
+  /** The number of named agents by kind. Absent without kinds, and in the manifests of earlier releases. */
+  readonly named?: Readonly<Record<string, number>>;
   readonly messages: number;
   /** Entries in the conflict log; null if there was no log. */
   readonly conflictEntries: number | null;
@@ -96,8 +101,7 @@ export async function writeBackup(
       version: VERSION,
       takenMs: cut.takenMs,
       madeBy: packageVersion(),
-      agents: agentsIn(cut),
-      snapshots: cut.snapshots.length,
+      ...agentsIn(cut),
       messages: cut.messages.length,
       conflictEntries: entries ?? null,
       files: await filesIn(part),
@@ -128,8 +132,8 @@ export async function verifyBackup(path: string): Promise<Backup> {
     if (found.sha256 !== sha256)
       throw broken(path, `${name} is corrupt: ${bytes} bytes were written, ${found.bytes} found`);
   }
-  await readCut(join(path, STATE));
-  return { ...manifest, path };
+  const cut = await readCut(join(path, STATE));
+  return { ...manifest, ...(manifest.named === undefined && agentsIn(cut)), path };
 }
 
 /** Lists the backups in a directory from their manifests, newest first. Other entries are skipped. */
@@ -266,8 +270,11 @@ function broken(path: string, message: string): ConsoleError {
 }
 
 /** Counts existing agents, without the vacant slots reserved for growth. */
-function agentsIn({ topology, registry }: Cut): number {
-  const states = registry.columns.state;
-  const { agents } = createTopology(topology);
-  return states.subarray(0, agents).filter((state) => state !== VACANT_SLOT).length;
+function agentsIn(cut: Cut): Pick<Manifest, "agents" | "snapshots" | "named"> {
+  const topology = createTopology(cut.topology);
+  const fixed = cut.registry.columns.state
+    .subarray(0, topology.agents)
+    .filter((state, row) => state !== VACANT_SLOT && !isNamedRow(topology, row));
+  const named = countNamed(cut);
+  return { agents: fixed.length, snapshots: countStates(cut).snapshots, ...(named && { named }) };
 }

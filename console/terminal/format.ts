@@ -85,3 +85,10 @@ export function isKnown(value: number | null | undefined): value is number {
 function twoUnits(ms: number, bigMs: number, big: string, smallMs: number, small: string): string {
   return `${Math.floor(ms / bigMs)}${big} ${Math.floor((ms % bigMs) / smallMs)}${small}`;
 }
+
+/** `4 named agents (1 lamp, 3 room)`, from their numbers by kind. */
+export function formatNamed(counts: Readonly<Record<string, number>>): string {
+  const kinds = Object.entries(counts).map(([kind, count]) => `${formatNumber(count)} ${kind}`);
+  const total = Object.values(counts).reduce((sum, count) => sum + count, 0);
+  return formatCount(total, "named agent") + (total > 0 ? ` (${kinds.join(", ")})` : "");
+}

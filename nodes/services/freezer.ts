@@ -155,19 +155,7 @@ export class DistributedFreezer implements MeshFreezer {
     const cut = await this.#joined();
     this.#cut = cut;
     const wanted = options.file ?? (dataDir && frozenFile(dataDir, result.sinceMs));
-    const { agents } = this.#ports.endpoint.topology;
-    const preserved = {
-      snapshots: cut.snapshots.length,
-      withoutSnapshot: Math.max(
-        0,
-        result.agents - cut.snapshots.filter(({ agent }) => agent < agents).length,
-      ),
-      messages: cut.messages.length,
-      timers: cut.belongings.filter(({ kind }) => kind === "timer").length,
-      children: 0,
-      unkept: freezer.unkept,
-      operations: 0,
-    };
+    const preserved = freezer.summarize(cut);
     if (wanted === undefined || wanted === false) return { ...result, preserved };
     const bytes = await writeCut(wanted, cut);
     return { ...result, file: wanted, preserved: { ...preserved, file: wanted, bytes } };

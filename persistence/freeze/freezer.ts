@@ -35,6 +35,7 @@ import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { type MainsShare, takeCut } from "./cut-capture.ts";
 import { frozenFile, mustBeFree, writeCut } from "./cut-file.ts";
+import { countStates } from "./cut-states.ts";
 import { PausedParts, thawedTogether } from "./paused-parts.ts";
 
 /** How long a freeze or a thaw waits for the workers, ms. */
@@ -76,6 +77,8 @@ export class Freezer {
   store: { dump(): Promise<readonly Uint8Array[]> } | undefined;
   /** Its contents, while the mesh is frozen. No write begins meanwhile. */
   #stored: Cut["stored"];
+  /** Set in a mesh with named agents, whose records this layer cannot read. */
+  countNamed: ((cut: Cut) => Preserved["named"]) | undefined;
   #number = 0;
   #frozen: Frozen | undefined;
   /** True while the whole mesh is being frozen or thawed. Another request is then refused rather than queued. */
@@ -205,9 +208,18 @@ export class Freezer {
     return this.cut();
   }
 
-  /** The number of timers and children that a cut cannot include. */
-  get unkept(): number {
-    return this.#threads().reduce((sum, { control }) => sum + control[CONTROL_UNKEPT], 0);
+  /** Counts what a cut of this frozen mesh contains, and what it could not include. */
+  summarize(cut: Cut): Preserved {
+    const named = this.countNamed?.(cut);
+    return {
+      ...countStates(cut),
+      ...(named && { named }),
+      messages: cut.messages.length,
+      timers: cut.belongings.filter(({ kind }) => kind === "timer").length,
+      children: cut.belongings.filter(({ kind }) => kind === "child").length,
+      unkept: this.#threads().reduce((sum, { control }) => sum + control[CONTROL_UNKEPT], 0),
+      operations: cut.gathers.length,
+    };
   }
 
   /** Takes a cut whether or not the mesh is frozen; see `Mesh.liveCut`. */
@@ -351,17 +363,7 @@ export class Freezer {
     const file = wanted ?? (dataDir === undefined ? undefined : frozenFile(dataDir, sinceMs));
     const cut = await this.#withStored(this.#take(sinceMs));
     this.#stored = cut.stored;
-    const { agents } = this.#ports.thread.view.topology;
-    const saved = cut.snapshots.filter(({ agent }) => agent < agents).length;
-    const held = {
-      snapshots: cut.snapshots.length,
-      withoutSnapshot: Math.max(0, this.#countAgents() - saved),
-      messages: cut.messages.length,
-      timers: cut.belongings.filter(({ kind }) => kind === "timer").length,
-      children: cut.belongings.filter(({ kind }) => kind === "child").length,
-      unkept: this.unkept,
-      operations: cut.gathers.length,
-    };
+    const held = this.summarize(cut);
     if (file === undefined || file === false) return held;
     const startMs = this.#now();
     const bytes = await writeCut(file, cut);

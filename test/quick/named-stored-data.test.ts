@@ -1,9 +1,12 @@
 // What happens to stored named agents: backups, fresh starts, a full disk, and data of an earlier release.
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { localLine } from "../../dist/console/command/line.js";
+import { COMMANDS } from "../../dist/console/commands.js";
 import { restoreBackup, writeBackup } from "../../dist/console/reports/backup-folder.js";
+import { createStyle } from "../../dist/console/terminal/style.js";
 import { readCut } from "../../dist/index.js";
 import { until } from "../support/mesh.ts";
 import { run, startNamed, temporaryDirectory, unloaded } from "../support/named.ts";
@@ -50,6 +53,60 @@ test("a fresh start archives the stored agents", async () => {
     expect(await mesh.get("counter", "a").add(1)).toBe(1);
   }
   expect(existsSync(join(dataDir, "journal.aside-1", "agents.sqlite"))).toBe(true);
+});
+
+test("a journal whose store is missing or empty does not start, until the store is back", async () => {
+  const dataDir = temporaryDirectory();
+  const file = join(dataDir, "journal", "agents.sqlite");
+  const start = (options) => startNamed({ dataDir, workers: 1, ...options });
+  {
+    await using mesh = await start();
+    await mesh.get("counter", "a").add(5);
+  }
+  const bytes = readFileSync(file);
+  for (const lose of [() => rmSync(file), () => writeFileSync(file, "")]) {
+    lose();
+    // Twice, because a refused start must not leave a new store behind.
+    for (const _ of [1, 2])
+      await expect(start()).rejects.toMatchObject({
+        code: "MESH_JOURNAL_CORRUPT",
+        message: expect.stringMatching(/agents\.sqlite: it is missing or empty.*--fresh/),
+      });
+  }
+  writeFileSync(file, bytes);
+  {
+    await using mesh = await start();
+    expect(await mesh.get("counter", "a").read()).toBe(5);
+  }
+  rmSync(file);
+  await using mesh = await start({ fresh: true });
+  expect(await mesh.get("counter", "a").read()).toBe(0);
+});
+
+test("freeze, backup and restore count each named agent once, and no destroyed one", async () => {
+  await using mesh = await startNamed({ dataDir: temporaryDirectory(), workers: 1 });
+  await mesh.get("brief", "unloaded").add(1);
+  await unloaded(mesh, "brief:unloaded");
+  for (const key of ["saved", "changed"]) await mesh.get("counter", key).add(1);
+  await run(mesh, "gone", (ctx) => {
+    ctx.state = 1;
+  });
+  await mesh.named.flush();
+  for (const key of ["changed", "new"]) await mesh.get("counter", key).add(1);
+  await run(mesh, "gone", (ctx) => ctx.destroy());
+  const named = { brief: 1, counter: 3 };
+  const page = (name, data) =>
+    COMMANDS.find((each) => each.name === name).render(data, createStyle(false));
+  const call = (name, args = {}) => localLine(mesh, COMMANDS).call(name, args);
+
+  const frozen = await call("freeze");
+  expect(frozen.preserved).toMatchObject({ named, snapshots: 0, withoutSnapshot: 0 });
+  const taken = await call("backup");
+  const restored = await restoreBackup(taken.backup.path, temporaryDirectory(), { env: {} });
+  expect(restored.backup).toMatchObject({ named, agents: 0, snapshots: 0 });
+  for (const text of [page("freeze", frozen), page("backup", taken), page("restore", restored)])
+    expect(text).toContain("4 named agents (1 brief, 3 counter)");
+  expect(page("backup", await call("backup", { action: "list" }))).toMatch(/NAMED.* 4 /s);
 });
 
 test("several nodes need a store and a data directory", async () => {
