@@ -157,7 +157,7 @@ export { type MeshServer, type ServeOptions, serveMesh } from "./console/serve-m
 export type { ArrivalTime } from "./coordination/arrival-time.ts";
 export type { Kpi } from "./coordination/kpi.ts";
 export type { Kpis } from "./coordination/kpis.ts";
-export type { QuorumDecision } from "./coordination/quorum.ts";
+export type { QuorumDecision, QuorumOf } from "./coordination/quorum.ts";
 export type { RemoteClockReading } from "./coordination/remote-clocks.ts";
 export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
 export type { ValueMode } from "./mailbox/value-rewriter.ts";

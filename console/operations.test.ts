@@ -112,7 +112,10 @@ describe("cascade and scatter", () => {
     });
     const { code, out } = await host.say("cascade", "act", "--quorum", "0.9");
     assert.equal(code, 0);
-    assert.match(out, /^READY act wave cascade to 24 agents\nready +22 \(91\.7%\)\nconflict +1\n/);
+    assert.match(
+      out,
+      /^READY act wave cascade to 24 agents\ncoverage +\d+\.\d% \(\d+ of \d+ selected acted\)\nready +22 \(91\.7%\)\nconflict +1\n/,
+    );
     assert.match(
       out,
       /transit +1, 1 failed\nskipped +0 of 24 selected\nquorum +after 45\.0ms\nelapsed +50\.0ms\n/,

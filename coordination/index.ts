@@ -76,6 +76,7 @@ export {
   decideQuorum,
   type QuorumCounts,
   type QuorumDecision,
+  type QuorumOf,
   type QuorumThresholds,
 } from "./quorum.ts";
 export {

@@ -1,6 +1,6 @@
 /**
  * Decides whether enough agents are READY to proceed: enough +1, few −1 and few 0. Rates are shares of the agents
- * *addressed*, not of those that answered, so a silent agent counts as TRANSIT instead of being left out.
+ * *addressed* or *selected*, not of those that answered, so a silent agent counts as TRANSIT instead of being left out.
  */
 import { share } from "./check.ts";
 
@@ -11,7 +11,14 @@ export interface QuorumCounts {
   readonly conflict: number;
   /** Of those in TRANSIT, the agents that failed or refused. It changes only the reason and the recommendation. Default 0. */
   readonly failed?: number;
+  /** Agents that were selected and not addressed. Default 0. */
+  readonly skipped?: number;
 }
+
+/** The values of {@link QuorumOf}, the default first. */
+export const QUORUM_BASES = ["addressed", "selected"] as const;
+/** The agents that a quorum is a share of. With "selected", a skipped agent counts against the quorum. */
+export type QuorumOf = (typeof QUORUM_BASES)[number];
 
 /** Shares from 0 to 1. */
 export interface QuorumThresholds {
@@ -21,6 +28,8 @@ export interface QuorumThresholds {
   readonly maxConflictRate?: number;
   /** Share in TRANSIT above which the decision is to wait. Default 0.1. */
   readonly maxTransitRate?: number;
+  /** The agents that `requiredReadyRate` is a share of. Default "addressed". */
+  readonly quorumOf?: QuorumOf;
 }
 
 interface Counted {
@@ -60,7 +69,8 @@ export function decideQuorum(
       `ready and conflict: expected 0 or more and at most ${addressed} together, got ${ready} and ${conflict}`,
     );
   }
-  const readyRate = ready / addressed;
+  const skipped = thresholds.quorumOf === "selected" ? (counts.skipped ?? 0) : 0;
+  const readyRate = ready / (addressed + skipped);
   const conflictRate = conflict / addressed;
   const counted: Counted = {
     readyCount: ready,
@@ -71,6 +81,15 @@ export function decideQuorum(
   const enough = readyRate >= requiredReadyRate;
   if (enough && conflictRate <= maxConflictRate)
     return { ...counted, achieved: true, decision: "PROCEED" };
+  if (!enough && skipped > 0 && skipped >= addressed - ready) {
+    return {
+      ...counted,
+      achieved: false,
+      decision: "RETRY",
+      reason: `${percent(readyRate)} of the selected agents are ready, ${percent(requiredReadyRate)} are required; ${skipped} skipped`,
+      recommendation: "see why they were skipped, and retry with a later T or when they are back",
+    };
+  }
   const { failed = 0 } = counts;
   // Neither more time nor better timing would help these.
   const ofFailures = 2 * failed > addressed - ready && {

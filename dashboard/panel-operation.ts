@@ -74,11 +74,14 @@ function when({ createdMs, arrivalMs, endedMs, end }: Operation, nowMs: number):
   return leftMs > 0 ? `T in ${milliseconds(leftMs)}` : `T + ${milliseconds(-leftMs)}`;
 }
 
-function tiers({ sectors, clusters, agents }: Operation): HTMLElement {
+function tiers({ sectors, clusters, agents, hold }: Operation): HTMLElement {
   const addressed = agents.selected - agents.skipped;
+  // An agent that does not hold for T acts in the turn that makes it READY.
+  const acted = hold ? agents.acted : agents.ready;
   return element(
     "div",
     { class: "tiers" },
+    ...tier("coverage", acted, agents.selected, `  ${share(acted / Math.max(1, agents.selected))}`),
     ...tier("sectors", sectors.confirmed, sectors.expected),
     ...tier("clusters", clusters.reached, clusters.expected),
     element("span", {}, "agents"),
@@ -91,13 +94,13 @@ function tiers({ sectors, clusters, agents }: Operation): HTMLElement {
   );
 }
 
-function tier(name: string, reached: number, expected: number): HTMLElement[] {
+function tier(name: string, reached: number, expected: number, suffix = ""): HTMLElement[] {
   const bar = element("i", { class: "reached" });
   bar.style.width = `${(100 * reached) / Math.max(1, expected)}%`;
   return [
     element("span", {}, name),
     element("span", { class: "meter" }, bar),
-    element("span", {}, `${count(reached)} / ${count(expected)}`),
+    element("span", {}, `${count(reached)} / ${count(expected)}${suffix}`),
   ];
 }
 

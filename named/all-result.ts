@@ -1,7 +1,11 @@
 /** Builds the result of `all`, by key, from that of its operation, which is by row. */
 import type { AgentOutcome, GatherResult } from "../api/mesh/operation-api.ts";
 import type { AllOutcome, AllResult, AllSkipReason } from "../api/named/all.ts";
-import { decideQuorum, type QuorumDecision } from "../coordination/quorum.ts";
+import {
+  decideQuorum,
+  type QuorumDecision,
+  type QuorumThresholds,
+} from "../coordination/quorum.ts";
 import { summarizeErrors } from "../operations/orchestrator/error-summary.ts";
 import { DESTROYED, UNLOADED } from "./protocol.ts";
 
@@ -34,7 +38,7 @@ export function outcomeOf(outcome: AgentOutcome): AllOutcome<unknown> | undefine
 export function allResult(
   outcomes: Outcomes,
   operation: GatherResult | undefined,
-  requiredReadyRate: number,
+  thresholds: QuorumThresholds,
   elapsedMs: number,
 ): AllResult<unknown> {
   const counts = { ready: 0, failed: 0, transit: 0, skipped: 0 };
@@ -52,11 +56,18 @@ export function allResult(
     selected === 0
       ? NO_AGENTS
       : decideQuorum(
-          { addressed, ready: counts.ready, conflict: 0, failed: counts.failed },
-          { requiredReadyRate },
+          {
+            addressed,
+            ready: counts.ready,
+            conflict: 0,
+            failed: counts.failed,
+            skipped: counts.skipped,
+          },
+          thresholds,
         );
   return {
     status: quorum.achieved ? "SUCCESS" : "PARTIAL",
+    coverage: selected === 0 ? 1 : counts.ready / selected,
     ...{ quorum, values, outcomes, selected, ...counts, skippedBy, elapsedMs },
     operationId: operation?.operationId,
     arrivalMs: operation?.arrivalMs,

@@ -6,7 +6,7 @@ import { streamNeedsReader } from "./stream-reader.ts";
 import { anyActions } from "./stubs.ts";
 
 const OPTIONS = {
-  all: "at stored quorum windowMs timeoutMs readyBy priority signal forecast".split(" "),
+  all: "at stored quorum quorumOf windowMs timeoutMs readyBy priority signal forecast".split(" "),
   delegate: "timeoutMs signal priority idempotent".split(" "),
 };
 const BOOLEANS: readonly string[] = ["stored", "forecast", "idempotent"];

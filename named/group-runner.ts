@@ -155,7 +155,8 @@ export class GroupRunner {
       if (outcome === undefined) outcomes.delete(key);
       else outcomes.set(key, outcome);
     }
-    return allResult(outcomes, result, gather.quorum ?? QUORUM, this.#nowMs() - startedMs);
+    const { thresholds } = planGather(gather, QUORUM);
+    return allResult(outcomes, result, thresholds, this.#nowMs() - startedMs);
   }
 
   async #forecast({ kind, action, options }: GroupCall, { names }: Roster): Promise<Forecast> {
@@ -201,12 +202,13 @@ export class GroupRunner {
 
 /** The options of `all` as those of a scatter-gather, which still lacks its payload and selection. */
 function settingsOf(options: Omit<AllOptions, "forecast">): [Operation, GatherOptions] {
-  const { at = "now", readyBy = 0.95, priority = 1, quorum = QUORUM, signal } = options;
+  const { at = "now", readyBy = 0.95, priority = 1, quorum = QUORUM, quorumOf, signal } = options;
   const { windowMs = WINDOW_MS, timeoutMs = at === "now" ? CALL_TIMEOUT_MS : undefined } = options;
   return [
     { payload: undefined, at, readyBy, priority },
     {
       ...{ quorum, windowMs, answers: true },
+      ...(quorumOf !== undefined && { quorumOf }),
       ...(timeoutMs !== undefined && { timeoutMs }),
       ...(signal !== undefined && { signal }),
     },

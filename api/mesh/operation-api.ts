@@ -2,7 +2,7 @@
 
 import type { ArrivalTime } from "../../coordination/arrival-time.ts";
 import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
-import type { QuorumDecision } from "../../coordination/quorum.ts";
+import type { QuorumDecision, QuorumOf } from "../../coordination/quorum.ts";
 import type { Priority } from "../actor/context.ts";
 import type { MeshMessage, Verb } from "../actor/message.ts";
 import type { RefusalReason } from "../actor/refusal.ts";
@@ -72,8 +72,13 @@ export interface GatherOptions {
   readonly select?: string;
   /** READY within this time of T counts, ms. Default 500; the reports of devices get 1 ms more for every eight. */
   readonly windowMs?: number;
-  /** Share of the agents addressed that must be READY, 0 to 1. Default 0.95. */
+  /** Share of the agents that must be READY, 0 to 1. Default 0.95. */
   readonly quorum?: number;
+  /**
+   * The agents that `quorum` is a share of. With "selected", skipped agents count against it, and "earliest-quorum"
+   * leaves time for the slowest agent. Default "addressed".
+   */
+  readonly quorumOf?: QuorumOf;
   /** Share that may be in CONFLICT. Default 0.05. */
   readonly maxConflictRate?: number;
   /** Share that may be in TRANSIT before RETRY becomes WAIT. Default 0.1. */
@@ -168,6 +173,8 @@ export interface GatherResult {
   readonly skipped: number;
   /** The same by reason; `outcomes()` names the agents. */
   readonly skippedBy: SkipCounts;
+  /** Agents that are known to have acted ÷ selected, 0 to 1. Without `hold`, an agent has acted when it is READY. */
+  readonly coverage: number;
   /** READY ÷ addressed. */
   readonly responseRate: number;
   /** For priority-first: achieved if every class met its quorum, else the decision for the first that missed. */
@@ -263,6 +270,8 @@ export interface CascadeResult extends Omit<GatherResult, "status"> {
 export interface ForecastOptions {
   readonly select?: string;
   readonly quorum?: number;
+  /** As in {@link GatherOptions}. */
+  readonly quorumOf?: QuorumOf;
   /** READY within this time of T counts for the quorum, ms. Default 500. */
   readonly windowMs?: number;
   /** How many of the skipped are listed. Default 100. */

@@ -1,6 +1,6 @@
 /** Options and results of `all` and `delegate` for named agents. */
 import type { ArrivalTime } from "../../coordination/arrival-time.ts";
-import type { QuorumDecision } from "../../coordination/quorum.ts";
+import type { QuorumDecision, QuorumOf } from "../../coordination/quorum.ts";
 import type { Priority } from "../actor/context.ts";
 import type { ErrorSummary, SkipReason } from "../operation/prediction.ts";
 
@@ -13,8 +13,10 @@ export interface AllOptions {
    * MESH_TOO_MANY_AGENTS if `maxActive` is too small for all of them. Default false.
    */
   readonly stored?: boolean;
-  /** Share of the agents that were not skipped that must finish the action, 0 to 1. Default 0.95. */
+  /** Share of the agents that must finish the action, 0 to 1. Default 0.95. */
   readonly quorum?: number;
+  /** The agents that `quorum` is a share of: those that were not skipped ("addressed", the default), or all. */
+  readonly quorumOf?: QuorumOf;
   /** With a T: how long after it agents may begin and results are awaited, ms. Default 5,000. */
   readonly windowMs?: number;
   /** Time for the whole operation, ms. Default: until T plus the window, or 30,000 without a T. */
@@ -54,6 +56,8 @@ export type AllOutcome<Value> =
 export interface AllResult<Value> {
   /** SUCCESS if the quorum was reached, or the kind has no agents. */
   readonly status: "SUCCESS" | "PARTIAL";
+  /** Agents that ran and committed the action ÷ selected, 0 to 1; 1 if the kind has no agents. */
+  readonly coverage: number;
   readonly quorum: QuorumDecision;
   /** The results of the agents that are ready, by key. */
   readonly values: ReadonlyMap<string, Value>;

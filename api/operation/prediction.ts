@@ -85,7 +85,7 @@ export interface Forecast {
   readonly expectedReady: number;
   /** Expected number READY within the window after T, of those scheduled. */
   readonly expectedInWindow: number;
-  /** Probability that the quorum of those scheduled is READY within the window. */
+  /** Probability that the quorum is READY within the window. */
   readonly quorumProbability: number;
   /**
    * The earliest T at which a quorum of the selected agents can be scheduled, ms of the mesh clock. People have their

@@ -6,6 +6,7 @@ import type {
   GatherOptions,
   OperationProgress,
 } from "../../api/mesh/operation-api.ts";
+import type { QuorumOf } from "../../coordination/quorum.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
 import {
@@ -51,10 +52,11 @@ export const forecastCommand: MeshCommand = meshCommand({
     "forecast --at earliest-quorum --quorum 0.9 --select sector-7 --json",
   ],
   changes: false,
-  run: ({ mesh }, { select, quorum, limit, ...words }): Promise<Forecast> =>
+  run: ({ mesh }, { select, quorum, quorumOf, limit, ...words }): Promise<Forecast> =>
     mesh.forecast(operationOf(words), {
       ...(select !== undefined && { select }),
       ...(quorum !== undefined && { quorum }),
+      ...(quorumOf !== undefined && { quorumOf }),
       limit: limit ?? SKIPS_LISTED,
     }),
   render: renderForecast,
@@ -144,18 +146,20 @@ type OnProgress = (progress: OperationProgress) => void;
 interface GatherWords {
   readonly select: string | undefined;
   readonly quorum: number | undefined;
+  readonly quorumOf: QuorumOf | undefined;
   readonly window: number | undefined;
   readonly timeout: number | undefined;
 }
 
 function gatherOptions(
   { signal }: MeshSession,
-  { select, quorum, window, timeout }: GatherWords,
+  { select, quorum, quorumOf, window, timeout }: GatherWords,
   onProgress: OnProgress,
 ): GatherOptions {
   return {
     ...(select !== undefined && { select }),
     ...(quorum !== undefined && { quorum }),
+    ...(quorumOf !== undefined && { quorumOf }),
     ...(window !== undefined && { windowMs: window }),
     ...(timeout !== undefined && { timeoutMs: timeout }),
     signal,

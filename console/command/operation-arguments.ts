@@ -4,6 +4,7 @@ import type { Priority } from "../../api/actor/context.ts";
 import { VERBS, type Verb } from "../../api/actor/message.ts";
 import type { Operation } from "../../api/mesh/operation-api.ts";
 import type { ArrivalTime } from "../../coordination/arrival-time.ts";
+import { QUORUM_BASES, type QuorumOf } from "../../coordination/quorum.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Parameter } from "./command.ts";
 import { callWords, DAY_MS, messageOf, PRIORITY, TTL, timeoutParameter } from "./message.ts";
@@ -46,6 +47,7 @@ export const OPERATION: {
   readonly readyBy: Parameter<number | undefined>;
   readonly select: Parameter<string | undefined>;
   readonly quorum: Parameter<number | undefined>;
+  readonly quorumOf: Parameter<QuorumOf | undefined>;
 } = Object.freeze({
   verb: {
     schema: choice(VERBS).optional(),
@@ -76,6 +78,12 @@ export const OPERATION: {
   },
   select: SELECT,
   quorum: QUORUM,
+  quorumOf: {
+    schema: choice(QUORUM_BASES).optional(),
+    help: "addressed (default), or selected: skipped agents count against the quorum",
+    value: "agents",
+    complete: QUORUM_BASES,
+  },
 } as const);
 
 /** Parameters for sending the operation and gathering its results. */

@@ -24,6 +24,7 @@ export function renderOperation(document: OperationDocument, style: Style): stri
   const { addressed, ready, conflict, transit, failed, refused, skipped, selected } = document;
   const { achieved, count, p50Ms, p95Ms, p99Ms, elapsedMs } = document;
   const pairs: [string, string][] = [
+    ["coverage", coverageLine(document, style)],
     ["ready", `${formatNumber(ready)} (${formatShare(ready, addressed)})`],
     ["conflict", formatNumber(conflict)],
     [
@@ -91,6 +92,13 @@ export function renderForecast(forecast: Forecast, style: Style): string {
 export function skipReasons(counts: SkipCounts = {}): string {
   const reasons = describeSkips(counts, formatNumber);
   return reasons === "" ? "" : ` (${reasons})`;
+}
+
+/** `90.0% (27 of 30 selected acted)`, highlighted unless all did. */
+function coverageLine({ coverage, selected }: OperationDocument, style: Style): string {
+  const acted = Math.round(coverage * selected);
+  const line = `${formatShare(acted, selected)} (${formatNumber(acted)} of ${formatNumber(selected)} selected acted)`;
+  return acted < selected ? style.yellow(line) : line;
 }
 
 function headline(document: OperationDocument, style: Style): string {

@@ -63,6 +63,8 @@ export interface OperationDocument {
   readonly operationId: string;
   /** The decision of the last operation that missed its quorum, or else of the last operation. */
   readonly quorum: QuorumDecision;
+  /** Agents that acted ÷ selected. */
+  readonly coverage: number;
   readonly selected: number;
   readonly addressed: number;
   readonly ready: number;
@@ -148,6 +150,7 @@ export class OperationTally {
   readonly #refusals: RefusalReport[] = [];
   #skippedBy: SkipCounts = {};
   #achieved = 0;
+  #covered = 0;
   #last: GatherResult | CascadeResult | undefined;
   #missed: GatherResult | CascadeResult | undefined;
 
@@ -161,6 +164,7 @@ export class OperationTally {
     if (result.quorum.achieved) this.#achieved++;
     else this.#missed = result;
     for (const name of COUNTS) this.#counts[name] += result[name];
+    this.#covered += Math.round(result.coverage * result.selected);
     this.#skippedBy = addSkipCounts([this.#skippedBy, result.skippedBy]);
     const { elapsedMs, idleMs, latency } = result;
     const { quorumMs = elapsedMs } = result;
@@ -193,6 +197,7 @@ export class OperationTally {
       status: shown.status,
       operationId: shown.operationId,
       quorum: shown.quorum,
+      coverage: this.#covered / Math.max(1, this.#counts.selected),
       ...this.#counts,
       skippedBy: this.#skippedBy,
       responseRate: ready / addressed,

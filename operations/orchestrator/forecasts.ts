@@ -48,6 +48,8 @@ export interface Question {
   /** Whether agents that are READY early wait for T. */
   readonly hold?: boolean;
   readonly quorum: number;
+  /** Whether skipped agents count against the quorum. */
+  readonly isOfSelected?: boolean;
   /** READY within this time after T counts, ms. */
   readonly windowMs: number;
   /** No turn begins later than this after `nowMs`, ms. */
@@ -140,6 +142,10 @@ export class Forecasts {
     }
     const skips = [...unreachable, ...slow.sort((a, b) => b.wouldNeedMs - a.wouldNeedMs)];
     const scheduled = inWindow.length;
+    const needed = agentsFor(
+      question.quorum,
+      scheduled + (question.isOfSelected ? skips.length : 0),
+    );
     return {
       arrivalMs: atMs,
       availableMs,
@@ -150,7 +156,7 @@ export class Forecasts {
       expectedReady: byT,
       expectedInWindow: expectedReady(inWindow),
       quorumProbability:
-        scheduled === 0 ? 0 : quorumProbability(inWindow, agentsFor(question.quorum, scheduled)),
+        scheduled === 0 || needed > scheduled ? 0 : quorumProbability(inWindow, needed),
       earliestQuorumMs,
       skips: skips.slice(0, limit).map((skip) => skipPlan(skip, this.#view.topology)),
     };
@@ -290,7 +296,7 @@ export class Forecasts {
     return load;
   }
 
-  #earliest({ agents, nowMs, quorum }: Question, leads: Float64Array): number {
+  #earliest({ agents, nowMs, quorum, isOfSelected }: Question, leads: Float64Array): number {
     const { registry } = this.#view;
     const machines = new Float64Array(leads.length);
     let count = 0;
@@ -302,8 +308,9 @@ export class Forecasts {
     const devicesMs = trafficMs > 0 ? trafficMs + DEVICE_MARGIN_MS : 0;
     const eachMs = this.#action === undefined ? DISPATCH_MS_AN_AGENT : DISPATCH_MS_A_NAMED_AGENT;
     const dispatchMs = DISPATCH_MS + eachMs * agents.length + devicesMs;
-    // Even with a quorum of 0, choose a T at which one agent can be READY.
-    const share = Math.max(quorum, 1 / counted.length);
+    // Even with a quorum of 0, choose a T at which one agent can be READY. Where skips count against the quorum, a T
+    // that skips as many agents as it allows would leave no room for one that is late.
+    const share = isOfSelected ? 1 : Math.max(quorum, 1 / counted.length);
     return earliestArrivalMs(nowMs, counted, share) + dispatchMs;
   }
 }
@@ -317,5 +324,6 @@ export function questionOf(
 ): Question {
   const { readyBy, weight, payload, hold, ttlMs } = plan;
   const quorum = thresholds.requiredReadyRate;
-  return { agents, nowMs, readyBy, weight, payload, hold, windowMs, ttlMs, quorum };
+  const isOfSelected = thresholds.quorumOf === "selected";
+  return { agents, nowMs, readyBy, weight, payload, hold, windowMs, ttlMs, quorum, isOfSelected };
 }

@@ -64,7 +64,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
   // With no agent addressed the quorum must fail; the plan has the skip reasons.
   const quorum = decideQuorum(
-    { addressed: Math.max(1, addressed), ready, conflict, failed: counts.failed },
+    { addressed: Math.max(1, addressed), ready, conflict, failed: counts.failed, skipped },
     facts.thresholds,
   );
   const timed = plan.arrivalMs > 0;
@@ -89,6 +89,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     refusals,
     skipped,
     skippedBy,
+    coverage: actedIn(gathers) / Math.max(1, addressed + skipped),
     responseRate: addressed === 0 ? 0 : ready / addressed,
     quorum,
     elapsedMs: facts.elapsedMs,
@@ -158,6 +159,14 @@ export function punctualityOf(gather: Gather): Punctuality {
   const ready = columns.ofReady(ROW_READY_ERROR);
   const holds = (flags & OperationFlag.HOLD) !== 0;
   return { ready, arrival: holds ? columns.of(ROW_ACT_ERROR) : ready };
+}
+
+/** An agent that does not hold for T acts in the turn that makes it READY. */
+function actedIn(gathers: readonly Gather[]): number {
+  let acted = 0;
+  for (const { plan, counts } of gathers)
+    acted += (plan.flags & OperationFlag.HOLD) === 0 ? counts.ready : counts.acted;
+  return acted;
 }
 
 function sumOf(gathers: readonly Gather[]): GatherCounts {

@@ -8,6 +8,7 @@ import {
   type ArrivalTime,
   readArrivalTime,
 } from "../../coordination/arrival-time.ts";
+import { QUORUM_BASES } from "../../coordination/quorum.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 
 /** Read-only verbs: they are safe to repeat, and change nothing that would have to be saved. */
@@ -43,6 +44,7 @@ export interface GatherSettings {
     readonly requiredReadyRate: number;
     readonly maxConflictRate: number;
     readonly maxTransitRate: number;
+    readonly quorumOf?: "selected";
   };
   /** The required READY rate, if the caller set it. It also applies to each class of a priority-first cascade. */
   readonly quorum: number | undefined;
@@ -101,6 +103,9 @@ export function planGather(
   usualMs: number = USUAL_MS,
 ): GatherSettings {
   checkSendOptions(options as { readonly timeoutMs?: number });
+  const { quorumOf = "addressed" } = options;
+  if (!QUORUM_BASES.includes(quorumOf))
+    throw new InvalidOptionError("quorumOf", quorumOf, '"addressed" or "selected"');
   return {
     select: options.select,
     windowMs: within("windowMs", options.windowMs ?? 500, 0, 86_400_000),
@@ -111,6 +116,7 @@ export function planGather(
       requiredReadyRate: within("quorum", options.quorum ?? quorum, 0, 1),
       maxConflictRate: within("maxConflictRate", options.maxConflictRate ?? 0.05, 0, 1),
       maxTransitRate: within("maxTransitRate", options.maxTransitRate ?? 0.1, 0, 1),
+      ...(quorumOf === "selected" && { quorumOf }),
     },
     quorum: options.quorum,
     signal: options.signal,

@@ -470,10 +470,11 @@ export class Orchestrator {
     const { ready, conflict } = gather.counts;
     const { addressed, plan } = gather;
     const nowMs = this.#ports.thread.nowMs;
-    const { requiredReadyRate, maxConflictRate } = settings.thresholds;
+    const { requiredReadyRate, maxConflictRate, quorumOf } = settings.thresholds;
+    const base = quorumOf === "selected" ? gather.selected + gather.leftOut : addressed;
     const lastsUntilT = (plan.flags & OperationFlag.HOLD) !== 0;
     if ((nowMs < plan.arrivalMs && !lastsUntilT) || addressed === 0) return undefined;
-    if (ready < requiredReadyRate * addressed || conflict > maxConflictRate * addressed)
+    if (ready < requiredReadyRate * base || conflict > maxConflictRate * addressed)
       return undefined;
     return Math.max(nowMs, plan.arrivalMs) - startedMs;
   }

@@ -43,7 +43,7 @@ test("streams, all and delegate reach the agents of another node", async () => {
   expect([keyOn(a, "lamp"), keyOn(b, "lamp"), keyOn(b, "feed")]).not.toContain(undefined);
 
   const result = await a.all("lamp", TIMED).fade("dim");
-  expect(result).toMatchObject({ selected: 16, ready: 16 });
+  expect(result).toMatchObject({ selected: 16, ready: 16, coverage: 1 });
   expect([...result.values.keys()].sort()).toEqual(KEYS.toSorted());
   expect((await b.broadcast(["lamp", "flash", "red"], { select: "lamp:*" })).ready).toBe(16);
   const states = await b.all("lamp").read();

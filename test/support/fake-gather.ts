@@ -20,6 +20,7 @@ export function gatherOf(agents: number, nth: number): Omit<CascadeResult, "quor
     refusals: [],
     skipped: 0,
     skippedBy: {},
+    coverage: 1,
     responseRate: 1,
     arrival: errors,
     acting: { ...errors, p50: 0.2, p90: 0.4, p99: 0.9, within50: 1 },
