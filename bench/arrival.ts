@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { shippedDirectory } from "../adapters/trace/traces.ts";
 import { createPredictor, PREDICTOR_KINDS, type PredictorKind } from "../coordination/index.ts";
+import { burstyQueue } from "./arrival-bursts.ts";
 import { fittedStreams } from "./arrival-fitted.ts";
 import { plot } from "./arrival-plot.ts";
 import {
@@ -44,7 +45,11 @@ const half = process.argv.includes("--tuning") ? "tuning" : "held-out";
 const directory = argument("--traces") ?? shippedDirectory();
 const found = TRACES.filter((name) => existsSync(join(directory, `${name}.csv.gz`)));
 const fitted = TRACES.filter((name) => !found.includes(name) && fittedStreams(name).length > 0);
-const singles = found.flatMap((name) => [name, name + SHIFTED]);
+const singles = [...found.flatMap((name) => [name, name + SHIFTED]), "bursts"];
+/** Arrival rates of the generated queues during a burst, as multiples of their service rate. */
+const BURST_LOADS = [0.8, 1.3, 4];
+/** From this many messages on, a stream's READY share is judged by itself. */
+const LONG = 1000;
 const MESHES = ["mesh", `mesh${SHIFTED}`];
 /** What is reported of a single trace. */
 const BRIEF = ["p50", "within50", "ready95", "idle"] as const;
@@ -74,6 +79,8 @@ export const arrival: Bench = {
     ...Object.assign({}, ...singles.map((name) => named(name, brief(SCORE)))),
     // The highest idle time on a single trace, with or without shifts, as a share of the prototype's.
     "worst.idle": metric("%", "less", 110),
+    // The lowest READY share at .95 of a long stream that is replayed whole and alone. A trace's mean would hide it.
+    "worst.ready95": metric("%", "more", 94),
     ...named("inflate", brief(SCORE)),
     ...named("coordinated", brief(SCORE)),
     ...Object.fromEntries(
@@ -108,6 +115,10 @@ function contestant(method: Method): Contestant {
       (name) => (100 * replayed(method, name).score.idle) / replayed("prototype", name).score.idle,
     );
     measured("worst.idle", Math.max(0, ...idleShares));
+    const worstReady = worstWholeStream(method);
+    measured("worst.ready95", worstReady);
+    if (method === "arrival")
+      assert.ok(worstReady >= 92, `asked for 95 % READY, a whole stream got ${worstReady} %`);
     for (const attack of ["inflate", "coordinated"] as const)
       report(measured, attack, brief(replayed(method, "mesh", attack).score));
     const clean = replayed(method, "mesh");
@@ -132,6 +143,15 @@ function verify({ ready90, ready95, ready99 }: Score): void {
     assert.ok(Math.abs(got - asked) <= 3, `asked for ${asked} % READY, got ${got} %`);
 }
 
+const worstShares = new Map<Method, number>();
+function worstWholeStream(method: Method): number {
+  const share =
+    worstShares.get(method) ??
+    Math.min(...streamsOf("whole").map((stream) => replay(method, [stream]).score.ready95));
+  worstShares.set(method, share);
+  return share;
+}
+
 let subjects: ReadonlyMap<string, readonly Stream[]> | undefined;
 
 /** The streams of the mesh or of a trace, with or without shifts. */
@@ -142,16 +162,22 @@ function streamsOf(name: string): readonly Stream[] {
 
 function readSubjects(): Map<string, readonly Stream[]> {
   const plain = new Map<string, readonly Stream[]>();
+  const bursts = BURST_LOADS.map((load, at) =>
+    burstyQueue(2 * at + (half === "tuning" ? 1 : 2), load),
+  );
+  const whole = [...bursts];
   for (const name of [...found, ...fitted]) {
     const all = fitted.includes(name) ? fittedStreams(name) : readTrace(directory, name);
     const streams = halfOf(all, half).slice(0, STREAMS);
+    if (found.includes(name))
+      whole.push(...streams.filter(({ delayMs }) => delayMs.length >= LONG));
     plain.set(
       name,
       streams.map((stream) => ({ ...stream, delayMs: stream.delayMs.subarray(0, MESSAGES) })),
     );
   }
   plain.set("mesh", composeMesh(plain, AGENTS, ROUNDS, SEED));
-  const all = new Map(plain);
+  const all = new Map([...plain, ["bursts", bursts], ["whole", whole]]);
   for (const [name, streams] of plain) all.set(name + SHIFTED, withShifts(streams, SEED));
   return all;
 }

@@ -7,7 +7,8 @@
  *
  * A margin is the size of the agent's recent errors times two factors, the agent's and its class's. They rise with each
  * miss and fall with each hit (adaptive conformal inference), which keeps the asked share for any distribution. An
- * error counts only up to a few times the usual size, so an outage leaves no wide margin behind.
+ * error counts only up to a few times the usual size, so an outage leaves no wide margin behind. Margins start from the
+ * base, which is the centre unless that is the mode.
  *
  * The constants were chosen with `npm run bench -- arrival --tuning`.
  */
@@ -58,9 +59,9 @@ import { MAX_DELAY_MS } from "./observation-bounds.ts";
 import type { Load, Observation, Predictor, PredictorKind } from "./prediction.ts";
 
 /** Weights of a new delay in the level and the scale, and the most scales that it counts for in each. */
-const LEVEL_STEP = 1 / 8;
+const LEVEL_STEP = 1 / 12;
 const LEVEL_CLIP = 2;
-const SCALE_STEP = 1 / 12;
+const SCALE_STEP = 1 / 20;
 const SCALE_CLIP = 4;
 const LEAST_SCALE_MS = 0.01;
 /** Three delays in a row beyond this many scales, on one side of the level, are a step. */
@@ -71,17 +72,24 @@ const NEAR_MS = 50;
 const FAR_MS = 500;
 const LOSS_STEP = 1 / 32;
 
+/** The mode jumps between peaks, and a margin added to it would jump too. So the base is this far toward the level. */
+const BASE_PULL = 0.7;
+
 /** The tail rises faster than it falls, so it settles among the larger errors (an expectile). */
-const TAIL_RISE = 1 / 6;
-const TAIL_FALL = 1 / 48;
+const TAIL_RISE = 1 / 12;
+const TAIL_FALL = 1 / 96;
 /** A new agent's tail, in scales. */
 const FIRST_TAIL = 2;
 /** Margins at factors of 1 for each of {@link QS}, in sizes: the geometric mean of the scale and the tail. */
 const MARGINS = [1.8, 2.5, 5] as const;
-/** Change of an agent's factors after a miss and after a hit. They balance where the asked share is READY. */
-const FACTOR_STEP = 1 / 16;
-const FACTOR_UP = Float64Array.from(QS, (q) => Math.exp(FACTOR_STEP * q));
-const FACTOR_DOWN = Float64Array.from(QS, (q) => Math.exp(-FACTOR_STEP * (1 - q)));
+/**
+ * Change of an agent's factors after a miss and after a hit. They balance where the asked share is READY. Misses are
+ * rare at .99, so each counts for more.
+ */
+const FACTOR_STEPS = [1 / 32, 1 / 32, 1 / 12] as const;
+const FACTOR_UP = Float64Array.from(QS, (q, at) => Math.exp(FACTOR_STEPS[at] * q));
+const FACTOR_DOWN = Float64Array.from(QS, (q, at) => Math.exp(-FACTOR_STEPS[at] * (1 - q)));
+const NEW_FACTOR = 0.9;
 const LEAST_FACTOR = 0.2;
 const MOST_FACTOR = 200;
 /**
@@ -100,14 +108,14 @@ const MAX_COUNT = 2 ** 24;
 
 /** One observation, prepared for learning. Times are ms. */
 interface Measured extends MeasuredLoad {
-  /** The delay at zero load: the centre plus the prediction error. */
+  /** The delay at zero load. */
   readonly value: number;
-  /** The delay with the estimated cost of its load removed. */
-  readonly unloaded: number;
+  /** Its distance above the base, divided by `spread`. */
+  readonly excess: number;
 }
 
 /** Reused for each observation, because passing these numbers as arguments would allocate on each call. */
-const measured = { value: 0.5, off: 0.5, scale: 0.5, level: 0.5, spread: 0.5, unloaded: 0.5 };
+const measured = { value: 0.5, off: 0.5, scale: 0.5, level: 0.5, spread: 0.5, excess: 0.5 };
 const margins = new Float64Array(QS.length);
 
 /** Starts the row of floats at `row` for an agent whose delay is `delayMs`, give or take `scaleMs`. */
@@ -121,7 +129,7 @@ export function beginAgent(
   floats[row + LAST] = floats[row + BEFORE_LAST] = delayMs;
   floats[row + SCALE] = Math.max(scaleMs, LEAST_SCALE_MS);
   floats[row + TAIL] = FIRST_TAIL * floats[row + SCALE];
-  for (let at = 0; at < QS.length; at++) floats[row + FACTOR + at] = 1;
+  for (let at = 0; at < QS.length; at++) floats[row + FACTOR + at] = NEW_FACTOR;
 }
 
 /**
@@ -149,7 +157,13 @@ function cacheSize(floats: Float32Array, row: number): void {
 
 /** The size of an agent's errors, ms. Few delays underestimate it. */
 function sizeOf(scale: number, tail: number, count: number): number {
-  return Math.sqrt(scale * tail) * (1 + 0.5 / count);
+  return Math.sqrt(scale * tail) * (1 + 1 / count);
+}
+
+/** The base minus the centre, ms at zero load. */
+function baseOffset(floats: Float32Array, row: number): number {
+  const centre = floats[row + CENTRE];
+  return centre === floats[row + MODE] ? BASE_PULL * (floats[row + LEVEL] - centre) : 0;
 }
 
 /** The `arrival` predictor, as a view of a state buffer laid out by `arrival-columns.ts`. */
@@ -194,8 +208,11 @@ export class AgentArrivals implements Predictor {
     }
     if (!(q > 0.5)) return lead;
     this.#computeMargins(agent);
-    const margin = q === 0.95 ? margins[1] : marginAt(q, margins[0], margins[1], margins[2]);
-    return lead + spread * margin;
+    const offset = factor * baseOffset(floats, row);
+    const m95 = larger(offset + spread * margins[1], 0);
+    if (q === 0.95) return lead + m95;
+    const m90 = larger(offset + spread * margins[0], 0);
+    return lead + marginAt(q, m90, m95, larger(offset + spread * margins[2], 0));
   }
 
   observe(agent: number, seen: Observation): void {
@@ -301,10 +318,13 @@ export class AgentArrivals implements Predictor {
       queued === 0 ? weightSpread(factor) : queueSpread(this.#classes, classIndex, queued);
     const off = (seen.delayMs - level * cost - centre * factor) / spread;
     measured.off = off;
-    measured.value = clamp(centre + off, 0, MAX_DELAY_MS);
+    measured.excess = off - (factor * baseOffset(floats, row)) / spread;
+    // The queue's cost is a multiple of the level, so divide by it. Subtracting it would feed the level's error back
+    // into the level, once for every queued message.
+    measured.value =
+      queued > 0 ? seen.delayMs / (factor + cost) : clamp(centre + off, 0, MAX_DELAY_MS);
     measured.level = level;
     measured.spread = spread;
-    measured.unloaded = queued > 0 ? seen.delayMs / (factor + cost) : measured.value;
     this.#observeMisses(agent, measured);
     if (floats[row + COUNT] === 1) {
       beginAgent(floats, row, level, this.#secondScale(agent));
@@ -314,19 +334,19 @@ export class AgentArrivals implements Predictor {
     this.#observeLosses(agent, measured, queued > 0);
     if (queued !== 0 || seen.weight !== 1) this.#load.observe(agent, seen.weight, queued, measured);
     if (!this.#followStep(agent, measured)) this.#track(agent, measured);
-    floats[row + PEAK] = larger(off, floats[row + PEAK] * PEAK_KEPT);
+    floats[row + PEAK] = larger(measured.excess, floats[row + PEAK] * PEAK_KEPT);
     this.#extrapolate(agent, measured);
   }
 
   /** Updates the agent's and the class's factors according to which margins this message exceeded. */
-  #observeMisses(agent: number, { off }: Measured): void {
+  #observeMisses(agent: number, { excess }: Measured): void {
     const floats = this.#floats;
     const own = agent * FLOATS + FACTOR;
     const classIndex = this.#classOf[agent];
     const pace = this.#paces[classIndex];
     this.#computeMargins(agent);
     for (let at = 0; at < QS.length; at++) {
-      const missed = off > margins[at];
+      const missed = excess > margins[at];
       const moved = floats[own + at] * (missed ? FACTOR_UP[at] : FACTOR_DOWN[at]);
       floats[own + at] = clamp(moved, LEAST_FACTOR, MOST_FACTOR);
       const surprise = QS[at] - (missed ? 0 : 1);
@@ -368,23 +388,22 @@ export class AgentArrivals implements Predictor {
   }
 
   /** Updates the level, the scale and the tail. A new agent's are close to plain means. */
-  #track(agent: number, { off, scale, level, unloaded }: Measured): void {
+  #track(agent: number, { excess, scale, level, value }: Measured): void {
     const floats = this.#floats;
     const row = agent * FLOATS;
     const count = floats[row + COUNT];
-    // The queue cost multiplies the level, so subtracting it here would feed back and oscillate.
-    const pull = clamp(unloaded - level, -LEVEL_CLIP * scale, LEVEL_CLIP * scale);
+    const pull = clamp(value - level, -LEVEL_CLIP * scale, LEVEL_CLIP * scale);
     floats[row + LEVEL] = level + pull * larger(LEVEL_STEP, 1 / (count + 1));
     const share = 1 / (count + 2);
     // The added millisecond lets a scale near 0 grow.
-    const distance = smaller(Math.abs(off), SCALE_CLIP * scale + 1);
+    const distance = smaller(Math.abs(excess), SCALE_CLIP * scale + 1);
     const scaled = scale + (distance - scale) * larger(SCALE_STEP, share);
     floats[row + SCALE] = larger(scaled, LEAST_SCALE_MS);
     const tail = floats[row + TAIL];
     const moved =
-      off > tail
-        ? smaller(off - tail, tail + scale) * larger(TAIL_RISE, share)
-        : (larger(off, 0) - tail) * larger(TAIL_FALL, share / 2);
+      excess > tail
+        ? smaller(excess - tail, tail + scale) * larger(TAIL_RISE, share)
+        : (larger(excess, 0) - tail) * larger(TAIL_FALL, share / 2);
     floats[row + TAIL] = larger(tail + moved, LEAST_SCALE_MS);
   }
 

@@ -24,11 +24,11 @@ export const CENTRE = 7;
 /** The last two delays. */
 export const LAST = 8;
 export const BEFORE_LAST = 9;
-/** Mean distance of delays from the centre. */
+/** Mean distance of delays from the base of the margins. */
 export const SCALE = 10;
-/** Typical size of the larger excesses over the centre. */
+/** Typical size of the larger excesses over that base. */
 export const TAIL = 11;
-/** The largest recent excess over the centre. */
+/** The largest recent excess over that base. */
 export const PEAK = 12;
 /** The agent's factors on its margins for .90, .95 and .99. */
 export const FACTOR = 13;

@@ -18,6 +18,7 @@ import {
   FIRST_SPREAD,
   FLOATS,
   LEVEL,
+  MODE,
   QUEUE_COST,
   QUEUE_GAIN,
   SECOND_SCALE,
@@ -95,7 +96,7 @@ function convert(floats: Float32Array, shorts: Int16Array, row: Float32Array): v
   if (!(count > 0)) return;
   beginAgent(row, 0, Math.max(0, floats[OLD_AGENT.centre]), floats[OLD_AGENT.scale]);
   row[COUNT] = count;
-  row[LEVEL] = floats[OLD_AGENT.level];
+  row[LEVEL] = row[MODE] = floats[OLD_AGENT.level];
   row[QUEUE_GAIN] = floats[OLD_AGENT.queueGain];
   row[WEIGHT_GAIN] = shorts[OLD_SHORTS.weightGain] * OLD_SHORTS.gainUnit;
   const codes = shorts.subarray(OLD_SHORTS.margins, OLD_SHORTS.margins + 3);

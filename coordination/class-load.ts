@@ -10,7 +10,7 @@ import {
   WEIGHT_KNOTS,
 } from "./arrival-columns.ts";
 
-/** Queue knots are whole numbers of messages. Beyond the last, cost grows in proportion and spread stays constant. */
+/** Queue knots are whole numbers of messages. Beyond the last, cost grows in proportion and spread as its root. */
 const LAST_KNOT = QUEUE_KNOTS - 1;
 /** Prior queue cost: the running message is about half done (its residual time), and each further one costs 1. */
 const COST_BELIEVED = Float64Array.from({ length: QUEUE_KNOTS }, (_, q) => (q < 1 ? 0 : q - 0.4));
@@ -29,7 +29,8 @@ export function queueCost(classes: Float32Array, classIndex: number, queued: num
 /** Factor by which `queued` work widens the spread of delays. */
 export function queueSpread(classes: Float32Array, classIndex: number, queued: number): number {
   const knot = queued >= LAST_KNOT ? LAST_KNOT : Math.round(queued);
-  return SPREAD_AT[knot] * (1 + classes[classIndex * CLASS_FLOATS + QUEUE_SPREAD + knot]);
+  const prior = queued > LAST_KNOT ? Math.sqrt(1 + queued) : SPREAD_AT[knot];
+  return prior * (1 + classes[classIndex * CLASS_FLOATS + QUEUE_SPREAD + knot]);
 }
 
 /**

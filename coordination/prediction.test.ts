@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { burstyQueue } from "../bench/arrival-bursts.ts";
 import {
   createPredictor,
   type Observation,
@@ -244,6 +245,25 @@ describe("the arrival predictor", () => {
       }
     }
   });
+
+  test.each([0.8, 1.3, 4])(
+    "keeps its share for an hour of bursts at %f times the capacity",
+    (load) => {
+      const { delayMs, weight, queue } = burstyQueue(21, load);
+      const predictor = createPredictor({ agents: 1, classes: "D" });
+      const sum = { ready: 0, idleMs: 0 };
+      for (let at = 0; at < delayMs.length; at++) {
+        const seen = { tMs: at, weight: weight[at], queuedWork: queue[at], delayMs: delayMs[at] };
+        const idleMs = predictor.predict(0, 0.95, seen) - delayMs[at];
+        if (idleMs >= 0) sum.ready++;
+        sum.idleMs += Math.max(0, idleMs);
+        predictor.observe(0, seen);
+      }
+      expect(sum.ready / delayMs.length).toBeGreaterThan(0.94);
+      // Six service times, however long the queue gets.
+      expect(sum.idleMs / delayMs.length).toBeLessThan(720);
+    },
+  );
 
   test("learns the cost of weight, including when it has none", () => {
     const next = random(8);
