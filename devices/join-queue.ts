@@ -16,6 +16,11 @@ export class JoinQueue {
     this.#fill();
   };
 
+  /** Checks that have begun and not ended. */
+  get running(): number {
+    return this.#running;
+  }
+
   add(joiner: Joiner): void {
     this.#waiting.add(joiner);
     this.#fill();

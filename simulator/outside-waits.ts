@@ -7,7 +7,7 @@ import type { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
  * the worker's open calls of `ctx.all` and `ctx.delegate`, whose turns have said what they wait for.
  */
 export function findOutsideWaits(
-  { view, cells, asks }: Dispatcher,
+  { view, cells, asks, sectorCoordinator }: Dispatcher,
   mainCalls: number,
   found: string[],
 ): void {
@@ -21,6 +21,8 @@ export function findOutsideWaits(
     const cell = cells.cellOf(row);
     if (cell === undefined || !cell.alive) continue;
     if (cell.sendsWaiting > 0 || cell.extras?.timers?.isSleeping === true) continue;
+    // Simulated devices answer in virtual time.
+    if (sectorCoordinator.devices?.has(row) === true) continue;
     if (cell.extras?.waitsFor !== undefined && unmatched-- > 0) continue;
     askers ??= asks.askers();
     if (!askers.has(row)) found.push(`${row} ${generation[row]} ${currentMessage[row]}`);

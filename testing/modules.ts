@@ -1,8 +1,6 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
-import type { NamedClient } from "../named/client.ts";
-import type { GroupRequest } from "../named/group-rpc.ts";
 import { attendWithModel } from "../named/llm/thread-model.ts";
 import { type NamedModuleOptions, namedBehavior, sharedBytes } from "../named/named-agent.ts";
 import type { AgentStore } from "../named/store.ts";
@@ -21,14 +19,14 @@ interface ModulePorts {
   readonly store: AgentStore;
 }
 
-/** The user's definitions as the modules of a mesh, in the order of `settings.modules`. */
+/** The user's definitions as the modules of a mesh, in the order of `settings.modules`. `serve` answers named agents. */
 export function mainModules(
   { agent, kinds }: Code,
   { settings, time: clock, log, store }: ModulePorts,
-  client: () => NamedClient,
+  serve: (request: unknown) => Promise<unknown>,
 ): readonly MainModule[] {
   const { topology, workers, moduleOptions } = settings;
-  const modules = [agent, kinds && namedModule(kinds, store, client)].filter(
+  const modules = [agent, kinds && namedModule(kinds, store, serve)].filter(
     (each) => each !== undefined,
   );
   const call = (): Promise<never> =>
@@ -41,9 +39,13 @@ export function mainModules(
   });
 }
 
-function namedModule(kinds: object, store: AgentStore, client: () => NamedClient): AgentModule {
+function namedModule(
+  kinds: object,
+  store: AgentStore,
+  serve: (request: unknown) => Promise<unknown>,
+): AgentModule {
   const call = (request: unknown): Promise<unknown> =>
-    Array.isArray(request) ? serveStore(store, request) : client().serve(request as GroupRequest);
+    Array.isArray(request) ? serveStore(store, request) : serve(request);
   const check = sharedObjectCheck();
   return {
     sharedBytes,

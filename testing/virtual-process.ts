@@ -11,10 +11,13 @@ import { rowOfRef } from "../coordination/child-ref.ts";
 import { coordinatorOf, type Topology } from "../coordination/topology.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
 import { NamedClient } from "../named/client.ts";
+import type { GroupRequest } from "../named/group-rpc.ts";
+import type { HubParts } from "../named/remote/hub.ts";
+import { type DeviceRequest, isDeviceRequest } from "../named/remote/protocol.ts";
 import type { AgentStore } from "../named/store.ts";
 import { journalRingBytes } from "../persistence/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
-import type { Pause } from "../platform/scheduler.ts";
+import type { Pause, Scheduler } from "../platform/scheduler.ts";
 import { planMesh } from "../runtime/config/mesh-plan.ts";
 import type { Settings } from "../runtime/config/options.ts";
 import { haltMain } from "../runtime/drain.ts";
@@ -56,6 +59,19 @@ export interface Machine {
   readonly store: AgentStore;
   readonly slowDisk: boolean;
   readonly model: ScriptedModel | undefined;
+  /** With `remoteKinds`: makes the hub of each process. */
+  openDevices?: (
+    main: MainServices,
+    named: NamedClient,
+    parts: Pick<HubParts, "shared" | "capabilities" | "later">,
+  ) => SimulatedDevices;
+}
+
+/** The hub of a virtual process, and the devices behind it. */
+export interface SimulatedDevices {
+  serve(request: DeviceRequest): Promise<unknown>;
+  /** Work is running that takes real time: a signature, or a read of the keys. */
+  readonly isBusy: boolean;
 }
 
 /** One run of a mesh from start to stop or crash: what `createMesh` assembles, on simulated threads and disks. */
@@ -77,6 +93,7 @@ export class VirtualProcess
   readonly invariants: Invariants;
   readonly #machine: Machine;
   readonly #modules: readonly MainModule[];
+  readonly #devices: SimulatedDevices | undefined;
   readonly #journal: SimulatedJournal;
   readonly #adapterServices: AdapterServices;
   /** By thread: the calls of its named agents that main has not answered, and their waits for the model. */
@@ -94,7 +111,11 @@ export class VirtualProcess
     this.topology = settings.topology;
     this.modules = settings.modules;
     this.agentOptions = machine.options.agentOptions;
-    const modules = mainModules(code, machine, () => this.named as NamedClient);
+    const modules = mainModules(code, machine, (request) =>
+      isDeviceRequest(request) && this.#devices !== undefined
+        ? this.#devices.serve(request)
+        : (this.named as NamedClient).serve(request as GroupRequest),
+    );
     this.#modules = modules;
     const behaviors = modules.map(({ behavior }) => behavior);
     const capabilities = createCapabilityTable(
@@ -135,11 +156,12 @@ export class VirtualProcess
       listener: () => this.main.losses,
       onDeath() {},
     });
+    const later: Scheduler = (delayMs, act) => time.later(delayMs, () => this.#onMain(act));
     const main = new MainServices({
       plan,
       capabilities,
       clock: time,
-      later: (delayMs, act) => time.later(delayMs, () => this.#onMain(act)),
+      later,
       log,
       workers: this.threads,
       from,
@@ -152,6 +174,13 @@ export class VirtualProcess
     this.main = main;
     this.invariants = new Invariants(main.dispatcher, machine.oracle);
     this.named = code.kinds && new NamedClient({ main, table: memory[memory.length - 1], store });
+    this.#devices =
+      this.named &&
+      machine.openDevices?.(main, this.named, {
+        shared: memory[memory.length - 1],
+        capabilities: [capabilities, main.dispatcher.capabilities],
+        later,
+      });
     if (code.kinds !== undefined) main.freezer.store = store;
     this.connect(main, { ...localServices(main, this.named), reloads: { reload: refuseReload } });
   }
@@ -286,6 +315,7 @@ export class VirtualProcess
     // A turn may be waiting for this write.
     if (!this.#isAlive || this.#journal.isWriting) return [];
     if (this.#transition !== undefined) return [this.#transition];
+    if (this.#devices?.isBusy === true) return ["devices"];
     const found: string[] = [];
     for (let thread = 1; thread <= this.#machine.settings.workers; thread++) {
       const dispatcher = this.threads.dispatcherOf(thread);
