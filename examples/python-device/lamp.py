@@ -22,7 +22,10 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 KIND = "lamp"
 REMEMBERED = 256
-ORIGIN = time.time() - time.monotonic()
+# On Linux only the first runs on while the machine sleeps. With one that stops, an expired act could run.
+CLOCK = getattr(time, "CLOCK_BOOTTIME", getattr(time, "CLOCK_MONOTONIC", None))
+monotonic = time.monotonic if CLOCK is None else lambda: time.clock_gettime(CLOCK)
+ORIGIN = time.time() - monotonic()
 
 
 def prepare(message):
@@ -41,7 +44,7 @@ def act(color):
 
 def now():
     """Monotonic ms. The mesh measures this clock, and sends T in it."""
-    return (ORIGIN + time.monotonic()) * 1000
+    return (ORIGIN + monotonic()) * 1000
 
 
 def load_key(path):
@@ -82,7 +85,8 @@ class Lamp:
     async def converse(self, socket):
         """Handles one connection. Returns how long the mesh asks to wait before the next, in ms."""
         self.ping, silence_ms, heartbeats = (0, 0.0), 15_000, None
-        await socket.send(json.dumps({"type": "hello", "version": 1, "instance": self.instance}))
+        hello = {"type": "hello", "version": 1, "instance": self.instance, "schedules": True}
+        await socket.send(json.dumps(hello))
         try:
             while True:
                 text = await asyncio.wait_for(socket.recv(), silence_ms / 1000)
@@ -103,6 +107,8 @@ class Lamp:
                         await self.deliver(frame)
                     elif frame["type"] == "cancel" and frame["id"] in self.open:
                         self.open.pop(frame["id"])[1].cancel()
+                        if not self.answers[frame["id"]]:
+                            del self.answers[frame["id"]]  # a retry has the same id
                     elif frame["type"] in ("refused", "close"):
                         if not frame["retry"]:
                             sys.exit(f"refused ({frame['reason']}): {frame['message']}")
@@ -135,7 +141,7 @@ class Lamp:
         id = message["id"]
         if id in self.answers:
             if id in self.open:
-                self.open[id][0].update(message)  # T, by a newer measurement of this clock
+                self.open[id][0].update({"prepareAt": 0, **message})  # its times may have moved
             for text in self.answers[id]:
                 await self.send(text)
             return
@@ -146,26 +152,26 @@ class Lamp:
 
     async def handle(self, message):
         try:
-            began = self.begin(message)
+            began = await self.begin(message, "prepareAt")
             prepared = prepare(message)
             self.durations.append(now() - began)
             if not message.get("act"):
                 await self.answer(message, "ready", value=act(prepared))
                 return
             await self.answer(message, "ready", processingMs=self.durations[-1])
-            while (left_ms := message.get("at", 0) - now()) > 0:
-                await asyncio.sleep(min(left_ms, 100) / 1000)
-            began = self.begin(message)
+            began = await self.begin(message, "at")
             await self.answer(message, "acted", at=began, value=act(prepared))
         except Exception as error:
             details = {"name": type(error).__name__, "message": str(error)[:1000]}
             if isinstance(error, TimeoutError):
                 details["code"] = "MESH_EXPIRED"
             await self.answer(message, "failed", error=details)
-        finally:
-            self.open.pop(message["id"], None)
+        self.open.pop(message["id"], None)
 
-    def begin(self, message):
+    async def begin(self, message, step):
+        """Waits for the time of a step, and returns the time."""
+        while (left_ms := message.get(step, 0) - now()) > 0:
+            await asyncio.sleep(min(left_ms, 100) / 1000)
         if now() > message.get("until", float("inf")):
             raise TimeoutError("the message has expired")
         return now()
