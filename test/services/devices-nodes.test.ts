@@ -40,7 +40,7 @@ beforeAll(async () => {
 afterAll(() => postgres?.stop());
 
 /** Starts a node whose clock is `apartMs` ahead. */
-async function startNode(server: NatsServer, name: string, apartMs = 0) {
+async function startNode(server: NatsServer, name: string, apartMs = 0, mesh = "hall") {
   const options = {
     remoteKinds: { lamp: { joinToken: JOIN_TOKEN } },
     maxActive: 256,
@@ -52,7 +52,7 @@ async function startNode(server: NatsServer, name: string, apartMs = 0) {
       join: server.url,
       user: "node",
       password: "node",
-      mesh: "hall",
+      mesh,
       secret: "the same for all nodes, ".repeat(2),
       name,
       leaseMs: 4000,
@@ -176,4 +176,52 @@ test("lamps join either node, act at T, and come back after a node or the server
   await flashAll(c, "orange");
   await c.ask("revoke", "lamp:0");
   expect(await links[0].closed).toMatchObject({ reason: "revoked" });
+}, 600_000);
+
+test("every node selects offline lamps, also after a takeover, and an abort names those that it missed", async () => {
+  await using server = await NatsServer.start();
+  const nats = await connect({ servers: server.url });
+  onTestFinished(() => nats.close());
+  const [a, b] = [await startNode(server, "x", 0, "yard"), await startNode(server, "y", 0, "yard")];
+  await until("b has sectors", () => b.ask("sectors"), PATIENCE_MS);
+  const transport = natsTransport(nats, { mesh: "yard", inbox: "lamps" });
+  const told = new Set<string>();
+  const keys = Array.from({ length: 8 }, (_, key) => `yard-${key}`);
+  const links = await Promise.all(
+    keys.map((key) =>
+      joinMesh({
+        ...{ kind: "lamp", key, joinToken: JOIN_TOKEN, keyStore: new Map(), onStatus() {} },
+        connectTimeoutMs: PATIENCE_MS,
+        actions: { flash() {} },
+        transport: {
+          name: transport.name,
+          connect: (events) =>
+            transport.connect({
+              ...events,
+              frame(text) {
+                if (text.includes("planned")) told.add(key);
+                events.frame(text);
+              },
+            }),
+        },
+      }),
+    ),
+  );
+  onTestFinished(() => Promise.all(links.map((link) => link.close())).then(() => {}));
+  const isActive = (node, count: number) => async () => (await node.ask("active")) === count;
+  await until("all lamps are active", isActive(b, 8), PATIENCE_MS);
+  await b.ask("plan", "planned");
+  await until("all lamps have been told", () => told.size === 8, PATIENCE_MS);
+  await Promise.all(links.slice(0, 6).map((link) => link.close()));
+  await until("six lamps are offline", isActive(b, 2), PATIENCE_MS);
+  const { unreached, isComplete } = await b.ask("abort");
+  expect(isComplete).toBe(true);
+  expect(unreached).toEqual(expect.arrayContaining(keys.slice(0, 6).map((key) => `lamp:${key}`)));
+
+  const partial = { selected: 8, ready: 2, skippedBy: { offline: 6 } };
+  for (const node of [a, b]) expect(await node.ask("flashAll", "red")).toMatchObject(partial);
+  await a.ask("stop");
+  await until("b has noticed", async () => (await b.ask("nodes")) === 1, PATIENCE_MS);
+  await until("two lamps are back", isActive(b, 2), PATIENCE_MS);
+  expect(await b.ask("flashAll", "blue")).toMatchObject(partial);
 }, 600_000);

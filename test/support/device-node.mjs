@@ -7,6 +7,8 @@ const mesh = await createMesh({
   ...JSON.parse(process.argv[2]),
 });
 
+const planned = new AbortController();
+
 const actions = {
   sectors: () => mesh.nodes.status().nodes.find(({ here }) => here).sectors,
   nodes: () => mesh.nodes.status().nodes.length,
@@ -15,14 +17,25 @@ const actions = {
   flash: (key, color) => mesh.get("lamp", key, { timeoutMs: 60_000 }).flash(color),
   async flashAll(color) {
     const result = await mesh.all("lamp", { at: "in 2s", windowMs: 5000 }).flash(color);
-    const { ready, skippedBy, acting, arrivalMs } = result;
+    const { selected, ready, skippedBy, acting, arrivalMs } = result;
     return {
+      selected,
       ready,
       skippedBy,
       acted: acting.count,
       worstMs: acting.p99,
       inMs: arrivalMs - Date.now(),
     };
+  },
+  plan(color) {
+    const call = mesh.all("lamp", { at: "in 10m", signal: planned.signal }).flash(color);
+    call.catch(() => {});
+  },
+  async abort() {
+    const report = new Promise((resolve) => mesh.on("aborted", resolve));
+    planned.abort();
+    const { unreached, isComplete } = await report;
+    return { unreached, isComplete };
   },
   revoke: (address) => mesh.devices.keys.revoke(address),
   stop: () => mesh.stop(),
