@@ -1,25 +1,29 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, fork } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Bench as Rounds } from "tinybench";
 import { createMesh, serveMesh } from "../../index.ts";
-import { seededRandom, systemClock } from "../../platform/clock.ts";
+import { seededRandom, systemClock, wallNowMs } from "../../platform/clock.ts";
 import { loaderFlags } from "../../platform/package-files.ts";
 import { type Bench, type Measured, parameter, percentile } from "../harness.ts";
 import { moduleUrl } from "../threads.ts";
-import type { LampsQuestion, LampsReport } from "./lamps-process.ts";
-import type { LinksQuestion } from "./links-process.ts";
+import type { Act, LampsQuestion, LampsReport } from "./lamps-process.ts";
+import type { LinksQuestion, Outage } from "./links-process.ts";
 
 /*
  *   mesh ──▶ links (a process that delays TCP) ──▶ clients with wrong clocks, in several processes
  *    T ◀───────────── compared on the host's monotonic clock ─────────────▶ when each act ran
  *
- * Every round counts, from the first after the join. A client that did not act counts as a miss.
+ * Every round counts, from the first after the join. A client that did not act counts as a miss. In the rounds
+ * of the second run, a tenth of the links are down from 2 s before T until after it: another tenth in each round.
  */
 const CLIENTS = parameter("devices.act clients", { smoke: 6, full: 200 });
 const PROCESSES = parameter("devices.act processes", { smoke: 2, full: 4 });
 const ROUNDS = parameter("devices.act rounds", { smoke: 2, full: 30 });
+const OUTAGE_ROUNDS = parameter("devices.act outage rounds", { smoke: 1, full: 10 });
 const LEAD_MS = 1_500;
+const OUTAGE = { leadMs: 4_000, beforeMs: 2_000, afterMs: 100 };
 const DELAY_MS = { least: 2, most: 150 };
 const JITTER = 0.1;
 const OFFSET_MS = 5_000;
@@ -30,8 +34,12 @@ const JOIN_TOKEN = "the-join-token-of-a-benchmark";
 /** The next message of a process. Rejects if it ends first. */
 function reply<Answer>(child: ChildProcess): Promise<Answer> {
   return new Promise((resolve, reject) => {
-    child.once("message", (answer) => resolve(answer as Answer));
-    child.once("exit", (code) => reject(new Error(`${child.spawnargs.at(-2)} ended with ${code}`)));
+    const onExit = (code: number | null): void =>
+      reject(new Error(`${child.spawnargs.at(-2)} ended with ${code}`));
+    child.once("exit", onExit).once("message", (answer) => {
+      child.off("exit", onExit);
+      resolve(answer as Answer);
+    });
   });
 }
 
@@ -50,9 +58,8 @@ async function ours(measured: Measured): Promise<void> {
     const step = (DELAY_MS.most - DELAY_MS.least) / (CLIENTS - 1);
     const delaysMs = Array.from({ length: CLIENTS }, (_, i) => DELAY_MS.least + i * step);
     const meshPort = Number(new URL(server.origin).port);
-    const ports = await reply<number[]>(
-      start("links-process", { meshPort, delaysMs, jitter: JITTER }),
-    );
+    const links = start("links-process", { meshPort, delaysMs, jitter: JITTER });
+    const ports = await reply<number[]>(links);
     const random = seededRandom(2);
     const lamps = ports.map((port, i) => ({
       key: `lamp-${i}`,
@@ -71,30 +78,45 @@ async function ours(measured: Measured): Promise<void> {
     const hostTs: number[] = [];
     let reported = 0;
     const rounds = new Rounds({ time: 0, iterations: ROUNDS, warmup: false, throws: true });
-    const round = async (): Promise<void> => {
-      const at = new Date(systemClock.nowMs() + LEAD_MS);
-      hostTs.push(at.getTime() - systemClock.nowMs() + Number(process.hrtime.bigint()) / 1e6);
+    const round = async (leadMs: number): Promise<void> => {
+      const at = new Date(wallNowMs(systemClock) + leadMs);
+      hostTs.push(at.getTime() - wallNowMs(systemClock) + Number(process.hrtime.bigint()) / 1e6);
       const result = await mesh.all("lamp", { at }).flash(hostTs.length - 1, hostTs.at(-1));
       assert.equal(result.selected, CLIENTS);
       reported += result.ready;
     };
-    await rounds.add("flash", round, { async: true }).run();
+    await rounds.add("flash", () => round(LEAD_MS), { async: true }).run();
+    const healthyRounds = hostTs.length;
+    const dropLinks = async (tenth: number): Promise<void> => {
+      const down = [...ports.keys()].filter((link) => link % 10 === tenth);
+      await sleep(OUTAGE.leadMs - OUTAGE.beforeMs);
+      links.send({ links: down, ms: OUTAGE.beforeMs + OUTAGE.afterMs } satisfies Outage);
+      assert.equal(await reply(links), down.length, "a link to be dropped was not connected");
+    };
+    for (let i = 0; i < OUTAGE_ROUNDS; i++)
+      await Promise.all([round(OUTAGE.leadMs), dropLinks(i % 10)]);
 
     for (const client of clients) client.send("acts");
     const reports = await Promise.all(clients.map(reply<LampsReport>));
-    const acts = reports.flatMap((report) => report.acts);
+    const all = reports.flatMap((report) => report.acts);
     const timers = reports.flatMap((report) => report.timersLateMs);
-    const distinct = new Set(acts.map(({ key, round }) => `${key} ${round}`));
-    assert.equal(distinct.size, acts.length, "a client acted twice on one message");
-    assert.ok(reported <= acts.length, "the results count acts that did not happen");
-    const errorsMs = acts.map(({ round, actedMs }) => Math.abs(actedMs - hostTs[round]));
-    const punctual = errorsMs.filter((errorMs) => errorMs <= TOLERANCE_MS).length;
-    measured("within10", (100 * punctual) / (CLIENTS * hostTs.length));
+    const distinct = new Set(all.map(({ key, round }) => `${key} ${round}`));
+    assert.equal(distinct.size, all.length, "a client acted twice on one message");
+    assert.ok(reported <= all.length, "the results count acts that did not happen");
+    const errorOf = ({ round, actedMs }: Act): number => Math.abs(actedMs - hostTs[round]);
+    const punctual = (some: readonly Act[]): number =>
+      some.filter((act) => errorOf(act) <= TOLERANCE_MS).length;
+    const acts = all.filter(({ round }) => round < healthyRounds);
+    const outageActs = all.filter(({ round }) => round >= healthyRounds);
+    const errorsMs = acts.map(errorOf);
+    measured("within10", (100 * punctual(acts)) / (CLIENTS * healthyRounds));
+    measured("outageWithin10", (100 * punctual(outageActs)) / (CLIENTS * OUTAGE_ROUNDS));
+    measured("outageActed", (100 * outageActs.length) / (CLIENTS * OUTAGE_ROUNDS));
     const punctualTimers = timers.filter((lateMs) => Math.abs(lateMs) <= TOLERANCE_MS).length;
     measured("timersWithin10", (100 * punctualTimers) / timers.length);
-    measured("acted", (100 * acts.length) / (CLIENTS * hostTs.length));
+    measured("acted", (100 * acts.length) / (CLIENTS * healthyRounds));
     const inTime = acts.filter(({ round, receivedMs }) => receivedMs <= hostTs[round]).length;
-    measured("receivedByT", (100 * inTime) / (CLIENTS * hostTs.length));
+    measured("receivedByT", (100 * inTime) / (CLIENTS * healthyRounds));
     measured("errorMedian", percentile(errorsMs, 0.5));
     measured("errorP99", percentile(errorsMs, 0.99));
   } finally {
@@ -109,6 +131,8 @@ export const actAtT: Bench = {
     "How close to T do devices act, over links of 2 to 150 ms and with clocks that are wrong and drift?",
   metrics: {
     within10: { unit: "%", better: "more", goal: 99 },
+    outageWithin10: { unit: "%", better: "more", goal: 99 },
+    outageActed: { unit: "%", better: "more" },
     timersWithin10: { unit: "%", better: "more" },
     acted: { unit: "%", better: "more" },
     receivedByT: { unit: "%", better: "more" },

@@ -13,8 +13,15 @@ export interface LinksQuestion {
   readonly jitter: number;
 }
 
+/** Closes the connections of these links, and refuses new ones for `ms`. The answer is how many were open. */
+export interface Outage {
+  readonly links: readonly number[];
+  readonly ms: number;
+}
+
 const { meshPort, delaysMs, jitter } = question<LinksQuestion>();
 const random = seededRandom(1);
+const links = delaysMs.map((delayMs) => ({ delayMs, isDown: false, open: new Set<Socket>() }));
 
 function relay(from: Socket, to: Socket, delayMs: number): void {
   let previous: Promise<unknown> = Promise.resolve();
@@ -28,8 +35,22 @@ function relay(from: Socket, to: Socket, delayMs: number): void {
   from.on("error", () => from.destroy());
 }
 
-const ports = delaysMs.map(async (delayMs) => {
+function drop(outage: Outage): number {
+  let closed = 0;
+  for (const link of outage.links.map((number) => links[number])) {
+    link.isDown = true;
+    setTimeout(() => Object.assign(link, { isDown: false }), outage.ms);
+    closed += link.open.size;
+    for (const device of link.open) device.destroy();
+  }
+  return closed;
+}
+
+const ports = links.map(async (link) => {
+  const { delayMs, open } = link;
   const server = createServer({ noDelay: true }, (device) => {
+    if (link.isDown) return void device.destroy();
+    open.add(device.on("close", () => open.delete(device)));
     const mesh = connect({ host: "127.0.0.1", port: meshPort, noDelay: true });
     relay(device, mesh, delayMs);
     relay(mesh, device, delayMs);
@@ -37,5 +58,6 @@ const ports = delaysMs.map(async (delayMs) => {
   await once(server.listen(0, "127.0.0.1"), "listening");
   return (server.address() as AddressInfo).port;
 });
+process.on("message", (outage: Outage) => process.send?.(drop(outage)));
 process.once("disconnect", () => process.exit());
 process.send?.(await Promise.all(ports));
