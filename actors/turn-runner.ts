@@ -139,6 +139,8 @@ export class TurnRunner implements TurnHooks {
   #mayShareClock = false;
   /** Turns that the next cycle may suspend, while there is a backlog; 0 when the last cycle left none. */
   #suspendable = 0;
+  #first: Parameters<TurnRunner["runFirst"]>[0] | undefined = undefined;
+  readonly #serveOne = (agent: number): number => this.#serve(agent);
   readonly #suspensions = new AwaitingTurns((cell, slot, value, error) =>
     this.#resume(cell, slot, value, error),
   );
@@ -205,6 +207,11 @@ export class TurnRunner implements TurnHooks {
     );
   }
 
+  /** Has the next {@link run} begin with `work`, which serves agents out of order and returns the number of turns. */
+  runFirst(work: (serve: (agent: number) => number) => number): void {
+    this.#first = work;
+  }
+
   /** Serves runnable agents in queue order, within the cycle's budget; returns the number of turns. */
   run(): number {
     const { runQueue, releases, trust } = this.#thread;
@@ -214,7 +221,11 @@ export class TurnRunner implements TurnHooks {
     const mostSuspended = this.#suspensions.size + suspendable;
     this.times.sinceMs = startMs;
     this.#mayShareClock = releases.size === 0;
-    let turns = 0;
+    const first = this.#first;
+    this.#first = undefined;
+    let turns = first === undefined ? 0 : first(this.#serveOne);
+    // What `first` did besides turns is no part of the next one's time.
+    if (first !== undefined) this.times.sinceMs = this.#thread.refreshClock();
     while (runQueue.length > 0 && turns < TURNS_PER_CYCLE) {
       turns += this.#serve(runQueue.shift());
       if (this.#thread.nowMs - startMs > budgetMs || this.#suspensions.size >= mostSuspended) break;

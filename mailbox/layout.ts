@@ -108,6 +108,8 @@ export const CONTROL_BUSY_SINCE_F64 = 80;
 export const CONTROL_PULSE_F64 = 81;
 /** Float64 index: stalls logged so far. */
 export const CONTROL_STALL_COUNT_F64 = 82;
+/** Float64 index: the T that a worker waits for or had last, ms of the mesh clock. A hint for background work. */
+export const CONTROL_ARRIVAL_F64 = 83;
 /** Float64 indices, on the main thread: start and end of the last debugger pause, ms of the mesh clock. */
 export const CONTROL_DEBUG_FROM_F64 = 88;
 export const CONTROL_DEBUG_UNTIL_F64 = 89;

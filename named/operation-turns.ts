@@ -1,6 +1,8 @@
+import { TurnEnd } from "../actors/turn-end.ts";
 import { refuse } from "../api/actor/refusal.ts";
 import { OperationFlag } from "../mailbox/operation-frame.ts";
 import type { SectorOperation } from "../operations/sector/sector-operation.ts";
+import type { Activation } from "./activation.ts";
 import type { Call } from "./calls.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import { DESTROYED, UNLOADED, Verb } from "./protocol.ts";
@@ -8,7 +10,7 @@ import type { Steps, Transaction } from "./transaction.ts";
 
 /**
  * Runs a named agent's turns of an operation. An agent that holds for T gets two. The first loads it and runs `prepare`,
- * and changes nothing. The second, at T, is the action's transaction.
+ * and changes nothing. The second, at T, is the action's transaction. It commits after the other agents' actions.
  */
 export class OperationTurns {
   readonly #parts: ContextParts;
@@ -38,7 +40,7 @@ export class OperationTurns {
     if (!part.holds) return steps.runAction(transaction, call);
     const context = (): ActionContext => new ActionContext(this.#parts, transaction);
     if (!sectorCoordinator.isActing(cell.slot, activation.row)) {
-      if (phases === undefined) return undefined;
+      if (phases === undefined) return decodeState(activation);
       return steps.runStep(transaction, call, async () => {
         const value = await phases.prepare(context(), ...args);
         const values = this.#prepared.get(part) ?? new Map();
@@ -46,10 +48,48 @@ export class OperationTurns {
       });
     }
     const values = this.#prepared.get(part);
-    if (phases === undefined || values?.has(activation.row) !== true)
-      return steps.runAction(transaction, call);
-    return steps.runStep(transaction, call, () =>
-      phases.act(context(), values.get(activation.row)),
-    );
+    if (phases !== undefined && values?.has(activation.row) === true)
+      return this.#act(steps, transaction, call, () =>
+        phases.act(context(), values.get(activation.row)),
+      );
+    const plain = kind.actions.get(action);
+    // A step would release the state that another operation's `prepare` still refers to.
+    if (plain === undefined || activation.isPrepared) return steps.runAction(transaction, call);
+    return this.#act(steps, transaction, call, () => plain(context(), ...args));
+  }
+
+  /** Runs an action at T. In a batch, its commit or rollback waits for the batch's last action. */
+  #act(steps: Steps, transaction: Transaction, call: Call, action: () => unknown): unknown {
+    const { activation, cell } = transaction;
+    const { sectorCoordinator, view, context } = this.#parts.thread;
+    if (!sectorCoordinator.batch.isOpen || activation.record === undefined)
+      return steps.runStep(transaction, call, action);
+    let replay: () => unknown;
+    transaction.action = call[1] as string;
+    try {
+      const result = action();
+      replay = () => result;
+    } catch (error) {
+      replay = () => {
+        throw error;
+      };
+    }
+    const end = new TurnEnd();
+    sectorCoordinator.batch.defer(() => {
+      if (!cell.alive) return end.settleWith(() => undefined);
+      // The other agents' actions must not be learned as this one's processing time.
+      view.registry.currentSinceMs[activation.row] = context.nowMs;
+      end.settleWith(() => steps.runStep(transaction, call, replay));
+    });
+    return end;
+  }
+}
+
+/** Decodes the state now, so that the action need not at T. */
+function decodeState(activation: Activation): void {
+  try {
+    if (activation.record !== undefined) void activation.state;
+  } catch {
+    // The action gets the same error, and it becomes the agent's outcome.
   }
 }

@@ -18,7 +18,7 @@ import { ABSENT } from "../../coordination/presence.ts";
 import { SKIP_MARKS } from "../../coordination/routes.ts";
 import { isNamedRow } from "../../coordination/topology.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
-import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { CONTROL_ARRIVAL_F64, Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
   ABSENT_LEAD,
   OperationFlag,
@@ -29,6 +29,7 @@ import {
 } from "../../mailbox/operation-frame.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
+import { ActBatch } from "./act-batch.ts";
 import type { ArrivalPlanner } from "./arrival-planner.ts";
 import { Attempts } from "./attempts.ts";
 import type { DeviceOperations } from "./device-operations.ts";
@@ -84,6 +85,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #arrivalPlanner: ArrivalPlanner;
   /** The custody slots of the parts. */
   readonly slots: OperationSlots;
+  /** The actions of named agents that run at T. */
+  readonly batch: ActBatch;
   /** Set in a mesh with remote kinds. */
   devices: DeviceOperations | undefined;
   readonly #reports: SectorReports;
@@ -119,6 +122,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#turnRunner = turnRunner;
     this.#arrivalPlanner = arrivalPlanner;
     this.slots = new OperationSlots(thread);
+    const onDone = (part: SectorOperation): void => this.#afterArrival(part);
+    this.batch = new ActBatch({ thread, hooks, turnRunner, onDone });
     this.#reports = new SectorReports(thread, hooks, outbox);
     this.#hedges = new HedgedRequests(thread, cells, turnRunner, this);
     this.#gates = new OperationGates(thread);
@@ -206,7 +211,10 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }
 
   #setArrivalTimers(part: SectorOperation): void {
-    const { releases, wheel, nowMs } = this.#thread;
+    const { releases, wheel, nowMs, view } = this.#thread;
+    const knownMs = view.controlDoubles[CONTROL_ARRIVAL_F64];
+    if (knownMs < nowMs || part.arrivalMs < knownMs)
+      view.controlDoubles[CONTROL_ARRIVAL_F64] = part.arrivalMs;
     part.arrivalTimer = releases.schedule(part.arrivalMs, this.#onArrival, part.slot);
     const reportMs = part.arrivalMs - EARLY_REPORT_MS;
     if (part.has(OperationFlag.LARGE) && reportMs > nowMs && !part.closed)
@@ -530,7 +538,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       if (part.closed) part.late = true;
       part.holding--;
       if (trinary === 1) {
-        this.#outcomes.acted(part, bit, this.#heldActs.reportOf(agent));
+        this.#outcomes.acted(part, bit, this.#heldActs.reportOf(agent) ?? this.batch.actedMs);
       } else {
         this.#outcomes.done(part, bit, trinary);
         this.#outcomes.journal(part, bit, trinary);
@@ -653,10 +661,22 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // After a stall, the early report may not have been sent yet.
     if (part.reportTimer !== 0) this.#thread.wheel.cancel(part.reportTimer);
     part.reportTimer = 0;
-    for (let bit = 0; bit < part.agents && part.holding > 0; bit++) {
-      if (part.addresses(bit) && part.progress.isHolding(bit)) this.#act(part, bit);
+    let isBatched = false;
+    for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
+      if (part.holding === 0) break;
+      if (!part.progress.isHolding(bit)) continue;
+      this.#act(part, bit);
+      const agent = part.firstAgent + bit;
+      if (!part.action || this.devices?.has(agent) === true) continue;
+      this.batch.addAgent(agent);
+      isBatched = true;
     }
     if (part.has(OperationFlag.HEDGE)) this.#hedges.begin(part);
+    if (isBatched) this.batch.addPart(part);
+    else this.#afterArrival(part);
+  }
+
+  #afterArrival(part: SectorOperation): void {
     this.#settle(part);
     this.#report(part);
   }

@@ -193,6 +193,17 @@ export class SectorOperation {
     return (this.mapWord(bit >>> 5) & (1 << (bit & 31))) !== 0;
   }
 
+  /** The first addressed agent from `bit` on; at least `agents` if there is none. Named agents fill few of their rows. */
+  nextBit(bit: number): number {
+    let from = bit;
+    while (from < this.agents) {
+      const rest = this.mapWord(from >>> 5) >>> (from & 31);
+      if (rest !== 0) return from + 31 - Math.clz32(rest & -rest);
+      from = (from | 31) + 1;
+    }
+    return from;
+  }
+
   /** Word `index` of the map of agents addressed. */
   mapWord(index: number): number {
     return this.#words[this.slot + SLOT_FRAME + OPERATION_MAP + index];

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { controlOf } from "../../mailbox/lanes.ts";
-import { CONTROL_TURNS } from "../../mailbox/layout.ts";
+import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
 import { barePlan } from "../config/bare-plan.ts";
 import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
 
@@ -50,4 +50,17 @@ test.each([
   onTestFinished(() => timers.mockRestore());
   await yieldToWorkers(plan, clock)();
   expect(timers.mock.calls.filter(([, ms]) => ms === 20)).toHaveLength(pauses);
+});
+
+test("the spare thread pauses around a T, and not long before it", async () => {
+  const doubles = controlDoublesOf(plan.memory.control, 1);
+  onTestFinished(() => void doubles.fill(0));
+  doubles[CONTROL_ARRIVAL_F64] = 2000;
+  let nowMs = 0;
+  const between = yieldToWorkers(plan, { nowMs: () => (nowMs += 100) });
+  await between();
+  expect(nowMs).toBe(200);
+  nowMs = 1700;
+  await between();
+  expect(nowMs).toBe(2100);
 });

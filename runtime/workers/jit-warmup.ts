@@ -1,8 +1,8 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import { lieDown } from "../../mailbox/doorbell.ts";
-import { controlOf } from "../../mailbox/lanes.ts";
-import { CONTROL_EPOCH, CONTROL_TURNS } from "../../mailbox/layout.ts";
+import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
+import { CONTROL_ARRIVAL_F64, CONTROL_EPOCH, CONTROL_TURNS } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
 import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
@@ -62,6 +62,11 @@ const BUSY_PAUSE_MS = 20;
 const MOST_PAUSES = 5;
 /** A worker is busy above this rate of turns. */
 const BUSY_TURNS_PER_MS = 200;
+/** The spare pauses this long before and after a T, ms: the compiler's threads take a while to finish their jobs. */
+const BEFORE_T_MS = 400;
+const AFTER_T_MS = 100;
+/** The most that it pauses for all operations together, ms, so that a steady tick does not keep it cold. */
+const MOST_FOR_OPERATIONS_MS = 10_000;
 /** Microtask turns that a handler needs to resume after its timer. */
 const SETTLE_TURNS = 4;
 
@@ -130,7 +135,7 @@ export async function warmUp(
 /**
  * What the spare thread awaits between the slices of its warm-up: up to 100 ms while a worker is busy. At full speed,
  * the warm-up and its compiler threads take a whole core for seconds. Under a moderate load it does not wait, so that
- * the spare is soon ready for a crash.
+ * the spare is soon ready for a crash. It also waits around an operation's T, when the workers need every core.
  */
 export function yieldToWorkers(plan: MeshPlan, clock: Clock = systemClock): () => Promise<void> {
   const controls = Array.from({ length: plan.threads - 1 }, (_, worker) =>
@@ -148,9 +153,20 @@ export function yieldToWorkers(plan: MeshPlan, clock: Clock = systemClock): () =
     // The counters wrap around.
     return last.turns.some((turns, worker) => ((turns - before.turns[worker]) | 0) > most);
   };
+  const doubles = controls.map((_, worker) => controlDoublesOf(plan.memory.control, worker + 1));
+  const isNearT = (): boolean =>
+    doubles.some((control) => {
+      const inMs = control[CONTROL_ARRIVAL_F64] - last.atMs;
+      return control[CONTROL_ARRIVAL_F64] > 0 && inMs < BEFORE_T_MS && inMs > -AFTER_T_MS;
+    });
+  const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, BUSY_PAUSE_MS));
+  let leftMs = MOST_FOR_OPERATIONS_MS;
   return async () => {
-    for (let pauses = 0; pauses < MOST_PAUSES && isBusy(); pauses++)
-      await new Promise((resolve) => setTimeout(resolve, BUSY_PAUSE_MS));
+    for (let pauses = 0; pauses < MOST_PAUSES && isBusy(); pauses++) await pause();
+    for (; leftMs > 0 && isNearT(); leftMs -= BUSY_PAUSE_MS) {
+      await pause();
+      last = look();
+    }
     await turnOfEventLoop();
   };
 }

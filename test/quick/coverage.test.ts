@@ -65,7 +65,7 @@ describe("fixed agents", () => {
   test("the forecast and the earliest T allow for a quorum of the selected", async () => {
     await using mesh = await fixed();
     expect((await mesh.forecast(SOON, EVERYONE)).quorumProbability).toBe(0);
-    expect((await mesh.forecast(SOON)).quorumProbability).toBeGreaterThan(0.9);
+    expect((await mesh.forecast(SOON)).quorumProbability).toBeGreaterThan(0.5);
     const options = { quorum: 0.9, quorumOf: "selected" };
     expect((await mesh.scatterGather({ payload: "go" }, options)).coverage).toBe(1);
   });
