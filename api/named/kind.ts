@@ -1,4 +1,5 @@
 import { InvalidOptionError } from "../actor/errors.ts";
+import type { CheckedFunction, PlainAction } from "./action-types.ts";
 import type { KindContext } from "./kind-context.ts";
 import type { SchemaOutput } from "./standard-schema.ts";
 
@@ -70,11 +71,14 @@ export type MatchingPhases<Actions> = {
 };
 
 /** Gives each action the types of its `ctx` and input. `Schemas` is inferred: by action, its `input`. */
-export type ActionsOf<State, Schemas> = {
-  [Name in keyof Schemas]:
-    | Action<State, keyof Schemas>
-    | ValidatedAction<State, keyof Schemas, Schemas[Name]>
-    | PreparedAction<State, keyof Schemas>;
+export type ActionsOf<State, Schemas, Name, Actions> = {
+  [Each in keyof Schemas]:
+    | CheckedFunction<State, Name, Actions>
+    | {
+        readonly input: Schemas[Each];
+        run: CheckedFunction<State, Name, Actions, [input: SchemaOutput<Schemas[Each]>]>;
+      }
+    | Record<"prepare" | "act", CheckedFunction<State, Name, Actions>>;
 };
 
 /**
@@ -87,9 +91,23 @@ export type ActionsOf<State, Schemas> = {
  *   actions: { add: (ctx, amount: number) => (ctx.state.count += amount) },
  * });
  */
-export function defineKind<State, Schemas, Actions>(
-  definition: Kind<State, Actions & ActionsOf<State, Schemas> & NoInfer<MatchingPhases<Actions>>>,
-): Kind<State, Actions>;
+export function defineKind<
+  State,
+  Schemas,
+  Actions,
+  Name extends PropertyKey = keyof Actions,
+  Scheduled = unknown,
+>(
+  // `Scheduled` is `Actions` again. An action whose result comes from `ctx.schedule` fixes it too early, as unknown.
+  definition: { readonly actions: Scheduled } & Kind<
+    State,
+    Actions &
+      Record<Name, unknown> &
+      // With `keyof Schemas`, the first `ctx` fixes `Schemas`. Fixing it later would fix `Scheduled` too.
+      ActionsOf<State, Schemas, NoInfer<Name> | keyof Schemas, Scheduled> &
+      NoInfer<MatchingPhases<Actions>>
+  >,
+): Kind<State, { [Each in keyof Actions]: PlainAction<Actions[Each]> }>;
 export function defineKind(definition: Kind): Kind {
   if (typeof definition !== "object" || definition === null)
     throw invalid("definition", definition, "an object with `state` and `actions`");

@@ -8,7 +8,7 @@ test("results of named agents are inferred, and a wrong kind, action or argument
   const project = projectWith({ "kinds.ts": source });
   symlinkSync(join(ROOT, "node_modules/zod"), join(project.directory, "node_modules/zod"));
   const tsc = join(ROOT, "node_modules/typescript/bin/tsc");
-  const flags = "--strict --noEmit --skipLibCheck --module nodenext".split(" ");
+  const flags = "--strict --noEmit --declaration --skipLibCheck --module nodenext".split(" ");
   expect(await project.node(tsc, ...flags, "kinds.ts")).toEqual({
     code: 0,
     stdout: "",
