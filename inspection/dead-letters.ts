@@ -16,12 +16,13 @@ import {
   framePriority,
 } from "../mailbox/frame.ts";
 import { type AddressView, addressIn, isSelected, recipientOf } from "../thread/addresses.ts";
+import { type ReplayCounts, type ReplayFilter, replayAll } from "./replay-all.ts";
 import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
 
 /** Non-durable letters kept for listing and replay; older ones are only counted. */
 const KEPT = 10_000;
-/** The number of replayed letter ids that are remembered. */
-const REPLAYED = 100;
+/** The number of replayed letter ids that are remembered: as many letters as other nodes list of this one. */
+const REPLAYED = 1000;
 /** Length of a summary window, ms. */
 const WINDOW_MS = 60_000;
 
@@ -68,7 +69,7 @@ export class DeadLetterStore implements DeadLetters {
   #windowSinceMs: number;
   #nextId = 1;
   /** Ids of the most recently replayed letters. */
-  replayed: readonly number[] = [];
+  readonly replayed: number[] = [];
 
   constructor(host: DeadLetterHost) {
     this.#host = host;
@@ -223,8 +224,12 @@ export class DeadLetterStore implements DeadLetters {
     }
     if (stored !== undefined) this.#stored.delete(id);
     else this.#letters = this.#letters.filter((each) => each.id !== id);
-    this.replayed = [...this.replayed, id].slice(-REPLAYED);
+    if (this.replayed.push(id) > REPLAYED) this.replayed.shift();
     return true;
+  }
+
+  replayAll(filter: ReplayFilter = {}): Promise<ReplayCounts> {
+    return replayAll(this, filter);
   }
 
   /** An undecodable message would be resent as `undefined`, which would lose its bytes. */

@@ -2,11 +2,12 @@
 
 import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
 import type { DeadLetter, DeadLetters } from "../../api/mesh/mesh-api.ts";
+import { type ReplayCounts, replayAll } from "../../inspection/replay-all.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
-import { choice, text, wholeNumber } from "../command/values.ts";
+import { choice, flag, text, wholeNumber } from "../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
-import { formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
+import { formatCount, formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
@@ -16,7 +17,8 @@ const ACTIONS = ["list", "summary", "replay"] as const;
 type Outcome =
   | ({ readonly letters: readonly DeadLetter[] } & Silence)
   | ({ readonly summary: ReturnType<DeadLetters["summary"]> } & Silence)
-  | { readonly replayed: number; readonly accepted: boolean };
+  | { readonly replayed: number; readonly accepted: boolean }
+  | { readonly counts: ReplayCounts };
 
 const COLUMNS: readonly Column[] = [
   { heading: "ID", align: "right" },
@@ -28,14 +30,17 @@ const COLUMNS: readonly Column[] = [
   { heading: "MESSAGE" },
 ];
 
-/** `dead-letters [list|summary|replay ID]`. */
+/** `dead-letters [list|summary|replay [ID]]`. */
 export const deadLettersCommand: MeshCommand = meshCommand({
   name: "dead-letters",
   help: "List, count or replay messages that could not be delivered.",
+  details:
+    "Without an id, replay resends the dead letters that match --reason, --target and --node, or --all of them, " +
+    "oldest first. Exit code 1 if any of them remains. List them first with the same filter.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
-      help: "list (default), summary, or replay with an id",
+      help: "list (default), summary, or replay with an id or a filter",
       place: "positional",
       complete: ACTIONS,
     },
@@ -46,7 +51,7 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     },
     node: {
       schema: text("the name of a node").optional(),
-      help: "node that holds the dead letter to replay (default: this node)",
+      help: "node that holds the dead letters to replay (default: this node for an id, else all)",
       value: "name",
     },
     reason: {
@@ -57,23 +62,35 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     },
     target: {
       schema: text("an address").optional(),
-      help: "filter by target address",
+      help: "filter by target address, or by kind: lamp:*",
       value: "address",
       complete: "address",
     },
+    all: { schema: flag().optional(), help: "replay every dead letter" },
     limit: {
       schema: wholeNumber(1, 1_000_000).optional(),
-      help: "maximum number of dead letters to list (default: 50)",
+      help: "maximum number of dead letters to list (default: 50) or replay (default: all)",
       value: "N",
     },
   },
-  examples: ["dead-letters", "dead-letters summary", "dead-letters replay 17"],
+  examples: [
+    "dead-letters",
+    "dead-letters summary",
+    "dead-letters replay 17",
+    "dead-letters replay --target 'lamp:*' --reason refused",
+  ],
   changes: ({ action }) => action === "replay",
   touches: () => null,
   find: ({ deadLetters }, { id, node }) => id !== undefined && checkKnown(deadLetters, id, node),
-  check: ({ action, id }) => {
-    if (action === "replay" && id === undefined) {
-      throw new UsageError("dead-letters: replay needs an <id>", "dead-letters", "id");
+  check: ({ action, id, all = false, reason, target, node }) => {
+    const isChosen = (id ?? reason ?? target ?? node) !== undefined;
+    if (action === "replay" && !isChosen && !all) {
+      const text = "dead-letters: replay needs an <id>, a filter such as --target, or --all";
+      throw new UsageError(text, "dead-letters", "id");
+    }
+    if (all && (action !== "replay" || isChosen)) {
+      const text = "dead-letters: --all applies only to replay, without an <id> or a filter";
+      throw new UsageError(text, "dead-letters", "all");
     }
     if (action !== "replay" && id !== undefined) {
       throw new UsageError("dead-letters: an <id> applies only to replay", "dead-letters", "id");
@@ -84,19 +101,24 @@ export const deadLettersCommand: MeshCommand = meshCommand({
       checkKnown(mesh.deadLetters, id, node);
       return { replayed: id, accepted: await mesh.deadLetters.replay(id, node) };
     }
+    const filter = {
+      ...(reason !== undefined && { reason }),
+      ...(target !== undefined && { target }),
+      ...(limit !== undefined && { limit }),
+    };
+    if (action === "replay")
+      return { counts: await replayAll(mesh.deadLetters, { ...filter, ...(node && { node }) }) };
     const silence = silenceOf(mesh.status().nodes);
     if (action === "summary") return { summary: mesh.deadLetters.summary(), ...silence };
-    return {
-      ...silence,
-      letters: mesh.deadLetters.list({
-        ...(reason !== undefined && { reason }),
-        ...(target !== undefined && { target }),
-        limit: limit ?? 50,
-      }),
-    };
+    return { ...silence, letters: mesh.deadLetters.list({ limit: 50, ...filter }) };
   },
   render: renderOutcome,
-  failed: (outcome) => "accepted" in outcome && !outcome.accepted,
+  failed: (outcome) =>
+    "counts" in outcome ? outcome.counts.remaining > 0 : "accepted" in outcome && !outcome.accepted,
+  changed: (outcome) =>
+    "counts" in outcome
+      ? outcome.counts.replayed > 0
+      : !("accepted" in outcome) || outcome.accepted,
 });
 
 function checkKnown(letters: DeadLetters, id: number, node: string | undefined): void {
@@ -120,6 +142,13 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   }
   if ("summary" in outcome)
     return renderSilence(renderSummary(outcome.summary, style), outcome, style);
+  if ("counts" in outcome) {
+    const { replayed, remaining } = outcome.counts;
+    const done = `${formatCount(replayed, "dead letter")} replayed`;
+    return remaining === 0
+      ? done
+      : `${done}; ${style.red(`${formatNumber(remaining)} more in the list`)}`;
+  }
   return outcome.accepted
     ? `dead letter ${outcome.replayed}: ${style.green("accepted")}`
     : `dead letter ${outcome.replayed}: ${style.red("refused again")}; it stays in the list`;

@@ -1,5 +1,6 @@
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/mesh-api.ts";
 import type { DeadLetterStore } from "../../inspection/dead-letters.ts";
+import { type ReplayCounts, type ReplayFilter, replayAll } from "../../inspection/replay-all.ts";
 import { isSelected } from "../../thread/addresses.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import type { NodeClient } from "./node-client.ts";
@@ -41,6 +42,10 @@ export class DistributedDeadLetters implements DeadLetters {
 
   replay(id: number, node?: string): Promise<boolean> {
     return this.#nodes.askOwner(node, "replay", [id]);
+  }
+
+  replayAll(filter: ReplayFilter = {}): Promise<ReplayCounts> {
+    return replayAll(this, filter);
   }
 }
 

@@ -159,6 +159,23 @@ describe("a mesh of kinds", () => {
     );
   });
 
+  test("dead letters are replayed by a filter", async () => {
+    const listed = (target) => mesh.deadLetters.list({ target }).length;
+    for (const key of ["one", "two"]) await mesh.tell(`note:${key}`, "confirm");
+    await mesh.tell("lamp:other", "fail");
+    await until("they are dead", () => listed("note:*") === 2 && listed("lamp:other") === 1);
+    for (const key of ["one", "two"]) await mesh.get("note", key).write("text");
+    await expect(type("dead-letters replay")).rejects.toThrow(
+      /a filter such as --target, or --all/,
+    );
+    const replay = async (flags) =>
+      (await type(`dead-letters replay --target note:* ${flags}`)).page;
+    expect(await replay("--reason expired")).toBe("0 dead letters replayed");
+    expect(await replay("--limit 1")).toBe("1 dead letter replayed; 1 more in the list");
+    expect(await replay("")).toBe("1 dead letter replayed");
+    expect([listed("note:*"), listed("lamp:other")]).toEqual([0, 1]);
+  });
+
   test.each(KEYS.map((key, i) => [i, key]))("key %i stays text", async (_, key) => {
     const name = `lamp:${key}`;
     const typed = typedAddress(name);

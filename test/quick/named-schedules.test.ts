@@ -74,6 +74,31 @@ describe("a scheduled call", () => {
   });
 });
 
+test("dead letters are replayed by a filter: in order, and once even if they die again", async () => {
+  const { mesh, runs, outside } = await start();
+  const labels = Array.from({ length: 600 }, (_, i) => i);
+  const alarm = mesh.get("alarm", "a", { oneWay: true });
+  outside.call = () => Promise.reject(new Error("down"));
+  await Promise.all(labels.map((label) => alarm.ring(label)));
+  await mesh.get("alarm", "other", { oneWay: true }).ring("other");
+  await mesh.settle();
+  const replay = async () => {
+    runs.length = 0;
+    const counts = await mesh.deadLetters.replayAll({ target: "alarm:a" });
+    await mesh.settle();
+    expect(counts).toEqual({ replayed: 600, remaining: 0 });
+    expect(runs.map(({ label }) => label)).toEqual(labels);
+  };
+  await replay();
+  await mesh.crash();
+  outside.call = () => {};
+  await replay();
+  await expect(mesh.deadLetters.replayAll({ taget: "alarm:a" })).rejects.toThrow(/taget/);
+  await mesh.crash();
+  expect(await mesh.get("alarm", "a").read()).toBe(600);
+  expect(mesh.deadLetters.list()).toMatchObject([{ target: "alarm:other" }]);
+});
+
 describe.each([
   ["an active", Number.POSITIVE_INFINITY],
   ["an unloaded", 100],
