@@ -120,6 +120,7 @@ export type {
 } from "./api/named/all.ts";
 export type * from "./api/named/device-access.ts";
 export type * from "./api/named/devices.ts";
+export type * from "./api/named/every.ts";
 export type {
   AgentHandle,
   CallOptions,

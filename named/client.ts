@@ -20,6 +20,7 @@ import type { NamedMain } from "./main.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./store.ts";
 import { callIds, streamNeedsReader } from "./stream-reader.ts";
 import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./stubs.ts";
+import { everyHandle } from "./ticker.ts";
 
 /** Time that a worker gets to write its agents to the store, ms. */
 const FLUSH_MS = 60_000;
@@ -81,13 +82,20 @@ export class NamedClient implements NamedAgents {
   }
 
   all(kind: string, options?: object): never {
+    return groupHandle("all", this.#outlineOf(kind), options, this.#groups.run) as never;
+  }
+
+  every(kind: string, periodMs: number, options?: object): object {
+    return everyHandle(this.#main, this.#outlineOf(kind), periodMs, options, this.#groups.run);
+  }
+
+  #outlineOf(kind: string): KindOutline {
     const outline = this.kinds.find(({ name }) => name === kind);
-    if (outline === undefined)
-      throw unknownKind(
-        kind,
-        this.kinds.map(({ name }) => name),
-      );
-    return groupHandle("all", outline, options, (call) => this.#groups.run(call)) as never;
+    if (outline !== undefined) return outline;
+    throw unknownKind(
+      kind,
+      this.kinds.map(({ name }) => name),
+    );
   }
 
   /** Carries out a worker's `ctx.all` or `ctx.delegate`. */

@@ -1,15 +1,31 @@
-/** The handles of `all` and `delegate`, and the requests that their calls become. Only main can carry those out. */
+/** The handles of `all`, `every` and `delegate`, and the requests that their calls become. Only main can carry those out. */
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import { AnonymousHandle, displayAs } from "../api/named/handle-display.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import { streamNeedsReader } from "./stream-reader.ts";
 import { anyActions } from "./stubs.ts";
 
-const OPTIONS = {
+type Verb = "all" | "every" | "delegate";
+
+const OPTIONS: Readonly<Record<Verb, readonly string[]>> = {
   all: "at stored quorum quorumOf windowMs timeoutMs readyBy priority signal forecast".split(" "),
+  every: "quorum quorumOf windowMs readyBy priority signal onTick onOverrun onError".split(" "),
   delegate: "timeoutMs signal priority idempotent".split(" "),
 };
 const BOOLEANS: readonly string[] = ["stored", "forecast", "idempotent"];
+const CALLBACKS: readonly string[] = ["onTick", "onOverrun", "onError"];
+
+/** What makes a call of `all` one tick of `every`. */
+export interface TickCall {
+  /** T, ms of the mesh clock. */
+  readonly dueMs: number;
+  /** Whether the agent in a row has not finished an earlier tick, and is left out. */
+  isBehind(row: number): boolean;
+  /** Gets the keys of those agents, if there are any. */
+  onBehind(keys: readonly string[]): void;
+  /** Called when the tick is sent, with a test for the rows that have yet to finish it. */
+  onScatter(isPending: (row: number) => boolean): void;
+}
 
 /** A call of all agents of a kind, or of the best one. */
 export interface GroupCall {
@@ -20,6 +36,7 @@ export interface GroupCall {
   readonly options: { readonly signal?: AbortSignal };
   /** The calling agent. It is left out, because it cannot take a turn while it waits. */
   readonly caller?: string;
+  readonly tick?: TickCall;
 }
 
 /** `mesh.delegate` on behalf of an agent. */
@@ -31,10 +48,10 @@ export interface TaskCall {
 
 /** A handle with a method for each action. Throws InvalidOptionError for an unknown option. */
 export function groupHandle(
-  verb: GroupCall["verb"],
+  verb: Verb,
   { name: kind, actions, remote, timeoutMs }: KindOutline,
   options: object = {},
-  send: (call: GroupCall) => Promise<unknown>,
+  send: (call: GroupCall) => unknown,
 ): object {
   const known = OPTIONS[verb].join(", ");
   if (typeof options !== "object" || options === null)
@@ -45,16 +62,19 @@ export function groupHandle(
       throw new InvalidOptionError("options", field, `one of ${known}`);
     if (BOOLEANS.includes(field) && typeof value !== "boolean")
       throw new InvalidOptionError(field, value, "true or false");
+    if (CALLBACKS.includes(field) && typeof value !== "function")
+      throw new InvalidOptionError(field, value, "a function");
   }
   const own = Object.fromEntries(given);
   // With a T, the time after it is limited by `windowMs`.
-  if ((own.at ?? "now") === "now" && timeoutMs !== undefined) own.timeoutMs ??= timeoutMs;
-  const method =
-    (action: string) =>
-    async (...args: unknown[]): Promise<unknown> => {
-      if (remote !== true && actions[action].stream) throw streamNeedsReader(kind, action);
-      return send({ verb, kind, action, args, options: own });
-    };
+  const hasT = verb === "every" || (own.at ?? "now") !== "now";
+  if (!hasT && timeoutMs !== undefined) own.timeoutMs ??= timeoutMs;
+  const call = (action: string, args: unknown[]): unknown => {
+    if (remote !== true && actions[action].stream) throw streamNeedsReader(kind, action);
+    return send({ verb: verb === "every" ? "all" : verb, kind, action, args, options: own });
+  };
+  const method = (action: string): ((...args: unknown[]) => unknown) =>
+    verb === "every" ? (...args) => call(action, args) : async (...args) => call(action, args);
   const methods = Object.fromEntries(Object.keys(actions).map((each) => [each, method(each)]));
   const handle = displayAs(
     Object.assign(new AnonymousHandle(), methods),

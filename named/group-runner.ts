@@ -5,11 +5,15 @@ import type { Forecast, GatherOptions, Operation } from "../api/mesh/operation-a
 import type { AllForecastOptions, AllOptions, AllResult } from "../api/named/all.ts";
 import { indexOfAddress } from "../coordination/address.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
-import { planGather, planOperation } from "../operations/orchestrator/operation-plan.ts";
+import {
+  planGather,
+  planOperation,
+  type ScatterOptions,
+} from "../operations/orchestrator/operation-plan.ts";
 import { hashOf, keyOfName, sectorOfHash } from "../thread/names.ts";
 import { allResult, type Outcomes, outcomeOf } from "./all-result.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf } from "./calls.ts";
-import type { GroupCall, TaskCall } from "./group-calls.ts";
+import type { GroupCall, TaskCall, TickCall } from "./group-calls.ts";
 import type { KindSelections, Roster } from "./kind-selections.ts";
 import type { NamedMain } from "./main.ts";
 import { Verb } from "./protocol.ts";
@@ -17,13 +21,16 @@ import type { AgentStore } from "./store.ts";
 
 const QUORUM = 0.95;
 /** Longer than for other operations: an agent that has not begun by its end never runs the action. */
-const WINDOW_MS = 5000;
+export const WINDOW_MS = 5000;
+/** With less time than this, a T could pass while its operation is planned, ms. */
+const LEAST_LEAD_MS = 1;
 /** Names in one page of the store, which are also loaded together. */
 const PAGE = 1000;
 /** How long `stored` keeps a kind loaded if its caller dies, ms. */
 const LEASE_MS = 120_000;
 
 const OFFLINE = Object.freeze({ status: "skipped", reason: "offline" } as const);
+const OVERRUN = Object.freeze({ status: "skipped", reason: "overrun" } as const);
 
 /** Carries out `all` as a scatter-gather and `delegate` as a delegation, on main. */
 export class GroupRunner {
@@ -45,13 +52,12 @@ export class GroupRunner {
   }
 
   async #all(call: GroupCall): Promise<unknown> {
-    const { kind, caller } = call;
+    const { kind, caller, tick } = call;
     const options = call.options as AllOptions | AllForecastOptions;
     const startedMs = this.#nowMs();
     // Checked now, so that a wrong option loads no agent and is reported for a kind without agents too.
-    const [operation, gather] = settingsOf(options);
-    planOperation(operation, startedMs);
-    planGather(gather, QUORUM);
+    checkAllOptions(options, startedMs);
+    const hasT = tick !== undefined || (options.at ?? "now") !== "now";
     options.signal?.throwIfAborted();
     const isRemote = this.#selections.isRemote(kind);
     const lease =
@@ -60,7 +66,7 @@ export class GroupRunner {
     try {
       // With the lease first, every agent is in this roster or already in the store.
       let roster = isRemote
-        ? await this.#selections.devices(kind, () => operation.at !== "now")
+        ? await this.#selections.devices(kind, () => hasT)
         : await this.#selections.roster(kind, lease);
       for (const name of roster.offline ?? []) outcomes.set(keyOfName(name), OFFLINE);
       if (lease !== undefined) {
@@ -68,6 +74,7 @@ export class GroupRunner {
         roster = await this.#selections.roster(kind, lease);
       }
       for (const [row, name] of roster.names) if (name === caller) roster.names.delete(row);
+      if (tick !== undefined) leaveOutBehind(tick, roster, outcomes);
       if (options.forecast === true) return await this.#forecast(call, roster);
       return await this.#scatter(call, roster, outcomes, startedMs);
     } finally {
@@ -128,13 +135,16 @@ export class GroupRunner {
   }
 
   async #scatter(
-    { kind, action, args, options }: GroupCall,
+    { kind, action, args, options, tick }: GroupCall,
     { names, listedMs }: Roster,
     outcomes: Outcomes,
     startedMs: number,
   ): Promise<AllResult<unknown>> {
     const { topology } = this.#main.thread.view;
-    const [operation, gather] = settingsOf(options);
+    const [operation, settings] = settingsOf(
+      tick ? dueIn(tick.dueMs - this.#nowMs(), options) : options,
+    );
+    const gather: ScatterOptions = tick ? { ...settings, onScatter: tick.onScatter } : settings;
     const payload: Call = [kind, Verb.LISTED, listedMs, action, ...args];
     const result =
       names.size === 0
@@ -198,6 +208,31 @@ export class GroupRunner {
   #nowMs(): number {
     return this.#main.thread.ports.clock.nowMs();
   }
+}
+
+/** Throws InvalidOptionError if an option of `all` has a wrong value. */
+export function checkAllOptions(options: Omit<AllOptions, "forecast">, nowMs: number): void {
+  const [operation, gather] = settingsOf(options);
+  planOperation(operation, nowMs);
+  planGather(gather, QUORUM);
+}
+
+/** The options of a tick. Its T is a delay, so that it does not follow the wall clock. A late tick runs at once. */
+function dueIn(leftMs: number, options: AllOptions): AllOptions {
+  if (leftMs >= LEAST_LEAD_MS) return { ...options, at: `in ${leftMs.toFixed(3)}ms` };
+  return { ...options, timeoutMs: options.windowMs ?? WINDOW_MS };
+}
+
+/** Moves the agents that have not finished an earlier tick from the roster to the outcomes. */
+function leaveOutBehind(tick: TickCall, { names }: Roster, outcomes: Outcomes): void {
+  const keys: string[] = [];
+  for (const [row, name] of names) {
+    if (!tick.isBehind(row)) continue;
+    names.delete(row);
+    keys.push(keyOfName(name));
+    outcomes.set(keyOfName(name), OVERRUN);
+  }
+  if (keys.length > 0) tick.onBehind(keys);
 }
 
 /** The options of `all` as those of a scatter-gather, which still lacks its payload and selection. */

@@ -136,6 +136,11 @@ export abstract class MeshFacade {
     throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.all");
   }
 
+  every(kind: string, periodMs: number, options?: object): unknown {
+    if (this.named !== undefined) return this.named.every(kind, periodMs, options);
+    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.every");
+  }
+
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
     return this.#services.actors.tell(target, message, options);
   }

@@ -5,7 +5,7 @@ import type { OpenCalls } from "./open-calls.ts";
 /** Members that are data, not services with methods. */
 const DATA: ReadonlySet<PropertyKey> = new Set(["topology", "modules", "agentOptions"]);
 /** Methods that return a handle. It is made again for each call, so it outlasts the process. */
-const HANDLES: ReadonlySet<PropertyKey> = new Set(["get", "all"]);
+const HANDLES: ReadonlySet<PropertyKey> = new Set(["get", "all", "every"]);
 
 /** What the forwarding needs of the test's run. */
 export interface DrivenPorts {
@@ -45,7 +45,7 @@ function memberOf(current: () => object, key: PropertyKey, ports: DrivenPorts): 
     ports.wake();
     if (isHandle(key, result)) return forward(call, ports);
     if (result instanceof Promise) return ports.calls.watch(result);
-    if (isStream(result)) return forward(() => result, ports);
+    if (isStream(result) || isTicker(result)) return forward(() => result, ports);
     return isThenable(result) ? watchedReceipt(result, ports.calls) : result;
   };
 }
@@ -61,6 +61,11 @@ function isHandle(key: PropertyKey, result: unknown): boolean {
 function isStream(value: unknown): value is object {
   if (typeof value !== "object" || value === null) return false;
   return Symbol.asyncIterator in value || typeof Reflect.get(value, "next") === "function";
+}
+
+/** Its `stop` may have to wait for virtual time. */
+function isTicker(value: unknown): value is object {
+  return typeof value === "object" && value !== null && "overruns" in value && "stop" in value;
 }
 
 /** A receipt may be ignored, so it becomes a call only when it is awaited. */

@@ -12,6 +12,7 @@ import type { ActorRef, Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
 import type { Devices } from "../named/device-access.ts";
 import type { RemoteKindOptions } from "../named/devices.ts";
+import type { TickAccess } from "../named/every.ts";
 import type { NamedAccess, UntypedKinds } from "../named/handle.ts";
 import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
@@ -621,6 +622,9 @@ export interface MeshOptions {
 }
 
 /** A mesh that was created with `kinds`. `Kinds` is the type of their module. */
-export interface MeshWithKinds<Kinds = UntypedKinds> extends Mesh, NamedAccess<Kinds> {
+export interface MeshWithKinds<Kinds = UntypedKinds>
+  extends Mesh,
+    NamedAccess<Kinds>,
+    TickAccess<Kinds> {
   readonly named: NamedAgents;
 }

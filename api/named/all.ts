@@ -35,8 +35,11 @@ export interface AllForecastOptions extends Omit<AllOptions, "forecast"> {
   readonly forecast: true;
 }
 
-/** Why an agent was left out. `unloaded`: it was unloaded between its selection and the operation's start. */
-export type AllSkipReason = SkipReason | "unloaded";
+/**
+ * Why an agent was left out. `unloaded`: it was unloaded between its selection and the operation's start. `overrun`: it
+ * had not finished an earlier tick of `every`.
+ */
+export type AllSkipReason = SkipReason | "unloaded" | "overrun";
 
 /** What became of the action at one agent. */
 export type AllOutcome<Value> =

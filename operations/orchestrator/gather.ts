@@ -307,6 +307,16 @@ export class Gather {
     return this.selected - this.counts.skipped;
   }
 
+  /** Whether the agent's answer is still awaited. Valid only if answers are gathered. */
+  isPending(agent: number, agentsPerSector: number): boolean {
+    const share = this.shares.get(Math.floor(agent / agentsPerSector));
+    const bit = agent % agentsPerSector;
+    if (share === undefined || share.final || !share.addresses(bit)) return false;
+    if (this.values?.has(agent) === true || this.refusals.has(agent)) return false;
+    const { SKIPPED, FAILED, CONFLICT, ACTED } = ProgressMap;
+    return ![SKIPPED, FAILED, CONFLICT, ACTED].some((map) => share.has(map, bit));
+  }
+
   /** Applies a frame of a sector's report, received at `nowMs`. False if the sector has no share. */
   report(sector: number, ring: FrameMemory, word: number, nowMs: number): boolean {
     const share = this.shares.get(sector);

@@ -31,6 +31,12 @@ export interface OperationPlan {
   readonly trinaryExpectation: 1 | 0 | -1;
 }
 
+/** The options of a scatter-gather that the runtime starts itself. */
+export interface ScatterOptions extends GatherOptions {
+  /** Called when it is sent, with `Gather.isPending`. Requires `answers`. */
+  readonly onScatter?: (isPending: (agent: number) => boolean) => void;
+}
+
 /** How an operation is gathered, with every default filled in. */
 export interface GatherSettings {
   readonly select: string | undefined;
@@ -53,6 +59,7 @@ export interface GatherSettings {
   /** Answers are compared, and an agent that contradicts the majority is treated as faulty. */
   readonly oneTruth: boolean;
   readonly onProgress: GatherOptions["onProgress"];
+  readonly onScatter?: ScatterOptions["onScatter"];
 }
 
 /**
@@ -98,7 +105,7 @@ const USUAL_MS = 5_000;
 
 /** Validates gather options like {@link planOperation}. `usualMs` is the default timeout without a T. */
 export function planGather(
-  options: GatherOptions,
+  options: ScatterOptions,
   quorum: number,
   usualMs: number = USUAL_MS,
 ): GatherSettings {
@@ -123,6 +130,7 @@ export function planGather(
     answers: (options.answers ?? false) || options.oneTruth === true,
     oneTruth: options.oneTruth ?? false,
     onProgress: options.onProgress,
+    onScatter: options.onScatter,
   };
 }
 

@@ -439,6 +439,7 @@ export class Orchestrator {
       };
       const about = aboutOf(attempt, gatherPlan);
       gather = gathers.scatter(operation, gatherPlan, shares, { about, onReport: look, onEnd });
+      settings.onScatter?.((agent) => gather.isPending(agent, view.topology.agentsPerSector));
       settings.signal?.addEventListener("abort", abort, { once: true });
       // An event loop timer is enough here, rather than the wheel: the timeout concerns only this thread.
       const fail = (): unknown => gathers.failGate(gather);
