@@ -53,6 +53,20 @@ test.each([-400, -100, 0, 100, 400])("a drift of %i ppm is measured and extrapol
   expect(one.clocks.toMesh(0, one.clocks.toRemote(0, atMs))).toBeCloseTo(atMs, 1);
 });
 
+test.each([0, 1, 2, 3])("congestion in one direction is not taken for drift (%i)", (phase) => {
+  const clocks = new RemoteClocks();
+  let nowMs = START_MS;
+  const exchange = (count: number, downMs: number, upMs: number) => {
+    for (let i = 0; i < count; i++, nowMs += 5000) {
+      clocks.observe(0, nowMs, nowMs + downMs, nowMs + downMs, nowMs + downMs + upMs);
+      expect(Math.abs(clocks.reading(0)?.driftPpm as number)).toBeLessThan(20);
+    }
+  };
+  exchange(8 + phase, 8, 8);
+  exchange(20, 510, 560);
+  exchange(30, 8, 8);
+});
+
 test("an answer may be held for seconds on a link that is faster than the drift in that time", () => {
   const one = device({ wayMs: 0.05, ppm: 300 });
   one.exchange(60, 0, 5000);

@@ -37,6 +37,8 @@ const BASELINE_MS = 20_000;
 const MEMORY_MS = 900_000;
 /** An estimate from fewer exchanges than this is too rough to measure drift from. */
 const SETTLED = 4;
+/** An estimate is much rougher than another if its bounds are twice as far apart, and this much more, ms. */
+const ROUGHER_MS = 10;
 
 // The fields of a row. Bounds are kept for the current and the previous block of exchanges, instead of for each one.
 const EXCHANGES = 0;
@@ -51,9 +53,10 @@ const BASELINE_OFFSET = 8;
 /** The offset has changed by `DRIFTED_MS` in `OBSERVED_MS`. */
 const DRIFTED_MS = 9;
 const OBSERVED_MS = 10;
-const FIELDS = 11;
+const BASELINE_WIDTH = 11;
+const FIELDS = 12;
 
-/** The clocks of many remote systems, by row. A row takes 88 bytes; only growing the table allocates. */
+/** The clocks of many remote systems, by row. A row takes 96 bytes; only growing the table allocates. */
 export class RemoteClocks {
   readonly #block: number;
   #table = new Float64Array(0);
@@ -168,14 +171,22 @@ export class RemoteClocks {
   #beginBaseline(at: number): void {
     this.#table[at + BASELINE_AT_MS] = this.#table[at + AT_MS];
     this.#table[at + BASELINE_OFFSET] = this.#offset(at);
+    this.#table[at + BASELINE_WIDTH] = this.#high(at) - this.#low(at);
   }
 
   #measureDrift(at: number): void {
     const table = this.#table;
     const elapsedMs = table[at + AT_MS] - table[at + BASELINE_AT_MS];
     const movedMs = this.#offset(at) - table[at + BASELINE_OFFSET];
-    const errorMs = RESOLUTION_MS + JITTER_SHARE * (this.#high(at) - this.#low(at));
+    const widthMs = this.#high(at) - this.#low(at);
+    const errorMs = RESOLUTION_MS + JITTER_SHARE * widthMs;
+    // Congestion moves the estimate, not the clock. So drift is measured across it, unless it lasts.
+    const isRougher = widthMs > 2 * table[at + BASELINE_WIDTH] + ROUGHER_MS;
+    if (isRougher && elapsedMs < MEMORY_MS) return;
+    const wasRougher = table[at + BASELINE_WIDTH] > 2 * widthMs + ROUGHER_MS;
     this.#beginBaseline(at);
+    if (wasRougher) table[at + DRIFT] = table[at + DRIFTED_MS] = table[at + OBSERVED_MS] = 0;
+    if (isRougher || wasRougher) return;
     if (Math.abs(movedMs) > MAX_DRIFT * elapsedMs + errorMs) return;
     const kept = Math.min(1, MEMORY_MS / (table[at + OBSERVED_MS] + elapsedMs));
     const driftedMs = (table[at + DRIFTED_MS] + movedMs) * kept;

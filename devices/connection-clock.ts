@@ -11,6 +11,8 @@ const TOLERANCE_MS = 2;
 interface Conversion extends DeviceClock {
   readonly sinceMs: number;
   untilMs: number;
+  /** Some were converted with a later estimate, which differs from this one. */
+  isMixed?: boolean;
 }
 
 /** The clock and latency of one connection, from pings and the stamps of heartbeats. One ping is open at a time. */
@@ -59,6 +61,14 @@ export class ConnectionClock {
     const offsetMs = this.#clocks.offsetAt(this.row, nowMs);
     this.#conversion ??= { ...(this.reading() as DeviceClock), offsetMs, sinceMs: nowMs, untilMs };
     this.#conversion.untilMs = Math.max(this.#conversion.untilMs, untilMs);
+    if (this.#errorMs(this.#conversion, Math.max(nowMs, untilMs)) > TOLERANCE_MS)
+      this.#conversion.isMixed = true;
+  }
+
+  /** How far an earlier estimate is from the current one at `atMs`, ms. */
+  #errorMs(then: Conversion, atMs: number): number {
+    const expectedMs = then.offsetMs + (then.driftPpm / 1e6) * (atMs - then.sinceMs);
+    return Math.abs(this.#clocks.offsetAt(this.row, atMs) - expectedMs);
   }
 
   /** Whether the times that the device has got are still `right`, have gone `wrong` since, or have all `passed`. */
@@ -66,12 +76,12 @@ export class ConnectionClock {
     const then = this.#conversion;
     if (then === undefined) return "passed";
     if (nowMs <= then.untilMs) {
-      const expectedMs = then.offsetMs + (then.driftPpm / 1e6) * (nowMs - then.sinceMs);
-      const errorMs = Math.abs(this.#clocks.offsetAt(this.row, nowMs) - expectedMs);
+      const errorMs = this.#errorMs(then, nowMs);
       const { boundMs } = this.reading() as DeviceClock;
       // Congestion makes the estimate worse. It then counts only if it contradicts the earlier one.
       const isWorse = boundMs > 2 * then.boundMs + TOLERANCE_MS;
-      if (errorMs <= TOLERANCE_MS + (isWorse ? boundMs + then.boundMs : 0)) return "right";
+      if (isWorse && errorMs <= TOLERANCE_MS + boundMs + then.boundMs) return "right";
+      if (errorMs <= TOLERANCE_MS && then.isMixed !== true) return "right";
     }
     this.#conversion = undefined;
     return nowMs <= then.untilMs ? "wrong" : "passed";

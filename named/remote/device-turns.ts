@@ -20,6 +20,8 @@ import type { OperationDeliveries } from "./operation-deliveries.ts";
 
 /** Time for the report of an act that began at the last moment, ms. */
 const REPORT_MS = 1000;
+/** A change of latency that is too small to matter, ms. */
+const NOISE_MS = 10;
 
 /** The dependencies of {@link DeviceTurns}. */
 export interface DeviceTurnsParts {
@@ -177,8 +179,8 @@ export class DeviceTurns implements TimerTarget {
     // An act that has failed already is the outcome of the second turn.
     const holds = part?.holds === true && !isActing && message.isReady;
     this.#release(wait);
-    // Without its send time, the delay is not learned. An outage says nothing of the next delay.
-    if (!isActing && (message.sends > 1 || !this.#parts.rows.isOnline(activation.row)))
+    // Without its send time, the delay is not learned.
+    if (!isActing && !this.#isTypical(message, activation.row))
       part?.row(activation.row - part.firstAgent, ROW_RELEASE_ERROR, Number.NaN);
     // The turn's length is mostly the network's, and must not be learned as the processing time.
     cell.measured(Number.NaN, isActing ? Number.NaN : message.processingMs);
@@ -191,6 +193,12 @@ export class DeviceTurns implements TimerTarget {
     if (message.error !== undefined) return this.#failure(wait, message.error);
     if (isActing) cell.remote.actedAt(message.actedMs);
     return this.#success(wait, message.value);
+  }
+
+  /** An outage says nothing of the next delay. Nor does a time to prepare that allowed for congestion which is over. */
+  #isTypical({ sends, latencyMs }: OpenMessage, row: number): boolean {
+    const wasCongested = latencyMs > 2 * this.#thread.view.registry.latencyMs[row] + NOISE_MS;
+    return sends <= 1 && !wasCongested && this.#parts.rows.isOnline(row);
   }
 
   #giveUp(wait: Wait): unknown {

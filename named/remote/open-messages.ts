@@ -21,6 +21,8 @@ export class OpenMessage {
   part: SectorOperation | undefined = undefined;
   /** How long before T the device should prepare, ms; undefined once the message's turn has begun. */
   leadMs: number | undefined = undefined;
+  /** The latency that was taken off that lead time, ms. */
+  latencyMs = 0;
   /** The connection on which this delivery was last sent, and how often the message was sent. */
   connection = 0;
   sends = 0;
@@ -104,11 +106,19 @@ export class OpenMessages {
     return this.#put(row, delivery, part, undefined);
   }
 
-  /** Opens an operation's message ahead of its turn, unless the device has too many. It should prepare `leadMs` before T. */
-  announce(row: number, delivery: Delivery, part: SectorOperation, leadMs: number): void {
+  /** Opens an operation's message ahead of its turn, unless the device has too many. `leadMs` includes `latencyMs`. */
+  announce(
+    row: number,
+    delivery: Delivery,
+    part: SectorOperation,
+    leadMs: number,
+    latencyMs: number,
+  ): void {
     let count = 0;
     for (let each = this.#open[row]; each !== undefined; each = each.next) count++;
-    if (count < MAX_ANNOUNCED) this.#put(row, delivery, part, leadMs);
+    if (count >= MAX_ANNOUNCED) return;
+    // This message has the way to the device behind it by then.
+    this.#put(row, delivery, part, Math.max(leadMs / 2, leadMs - latencyMs)).latencyMs = latencyMs;
   }
 
   #put(

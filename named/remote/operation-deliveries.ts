@@ -69,11 +69,10 @@ export class OperationDeliveries implements DeviceOperations {
     const isCalled = isCallOf(payload, activation);
     // The turn refuses it.
     if (isCalled && isForEarlierAgent(activation, payload, part)) return;
+    const delivery = this.deliveryOf(part, payload, isCalled);
     const leadMs = part.arrivalMs - sendAtMs;
-    // The lead time includes the way to the device, which this message has behind it by then.
-    const ownLeadMs = Math.max(leadMs / 2, leadMs - view.registry.latencyMs[row]);
     this.#messages.forgetCancel(activation.name, shared.id);
-    this.#messages.announce(row, this.deliveryOf(part, payload, isCalled), part, ownLeadMs);
+    this.#messages.announce(row, delivery, part, leadMs, view.registry.latencyMs[row]);
   }
 
   mayKnow(part: SectorOperation, row: number): boolean {
