@@ -7,11 +7,11 @@ import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
 import { setNewest } from "../../coordination/bounded-map.ts";
 import { FailureGrowth } from "../../coordination/failure-growth.ts";
 import { isBeating } from "../../coordination/heartbeat.ts";
-import { FLAG_SPIKING, type Registry } from "../../coordination/registry.ts";
+import { FLAG_LATENCY_REPORTED, FLAG_SPIKING, type Registry } from "../../coordination/registry.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
 import { SpikeWatch } from "../../coordination/spike-watch.ts";
 import { isPerson } from "../../coordination/timing-class.ts";
-import { clusterOf, sectorOf } from "../../coordination/topology.ts";
+import { clusterOf, isNamedRow, sectorOf } from "../../coordination/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";
@@ -176,8 +176,12 @@ export class FailureClassifier implements FailureReport {
     const { registry, topology, placement } = thread.view;
     const spiking: number[] = [];
     const { flags, state } = registry;
-    for (let agent = 0, { agents } = topology; agent < agents; agent++)
-      if ((flags[agent] & FLAG_SPIKING) !== 0 && isBeating(state[agent])) spiking.push(agent);
+    for (let agent = 0, { agents } = topology; agent < agents; agent++) {
+      if ((flags[agent] & FLAG_SPIKING) === 0 || !isBeating(state[agent])) continue;
+      // No other agent can stand in for a device, and one that is told ahead acts at T over a slow link too.
+      const isDevice = isNamedRow(topology, agent) && (flags[agent] & FLAG_LATENCY_REPORTED) !== 0;
+      if (!isDevice) spiking.push(agent);
+    }
     const { around, back, clusters } = this.#spikes.look(spiking, this.#nowMs());
     for (const agent of around) {
       routes.setMark(agent, 1, RouteMark.SPIKE, true);

@@ -153,22 +153,15 @@ test.for(["an outage", "a restart of the mesh", "more than idleMs"])(
   },
 );
 
-test("a call that was sent during congestion is corrected, and does not get its device skipped later", async () => {
-  const { mesh, world, lamps } = await fleetOf("a");
-  const { a } = lamps;
-  const farMs = world.nowMs + 600_000;
-  flash(mesh, { at: "in 600s" });
-  a.congestion = { up: 900, down: 700 };
-  for (let i = 0; i < 20; i++) await mesh.all("lamp", { at: "in 4s" }).flash();
-  const atMs = world.nowMs + 30_000;
-  flash(mesh, { at: "in 30s" });
-  await mesh.advance(2000);
-  a.congestion = { up: 0, down: 0 };
-  a.acts.length = 0;
-  await mesh.advance(29_000);
-  expectOneAct(a, atMs);
-  expect(await mesh.all("lamp", { at: "in 300ms" }).flash()).toMatchObject({ ready: 1 });
-  a.acts.length = 0;
-  for (let i = 0; i < 10; i++) await mesh.advance(55_000);
-  expectOneAct(a, farMs);
+test("a device takes part during congestion if T leaves time, and in short calls afterwards", async () => {
+  const { mesh, lamps } = await fleetOf("a", "b");
+  for (let i = 0; i < 20; i++) await mesh.all("lamp", { at: "in 6s" }).flash();
+  lamps.a.congestion = { up: 800, down: 800 };
+  for (let i = 0; i < 5; i++) await mesh.all("lamp", { at: "in 4s" }).flash();
+  const planned = flash(mesh, { at: "in 22s" });
+  await mesh.advance(1000);
+  lamps.a.congestion = { up: 0, down: 0 };
+  await mesh.advance(22_000);
+  expect(planned.result.ready).toBe(2);
+  expect(await mesh.all("lamp", { at: "in 300ms" }).flash()).toMatchObject({ ready: 2 });
 });
