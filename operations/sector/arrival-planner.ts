@@ -224,7 +224,8 @@ export class ArrivalPlanner implements TurnTimings {
     if (rows === undefined || part.arrivalMs === 0) return;
     let all = 0;
     let late = 0;
-    for (let at = 0; at < rows.length; at += stride) {
+    for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
+      const at = bit * stride;
       if (Number.isNaN(rows[at + ROW_RELEASE_ERROR])) continue;
       all++;
       // NaN (not READY yet) counts as late too.
@@ -238,7 +239,7 @@ export class ArrivalPlanner implements TurnTimings {
   }
 
   #reportTooSlow(part: SectorOperation): void {
-    for (let bit = 0; bit < part.agents; bit++) {
+    for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
       const agent = part.firstAgent + bit;
       const wasTooSlow =
         part.at(bit, ROW_LEAD) > part.arrivalMs - part.createdMs && part.progress.isSkipped(bit);

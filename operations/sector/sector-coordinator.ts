@@ -200,7 +200,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       part.open++;
       if (part.isImmediate && !part.hasLeft && part.progress.isEmpty) this.#takeAll(part);
       else
-        for (let bit = 0; bit < part.agents; bit++) if (part.addresses(bit)) this.#take(part, bit);
+        for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1))
+          this.#take(part, bit);
       part.open--;
       if (part.arrivalMs > 0) this.#setArrivalTimers(part);
     } else {

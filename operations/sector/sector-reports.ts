@@ -92,8 +92,7 @@ export class SectorReports {
     let at = MAPS + PROGRESS_MAPS * count;
     let written = 0;
     const end = Math.min(part.agents, (first + count) * 32);
-    for (let bit = first * 32; bit < end; bit++) {
-      if (!part.addresses(bit)) continue;
+    for (let bit = part.nextBit(first * 32); bit < end; bit = part.nextBit(bit + 1)) {
       const from = bit * stride;
       for (let i = 0; i < stride; i++) floats[at + i] = rows[from + i];
       if (part.isLeftOut(bit)) floats[at + (stride > 1 ? ROW_READY_ERROR : 0)] = Number.NaN;
@@ -106,12 +105,10 @@ export class SectorReports {
   #clustersReached(part: SectorOperation): number {
     const { agentsPerCluster } = this.#thread.view.topology;
     let reached = 0;
-    for (let from = 0; from < part.agents; from += agentsPerCluster) {
-      for (let bit = from; bit < from + agentsPerCluster; bit++) {
-        if (!part.addresses(bit) || part.progress.isSkipped(bit)) continue;
-        reached++;
-        break;
-      }
+    for (let bit = part.nextBit(0); bit < part.agents; ) {
+      const isReached = !part.progress.isSkipped(bit);
+      if (isReached) reached++;
+      bit = part.nextBit(bit + (isReached ? agentsPerCluster - (bit % agentsPerCluster) : 1));
     }
     return reached;
   }
