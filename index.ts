@@ -69,6 +69,7 @@ export {
 export type { Signal } from "./api/actor/signal.ts";
 export { UnsupportedValueError } from "./api/actor/unsupported-value.ts";
 export type * from "./api/mesh/agent-api.ts";
+export type * from "./api/mesh/backlog-api.ts";
 export type * from "./api/mesh/circuit-api.ts";
 export type * from "./api/mesh/conflict-api.ts";
 export type {

@@ -15,23 +15,16 @@ import { refOf, rowOfRef } from "../coordination/child-ref.ts";
 import { seedProfile } from "../coordination/profile.ts";
 import { FLAG_LOST, FLAG_UNRESTORED } from "../coordination/registry.ts";
 import type { ChildResource } from "../mailbox/actor-resource.ts";
-import {
-  FRAME_LENGTH,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  frameFlags,
-  framePriority,
-} from "../mailbox/frame.ts";
+import { FrameFlag, frameFlags, framePriority } from "../mailbox/frame.ts";
 import {
   CONTROL_BOOTED,
   CONTROL_CURRENT,
   CONTROL_CURRENT_SLOT,
   CONTROL_SINCE_F64,
   Count,
-  SLOT_FRAME,
 } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
+import type { MessageEntry } from "../mailbox/overflow-store.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { noteActs } from "./act-flag.ts";
 import type { BehaviorSwap } from "./behavior-swap.ts";
@@ -43,7 +36,6 @@ import type { ContextIntegrity } from "./context-integrity.ts";
 import type { DeathWatch } from "./death-watch.ts";
 import type { Hooks, LifecycleHooks } from "./hooks.ts";
 import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
-import type { DeadLetterRouter } from "./messaging/dead-letter-router.ts";
 import type { Inbox } from "./messaging/inbox.ts";
 import type { Outbox } from "./messaging/outbox.ts";
 import type { ResourceSnapshots } from "./resource-snapshots.ts";
@@ -80,7 +72,6 @@ export interface ActorLifecycleParts {
   readonly capabilities: CapabilityTable;
   readonly checkpoints: Checkpoints;
   readonly outbox: Outbox;
-  readonly deadLetterRouter: DeadLetterRouter;
   readonly inbox: Inbox;
   readonly stashes: Stashes;
   readonly stopHooks: StopHooks;
@@ -97,7 +88,6 @@ export class ActorLifecycle implements LifecycleHooks {
   readonly #cells: CellTable;
   readonly #capabilities: CapabilityTable;
   readonly #checkpoints: Checkpoints;
-  readonly #deadLetterRouter: DeadLetterRouter;
   readonly #inbox: Inbox;
   readonly #stashes: Stashes;
   readonly #stopHooks: StopHooks;
@@ -120,7 +110,6 @@ export class ActorLifecycle implements LifecycleHooks {
     capabilities,
     checkpoints,
     outbox,
-    deadLetterRouter,
     inbox,
     stashes,
     stopHooks,
@@ -134,7 +123,6 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#cells = cells;
     this.#capabilities = capabilities;
     this.#checkpoints = checkpoints;
-    this.#deadLetterRouter = deadLetterRouter;
     this.#inbox = inbox;
     this.#stashes = stashes;
     this.#stopHooks = stopHooks;
@@ -454,7 +442,7 @@ export class ActorLifecycle implements LifecycleHooks {
     for (const slot of waiting) {
       if (operations.has(slot)) operations.skip(slot, cell.self);
       else if (!this.holdForRestore(slot))
-        this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.STOPPED);
+        this.#inbox.closed.deadLetter(slot, DeadLetterCode.STOPPED);
     }
     this.#hooks.supervisor.restoreFailed(cell, error);
     this.#thread.nudge();
@@ -464,14 +452,12 @@ export class ActorLifecycle implements LifecycleHooks {
    * Keeps a durable message that was accepted before its agent's restore failed in the mailbox, and so in the journal:
    * the release that restores the state also gets the message. False for any other message.
    */
-  holdForRestore(slot: number): boolean {
+  holdForRestore(entry: MessageEntry): boolean {
     const { view, mailboxes } = this.#thread;
-    const { words } = view.custody;
-    const at = slot + SLOT_FRAME;
-    const agent = words[at + FRAME_TARGET];
-    const type = words[at + FRAME_TYPE];
+    const agent = view.overflow.targetOf(entry);
+    const type = view.overflow.typeOf(entry);
     if ((frameFlags(type) & FrameFlag.DURABLE) === 0 || !this.#isUnrestored(agent)) return false;
-    mailboxes.push(agent, framePriority(type), slot, words[at + FRAME_LENGTH]);
+    mailboxes.push(agent, framePriority(type), entry, view.overflow.lengthOf(entry));
     return true;
   }
 
@@ -671,8 +657,8 @@ export class ActorLifecycle implements LifecycleHooks {
     else if (!this.#keepsSnapshot(cell.self, cell.behavior)) this.#checkpoints.forget(cell.self);
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
       if (operations.has(slot)) operations.skip(slot, cell.self, isElsewhere);
-      else if (isElsewhere) this.#inbox.passOn(slot);
-      else this.#deadLetterRouter.deadLetter(slot, code);
+      else if (isElsewhere) this.#inbox.closed.passOn(slot);
+      else this.#inbox.closed.deadLetter(slot, code);
     }
     // An agent that moves to another node has not terminated.
     if (!isElsewhere) this.#deathWatch.ended(cell.context.self, reason);

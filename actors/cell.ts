@@ -131,12 +131,11 @@ export class AgentCell implements ActorContext {
   state: unknown = undefined;
   /** Slot of the message of the current turn; 0 between turns. */
   slot = 0;
-  /** A turn is suspended: it awaits a promise, or its sends wait for capacity. */
+  /** A turn is suspended: it awaits a promise, or its sends wait for the journal or a thaw. */
   busy = false;
   alive = true;
+  /** Sends of its turn that exist only in this heap, so that the turn cannot end yet. */
   sendsWaiting = 0;
-  /** Waiting sends of its turn that exist only in this heap, not in custody. */
-  sendsLoose = 0;
   /** The agent that spawned it; −1 for topology agents. */
   parent = -1;
   /** The turn of its parent in which it was spawned; NaN when none ran. */

@@ -18,12 +18,12 @@ export class SnapshotError extends MeshError {}
  */
 export class Checkpoints {
   readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "journal">;
+  readonly #hooks: Pick<Hooks, "inbox" | "journal">;
   /** Where an agent's newest snapshot is, by row; 0 without one. */
   readonly #slots: Int32Array;
   #words = 0;
 
-  constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal">) {
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "inbox" | "journal">) {
     this.#thread = thread;
     this.#hooks = hooks;
     this.#slots = new Int32Array(thread.view.topology.rows);
@@ -120,7 +120,7 @@ export class Checkpoints {
   #store(agent: number, length: number): number {
     const { codec, view } = this.#thread;
     const { custody } = view;
-    const slot = custody.allocate(FRAME_BYTES + length, true);
+    const slot = this.#allocate(length);
     if (slot === FULL) {
       // A turn that left the state unchanged needs no space.
       if (this.has(agent) && this.#equalsScratch(agent, length)) return this.#slots[agent];
@@ -133,6 +133,19 @@ export class Checkpoints {
     custody.describe(slot, agent, -1, 0);
     custody.words[slot + SLOT_AUX] = length;
     return slot;
+  }
+
+  /** Whether a snapshot of `length` encoded bytes would fit now. */
+  hasRoomFor(length: number): boolean {
+    const slot = this.#allocate(length);
+    if (slot !== FULL) this.#thread.view.custody.free(slot);
+    return slot !== FULL;
+  }
+
+  /** A state has precedence over waiting messages. */
+  #allocate(length: number): number {
+    const slot = this.#thread.view.custody.allocate(FRAME_BYTES + length, true);
+    return slot === FULL ? this.#hooks.inbox.evictFor(FRAME_BYTES + length) : slot;
   }
 
   #equalsScratch(agent: number, length: number): boolean {

@@ -72,6 +72,8 @@ export interface DeadLetterSink {
    * that the journal has the message, or the turn that will send it again.
    */
   deadLetterUnsent(header: Header, length: number, code: number, isJournaled?: boolean): void;
+  /** At shutdown: dead-letters a message in the overflow. */
+  abandon(ref: number): void;
   /** Sends those to main while the lane has space. */
   retry(): void;
   /** Stored dead letters that have not been sent to main yet. */
@@ -82,6 +84,17 @@ export interface DeadLetterSink {
 export interface LocalDelivery {
   /** Counts and delivers a message that an agent of this thread has just put into custody. */
   acceptLocal(slot: number): void;
+  /** Puts a message in custody into its agent's mailbox, or dead-letters or forwards it. */
+  deliver(slot: number): void;
+  /**
+   * Brings back an overflowed message that was taken from the agent's mailbox for a turn. Returns its slot; EMPTY if it
+   * was cancelled meanwhile; FULL if it is in the mailbox again, and the agent waits for space.
+   */
+  load(agent: number, ref: number): number;
+  /** A custody slot for a message that arrives; FULL if there is none. */
+  allocate(frameBytes: number, isUrgent: boolean): number;
+  /** Moves waiting messages out of custody to allocate a slot; FULL if none comes free. */
+  evictFor(frameBytes: number): number;
 }
 
 /** Starts and stops agents. Implemented by `ActorLifecycle`. */

@@ -31,6 +31,7 @@ import {
   SLOT_FRAME,
 } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
+import { FULL } from "../mailbox/ring.ts";
 import { turnsMsPerCommit } from "../thread/commit-size.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ActorLifecycle } from "./actor-lifecycle.ts";
@@ -48,6 +49,7 @@ import type { DeadLetterRouter } from "./messaging/dead-letter-router.ts";
 import { failureText, MAX_REASON } from "./messaging/failure-text.ts";
 import type { Outbox } from "./messaging/outbox.ts";
 import type { PayloadReader } from "./messaging/payload-reader.ts";
+import { ProducerPacing } from "./messaging/producer-pacing.ts";
 import type { ReplyRouter } from "./messaging/reply-router.ts";
 import type { SendDeduplicator } from "./messaging/send-deduplicator.ts";
 import type { Spans } from "./messaging/spans.ts";
@@ -90,7 +92,14 @@ const INDIFFERENT = frameType(
 
 type TurnRunnerHooks = Pick<
   Hooks,
-  "conflicts" | "cycle" | "freezeGate" | "journal" | "operations" | "supervisor" | "timings"
+  | "conflicts"
+  | "cycle"
+  | "freezeGate"
+  | "inbox"
+  | "journal"
+  | "operations"
+  | "supervisor"
+  | "timings"
 >;
 
 /** The collaborators of {@link TurnRunner}. */
@@ -128,7 +137,9 @@ export class TurnRunner implements TurnHooks {
   readonly #deathWatch: DeathWatch;
   readonly #behaviorSwap: BehaviorSwap;
   readonly #rollback: Rollback;
+  readonly #pacing: ProducerPacing;
   readonly #marks: Uint16Array;
+  readonly #debts: Int32Array;
   // Copies of fields of the thread, which V8 would otherwise look up again after every call.
   readonly #custody: Custody;
   readonly #registry: Registry;
@@ -187,7 +198,9 @@ export class TurnRunner implements TurnHooks {
       behaviorSwap,
       lifecycle,
     });
+    this.#pacing = new ProducerPacing(thread);
     this.#marks = thread.view.routes.marks;
+    this.#debts = thread.view.gauge.debts;
     this.#custody = thread.view.custody;
     this.#registry = thread.view.registry;
     this.#routes = thread.view.routes;
@@ -247,8 +260,14 @@ export class TurnRunner implements TurnHooks {
     for (let turns = 0; turns < TURNS_AN_AGENT; turns++) {
       const cell = this.#cells.cellOf(agent);
       if (!this.#isReady(cell)) return turns;
-      const slot = mailboxes.pop(agent);
-      if (slot === EMPTY) return turns;
+      if (this.#debts[agent] > 0 && this.#isDelayed(agent)) return turns;
+      let slot = mailboxes.pop(agent);
+      if (slot <= EMPTY) {
+        if (slot === EMPTY) return turns;
+        slot = this.#hooks.inbox.load(agent, slot);
+        if (slot === FULL) return turns;
+        if (slot === EMPTY) continue;
+      }
       if (this.#isOrdinary(cell, slot)) this.#ordinaryTurn(cell, slot);
       else if (this.#isHeld(cell, slot)) return turns;
       else if (this.#isImmediate(slot)) this.#immediateTurn(cell, slot);
@@ -257,6 +276,10 @@ export class TurnRunner implements TurnHooks {
     }
     runQueue.push(agent);
     return TURNS_AN_AGENT;
+  }
+
+  #isDelayed(agent: number): boolean {
+    return this.#thread.mailboxes.depth[agent] > 0 && this.#pacing.delays(agent);
   }
 
   /** Puts a message back if the journal has no space for its turn. */
@@ -369,7 +392,7 @@ export class TurnRunner implements TurnHooks {
     return (
       cell.alive &&
       cell.extras === undefined &&
-      cell.sendsWaiting + cell.sendsLoose === 0 &&
+      cell.sendsWaiting === 0 &&
       cell.behavior.snapshot === undefined &&
       (this.#routes.isClear || !isRevoked(this.#marks, cell, FrameKind.TELL))
     );
@@ -468,16 +491,13 @@ export class TurnRunner implements TurnHooks {
       this.fail(cell, error);
       return;
     }
-    if (cell.sendsWaiting > 0 && !this.#stage(cell)) {
+    if (cell.sendsWaiting > 0) {
       this.#discard(cell, snapshot);
       this.#hold(cell);
       this.#whenSent(cell, result);
     } else {
-      // Sends to itself do not block the agent, but are staged too so that they are not lost.
-      if (cell.sendsLoose > 0) this.#stage(cell);
       this.#measure(cell);
       this.#complete(cell, result, snapshot);
-      if (cell.sendsWaiting > 0) this.#holdUntilSent(cell);
     }
   }
 
@@ -508,26 +528,6 @@ export class TurnRunner implements TurnHooks {
       return behavior.receive(state, message, cell.context);
     const refusal = this.#capabilityGuard.refusal(cell, slot, message);
     return refusal ?? behavior.receive(state, AuthorizedMessage.contentOf(message), cell.context);
-  }
-
-  /**
-   * Stages the turn's waiting sends in custody, so that they commit together with the end of the turn. False if they do
-   * not fit; the turn then ends when the last of them is sent.
-   */
-  #stage(cell: AgentCell): boolean {
-    return cell.sendsLoose === 0 || this.#outbox.stage(cell);
-  }
-
-  /** After a turn whose sends wait in custody: blocks the agent's next turn until they have gone out. */
-  #holdUntilSent(cell: AgentCell): void {
-    if (cell.sendsWaiting === 0 || !cell.alive) return;
-    this.#hold(cell);
-    this.#unsent.set(cell, () => {
-      if (!cell.alive) return;
-      this.#thread.view.registry.currentSinceMs[cell.self] = 0;
-      cell.busy = false;
-      this.wake(cell.self);
-    });
   }
 
   #measure(cell: AgentCell): void {
@@ -587,7 +587,7 @@ export class TurnRunner implements TurnHooks {
       this.#resume(cell, slot, undefined, thrown ?? new Error("threw without a reason"));
       return;
     }
-    if (error === undefined && cell.sendsWaiting > 0 && !this.#stage(cell)) {
+    if (error === undefined && cell.sendsWaiting > 0) {
       this.#discard(cell, snapshot);
       this.#whenSent(cell, value);
       return;
@@ -608,7 +608,6 @@ export class TurnRunner implements TurnHooks {
     cell.busy = false;
     if (error === undefined) this.#complete(cell, value, snapshot);
     else this.fail(cell, error);
-    this.#holdUntilSent(cell);
     this.wake(cell.self);
     this.#thread.nudge();
   }

@@ -108,11 +108,16 @@ export class Custody {
     return this.#slabs.wordsOf(slot);
   }
 
-  /** Whether messages, plus `more`, use less than `share` of the memory not taken by `states`. Sizes are words. */
-  hasShareLeft(share: number, states: number, more: number): boolean {
+  /** Whether messages use less than `share` of the memory not taken by `states`, which is in words. */
+  hasShareLeft(share: number, states: number): boolean {
     const { usedWords, chunks } = this.#slabs;
     const spareWords = this.#spareCount * (CUSTODY_MIN_SLOT_BYTES >> 2);
-    return usedWords - spareWords - states + more < share * (chunks * CHUNK_WORDS - states);
+    return usedWords - spareWords - states < share * (chunks * CHUNK_WORDS - states);
+  }
+
+  /** Whether a slot is in the reserve, because no other was free. */
+  isInReserve(slot: number): boolean {
+    return this.#slabs.isInReserve(slot);
   }
 
   /** Sets the slot's state with one store. It takes effect when `cycle` is committed, or at once if `cycle` is 0. */
@@ -173,8 +178,8 @@ export class Custody {
       if (!this.#recoverSlot(slot, committedCycle, found)) this.free(slot);
     });
     this.#sort(found);
-    const { messages } = found;
-    if (messages.length > 0) this.nextRank = this.rankOf(messages[messages.length - 1]) + 1;
+    for (const slot of [found.messages.at(-1), found.outgoing.at(-1)])
+      if (slot !== undefined) this.nextRank = this.rankOf(slot) + 1;
     return found;
   }
 
@@ -232,15 +237,9 @@ export class Custody {
 
   /** A slot's state as of the last committed cycle; FREE if it does not survive. */
   #survivesAs(slot: number, committed: number): number {
-    const stamp = this.doubles[(slot >>> 1) + SLOT_STAMP_F64];
-    const state = stamp % 8;
-    const happened = Math.floor(stamp / 8) <= committed;
-    if (state === SlotState.DONE) return happened ? SlotState.FREE : SlotState.QUEUED;
-    if (state === SlotState.GONE) return happened ? SlotState.FREE : SlotState.OUTGOING;
-    if (!happened) return SlotState.FREE;
-    if (state === SlotState.PAYLOAD && Atomics.load(this.words, slot + SLOT_AUX) <= 0)
-      return SlotState.FREE;
-    return state;
+    const state = survivingState(this.doubles[(slot >>> 1) + SLOT_STAMP_F64], committed);
+    const isUnused = state === SlotState.PAYLOAD && Atomics.load(this.words, slot + SLOT_AUX) <= 0;
+    return isUnused ? SlotState.FREE : state;
   }
 
   /** Keeps the newer of this checkpoint and its owner's current one. Returns the superseded slot, if any. */
@@ -265,6 +264,15 @@ export class Custody {
   }
 }
 
+/** The {@link SlotState} that a stamp stands for as of the `committed` cycle. */
+export function survivingState(stamp: number, committed: number): number {
+  const state = stamp % 8;
+  const happened = Math.floor(stamp / 8) <= committed;
+  if (state === SlotState.DONE) return happened ? SlotState.FREE : SlotState.QUEUED;
+  if (state === SlotState.GONE) return happened ? SlotState.FREE : SlotState.OUTGOING;
+  return happened ? state : SlotState.FREE;
+}
+
 /** The slots that survive recovery. */
 export interface RecoveredSlots {
   /** Messages to redeliver, oldest first. */
@@ -275,7 +283,7 @@ export interface RecoveredSlots {
   readonly checkpoints: ReadonlyMap<number, number>;
   /** Agents' resources (`actor-resource.ts`), in the order in which they were stored. */
   readonly belongings: readonly number[];
-  /** Outgoing messages that wait for capacity, oldest first. */
+  /** Outgoing messages that wait for their lane, oldest first. */
   readonly outgoing: readonly number[];
 }
 

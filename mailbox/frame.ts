@@ -140,6 +140,14 @@ export function frameFlags(type: number): number {
 }
 
 /**
+ * Whether a message's TTL pauses while the mesh is frozen. It does not for asks from outside or for operations, which
+ * end at the caller's timeout or at a wall-clock T.
+ */
+export function ttlPausesWhenFrozen(kind: number, source: number, outside: number): boolean {
+  return kind !== FrameKind.OPERATION && !(kind === FrameKind.ASK && source === outside);
+}
+
+/**
  * Validates a frame header and returns a description of the fault, or undefined. `rows` bounds the actor indices. The
  * ring has already checked that the length is within the published range.
  */

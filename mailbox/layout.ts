@@ -203,7 +203,7 @@ export const SlotState = {
   PAYLOAD: 4,
   /** An agent's timer, child, watch or open send: see `actor-resource.ts`. */
   RESOURCE: 5,
-  /** A message sent by a finished turn, waiting for capacity. */
+  /** A message that was sent, and waits for its lane. */
   OUTGOING: 6,
   /** An outgoing message that has left. */
   GONE: 7,

@@ -15,10 +15,14 @@ const NEXT = 1;
 const BYTES = 2;
 const NODE_WORDS = 3;
 
+/** Bytes of one mailbox beyond which further messages count only by number, so that the sum fits its word. */
+const MAX_COUNTED_BYTES = 2 ** 30;
+
 /**
  * The mailboxes of all agents on a thread: four priority queues of custody slots per agent. Each queue is a linked list
  * of pooled nodes. An empty mailbox therefore costs 32 bytes and a message 12, and one slot (an operation for many
- * agents) can be in many mailboxes. The lists are private memory: a successor rebuilds them from custody.
+ * agents) can be in many mailboxes. A message in the overflow keeps its place in the list, with its reference in place of
+ * the slot (`overflow-store.ts`). The lists are private memory: a successor rebuilds them from custody and the overflow.
  */
 export class Mailboxes {
   /** Waiting messages and bytes per agent. These are registry columns, so senders can read them. */
@@ -27,6 +31,8 @@ export class Mailboxes {
   readonly #queues: Int32Array;
   #nodes = new Int32Array(NODE_WORDS);
   #freeNode = 0;
+  /** The node at which {@link replaceSlots} continues. */
+  #cursor = 0;
 
   constructor(rows: number, depth: Int32Array, heldBytes: Int32Array) {
     this.depth = depth;
@@ -103,6 +109,23 @@ export class Mailboxes {
     return EMPTY;
   }
 
+  /**
+   * Offers the custody slots of all mailboxes to `replace`, and keeps what it returns in their place. Stops after
+   * `limit` changes, and continues from there next time. Returns the number of changes.
+   */
+  replaceSlots(limit: number, replace: (slot: number) => number): number {
+    const nodes = this.#nodes;
+    let changes = 0;
+    for (let seen = 0; seen < nodes.length && changes < limit; seen += NODE_WORDS) {
+      this.#cursor = (this.#cursor + NODE_WORDS) % nodes.length;
+      const slot = nodes[this.#cursor + SLOT];
+      if (slot <= EMPTY) continue;
+      nodes[this.#cursor + SLOT] = replace(slot);
+      if (nodes[this.#cursor + SLOT] !== slot) changes++;
+    }
+    return changes;
+  }
+
   /** The agent's queue of the highest priority that has a message; −1 if none has. */
   #nextQueue(agent: number): number {
     const queues = this.#queues;
@@ -123,7 +146,9 @@ export class Mailboxes {
     this.heldBytes[agent] -= nodes[node + BYTES];
     nodes[node + NEXT] = this.#freeNode;
     this.#freeNode = node;
-    return nodes[node + SLOT];
+    const slot = nodes[node + SLOT];
+    nodes[node + SLOT] = EMPTY;
+    return slot;
   }
 
   /** Counts a message and returns its node, which is in no queue yet. */
@@ -134,13 +159,15 @@ export class Mailboxes {
     this.#freeNode = nodes[node + NEXT];
     nodes[node + SLOT] = slot;
     nodes[node + NEXT] = 0;
-    nodes[node + BYTES] = bytes;
+    const held = this.heldBytes[agent];
+    const counted = held < MAX_COUNTED_BYTES ? bytes : 0;
+    nodes[node + BYTES] = counted;
     this.depth[agent]++;
-    this.heldBytes[agent] += bytes;
+    this.heldBytes[agent] = held + counted;
     return node;
   }
 
-  /** Growth is limited by custody: one node per stored message, and one per agent for each operation. */
+  /** Growth is limited by custody and the overflow: one node per stored message, and one per agent for each operation. */
   #growTo(count: number): void {
     const nodes = new Int32Array(count * NODE_WORDS);
     nodes.set(this.#nodes);

@@ -128,6 +128,10 @@ export class Slabs {
     return this.#listOf(this.#chunkOf(slot)) === 0;
   }
 
+  isInReserve(slot: number): boolean {
+    return this.#listOf(this.#chunkOf(slot)) >= CLASSES;
+  }
+
   /** Size of a slot in words. */
   wordsOf(slot: number): number {
     return 1 << slotShift(this.#listOf(this.#chunkOf(slot)));

@@ -14,6 +14,7 @@ import { ActionDeadline } from "./action-deadline.ts";
 import type { Activation } from "./activation.ts";
 import { type Call, errorReply, isCall, resultReply } from "./calls.ts";
 import type { KindEntry } from "./catalog.ts";
+import { CommitQueue } from "./commit-queue.ts";
 import type { Committer, PendingCommit } from "./committer.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import type { Loader } from "./loader.ts";
@@ -37,8 +38,6 @@ import { type NamedThread, pause, retryDelayMs } from "./thread.ts";
 import { type Steps, Transaction } from "./transaction.ts";
 import type { Wakeups } from "./wakeups.ts";
 
-/** Delay before a commit that found no capacity is tried again, ms. */
-const CAPACITY_RETRY_MS = 1;
 /** Failed loads that a thread logs. A wrong `migrate` fails for every agent. */
 const LOGGED_LOADS = 10;
 
@@ -69,6 +68,7 @@ export class ActionRunner implements Steps {
   readonly #thread: NamedThread;
   readonly #resets: StateResets;
   readonly #operations: OperationTurns;
+  readonly #commits: CommitQueue;
   #failedLoads = 0;
 
   constructor(parts: RunnerParts) {
@@ -76,6 +76,7 @@ export class ActionRunner implements Steps {
     this.#thread = parts.thread;
     this.#resets = new StateResets(parts.codec);
     this.#operations = new OperationTurns(parts);
+    this.#commits = new CommitQueue(parts.thread);
   }
 
   /** The `receive` and `act` of named rows. */
@@ -194,6 +195,7 @@ export class ActionRunner implements Steps {
     const { action, args, failures, dueMs, createdMs = 0 } = call;
     // Nothing records that a call has begun, so any that was due before this thread had the agent may have.
     const mayRepeat = failures > 0 || Math.max(dueMs, createdMs) < wakeups.takenOverMs;
+    activation.scheduledRun = transaction;
     transaction.scheduled = { call, mayRepeat };
     // Otherwise a call that kills its worker would stay due, and do so without end.
     if (view.custody.words[cell.slot + SLOT_DEATHS] >= Math.max(1, plan.maxDeliveries - 1))
@@ -281,18 +283,23 @@ export class ActionRunner implements Steps {
     const { cell } = transaction;
     const { committer } = this.#parts;
     const end = new TurnEnd();
-    const commit = async (): Promise<void> => {
-      await this.#fromStore(cell, () => committer.saveBody(pending));
-      while (cell.alive && !committer.retry(pending)) {
-        const fault = this.#thread.journal?.fault;
-        if (fault !== undefined && this.#frameKind(cell) !== FrameKind.TELL) throw fault;
-        await pause(this.#thread, CAPACITY_RETRY_MS);
-      }
-      end.settleWith(() => outcome);
+    const fail = (error: unknown): void =>
+      end.settleWith(() => cell.alive && this.#fail(transaction, message, error));
+    const attempt = (saved: PendingCommit): boolean => {
+      const next = cell.alive ? committer.retry(saved) : undefined;
+      const fault = this.#thread.journal?.fault;
+      if (next === undefined) end.settleWith(() => outcome);
+      else if (next !== saved) save(next);
+      else if (fault !== undefined && this.#frameKind(cell) !== FrameKind.TELL) fail(fault);
+      else return false;
+      return true;
     };
-    commit().catch((error) =>
-      end.settleWith(() => cell.alive && this.#fail(transaction, message, error)),
-    );
+    const save = (next: PendingCommit): void => {
+      this.#fromStore(cell, () => committer.saveBody(next))
+        .then(() => this.#commits.add(() => attempt(next)))
+        .catch(fail);
+    };
+    save(pending);
     return end;
   }
 

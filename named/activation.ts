@@ -50,6 +50,8 @@ export class Activation {
   timer: TimerId = 0;
   /** When it was last sent a wake call that it has not handled yet, ms; 0 for never. */
   wokenMs = 0;
+  /** The transaction of its latest scheduled call. */
+  scheduledRun: { readonly isOver: boolean } | undefined = undefined;
   #state: unknown = UNDECODED;
   #schedule: ScheduleTable | undefined = undefined;
 

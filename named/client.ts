@@ -1,5 +1,4 @@
-import type { TellOptions } from "../api/actor/context.ts";
-import { MeshError, UndeliverableError } from "../api/actor/errors.ts";
+import { MeshError } from "../api/actor/errors.ts";
 import type {
   KindCounts,
   KindOutline,
@@ -11,12 +10,13 @@ import { PRESENT } from "../coordination/presence.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
 import { NameTable } from "../thread/name-table.ts";
 import { keyOfName, kindOfName } from "../thread/names.ts";
-import { CALL_TIMEOUT_MS, type Call } from "./calls.ts";
+import { CALL_TIMEOUT_MS } from "./calls.ts";
 import { groupHandle } from "./group-calls.ts";
 import { type GroupRequest, GroupServer } from "./group-rpc.ts";
 import { GroupRunner } from "./group-runner.ts";
 import { KindSelections } from "./kind-selections.ts";
 import type { NamedMain } from "./main.ts";
+import { OneWayCalls } from "./one-way-calls.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./store.ts";
 import { callIds, streamNeedsReader } from "./stream-reader.ts";
 import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./stubs.ts";
@@ -59,15 +59,17 @@ export class NamedClient implements NamedAgents {
     const confirmed = (result: unknown): Promise<unknown> =>
       confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
     this.#groups = { run: (call) => confirm(groups.run(call).then(confirmed), CALL_TIMEOUT_MS) };
+    const oneWay = new OneWayCalls(main);
     this.#caller = {
       newId,
+      isStopping: () => !main.isRunning,
       ask: (target, call, options) =>
         confirm(
           main.ingress.ask(target, call, options),
           options.timeoutMs ?? CALL_TIMEOUT_MS,
         ) as ReturnType<Caller["ask"]>,
       oneWay: (target, call, options) =>
-        confirm(this.#oneWay(target, call, options), CALL_TIMEOUT_MS),
+        confirm(oneWay.send(target, call, options), CALL_TIMEOUT_MS),
     };
   }
 
@@ -201,14 +203,5 @@ export class NamedClient implements NamedAgents {
         );
     });
     await Promise.all(workers);
-  }
-
-  async #oneWay(target: number, call: Call, { priority = 1 }: TellOptions): Promise<void> {
-    const durable = this.#main.thread.plan.journal !== undefined;
-    const status = await this.#main.tell(target, call, { priority, durable });
-    if (status === "accepted") return;
-    const reason =
-      status === "dropped" ? "it is a dead letter" : "the mesh is overloaded or stopping";
-    throw new UndeliverableError(call[0], reason);
   }
 }

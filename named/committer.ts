@@ -2,8 +2,6 @@ import type { AgentCell } from "../actors/cell.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
-import { FRAME_BYTES } from "../mailbox/frame.ts";
-import { FULL } from "../mailbox/ring.ts";
 import { hashOf } from "../thread/names.ts";
 import type { Activation } from "./activation.ts";
 import {
@@ -18,20 +16,17 @@ import { dueOf } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
 import type { StoreAccess } from "./store.ts";
 import type { NamedThread } from "./thread.ts";
-import type { Transaction } from "./transaction.ts";
+import type { PendingSend, Transaction } from "./transaction.ts";
 import type { Wakeups } from "./wakeups.ts";
 import type { WriteBehind } from "./write-behind.ts";
 
 /** MessagePack's header of the binary that a record is in a snapshot, bytes. */
 const BINARY_HEADER_BYTES = 5;
-/** With this many sends waiting on the thread, or bytes of them, further ones might be shed or not be staged. */
-const MAX_WAITING_SENDS = 4096;
-const MAX_WAITING_SHARE = 1 / 16;
 /** Records up to this size use slots so small that custody's reserve always has one, bytes. */
 const SMALL_RECORD_BYTES = 256;
 const NOTHING = new Uint8Array(0);
 
-/** A commit that has to wait, for the store or for capacity. */
+/** A commit that has to wait for the store or the disk. */
 export interface PendingCommit {
   readonly transaction: Transaction;
   /** The new whole record, and the snapshot that stands for it; undefined if there are only sends. */
@@ -53,7 +48,9 @@ export interface CommitterParts {
 /**
  * Commits transactions. It leaves the atomic part to the end of the turn, by choosing the behavior that the turn ends
  * under, as `become` does. A change ends as a durable turn whose snapshot is the record; a read ends as a plain turn,
- * and writes nothing. Capacity is checked first, so that the snapshot, the sends and the end of the turn share a cycle.
+ * and writes nothing. The snapshot, the sends and the end of the turn share a cycle.
+ *
+ * A commit never waits for another agent: sends overflow, and a state that does not fit into custody goes to the store.
  */
 export class Committer {
   readonly #parts: CommitterParts;
@@ -102,10 +99,11 @@ export class Committer {
 
   /**
    * Commits, after which the turn must end without yielding; or returns what has to wait. Throws, with nothing
-   * committed, if the state cannot be encoded or is too large.
+   * committed, if the state cannot be encoded or is too large, or with MESH_OVERFLOW_FULL.
    */
   commit(transaction: Transaction): PendingCommit | undefined {
     const { activation, hasState, newSchedule, isDestroying } = transaction;
+    if (transaction.sends !== undefined) this.#checkOverflow(activation, transaction.sends);
     const before = activation.record as Buffer;
     const isRewritten = isDestroying || newSchedule !== undefined || activation.mustCommit;
     let isChanged = isRewritten;
@@ -128,6 +126,15 @@ export class Committer {
       return undefined;
     }
     return { transaction, record: undefined, snapshot: undefined };
+  }
+
+  #checkOverflow({ row, name }: Activation, sends: readonly PendingSend[]): void {
+    const { outbox, view } = this.#thread;
+    if (view.overflow.hasRoom && !outbox.exceedsOverflow(row, sends)) return;
+    const text =
+      `${name} was rolled back, because its one-way calls would add to a backlog that is at its limit; ` +
+      "let it drain, or raise overflowBytes";
+    throw new MeshError("MESH_OVERFLOW_FULL", text);
   }
 
   #rewrite(transaction: Transaction): PendingCommit | undefined {
@@ -171,11 +178,14 @@ export class Committer {
       this.#apply(transaction, record, record);
       return undefined;
     }
-    const snapshot = record.length > this.#maxSnapshotBytes ? withoutBody(record) : record;
-    return { transaction, record, snapshot };
+    return {
+      transaction,
+      record,
+      snapshot: this.#fitsCustody(record) ? record : withoutBody(record),
+    };
   }
 
-  /** Writes the body of a large record to the store. Nothing refers to it until the commit. Rejects with MESH_STORE. */
+  /** Writes the body of a record that is not its own snapshot to the store. Nothing refers to it until the commit. Rejects with MESH_STORE. */
   async saveBody({ transaction, record, snapshot }: PendingCommit): Promise<void> {
     if (record === undefined || record === snapshot) return;
     const { name, revision } = transaction.activation;
@@ -192,34 +202,37 @@ export class Committer {
     }
   }
 
-  /** Like {@link commit}, for what had to wait and has its body saved; false if it has to wait longer. */
-  retry({ transaction, record, snapshot }: PendingCommit): boolean {
-    if (!this.#fits(transaction, snapshot)) return false;
+  /** Like {@link commit}, for what had to wait and has its body saved. Returns `pending` itself while the disk is busy. */
+  retry(pending: PendingCommit): PendingCommit | undefined {
+    const { transaction, record, snapshot } = pending;
+    if (record !== undefined && snapshot === record && !this.#fitsCustody(record))
+      return { transaction, record, snapshot: withoutBody(record) };
+    if (!this.#fits(transaction, snapshot)) return pending;
     this.#apply(transaction, record, snapshot);
-    return true;
+    return undefined;
   }
 
-  /** Whether custody, the journal's ring and the outbox can take this snapshot and the sends now. */
+  /** Whether this snapshot and the sends can be taken now. */
   #fits({ sends }: Transaction, snapshot: Buffer | undefined): boolean {
-    const { journal, outbox, view, freezeBarrier } = this.#thread;
-    const bytes = (snapshot?.length ?? 0) + BINARY_HEADER_BYTES;
-    if (freezeBarrier.stands || bytes > this.#thread.plan.maxPayloadBytes) return false;
-    if (bytes > SMALL_RECORD_BYTES) {
-      const slot = view.custody.allocate(FRAME_BYTES + bytes, true);
-      if (slot === FULL) {
-        this.#parts.writeBehind.saveSnapshots();
-        return false;
-      }
-      view.custody.free(slot);
-    }
-    if (sends === undefined)
-      return journal === undefined || (journal.hasRoom && journal.fault === undefined);
-    const maxWaitingBytes = view.custody.bytes.length * MAX_WAITING_SHARE;
-    if (outbox.waiting > MAX_WAITING_SENDS || outbox.holdingBytes > maxWaitingBytes) return false;
+    const { journal, inbox, freezeBarrier } = this.#thread;
+    if (freezeBarrier.stands || (snapshot !== undefined && !this.#fitsCustody(snapshot)))
+      return false;
     if (journal === undefined) return true;
-    return (
-      journal.fault === undefined && journal.hasRoomFor([bytes, ...sends.map((send) => send.bytes)])
-    );
+    if (journal.fault !== undefined) return false;
+    if (sends === undefined) return journal.hasRoom;
+    const lengths = [
+      (snapshot?.length ?? 0) + BINARY_HEADER_BYTES,
+      ...sends.map(({ bytes }) => bytes),
+    ];
+    return !inbox.overflow.isFailing && journal.hasRoomFor(lengths);
+  }
+
+  #fitsCustody({ length }: Buffer): boolean {
+    const bytes = length + BINARY_HEADER_BYTES;
+    if (length > this.#maxSnapshotBytes) return false;
+    if (bytes <= SMALL_RECORD_BYTES || this.#thread.checkpoints.hasRoomFor(bytes)) return true;
+    this.#parts.writeBehind.saveSnapshots();
+    return false;
   }
 
   #apply(transaction: Transaction, record: Buffer | undefined, snapshot: Buffer | undefined): void {
@@ -233,8 +246,7 @@ export class Committer {
     for (const { target, message, options } of sends) {
       try {
         const { status } = cell.tell(target, message, options);
-        if (status === "rejected")
-          throw new Error("it was rejected by the mailbox or as part of a flood");
+        if (status === "rejected") throw new Error("it was rejected");
       } catch (error) {
         const fields = { actor: activation.name, target, error: thrownMessage(error, 500) };
         this.#thread.ports.log.error(fields, "a message of a committed action was not sent");

@@ -127,7 +127,10 @@ export class ActionContext implements KindContext {
       newId,
       signal: this.#transaction.signal,
       ask: (target, call, each) => this.ask(target, call, each),
-      oneWay: (target, call, { priority = 1 }) => this.tell(target, call, { priority }),
+      oneWay: (target, call, { priority = 1, signal }) => {
+        signal?.throwIfAborted();
+        return this.tell(target, call, { priority });
+      },
     };
     return stubs.get(caller, entry.name, key, options) as never;
   }

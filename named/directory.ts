@@ -15,6 +15,9 @@ import {
   frameKind,
 } from "../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../mailbox/layout.ts";
+import { EMPTY } from "../mailbox/mailboxes.ts";
+import { isOverflowed, type MessageEntry } from "../mailbox/overflow-store.ts";
+import { FULL } from "../mailbox/ring.ts";
 import type { NameTable } from "../thread/name-table.ts";
 import { hashOf, kindOfName, MAX_NAME_BYTES, sectorOfHash } from "../thread/names.ts";
 import { Activation } from "./activation.ts";
@@ -32,8 +35,8 @@ const RESERVE_SHARE = 1 / 32;
 export interface SectorRows {
   readonly sector: number;
   readonly free: number[];
-  /** Calls that wait for a free row: their custody slots by name, oldest first. */
-  readonly waiting: Map<string, number[]>;
+  /** Calls that wait for a free row: by name, oldest first. The coordinator's queue depth counts them. */
+  readonly waiting: Map<string, MessageEntry[]>;
   /**
    * Free rows that only agents in `awaited` may take, at most `reserveSize`. Otherwise a burst of callers could fill
    * the sector, and all wait for agents that find no row.
@@ -141,6 +144,7 @@ export class Directory {
       (to - from) * RESERVE_SHARE,
     );
     const reserve = free.splice(0, reserveSize);
+    registry.queueDepth[coordinatorOf(topology, sector)] = 0;
     this.#sectors.set(sector, {
       sector,
       free,
@@ -156,13 +160,24 @@ export class Directory {
     for (const slot of this.#early.splice(0)) this.#thread.inbox.deliver(slot);
   }
 
+  /** Routes calls that have waited here again. Those after one in the overflow must not overtake it. */
+  #redeliver(entries: readonly MessageEntry[]): void {
+    const { inbox } = this.#thread;
+    const overflowed = entries.findIndex(isOverflowed);
+    for (const [i, entry] of entries.entries()) {
+      if (overflowed < 0 || i < overflowed) inbox.deliver(entry);
+      else inbox.closed.passOn(entry);
+    }
+  }
+
   /** Forgets a sector whose agents have left this thread. Calls that waited for a row follow them. */
   close(sector: number): void {
     const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
     for (let row = from; row < to; row++) this.#unbind(row);
     const waiting = [...(this.#sectors.get(sector)?.waiting.values() ?? [])];
     this.#sectors.delete(sector);
-    for (const slot of waiting.flat()) this.#thread.inbox.deliver(slot);
+    this.#countWaiting(sector, -waiting.flat().length);
+    this.#redeliver(waiting.flat());
     this.#deliverEarly();
   }
 
@@ -249,12 +264,28 @@ export class Directory {
     } else if (rows.free.length > 0 && rows.waiting.size === 0) {
       this.#deliver(slot, this.#activate(name, rows.free));
     } else {
-      if (rows.waiting.get(name)?.push(slot) === undefined) rows.waiting.set(name, [slot]);
-      // Only an agent's ask has an edge in the wait graph.
-      if (view.custody.words[slot + SLOT_FRAME + FRAME_HASH] > 0) rows.awaited.add(name);
-      this.#parts.onDemand(true);
+      this.#waitForRow(rows, name, slot);
     }
     return true;
+  }
+
+  #waitForRow({ sector, waiting, awaited }: SectorRows, name: string, slot: number): void {
+    const { view, inbox } = this.#thread;
+    const { words } = view.custody;
+    const source = words[slot + SLOT_FRAME + FRAME_SOURCE];
+    // Only an agent's ask has an edge in the wait graph, which has to follow it to its row.
+    const isAwaited = words[slot + SLOT_FRAME + FRAME_HASH] > 0;
+    const entry = isAwaited || inbox.overflow.mayStay(slot) ? slot : inbox.overflow.put(slot);
+    if (entry !== slot && source >= 0) Atomics.add(view.gauge.debts, source, 1);
+    if (waiting.get(name)?.push(entry) === undefined) waiting.set(name, [entry]);
+    if (isAwaited) awaited.add(name);
+    this.#countWaiting(sector, 1);
+    this.#parts.onDemand(true);
+  }
+
+  #countWaiting(sector: number, calls: number): void {
+    const { registry, topology } = this.#thread.view;
+    registry.queueDepth[coordinatorOf(topology, sector)] += calls;
   }
 
   /** Gives an agent a row without a call, if its sector runs here. Returns the sector's rows if none is free. */
@@ -281,6 +312,7 @@ export class Directory {
     this.#rows.set(name, row);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
     profiles.clear(row);
+    Atomics.store(this.#thread.view.gauge.debts, row, 0);
     this.#thread.lifecycle.join(row);
     (this.at(row) ?? this.begin(row)).boundMs = boundMs;
     this.#parts.onDemand(false);
@@ -300,10 +332,16 @@ export class Directory {
   }
 
   #refuseCycle(slot: number, wait: Wait): void {
-    const { context, mailboxes } = this.#thread;
+    const { context, mailboxes, view, inbox } = this.#thread;
+    const { overflow } = view;
+    // The call may move to the overflow meanwhile, and its slot be reused.
+    const rank = overflow.rankOf(slot);
     confirmCycle(context, wait, (cycle) => {
-      if (mailboxes.remove(wait.target, (each) => each === slot) === slot)
-        this.#answerCycle(slot, cycle);
+      const entry = mailboxes.remove(wait.target, (each) => overflow.rankOf(each) === rank);
+      if (entry === EMPTY) return;
+      const loaded = isOverflowed(entry) ? inbox.overflow.load(entry) : entry;
+      if (loaded === FULL) inbox.deliverOverflowed(wait.target, entry);
+      else this.#answerCycle(loaded, cycle);
     });
   }
 
@@ -386,11 +424,15 @@ export class Directory {
     }
   }
 
-  #admitOne({ waiting, awaited }: SectorRows, name: string, free: number[]): void {
-    const slots = waiting.get(name) ?? [];
+  #admitOne({ sector, waiting, awaited }: SectorRows, name: string, free: number[]): void {
+    const entries = waiting.get(name) ?? [];
     waiting.delete(name);
     awaited.delete(name);
+    this.#countWaiting(sector, -entries.length);
     const row = this.#activate(name, free);
-    for (const slot of slots) this.#deliver(slot, row);
+    for (const entry of entries) {
+      if (isOverflowed(entry)) this.#thread.inbox.deliverOverflowed(row, entry);
+      else this.#deliver(entry, row);
+    }
   }
 }

@@ -1,4 +1,5 @@
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
+import type { Outbox } from "../actors/messaging/outbox.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
@@ -17,5 +18,6 @@ export interface NamedMain {
   readonly orchestrator: Pick<Mesh, "forecast">;
   readonly selector: Pick<Selector, "kinds">;
   readonly requests: Pick<ControlSender, "ask">;
+  readonly dispatcher: { readonly outbox: Pick<Outbox, "withdraw"> };
   tell(target: number, message: unknown, options?: TellOptions): Receipt;
 }

@@ -1,9 +1,10 @@
 import { MeshError } from "../api/actor/errors.ts";
 import { isOver } from "../coordination/agent-state.ts";
 import { coordinatorOf, sectorOf } from "../coordination/topology.ts";
-import { FRAME_LENGTH, FRAME_TYPE, FrameKind, frameKind, framePriority } from "../mailbox/frame.ts";
+import { FRAME_TYPE, FrameKind, frameKind, framePriority } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
+import { isOverflowed } from "../mailbox/overflow-store.ts";
 import type { TimerId } from "../thread/timer-wheel.ts";
 import { GRACE_MS } from "./action-deadline.ts";
 import type { Activation } from "./activation.ts";
@@ -15,6 +16,8 @@ import type { Steps, Transaction } from "./transaction.ts";
 
 /** Open streams of one agent. */
 const MAX_STREAMS = 1000;
+/** Messages at the front of a mailbox among which calls pass steps, so that a long backlog is not scanned each time. */
+const MAX_REORDERED = 4096;
 /** After a step that took this long, the agent's waiting calls run before its waiting steps, ms. */
 const SLOW_STEP_MS = 1;
 /** Least delay before an expired stream is cancelled again, ms. */
@@ -176,16 +179,22 @@ export class StreamHost {
     const priority = framePriority(words[cell.slot + SLOT_FRAME + FRAME_TYPE]);
     const calls: number[] = [];
     const steps: number[] = [];
-    for (;;) {
-      const slot = mailboxes.popOldest(cell.self, priority);
-      if (slot === EMPTY) break;
-      (peekVerb(words, bytes, slot + SLOT_FRAME) === Verb.NEXT ? steps : calls).push(slot);
+    for (let seen = 0; seen < MAX_REORDERED; seen++) {
+      const entry = mailboxes.popOldest(cell.self, priority);
+      if (entry === EMPTY) break;
+      const isStep =
+        !isOverflowed(entry) && peekVerb(words, bytes, entry + SLOT_FRAME) === Verb.NEXT;
+      (isStep ? steps : calls).push(entry);
     }
-    for (const slot of [...calls, ...steps]) {
-      const at = slot + SLOT_FRAME;
+    for (const entry of [...calls, ...steps].reverse()) {
       // An operation counts no bytes against the mailbox.
-      const isOperation = frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION;
-      mailboxes.push(cell.self, priority, slot, isOperation ? 0 : words[at + FRAME_LENGTH]);
+      const isOperation = frameKind(view.overflow.typeOf(entry)) === FrameKind.OPERATION;
+      mailboxes.pushFront(
+        cell.self,
+        priority,
+        entry,
+        isOperation ? 0 : view.overflow.lengthOf(entry),
+      );
     }
   }
 

@@ -1,7 +1,12 @@
 /** The handles that `get` returns. */
 
-import type { AskOptions, TellOptions } from "../api/actor/context.ts";
-import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
+import type { AskOptions } from "../api/actor/context.ts";
+import {
+  InvalidOptionError,
+  MeshError,
+  MeshStoppedError,
+  UndeliverableError,
+} from "../api/actor/errors.ts";
 import type { Answer } from "../api/actor/result.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
 import { displayAs, NOT_ACTIONS } from "../api/named/handle-display.ts";
@@ -18,7 +23,9 @@ export type GetOptions = CallOptions | OneWayOptions;
 /** Sends the calls of handles: from main, or from one action. `target` is the coordinator of the agent's sector. */
 export interface Caller {
   ask(target: number, call: Call, options: AskOptions): Promise<Answer>;
-  oneWay(target: number, call: Call, options: TellOptions): unknown;
+  oneWay(target: number, call: Call, options: Omit<OneWayOptions, "oneWay">): unknown;
+  /** Whether the caller's own mesh has begun to stop. */
+  isStopping?(): boolean;
   /** An id that no other stream has. */
   newId(): string;
   /** Cancels the streams that have no signal of their own. */
@@ -83,7 +90,11 @@ class Stub {
       return this.#caller.oneWay(this.#target, call, this.#options);
     return this.#caller.ask(this.#target, call, this.#options).then(
       (answer) => resultOf(answer, call),
-      (error) => Promise.reject(withName(error, call[0])),
+      (error) => {
+        const isCutOff =
+          error instanceof UndeliverableError && this.#caller.isStopping?.() === true;
+        throw isCutOff ? new MeshStoppedError() : withName(error, call[0]);
+      },
     );
   }
 }

@@ -132,12 +132,14 @@ export class Wakeups implements TimerTarget {
     }
     this.#thread.wheel.cancel(activation.timer);
     activation.timer = 0;
+    // The call stays due until it commits, which sets the timer again.
+    if (activation.scheduledRun?.isOver === false) return;
     activation.wokenMs = nowMs;
     this.#wake(activation.name);
   }
 
   #isCrowded(): boolean {
-    let waiting = this.#thread.outbox.waiting;
+    let waiting = 0;
     for (const rows of this.#parts.directory.sectors) waiting += rows.waiting.size;
     return waiting > MAX_WAITING;
   }

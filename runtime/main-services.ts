@@ -63,6 +63,7 @@ import { OperatorBaselineFile } from "../supervisors/safeguards/operator-baselin
 import { Safeguards } from "../supervisors/safeguards/safeguards.ts";
 import { Population } from "../supervisors/scaling/population.ts";
 import { Scaling } from "../supervisors/scaling/scaling.ts";
+import { StallMonitor } from "../supervisors/stall-monitor.ts";
 import type { ShardIncident } from "../supervisors/supervision-tree.ts";
 import { WorkerSupervisor } from "../supervisors/worker-supervisor.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -154,6 +155,7 @@ export class MainServices {
   halted = false;
   readonly #clock: Clock;
   readonly #dated: DatedOperations;
+  readonly #stalls: StallMonitor;
   readonly #peers: Peers;
   readonly requests: ControlSender;
   readonly #resends: Resends;
@@ -254,6 +256,15 @@ export class MainServices {
     });
     this.reader = new MeshReader(view, capabilities, this.selector, this.statusReader);
     this.interventions = this.#intervene(outside);
+    this.#stalls = new StallMonitor({
+      view,
+      onIncident: (incident) => this.incidents.add(incident),
+      waitsFor: (row) =>
+        this.interventions.look(row).then(
+          (reply) => reply?.waitsFor,
+          () => undefined,
+        ),
+    });
     this.freezer = this.#freezing(outside);
     this.scale = this.#scaling(outside, routes);
     this.tasks = this.#meshTasks(outside, ports.forecasts);
@@ -530,6 +541,10 @@ export class MainServices {
     const { total } = this.deadLetterStore.summary();
     const dropped = total["mailbox-full"] + total["dropped-oldest"];
     const traffic = { sent: messages.sent, shed: background + normal + high, dropped };
+    this.#stalls.tick(
+      this.#clock.nowMs(),
+      this.#state !== "running" || this.freezer.frozen.length > 0,
+    );
     if (this.#state !== "running") return;
     this.statusReader.look();
     const active = Math.min(agents.total, agents.active + (this.nodes?.inTransit() ?? 0));
@@ -550,6 +565,7 @@ export class MainServices {
     const isolatedAgents = countIsolated(this.dispatcher.view);
     return {
       ...status,
+      ...this.#stalls.status(this.#clock.nowMs()),
       mode: this.guards.modes.mode,
       ...(isolatedAgents > 0 && { isolatedAgents }),
       conflictsLastHour: this.scores.conflictsLastHour(status.messages.conflicts),

@@ -19,6 +19,7 @@ const MESH_OPTIONS = [
   "values",
   "maxPayloadBytes",
   "custodyBytes",
+  "overflowBytes",
   "maxDeliveries",
   "heartbeatMs",
   "supervision",

@@ -35,6 +35,7 @@ export interface TestMeshOptions
     | "values"
     | "maxPayloadBytes"
     | "custodyBytes"
+    | "overflowBytes"
     | "maxDeliveries"
     | "heartbeatMs"
     | "supervision"

@@ -2,7 +2,7 @@ import type { Clock, Log, Random } from "../api/actor/ports.ts";
 import { copyWords } from "../mailbox/copy.ts";
 import { CycleCounters } from "../mailbox/cycle-counters.ts";
 import { ringDoorbell } from "../mailbox/doorbell.ts";
-import { FRAME_LENGTH } from "../mailbox/frame.ts";
+import { FRAME_LENGTH, FRAME_TARGET } from "../mailbox/frame.ts";
 import {
   CONTROL_EPOCH,
   CONTROL_LAMPORT_F64,
@@ -129,6 +129,7 @@ export class ThreadContext {
     const { custody } = this.view;
     for (let i = 0; i < this.#doneCount; i++) custody.recycle(this.#done[i]);
     this.#doneCount = 0;
+    this.view.overflow.onCommitted();
   }
 
   /** Marks the cycle as needing a commit. */
@@ -163,21 +164,19 @@ export class ThreadContext {
     this.#touched = true;
   }
 
-  /** Copies a frame into a new custody slot; FULL when there is no space. */
+  /** Copies a frame into a free custody slot, which it returns; FULL is passed through. */
   takeIntoCustody(
+    slot: number,
     source: Int32Array,
     word: number,
-    target: number,
     lane: number,
     end: number,
-    urgent: boolean,
   ): number {
+    if (slot === FULL) return FULL;
     const length = source[word + FRAME_LENGTH];
     const { custody } = this.view;
-    const slot = custody.allocate(length, urgent);
-    if (slot === FULL) return FULL;
     copyWords(source, word, custody.words, slot + SLOT_FRAME, (length + 3) >>> 2);
-    custody.describe(slot, target, lane, end);
+    custody.describe(slot, source[word + FRAME_TARGET], lane, end);
     return slot;
   }
 }

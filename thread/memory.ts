@@ -39,8 +39,16 @@ import {
 import { CONTROL_WORDS } from "../mailbox/layout.ts";
 import { MessageTrace, TRACE_BYTES } from "../mailbox/message-trace.ts";
 import type { MailboxBounds } from "../mailbox/overflow.ts";
+import {
+  createOverflowMemory,
+  OverflowGauge,
+  type OverflowMemory,
+  type OverflowOptions,
+} from "../mailbox/overflow-memory.ts";
+import { OverflowStore } from "../mailbox/overflow-store.ts";
 import { ShapeTable, shapesBytes } from "../mailbox/shapes.ts";
 import type { ValueMode } from "../mailbox/value-rewriter.ts";
+import { scratchFile } from "../platform/scratch-file.ts";
 import type { TrustPlan } from "../trust/lanes/trust-plan.ts";
 import { NameTable } from "./name-table.ts";
 import { RoleTable, roleTableBytes } from "./role-table.ts";
@@ -56,6 +64,8 @@ export interface JournalPlan {
   readonly restored: boolean;
   /** Interval at which changed states that nothing waits for are passed to the writer, ms. */
   readonly checkpointMs: number;
+  /** By worker: the descriptor of its overflow file. A simulated journal has none. */
+  readonly overflowFiles?: readonly number[];
   readonly memory: SharedArrayBuffer;
 }
 
@@ -102,6 +112,7 @@ export interface MeshMemory {
   readonly lanes: SharedArrayBuffer;
   /** By thread. */
   readonly custody: readonly SharedArrayBuffer[];
+  readonly overflow: OverflowMemory;
   readonly registry: SharedArrayBuffer;
   readonly clusters: SharedArrayBuffer;
   readonly sectors: SharedArrayBuffer;
@@ -137,6 +148,7 @@ export function createMemory(
   custodyCapacityBytes: number,
   predictor: PredictorKind,
   children?: readonly PlacedChild[],
+  overflow?: OverflowOptions,
 ): MeshMemory {
   const placement = new SharedArrayBuffer(topology.rows);
   const threadOf = placeIndices(topology, threads - 1, children);
@@ -157,6 +169,7 @@ export function createMemory(
       { length: threads },
       () => new SharedArrayBuffer(custodyBytes(custodyCapacityBytes)),
     ),
+    overflow: createOverflowMemory(threads, topology.rows, overflow),
     registry,
     clusters: new SharedArrayBuffer(clusterSummariesBytes(topology)),
     sectors: new SharedArrayBuffer(sectorSummariesBytes(topology)),
@@ -204,6 +217,8 @@ export interface ThreadView {
   readonly controlDoubles: Float64Array;
   readonly lanes: Lanes;
   readonly custody: Custody;
+  readonly overflow: OverflowStore;
+  readonly gauge: OverflowGauge;
   /** Words and bytes of every thread's custody, to read payloads that another thread holds. */
   readonly custodyWords: readonly Int32Array[];
   readonly custodyBytes: readonly Uint8Array[];
@@ -224,11 +239,26 @@ export interface ThreadView {
   readonly threadDoubles: readonly Float64Array[];
 }
 
+/** Opens the two places where a thread's messages are stored. */
+export function openMessages(
+  { memory }: MeshPlan,
+  thread: number,
+  { orchestrator: outside }: Topology,
+): Pick<ThreadView, "custody" | "overflow"> {
+  const custody = new Custody(memory.custody[thread]);
+  const descriptor = memory.overflow.files?.[thread - 1];
+  const file = descriptor === undefined ? undefined : scratchFile(descriptor);
+  const gauge = new OverflowGauge(memory.overflow);
+  const parts = { memory: memory.overflow, thread, custody, gauge, file, outside };
+  return { custody, overflow: new OverflowStore(parts) };
+}
+
 /** Opens the memory as `thread` in its incarnation `epoch`. */
 export function viewMemory(plan: MeshPlan, thread: number, epoch: number): ThreadView {
   const { memory } = plan;
   const topology = createTopology(plan.topology);
   const registry = createRegistry(memory.registry, topology.rows);
+  const { custody, overflow } = openMessages(plan, thread, topology);
   const names = topology.named > 0 ? plan.moduleMemory.at(-1) : undefined;
   return {
     thread,
@@ -236,7 +266,9 @@ export function viewMemory(plan: MeshPlan, thread: number, epoch: number): Threa
     control: controlOf(memory.control, thread),
     controlDoubles: controlDoublesOf(memory.control, thread),
     lanes: new Lanes(memory.lanes, memory.control, thread, plan.threads, plan.lanes, epoch),
-    custody: new Custody(memory.custody[thread]),
+    custody,
+    overflow,
+    gauge: new OverflowGauge(memory.overflow),
     custodyWords: memory.custody.map((buffer) => new Int32Array(buffer)),
     custodyBytes: memory.custody.map((buffer) => new Uint8Array(buffer)),
     registry,

@@ -153,6 +153,15 @@ export class NameTable {
     return -1;
   }
 
+  /** The row of an agent whose name has this hash, by a scan of its sector; −1 if there is none. */
+  rowOfHash(hash: number): number {
+    const { from, to } = namedRowsOf(this.#topology, sectorOfHash(hash, this.#topology.sectors));
+    let at = 1 + this.#indexOf(from) * ENTRY_WORDS;
+    for (let row = from; row < to; row++, at += ENTRY_WORDS)
+      if (this.#words[at + HASH] === (hash | 0) && this.#words[at + LENGTH] > 0) return row;
+    return -1;
+  }
+
   #indexOf(row: number): number {
     const { agentsPerSector } = this.#topology;
     return row - (Math.floor(row / agentsPerSector) + 1) * (agentsPerSector - this.#perSector);

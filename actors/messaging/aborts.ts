@@ -3,6 +3,7 @@ import { FRAME_SOURCE, FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/fr
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
+import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { AbortRequest } from "../../thread/control-requests.ts";
 import type { CellTable } from "../cell-table.ts";
@@ -32,7 +33,7 @@ export class Aborts {
   readonly #cells: CellTable;
   readonly #outbox: Outbox;
   readonly #deadLetterRouter: DeadLetterRouter;
-  /** Aborted asks that were not found: they are still in transit, or were answered meanwhile. */
+  /** Aborted asks that were not found: they are in transit or in the overflow, or were answered meanwhile. */
   #expected = new Set<string>();
   /** The same for the previous period. */
   #older = new Set<string>();
@@ -64,7 +65,7 @@ export class Aborts {
   /** The agent's side. Only the ask's own sender can abort it. */
   receive(asker: number, target: number, { sequence, createdMs }: AbortRequest): void {
     const isIt = (slot: number): boolean => {
-      const name = this.#nameOf(slot);
+      const name = isOverflowed(slot) ? undefined : this.#nameOf(slot);
       return name?.[1] === sequence && name[2] === createdMs && name[0] === asker;
     };
     for (const agent of this.#hooks.named?.rowsBehind(target) ?? [target])
@@ -88,7 +89,7 @@ export class Aborts {
     return slot !== EMPTY;
   }
 
-  /** Whether the message that has just arrived is an ask whose abort came first. */
+  /** Whether the message that has just arrived, or left the overflow, is an ask whose abort came first. */
   drops(slot: number): boolean {
     const name = this.#nameOf(slot);
     if (name === undefined) return false;
@@ -104,6 +105,11 @@ export class Aborts {
   #forgetLater(): void {
     const { wheel, nowMs } = this.#thread;
     const onTimer = (): void => {
+      // The ask may be in the overflow, which is not searched.
+      if (!this.#thread.view.overflow.isEmpty) {
+        this.#forgetLater();
+        return;
+      }
       this.#older = this.#expected;
       this.#expected = new Set();
       this.isExpecting = false;

@@ -28,6 +28,9 @@ import type { ReplyRouter } from "./reply-router.ts";
 /** Bytes of stored dead letters that may wait for space on the lane to main; more are listed after the next start. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 
+/** Overflowed messages of a thread that a shutdown lists as dead letters. It only counts the others. */
+const MAX_LISTED_AT_STOP = 10_000;
+
 const CARRIED = FrameFlag.NOTHING | FrameFlag.NUMBER;
 
 /** The reason given to a rejected ask, by dead-letter code. */
@@ -69,6 +72,7 @@ export class DeadLetterRouter implements DeadLetterSink {
   /** Frames of stored dead letters that wait for space on that lane: main must list every one of them. */
   readonly #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
+  #abandoned = 0;
 
   constructor({ thread, hooks, payloadReader, outbox, replyRouter }: DeadLetterRouterParts) {
     this.#thread = thread;
@@ -119,6 +123,21 @@ export class DeadLetterRouter implements DeadLetterSink {
     const mark = isLeftToNextStart ? undefined : this.#markOf(words, doubles, 0, code);
     if (mark !== undefined) this.#hooks.journal?.dead(mark, isJournaled ? undefined : bytes);
     this.#sendDeadLetter(words, doubles, bytes, 0, code, mark !== undefined);
+    this.#thread.touch();
+  }
+
+  /**
+   * At shutdown: dead-letters a message in the overflow. Only the first are read and listed, so that a long backlog does
+   * not delay the stop. The journal keeps the durable ones.
+   */
+  abandon(ref: number): void {
+    const { view, counters } = this.#thread;
+    const code = DeadLetterCode.MESH_STOPPING;
+    const copy = this.#abandoned++ < MAX_LISTED_AT_STOP ? view.overflow.tryRead(ref) : undefined;
+    if (copy === undefined) this.#unlisted.set(code, (this.#unlisted.get(code) ?? 0) + 1);
+    else this.#sendDeadLetter(copy.words, copy.doubles, copy.bytes, SLOT_FRAME, code, false);
+    counters.counts[Count.DEAD_LETTERED]++;
+    view.overflow.end(ref, counters.cycle);
     this.#thread.touch();
   }
 

@@ -118,33 +118,24 @@ export class DeliveryMode {
    * Refuses a waiting durable message while the journal is failing, or if its turn was cut off and will send it again.
    * False for all others.
    */
-  refuse({ header, receipt, slot, turn }: WaitingSend): boolean {
-    if (turn?.isCutOff === true && slot === 0) {
+  refuse({ header, receipt, turn }: WaitingSend): boolean {
+    if (turn?.isCutOff === true) {
       receipt?.settle("dropped");
       return true;
     }
-    // A message in custody was handed to the journal with its turn, and is written when the disk recovers.
-    const fault = isDurable(header) && slot === 0 ? this.#faultFor(turn) : undefined;
+    const fault = isDurable(header) ? this.#faultFor(turn) : undefined;
     if (fault !== undefined) receipt?.fail(fault);
     return fault !== undefined;
   }
 
   /** Settles the receipt of a message that waited. */
   settle(entry: WaitingSend, state: "sent" | "dropped" | "rejected"): void {
-    const { header, receipt, slot, turn, digest } = entry;
-    if (isDurable(header)) {
-      if (state !== "rejected" && turn !== undefined)
-        this.#deduplicator.note(turn, digest as number);
-      // The journal has had it since its turn ended, and must record that it will never be delivered.
-      if (state === "rejected" && slot !== 0)
-        this.#journal.end({ origin: header.operation, sequence: header.sequence });
-    }
+    const { header, receipt, turn, digest } = entry;
+    if (isDurable(header) && state !== "rejected" && turn !== undefined)
+      this.#deduplicator.note(turn, digest as number);
     if (receipt === undefined) return;
     if (state === "sent" && isDurable(header) && entry.ahead === undefined)
       this.#journal.receipt(receipt);
-    // Wait until the journal has recorded its end: a crash before then would deliver it.
-    else if (state === "rejected" && isDurable(header) && slot !== 0)
-      this.#journal.onDisk(() => receipt.settle(state));
     else receipt.settle(state === "sent" ? "accepted" : state);
   }
 

@@ -5,7 +5,6 @@ import { FRAME_LENGTH, FRAME_TYPE, FrameFlag, frameFlags } from "../../mailbox/f
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { twoThreads } from "../../test/support/two-threads.ts";
-import { MAX_WAITING } from "./send-backlog.ts";
 
 /** With two workers: an agent on the sender's thread, and one on the other. */
 const NEAR = 1;
@@ -37,16 +36,17 @@ describe("the fast path", () => {
     expect(await framesOf(undefined)).toEqual(await framesOf({}));
   });
 
-  test("lets no message overtake one that waits for capacity", async () => {
+  test("lets no message overtake one that has overflowed", async () => {
     const got: unknown[] = [];
     const { shard, settle } = await twoThreads({ receive: (_, message) => void got.push(message) });
     const { maxMessages } = shard.plan.bounds;
     const tell = (n: number) => shard.outbox.tell(0, NEAR, n, undefined, undefined).status;
     for (let n = 0; n < maxMessages; n++) expect(tell(n)).toBe("accepted");
-    expect(tell(maxMessages)).toBe("waiting");
+    tell(maxMessages);
+    expect(shard.view.gauge.messages).toBe(1);
     shard.turnRunner.run();
     expect(got.length).toBeGreaterThan(0);
-    expect(tell(maxMessages + 1)).toBe("waiting");
+    tell(maxMessages + 1);
     settle();
     expect(got).toEqual(Array.from({ length: maxMessages + 2 }, (_, n) => n));
   });
@@ -89,7 +89,8 @@ test("a tell that is shed does not pass its delivery mode on to the next message
   const { shard } = await twoThreads({});
   const tell = (agent: number, options: TellOptions) =>
     shard.outbox.tell(0, agent, 1, options, undefined).status;
-  for (let i = 0; i < MAX_WAITING && tell(NEAR, {}) !== "rejected"; i++);
+  tell(NEAR, {});
+  shard.view.gauge.setUsage(1, shard.view.gauge.limitBytes, 1);
   expect(tell(NEAR, { volatile: true })).toBe("rejected");
   expect(tell(FAR, { priority: 3 })).toBe("accepted");
   const words = new Int32Array(takeFrame(shard, FAR).buffer);

@@ -27,6 +27,7 @@ import { FULL } from "../../mailbox/ring.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { Hooks } from "../hooks.ts";
+import { takesCalls } from "./call-targets.ts";
 import type { CapacityCache } from "./capacity-cache.ts";
 import type { LoadShedder } from "./load-shedder.ts";
 import { traceSend } from "./send-trace.ts";
@@ -53,6 +54,8 @@ export interface FastSenderParts {
 export class FastSender {
   /** False while earlier sends wait, which a new one must not overtake. The outbox sets it. */
   isOpen = true;
+  /** False while a named agent may be behind, which only the general path finds out. The outbox sets it. */
+  takesCalls = true;
   /** Sends since the outbox last told the flood gate of them. */
   sent = 0;
   readonly #thread: ThreadContext;
@@ -148,10 +151,11 @@ export class FastSender {
     return true;
   }
 
-  /** Whether the message needs a trace context, or a breaker or a revocation blocks it. */
+  /** Whether the message needs a trace context or its agent's row, or a breaker or a revocation blocks it. */
   #isSpecial(source: number, target: number, cause: number): boolean {
     return (
       this.#spans.telemetry !== undefined ||
+      (!this.takesCalls && takesCalls(this.#thread.view.topology, target)) ||
       (cause !== 0 && isTraced(this.#custody.words[cause + SLOT_FRAME + FRAME_TYPE])) ||
       (!this.#routes.isClear && this.#shedder.isBarred(source, target, DEFAULT_PRIORITY))
     );

@@ -104,7 +104,7 @@ export class FrameRouter {
     const { view, counters } = this.#thread;
     const thread = view.placement[header.target];
     if (thread === view.thread) {
-      const slot = view.custody.allocate(FRAME_BYTES + length, header.priority === 3);
+      const slot = this.#hooks.inbox.allocate(FRAME_BYTES + length, header.priority === 3);
       if (slot === FULL) return false;
       const { words, doubles } = view.custody;
       writeHeader(words, doubles, slot + SLOT_FRAME, FRAME_BYTES + length, header);

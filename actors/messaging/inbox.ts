@@ -1,6 +1,7 @@
 import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/agent-state.ts";
 import { observeHop } from "../../coordination/profile.ts";
 import { FLAG_LATENCY_MEASURED } from "../../coordination/registry.ts";
+import { isNamedRow } from "../../coordination/topology.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_LENGTH,
@@ -16,37 +17,28 @@ import type { InLane } from "../../mailbox/lanes.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { hasRoom } from "../../mailbox/overflow.ts";
+import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { CellTable } from "../cell-table.ts";
-import type { Checkpoints } from "../checkpoints.ts";
 import type { Hooks, LocalDelivery } from "../hooks.ts";
 import type { Aborts } from "./aborts.ts";
 import { childStampAt } from "./child-stamp.ts";
+import { ClosedMailboxes } from "./closed-mailboxes.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
-import { sendOn } from "./forward.ts";
 import type { DepartureQueue } from "./gateway.ts";
-import type { Outbox } from "./outbox.ts";
+import type { MailboxOverflow } from "./mailbox-overflow.ts";
 import type { SendDeduplicator } from "./send-deduplicator.ts";
 
 /** How long an ask that was withdrawn before it arrived is remembered, ms. */
 const ON_LANE_MS = 10_000;
-/** Delay before retrying a forwarded message that found its lane full, ms. */
-const ROOM_MS = 1;
-
-/**
- * Shares of the custody not used by states that messages may fill before the worker stops accepting from main, and from
- * other workers. The rest is reserved for messages between its own agents.
- */
-const MOST_BY_MAIN = 5 / 8;
-const MOST_BY_OTHERS = 6 / 8;
 
 /** Messages of a cycle between two that are timed. With the timed one a prime, so that rounds of agents take turns. */
 const MOST_UNSAMPLED = 12;
 
-type InboxHooks = Pick<Hooks, "cycle" | "gateway" | "lifecycle" | "named" | "operations">;
+type InboxHooks = Pick<Hooks, "cycle" | "gateway" | "inbox" | "lifecycle" | "named" | "operations">;
 
 /** The collaborators of {@link Inbox}. */
 export interface InboxParts {
@@ -54,26 +46,23 @@ export interface InboxParts {
   readonly hooks: InboxHooks;
   readonly cells: CellTable;
   readonly deduplicator: SendDeduplicator;
-  readonly checkpoints: Checkpoints;
-  readonly outbox: Outbox;
+  readonly overflow: MailboxOverflow;
   readonly deadLetterRouter: DeadLetterRouter;
   readonly aborts: Aborts;
 }
 
 /** Receives messages from lanes and from agents of this thread, into custody and then a mailbox. */
 export class Inbox implements LocalDelivery {
+  readonly overflow: MailboxOverflow;
+  readonly closed: ClosedMailboxes;
   readonly #thread: ThreadContext;
   readonly #hooks: InboxHooks;
   readonly #cells: CellTable;
   readonly #deduplicator: SendDeduplicator;
-  readonly #checkpoints: Checkpoints;
-  readonly #outbox: Outbox;
   readonly #deadLetterRouter: DeadLetterRouter;
   readonly #aborts: Aborts;
   /** Withdrawn asks from outside that may still be on their lane. */
   readonly #withdrawn = new Set<number>();
-  /** Messages for agents that have moved, waiting for space on the lane. */
-  #leaving: number[] = [];
   #sampledCycle = 0;
   #unsampled = 0;
 
@@ -82,8 +71,7 @@ export class Inbox implements LocalDelivery {
     hooks,
     cells,
     deduplicator,
-    checkpoints,
-    outbox,
+    overflow,
     deadLetterRouter,
     aborts,
   }: InboxParts) {
@@ -91,13 +79,13 @@ export class Inbox implements LocalDelivery {
     this.#hooks = hooks;
     this.#cells = cells;
     this.#deduplicator = deduplicator;
-    this.#checkpoints = checkpoints;
-    this.#outbox = outbox;
+    this.overflow = overflow;
+    this.closed = new ClosedMailboxes({ thread, hooks, deduplicator, deadLetterRouter, overflow });
     this.#deadLetterRouter = deadLetterRouter;
     this.#aborts = aborts;
   }
 
-  /** Takes a message over from a lane. False leaves it there: custody is full. */
+  /** Takes a message over from a lane. False leaves it there: it fits neither custody nor the overflow. */
   accept(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
     const departures = this.#hooks.gateway?.departures;
     if (departures?.holdsBack(lane.urgent) !== true && this.#take(ring, word, end, lane))
@@ -122,10 +110,9 @@ export class Inbox implements LocalDelivery {
     const { words } = ring;
     const target = words[word + FRAME_TARGET];
     const isOperation = frameKind(words[word + FRAME_TYPE]) === FrameKind.OPERATION;
-    if (!isOperation && !lane.urgent && !this.#hasRoomFor(lane)) return false;
     const slot = isOperation
       ? operations.slots.take(ring, word, end, lane)
-      : this.#thread.takeIntoCustody(words, word, target, lane.id, end, lane.urgent);
+      : this.#copy(words, word, end, lane);
     if (slot === FULL) return false;
     view.custody.stamp(slot, SlotState.QUEUED, 0);
     ports.failpoint?.("frame-taken");
@@ -151,29 +138,32 @@ export class Inbox implements LocalDelivery {
     return this.#unsampled === 0 || (view.registry.flags[agent] & FLAG_LATENCY_MEASURED) === 0;
   }
 
-  /**
-   * Whether to accept more from this lane. An agent without memory for its sends takes no turn, and without turns no
-   * memory is freed. So work in progress has precedence over new messages.
-   */
-  #hasRoomFor({ id }: InLane): boolean {
-    const { view } = this.#thread;
-    // Main buffers what does not fit in its custody: see `outbound-overflow.ts`.
-    if (view.thread === 0) return true;
-    const share = id >>> 1 === 0 ? MOST_BY_MAIN : MOST_BY_OTHERS;
-    return view.custody.hasShareLeft(
-      share,
-      this.#checkpoints.words,
-      this.#outbox.holdingBytes >>> 2,
-    );
+  #copy(words: Int32Array, word: number, end: number, { id, urgent }: InLane): number {
+    const slot = this.overflow.allocate(words[word + FRAME_LENGTH], urgent);
+    // While the overflow fails, the lane waits, and the rest of custody is left to the turns that free it. Main buffers
+    // what does not fit: see `outbound-overflow.ts`.
+    const mustWait = !urgent && this.#thread.view.thread !== 0 && !this.overflow.isWritable;
+    if (slot === FULL || !mustWait || this.overflow.mayStay(slot))
+      return this.#thread.takeIntoCustody(slot, words, word, id, end);
+    this.#thread.view.custody.free(slot);
+    return FULL;
+  }
+
+  allocate(frameBytes: number, isUrgent: boolean): number {
+    return this.overflow.allocate(frameBytes, isUrgent);
+  }
+
+  evictFor(frameBytes: number): number {
+    return this.overflow.evictFor(frameBytes);
   }
 
   /** Takes a message from an untrusted sender and dead-letters it. False leaves it on the lane: custody is full. */
   refuse(ring: FrameMemory, word: number, end: number, lane: InLane): boolean {
     const { view, counters } = this.#thread;
     const { words } = ring;
-    const target = words[word + FRAME_TARGET];
     // Allocated as urgent: it is held for this cycle only, and must not block the messages behind it.
-    const slot = this.#thread.takeIntoCustody(words, word, target, lane.id, end, true);
+    const free = this.overflow.allocate(words[word + FRAME_LENGTH], true);
+    const slot = this.#thread.takeIntoCustody(free, words, word, lane.id, end);
     if (slot === FULL) return false;
     view.custody.stamp(slot, SlotState.QUEUED, 0);
     counters.counts[Count.ACCEPTED]++;
@@ -207,7 +197,8 @@ export class Inbox implements LocalDelivery {
       state === QUARANTINED ||
       state === STOPPED ||
       (agent >= view.topology.spawnBase && isForEarlierChild(view, slot)) ||
-      (frameKind(type) === FrameKind.ASK && this.#mayBeCancelled) ||
+      (frameKind(type) === FrameKind.ASK && (this.#mayBeCancelled || !view.overflow.isEmpty)) ||
+      !this.overflow.mayStay(slot) ||
       this.#deduplicator.mayBeOpen(type) ||
       !hasRoom(plan.bounds, mailboxes.depth[agent], mailboxes.heldBytes[agent], bytes)
     ) {
@@ -239,13 +230,7 @@ export class Inbox implements LocalDelivery {
       return;
     }
     const state = view.registry.state[agent];
-    if (
-      (this.#withdrawn.size > 0 && this.#withdrawn.delete(outsideAsk(view, slot))) ||
-      (this.#aborts.isExpecting && this.#aborts.drops(slot))
-    ) {
-      this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
-      return;
-    }
+    if (this.#expiresIfCancelled(slot)) return;
     if (agent >= view.topology.spawnBase && isForEarlierChild(view, slot)) {
       this.#deadLetterRouter.deadLetter(slot, lifecycle.stoppedCode);
       return;
@@ -263,15 +248,15 @@ export class Inbox implements LocalDelivery {
     const starts = isHere && state === NOT_STARTED && agent < view.topology.agents;
     if (cell === undefined && !starts) {
       // An agent that has moved is reached through main.
-      if (!isHere) this.passOn(slot);
+      if (!isHere) this.closed.passOn(slot);
       else if (this.#hooks.named?.route(slot) !== true)
         this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNKNOWN_ACTOR);
       return;
     }
-    if (
+    let isOverLimit =
       priority < 3 &&
-      !hasRoom(plan.bounds, mailboxes.depth[agent], mailboxes.heldBytes[agent], bytes)
-    ) {
+      !hasRoom(plan.bounds, mailboxes.depth[agent], mailboxes.heldBytes[agent], bytes);
+    if (isOverLimit) {
       const policy = plan.bounds.overflow[priority];
       if (policy === "drop-newest") {
         this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
@@ -283,56 +268,66 @@ export class Inbox implements LocalDelivery {
           this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
           return;
         }
-        this.#deadLetterRouter.deadLetter(oldest, DeadLetterCode.DROPPED_OLDEST);
+        this.closed.deadLetter(oldest, DeadLetterCode.DROPPED_OLDEST);
+        isOverLimit = false;
       }
-      // "block" and "reject" are decided at the sender, which sees this mailbox's depth in the registry. Messages that
-      // were already in transit are accepted: at most a lane's worth.
+      // "block" and "reject" are decided at the sender, which finds this mailbox's depth in the registry.
+      if (view.names !== undefined && isNamedRow(view.topology, agent))
+        view.gauge.noteFullRow(view.names.hashAt(agent), agent, mailboxes.depth);
     }
     // A message whose turn was open goes first, so that the repeated turn sees the same state.
     if (this.#deduplicator.isOpen(agent, slot)) mailboxes.pushFront(agent, 3, slot, bytes);
-    else mailboxes.push(agent, priority, slot, bytes);
+    else this.overflow.enqueue(agent, slot, isOverLimit, cell?.busy !== false);
     if (cell !== undefined && !cell.busy && cell.alive) runQueue.push(agent);
   }
 
-  /** Forwards a message to its agent's current host, behind those that already wait for space. */
-  passOn(slot: number): void {
-    this.#hooks.named?.readdress(slot);
-    if (this.#leaving.length === 0 && sendOn(this.#thread, this.#hooks, this.#deduplicator, slot))
-      return;
-    this.#leaving.push(slot);
-    if (this.#leaving.length > 1) return;
-    const { wheel, nowMs } = this.#thread;
-    wheel.schedule(nowMs + ROOM_MS, { onTimer: () => this.#passOnAgain() }, 0);
+  /** Dead-letters an ask that its sender has withdrawn or aborted; false for any other message. */
+  #expiresIfCancelled(slot: number): boolean {
+    const isCancelled =
+      (this.#withdrawn.size > 0 && this.#withdrawn.delete(outsideAsk(this.#thread.view, slot))) ||
+      (this.#aborts.isExpecting && this.#aborts.drops(slot));
+    if (isCancelled) this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+    return isCancelled;
   }
 
-  #passOnAgain(): void {
-    const leaving = this.#leaving;
-    this.#leaving = [];
-    // The agent may have moved back meanwhile.
-    for (const slot of leaving) this.deliver(slot);
+  /** Appends a message that is in the overflow to an agent's mailbox, without reading it. */
+  deliverOverflowed(agent: number, ref: number): void {
+    const { view, mailboxes, runQueue } = this.#thread;
+    const { overflow } = view;
+    overflow.retarget(ref, agent);
+    mailboxes.push(agent, framePriority(overflow.typeOf(ref)), ref, overflow.lengthOf(ref));
+    runQueue.push(agent);
+  }
+
+  load(agent: number, ref: number): number {
+    const { view, mailboxes } = this.#thread;
+    const slot = this.overflow.loadForTurn(agent, ref);
+    if (slot !== FULL) return this.#expiresIfCancelled(slot) ? EMPTY : slot;
+    const { overflow } = view;
+    mailboxes.pushFront(agent, framePriority(overflow.typeOf(ref)), ref, overflow.lengthOf(ref));
+    return FULL;
   }
 
   /**
    * Expires these asks in an agent's mailbox; other messages keep their order. Control requests overtake messages, so
-   * an ask that is not found may still be on its lane, and expires when it arrives.
+   * an ask that is not found may still be on its lane, or in the overflow, and expires when it arrives.
    */
   withdraw(agent: number, asks: ReadonlySet<number>): void {
     const { mailboxes, view, wheel, nowMs } = this.#thread;
-    const { words } = view.custody;
+    const { overflow } = view;
     const missing = new Set(asks);
     for (let priority = 0; priority < 4; priority++) {
       const kept: number[] = [];
       for (;;) {
         const slot = mailboxes.popOldest(agent, priority);
         if (slot === EMPTY) break;
-        if (missing.delete(outsideAsk(view, slot)))
+        if (!isOverflowed(slot) && missing.delete(outsideAsk(view, slot)))
           this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
         else kept.push(slot);
       }
       for (const slot of kept) {
-        const at = slot + SLOT_FRAME;
-        const isShared = frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION;
-        mailboxes.push(agent, priority, slot, isShared ? 0 : words[at + FRAME_LENGTH]);
+        const isShared = frameKind(overflow.typeOf(slot)) === FrameKind.OPERATION;
+        mailboxes.push(agent, priority, slot, isShared ? 0 : overflow.lengthOf(slot));
       }
     }
     if (missing.size === 0) return;
@@ -349,8 +344,7 @@ export class Inbox implements LocalDelivery {
     for (let p = 0; p <= priority; p++) {
       const slot = mailboxes.popOldest(agent, p);
       if (slot === EMPTY) continue;
-      if (frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]) !== FrameKind.OPERATION)
-        return slot;
+      if (frameKind(view.overflow.typeOf(slot)) !== FrameKind.OPERATION) return slot;
       mailboxes.pushFront(agent, p, slot, 0);
     }
     return EMPTY;

@@ -17,7 +17,7 @@ function twoThreads(
   sink: Partial<MainSink> = {},
   clock: { nowMs: number } = { nowMs: 0 },
 ): { main: Dispatcher; shard: Dispatcher } {
-  const options = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 4, spawnCapacity: 0 };
+  const options = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 100, spawnCapacity: 0 };
   const plan = planThreads(options, 1, 1024 * 1024);
   const dispatcherOf = (thread: number): Dispatcher => {
     const view = viewMemory(plan, thread, 1);
@@ -117,7 +117,7 @@ test("a backlog that is slow to scan leaves half of the time for turns", () => {
   const { registry, topology } = main.view;
   registry.queueDepth.fill(DEFAULT_BOUNDS.maxMessages);
   for (let id = 0; id < 1000; id++) {
-    main.outbox.tell(topology.orchestrator, id % 4, id, undefined, undefined);
+    main.outbox.tell(topology.orchestrator, id % 100, id, undefined, undefined);
   }
   expect(main.outbox.waiting).toBe(1000);
   let triedMs = 0;

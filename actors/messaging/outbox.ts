@@ -7,9 +7,17 @@ import {
   type Receipt,
   WaitingReceipt,
 } from "../../api/actor/receipt.ts";
-import { answerPriority, FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
-import { copyHeader, emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
+import { isNamedRow } from "../../coordination/topology.ts";
+import {
+  answerPriority,
+  FRAME_BYTES,
+  FrameFlag,
+  FrameKind,
+  ttlPausesWhenFrozen,
+} from "../../mailbox/frame.ts";
+import { copyHeader, emptyHeader, type Header, isMessage, urgency } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
+import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import { framesPerCommit } from "../../thread/commit-size.ts";
 import type { ThreadContext } from "../../thread/context.ts";
@@ -17,7 +25,7 @@ import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import type { AgentCell } from "../cell.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { Hooks } from "../hooks.ts";
-import { BackpressureDeadlocks } from "./backpressure-deadlocks.ts";
+import { mailboxRowOf, NO_NAME, nameHashOf, queueRowOf } from "./call-targets.ts";
 import { CapacityCache } from "./capacity-cache.ts";
 import { DeadLetterCode } from "./dead-letter-code.ts";
 import { type DeferredLoad, DeferredSends } from "./deferred-sends.ts";
@@ -25,12 +33,22 @@ import { DeliveryMode, isDurable } from "./delivery-mode.ts";
 import { DEFAULT_PRIORITY, FastSender } from "./fast-sender.ts";
 import { FrameRouter } from "./frame-router.ts";
 import { LoadShedder } from "./load-shedder.ts";
-import { MAX_WAITING, MAX_WAITING_BYTES, SendBacklog, type WaitingSend } from "./send-backlog.ts";
+import type { MailboxOverflow } from "./mailbox-overflow.ts";
+import { OutgoingQueues } from "./outgoing-queues.ts";
+import { PacedReceipts } from "./paced-receipts.ts";
+import { pollDelayMs } from "./poll-delay.ts";
+import {
+  MAX_WAITING,
+  MAX_WAITING_BYTES,
+  type RetryOutcome,
+  SendBacklog,
+  type WaitingSend,
+} from "./send-backlog.ts";
 import type { SendDeduplicator } from "./send-deduplicator.ts";
-import { deadlineAfter, ttlPausesWhenFrozen } from "./send-options.ts";
+import { deadlineAfter } from "./send-options.ts";
 import { traceSend } from "./send-trace.ts";
 import type { Spans } from "./spans.ts";
-import { isLastWord, StagedSends } from "./staged-sends.ts";
+import { isLastWord, StagedReplies } from "./staged-replies.ts";
 import type { TurnSends } from "./turn-sends.ts";
 import type { WriteAhead } from "./write-ahead.ts";
 
@@ -42,7 +60,7 @@ const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
 const NO_ROOM_TO_ANSWER =
   "its answer was dropped: too many answers are queued for the asker's thread";
 
-/** A backlog of up to this many sends is retried in every cycle. */
+/** A backlog of up to this many queues is retried in every cycle. */
 const RETRY_EACH_CYCLE = 64;
 /** Sends since the last commit from which on a handler's tells share one reading of the clock. */
 const BURST = 8;
@@ -59,12 +77,22 @@ export interface OutboxParts {
   readonly cells: CellTable;
   readonly spans: Spans;
   readonly deduplicator: SendDeduplicator;
+  readonly overflow: MailboxOverflow;
+}
+
+/** The receipt of a message in the backlog. */
+class BacklogReceipt extends WaitingReceipt {
+  /** Undefined once the message has left the backlog. */
+  entry: WaitingSend | undefined;
 }
 
 /**
  * Sends messages: each is encoded once, straight into the target's lane or, on the same thread, into custody. Nothing
- * is visible before the cycle's commit. A message that does not fit waits in an ordered, bounded backlog, and its turn
- * does not complete until it is sent: that is the backpressure.
+ * is visible before the cycle's commit.
+ *
+ * An agent's message never waits for its target: a full mailbox or lane overflows, and only the receipt waits. It stays
+ * in the backlog, with its turn, only while the journal has no space or the mesh is frozen. A message from outside also
+ * waits there while its target's mailbox is full.
  */
 export class Outbox implements TimerTarget {
   /** Sends since the last commit. */
@@ -86,41 +114,45 @@ export class Outbox implements TimerTarget {
   readonly #marks: DeliveryMode;
   readonly #fast: FastSender;
   readonly #frames: FrameRouter;
-  readonly #staged: StagedSends;
-  readonly #heldTurns: BackpressureDeadlocks;
+  readonly #staged: StagedReplies;
+  readonly #outgoing: OutgoingQueues;
+  readonly #receipts: PacedReceipts;
+  readonly #isMain: boolean;
+  /** Agents whose last waiting send has gone out in this retry, so that their turns can end. */
+  readonly #unblocked: AgentCell[] = [];
   /** The asks in the backlog, by sequence number. */
   readonly #waitingAsks = new Map<number, WaitingSend>();
   readonly #header: Header = emptyHeader();
   #retryTimer: TimerId = 0;
+  /** The retry is set for later than usual, because nothing has moved since `#progressMs`. */
+  #isRetryDelayed = false;
+  #progressMs = 0;
   #held = false;
   /** Edge in the wait graph of the ask being sent. */
   #askEdge = -1;
   /** Flags of the message being sent, besides those of its payload. */
   #flags = 0;
+  /** For the message being sent: see `call-targets.ts`. */
+  #nameHash = NO_NAME;
+  /** The message being sent has found its target's mailbox full. */
+  #isTargetFull = false;
 
-  constructor({ thread, hooks, cells, spans, deduplicator }: OutboxParts) {
+  constructor({ thread, hooks, cells, spans, deduplicator, overflow }: OutboxParts) {
     this.#thread = thread;
     this.#hooks = hooks;
     this.#spans = spans;
-    const { placement } = thread.view;
+    this.#isMain = thread.view.thread === 0;
     this.#admission = new LoadShedder(thread, hooks, cells);
     this.#marks = new DeliveryMode(thread, hooks, deduplicator);
     this.#frames = new FrameRouter(thread, hooks);
-    this.#staged = new StagedSends(thread, hooks);
-    this.#heldTurns = new BackpressureDeadlocks(thread, hooks);
+    this.#staged = new StagedReplies(thread);
+    this.#receipts = new PacedReceipts(thread, overflow);
     this.#room = new CapacityCache(thread.plan.bounds, thread.view);
     const [shedder, room] = [this.#admission, this.#room];
     this.#fast = new FastSender({ thread, hooks, cells, spans, shedder, room });
-    this.#backlog = new SendBacklog({
-      maxMessages: MAX_WAITING,
-      maxBytes: MAX_WAITING_BYTES,
-      queueOf: ({ target, priority }) => target * 2 + urgency(priority),
-    });
-    this.#posts = new SendBacklog({
-      maxMessages: Number.POSITIVE_INFINITY,
-      maxBytes: MAX_ANSWER_BYTES,
-      queueOf: ({ target, priority }) => placement[target] * 2 + urgency(priority),
-    });
+    this.#outgoing = new OutgoingQueues({ thread, hooks, frames: this.#frames, room, overflow });
+    this.#backlog = new SendBacklog(MAX_WAITING, MAX_WAITING_BYTES);
+    this.#posts = new SendBacklog(Number.POSITIVE_INFINITY, MAX_ANSWER_BYTES);
   }
 
   /** See {@link ActorContext.tell}. `cell` is the sender, if an agent of this thread. For `tag` see `#dispatch`. */
@@ -220,6 +252,31 @@ export class Outbox implements TimerTarget {
     return entry !== undefined;
   }
 
+  /** Takes back a tell whose `receipt` is waiting, and rejects it. False if it is on its way, or on its way to the disk. */
+  withdraw(receipt: Receipt): boolean {
+    const entry = receipt instanceof BacklogReceipt ? receipt.entry : undefined;
+    if (entry === undefined || (entry.ahead ?? "unwritten") !== "unwritten") return false;
+    this.#backlog.remove(entry);
+    this.#release(entry);
+    entry.receipt?.settle("rejected");
+    return true;
+  }
+
+  /**
+   * Whether `source` sending these messages would add to an overflow that is full. A message for an idle agent does not,
+   * nor do as many as the sender has taken from its own overflow.
+   */
+  exceedsOverflow(source: number, sends: readonly { target: number; message: unknown }[]): boolean {
+    const { gauge, registry, topology } = this.#thread.view;
+    if (gauge.fill < 1) return false;
+    const queued = sends.filter(({ target, message }) => {
+      const nameHash = nameHashOf(topology, target, message);
+      if (this.#outgoing.has(queueRowOf(topology, target, nameHash), DEFAULT_PRIORITY)) return true;
+      return registry.queueDepth[mailboxRowOf(this.#thread, target, nameHash, true)] > 0;
+    });
+    return queued.length > Math.max(0, -gauge.debts[source]);
+  }
+
   #refuseAsk(id: number, source: number, target: number): void {
     const { view } = this.#thread;
     const { asks } = this.#hooks;
@@ -247,13 +304,17 @@ export class Outbox implements TimerTarget {
     cell: AgentCell | undefined,
     tag: number | undefined,
   ): Receipt {
-    if (!this.#admission.takes(source, target, priority, this.#backlog.fill)) {
+    const { topology, registry } = this.#thread.view;
+    const nameHash = nameHashOf(topology, target, message);
+    const fill = this.#fillFor(kind, source, target, message, queueOf(target, priority, nameHash));
+    if (!this.#admission.takes(source, target, priority, fill)) {
       // Or the next message would be durable or volatile in its place.
       this.#marks.take();
       return REJECTED;
     }
     const bare = this.#prepare(kind, source, target, message, priority, operation, deadlineMs);
-    const { topology, registry } = this.#thread.view;
+    this.#nameHash = nameHash;
+    this.#isTargetFull = false;
     if (target >= topology.spawnBase) this.#header.release = 1 + (tag ?? registry.childTag[target]);
     const receipt = this.#marks.unsendable(this.#header, bare, cell);
     if (receipt !== undefined) return receipt;
@@ -263,17 +324,15 @@ export class Outbox implements TimerTarget {
       return this.#defer(length, cell, cell.extras.sends, barred);
     if (barred >= 0) return this.#drop(length, barred, cell);
     traceSend(this.#thread, source, target, cell?.slot ?? 0);
-    const waits = this.#held || this.#backlog.holdsBack(this.#header);
+    const waits = this.#held || this.#backlog.holdsBack(this.#queue);
     const isAhead = isDurable(this.#header) && this.#writeAhead !== undefined;
     const sent = waits
-      ? "no-room"
-      : isAhead
-        ? (this.#overflow(this.#header, length) ?? "full")
-        : this.#offer(length);
+      ? "full"
+      : (this.#applyPolicy(length) ?? (!isAhead && this.#place(length) ? "sent" : "full"));
     switch (sent) {
       case "sent": {
         // Before any commit: the record of the send must commit together with the message.
-        const sentReceipt = this.#marks.receipt(this.#header);
+        const sentReceipt = this.#paced(this.#marks.receipt(this.#header), cell);
         this.#countSent();
         return sentReceipt;
       }
@@ -282,8 +341,51 @@ export class Outbox implements TimerTarget {
       case "rejected":
         return REJECTED;
       default:
-        return this.#wait(length, cell);
+        return this.#wait(length, cell, sent === "no-room");
     }
+  }
+
+  /** How near a send is to a limit, 0 to 1, for the flood gate. */
+  #fillFor(kind: number, source: number, target: number, message: unknown, queue: number): number {
+    if (this.#isOfAction(kind, source)) return 0;
+    if (this.#thread.view.gauge.fill >= 1 && this.exceedsOverflow(source, [{ target, message }]))
+      return 1;
+    return this.#backlog.fillFor(queue);
+  }
+
+  /** Whether a message belongs to an action that has committed. Its limits were checked before, and it must not be lost. */
+  #isOfAction(kind: number, source: number): boolean {
+    return (
+      kind === FrameKind.TELL && !this.#isMain && isNamedRow(this.#thread.view.topology, source)
+    );
+  }
+
+  /** The backlog's queue for the prepared message. */
+  get #queue(): number {
+    return queueOf(this.#header.target, this.#header.priority, this.#nameHash);
+  }
+
+  /** The queue of the prepared post: there is one for each lane. */
+  get #postQueue(): number {
+    return this.#thread.view.placement[this.#header.target] * 2 + urgency(this.#header.priority);
+  }
+
+  /** Makes the receipt of the prepared message wait while its target or its lane is behind. */
+  #paced(receipt: Receipt, cell: AgentCell | undefined): Receipt {
+    if (!this.#isTargetFull && this.#outgoing.length === 0) return receipt;
+    const { kind, source, target, priority, payload } = this.#header;
+    // An agent's own mailbox can drain only once its turn ends.
+    if (cell === undefined || kind !== FrameKind.TELL || target === source) return receipt;
+    const thread = this.#thread;
+    const [nameHash, isTargetFull] = [this.#nameHash, this.#isTargetFull];
+    const queueRow = queueRowOf(thread.view.topology, target, nameHash);
+    if (!isTargetFull && !this.#outgoing.has(queueRow, priority)) return receipt;
+    const rowIfBehind = (): number => {
+      const row = mailboxRowOf(thread, target, nameHash);
+      const isFull = isTargetFull && !this.#room.has(row, FRAME_BYTES + payload, thread.nowMs | 0);
+      return isFull || this.#outgoing.has(queueRow, priority) ? row : -1;
+    };
+    return this.#receipts.pace(receipt, cell, { key: this.#queue, rowIfBehind });
   }
 
   #countSent(): void {
@@ -304,34 +406,27 @@ export class Outbox implements TimerTarget {
    * look at the receipt. A dead letter is deferred too: it could be replayed.
    */
   #defer(length: number, cell: AgentCell, turn: TurnSends, bar: number): Receipt {
-    const header = { ...this.#header };
+    const header = this.#header;
     if (bar < 0) traceSend(this.#thread, header.source, header.target, cell.slot);
-    const waits = this.#held || this.#backlog.holdsBack(header);
-    const ahead = this.#deferred.loadOf(header.target);
-    const overflow =
-      bar >= 0 ? "dropped" : waits ? "no-room" : this.#overflow(header, length, ahead);
-    if (overflow === "rejected" || this.#deferred.isFull(length)) return REJECTED;
-    if (overflow === "no-room" && this.#backlog.isFull(length)) return REJECTED;
+    const waits = this.#held || this.#backlog.holdsBack(this.#queue);
+    const ahead = this.#nameHash === NO_NAME ? this.#deferred.loadOf(header.target) : undefined;
+    const overflow = bar >= 0 ? "dropped" : waits ? "full" : this.#applyPolicy(length, ahead);
+    const isFull =
+      this.#deferred.isFull(length) || (waits && this.#backlog.isFull(this.#queue, length));
+    if (overflow === "rejected" || (isFull && !this.#isOfAction(header.kind, header.source)))
+      return REJECTED;
     const code = bar >= 0 ? bar : DeadLetterCode.MAILBOX_FULL;
     if (overflow === "dropped" && !isDurable(header)) return this.#drop(length, code, cell);
     const receipt = overflow === "dropped" ? undefined : new WaitingReceipt();
-    const entry: WaitingSend = {
-      header,
-      bytes: this.#thread.codec.bytes.slice(0, length),
-      length,
-      receipt,
-      cell: cell.self === header.target ? undefined : cell,
-      sender: cell,
-      slot: 0,
-      isAdmitted: overflow === undefined,
-    };
+    const entry = this.#entryOf(length, this.#queue, receipt, cell);
+    entry.isAdmitted = overflow === undefined;
     this.#marks.waits(entry);
     if (overflow === "dropped") entry.barred = code;
     if (header.kind === FrameKind.ASK) this.#waitingAsks.set(header.sequence, entry);
     this.#deferred.add(turn, entry);
     this.#fast.isOpen = false;
     this.#scheduleFlush();
-    return receipt ?? DROPPED;
+    return receipt === undefined ? DROPPED : this.#paced(receipt, cell);
   }
 
   /**
@@ -361,15 +456,14 @@ export class Outbox implements TimerTarget {
   }
 
   #send(entry: WaitingSend): void {
-    if (entry.sender !== undefined) entry.sender.sendsLoose++;
-    if (!this.#held && !this.#backlog.holdsBack(entry.header) && this.#retryOne(entry)) {
+    if (entry.sender !== undefined) entry.sender.sendsWaiting++;
+    if (!this.#held && !this.#backlog.holdsBack(entry.queue) && this.#retryOne(entry) === "done") {
       this.#release(entry);
       this.#thread.touch();
       return;
     }
     entry.isAdmitted = false;
     this.#backlog.push(entry);
-    if (entry.cell !== undefined) entry.cell.sendsWaiting++;
     this.retrySoon();
   }
 
@@ -377,10 +471,10 @@ export class Outbox implements TimerTarget {
   dropDurable(cell: AgentCell): void {
     const turn = cell.extras?.sends;
     if (turn === undefined) return;
-    const isDropped = (entry: WaitingSend): boolean => entry.turn === turn && entry.slot === 0;
-    for (const entry of cell.sendsLoose > 0 ? this.#backlog.remove(isDropped) : []) {
+    const isDropped = (entry: WaitingSend): boolean => entry.turn === turn;
+    for (const entry of cell.sendsWaiting > 0 ? this.#backlog.entries.filter(isDropped) : []) {
+      this.#backlog.remove(entry);
       this.#release(entry);
-      if (entry.cell !== undefined) this.#heldTurns.withdraw(entry.cell, entry.header.target);
       entry.receipt?.settle("dropped");
     }
     for (const entry of this.#deferred.take(turn)) {
@@ -395,7 +489,7 @@ export class Outbox implements TimerTarget {
     // A replay that meets the same obstacle: the stored letter stays, and there must not be two.
     if (this.#writeAhead?.replacing !== undefined) return DROPPED;
     if (isDurable(this.#header) && journal?.hasRoomForDead(length) === false)
-      return this.#wait(length, cell, code);
+      return this.#wait(length, cell, false, code);
     deadLetters.deadLetterUnsent(this.#header, length, code);
     this.#marks.deadLettered(this.#header);
     return DROPPED;
@@ -429,38 +523,41 @@ export class Outbox implements TimerTarget {
     return length;
   }
 
-  /** Tries to place the prepared message: checks the mailbox limits first, then the space in the lane or custody. */
-  #offer(length: number, isStaged = false): Sent {
-    return (
-      this.#overflow(this.#header, length) ?? (this.#place(length, isStaged) ? "sent" : "full")
-    );
-  }
-
-  /** Applies the overflow policy if the mailbox is full; undefined if the message may be sent. */
-  #overflow(
-    { kind, priority, target }: Header,
-    length: number,
-    ahead?: Readonly<DeferredLoad>,
-  ): Sent | undefined {
+  /** Applies the overflow policy if the prepared message's mailbox is full; undefined if it may be sent. */
+  #applyPolicy(length: number, ahead?: Readonly<DeferredLoad>): Sent | undefined {
+    const { kind, priority, source, target } = this.#header;
     if (kind === FrameKind.SIGNAL || priority >= 3) return undefined;
     const { plan, nowMs } = this.#thread;
+    const row = mailboxRowOf(this.#thread, target, this.#nameHash);
     const bytes = FRAME_BYTES + length;
     if (
       ahead === undefined
-        ? this.#room.has(target, bytes, nowMs | 0)
-        : this.#room.hasBehind(target, bytes, ahead)
+        ? this.#room.has(row, bytes, nowMs | 0)
+        : this.#room.hasBehind(row, bytes, ahead)
     )
       return undefined;
-    const policy = plan.bounds.overflow[priority];
-    if (policy === "reject") return "rejected";
+    // The calls that wait for a row in a sector are in no agent's mailbox, so no policy drops them.
+    const policy =
+      this.#nameHash !== NO_NAME && row === target ? "block" : plan.bounds.overflow[priority];
+    if (policy === "reject") return this.#isOfAction(kind, source) ? "dropped" : "rejected";
     if (policy === "drop-newest") return "dropped";
-    return policy === "block" ? "no-room" : undefined;
+    this.#isTargetFull = policy === "block";
+    return this.#isTargetFull && this.#isMain ? "no-room" : undefined;
   }
 
-  /** Writes the prepared frame to its lane or custody; false if full. A staged frame is already journaled. */
-  #place(length: number, isStaged = false): boolean {
-    if (isStaged || !isDurable(this.#header)) return this.#frames.place(this.#header, length);
-    return this.#marks.place(this.#header, length, () => this.#frames.place(this.#header, length));
+  /** Journals the prepared frame unless it `isJournaled`, and places it; false if there is no space. */
+  #place(length: number, isJournaled = false): boolean {
+    if (isJournaled || !isDurable(this.#header)) return this.#write(length);
+    return this.#marks.place(this.#header, length, () => this.#write(length));
+  }
+
+  #write(length: number): boolean {
+    const header = this.#header;
+    if (this.#isMain || !isMessage(header.kind)) return this.#frames.place(header, length);
+    const row = queueRowOf(this.#thread.view.topology, header.target, this.#nameHash);
+    const isSent = this.#outgoing.send(header, length, row);
+    if (this.#outgoing.length > 0) this.retrySoon();
+    return isSent;
   }
 
   /** Places or queues a frame that is exempt from mailbox limits (answers, incidents, control). */
@@ -469,30 +566,58 @@ export class Outbox implements TimerTarget {
   }
 
   #tryPost(length: number): boolean {
-    return !this.#posts.holdsBack(this.#header) && this.#place(length);
+    return !this.#posts.holdsBack(this.#postQueue) && this.#place(length);
   }
 
   #postLater(length: number): void {
-    const { bytes } = this.#thread.codec;
-    this.retrySoon();
-    const entry = this.#posts.add(this.#header, bytes, length, undefined, undefined);
+    const entry = this.#entryOf(length, this.#postQueue, undefined, undefined);
+    this.#posts.push(entry);
     if (isLastWord(this.#header.kind)) this.#staged.keep(entry);
+    this.retrySoon();
   }
 
-  #wait(length: number, cell: AgentCell | undefined, barred?: number): Receipt {
-    const receipt = new WaitingReceipt();
-    // Never block a turn on the agent's own mailbox, which can only drain once that turn ends.
-    const held = cell?.self === this.#header.target ? undefined : cell;
-    if (this.#backlog.isFull(length)) return REJECTED;
-    const { codec } = this.#thread;
-    const entry = this.#backlog.add(this.#header, codec.bytes, length, receipt, held, cell);
+  /** A copy of the prepared frame. */
+  #entryOf(
+    length: number,
+    queue: number,
+    receipt: WaitingReceipt | undefined,
+    sender: AgentCell | undefined,
+  ): WaitingSend {
+    return {
+      header: { ...this.#header },
+      bytes: this.#backlog.copyOf(this.#thread.codec.bytes, length),
+      length,
+      queue,
+      nameHash: this.#nameHash,
+      receipt,
+      sender,
+      slot: 0,
+      // Some messages get these next; adding them later would copy the object's fields.
+      turn: undefined,
+      digest: 0,
+      isAdmitted: false,
+      ahead: undefined,
+      replaces: undefined,
+      thread: 0,
+    };
+  }
+
+  /** Puts the prepared message into the backlog. `isBlocked`: its target's mailbox is full. */
+  #wait(length: number, cell: AgentCell | undefined, isBlocked: boolean, barred?: number): Receipt {
+    const { kind, source, sequence } = this.#header;
+    const queue = this.#queue;
+    if (this.#backlog.isFull(queue, length, isBlocked) && !this.#isOfAction(kind, source))
+      return REJECTED;
+    const receipt = new BacklogReceipt();
+    const entry = this.#entryOf(length, queue, receipt, cell);
+    receipt.entry = entry;
+    this.#backlog.push(entry, isBlocked);
     this.#marks.waits(entry);
-    if (entry.header.kind === FrameKind.ASK) this.#waitingAsks.set(entry.header.sequence, entry);
+    if (kind === FrameKind.ASK) this.#waitingAsks.set(sequence, entry);
     if (barred !== undefined) entry.barred = barred;
     else if (isDurable(entry.header) && this.#writeAhead?.add(entry) === true)
       this.#handOver(entry);
-    if (held !== undefined) held.sendsWaiting++;
-    if (cell !== undefined) cell.sendsLoose++;
+    if (cell !== undefined) cell.sendsWaiting++;
     this.retrySoon();
     return receipt;
   }
@@ -503,24 +628,39 @@ export class Outbox implements TimerTarget {
 
   /** Hands a durable message from outside to the journal if its mailbox has capacity; false if it has to wait. */
   #handOver(entry: WaitingSend): boolean {
-    if (this.#held || this.#overflow(entry.header, entry.length) !== undefined) return false;
+    this.#address(entry);
+    if (this.#held || this.#applyPolicy(entry.length) !== undefined) return false;
     return this.#writeAhead?.write(entry) === true;
   }
 
-  /** Mailboxes do not signal free capacity, so the backlog is polled, by default after 1 ms. */
-  retrySoon(afterMs = 1): void {
+  /** Call when something has begun to wait: it is retried after 1 ms, and then ever more rarely. */
+  retrySoon(): void {
+    this.#progressMs = this.#thread.nowMs;
     this.#reviewFastPath();
-    if (this.#retryTimer !== 0 || this.#held) return;
-    this.#retryTimer = this.#thread.wheel.schedule(this.#thread.nowMs + afterMs, this, 0);
+    if (this.#retryTimer === 0 || this.#isRetryDelayed) this.#retryAfter(1, false);
+  }
+
+  #retryAfter(delayMs: number, isDelayed: boolean): void {
+    const { wheel, nowMs } = this.#thread;
+    if (this.#retryTimer !== 0) wheel.cancel(this.#retryTimer);
+    this.#retryTimer = this.#held ? 0 : wheel.schedule(nowMs + delayMs, this, 0);
+    this.#isRetryDelayed = isDelayed;
   }
 
   /** A long backlog takes over 1 ms to scan, so back off to leave time for the turns that free capacity. */
   onTimer(): void {
     const { clock } = this.#thread.ports;
     const beganMs = clock.nowMs();
+    const { waiting } = this;
+    this.#isRetryDelayed = false;
+    if (!this.#held) this.#outgoing.retry();
     this.#retry();
     this.#retryTimer = 0;
-    if (this.waiting > 0) this.retrySoon(1 + 2 * (clock.nowMs() - beganMs));
+    if (this.waiting < waiting) this.#progressMs = beganMs;
+    if (this.waiting === 0) return;
+    const scanMs = 2 * (clock.nowMs() - beganMs);
+    const delayMs = pollDelayMs(beganMs - this.#progressMs);
+    this.#retryAfter(delayMs + scanMs, delayMs > 1 + scanMs);
   }
 
   /** Retries the backlog as part of a cycle; a long one is left to the timer. Returns how many were sent. */
@@ -531,24 +671,28 @@ export class Outbox implements TimerTarget {
     this.#reviewFastPath();
     const { waiting } = this;
     if (waiting === 0) return 0;
+    if (!this.#held) this.#outgoing.retry();
     const isDue = this.#held || this.#writeAhead?.hasUpdates === true;
-    if (waiting > RETRY_EACH_CYCLE && !isDue) return 0;
-    this.#retry();
+    if (isDue || this.#backlog.queues <= RETRY_EACH_CYCLE) this.#retry();
+    if (this.waiting < waiting) this.retrySoon();
     return waiting - this.waiting;
   }
 
   /** Call whenever a message may have begun to wait.  */
   #reviewFastPath(): void {
-    this.#fast.isOpen = !this.#held && this.#backlog.length === 0 && this.#deferred.length === 0;
+    const waiting = this.#backlog.length + this.#deferred.length + this.#outgoing.length;
+    const { fill } = this.#thread.view.gauge;
+    this.#fast.isOpen = !this.#held && waiting === 0 && fill < 1;
+    this.#fast.takesCalls = fill === 0;
   }
 
   #retry(): void {
     if (this.#thread.ports.afterMicrotasks === undefined) this.#flushSuspended();
     this.#posts.retry((entry) => {
       this.#takeUp(entry);
-      if (!this.#place(entry.length)) return false;
+      if (!this.#place(entry.length)) return "waiting";
       this.#staged.release(entry);
-      return true;
+      return "done";
     });
     const { view } = this.#thread;
     const { deadLetters } = this.#hooks;
@@ -556,92 +700,79 @@ export class Outbox implements TimerTarget {
     if (deadLetters.waiting > 0) deadLetters.retry();
     if (writeAhead !== undefined) writeAhead.hasUpdates = false;
     if (this.#held) return;
-    // Targets with a message that could not be handed to the journal: later ones must not get there first.
-    const stalled = new Set<number>();
     this.#backlog.retry(
       (entry) => {
-        if (!this.#retryOne(entry)) {
-          if (entry.ahead === "unwritten") stalled.add(entry.header.target);
-          return false;
-        }
+        const outcome = this.#retryOne(entry);
+        if (outcome !== "done") return outcome;
         this.#release(entry);
-        if (entry.cell !== undefined) this.#heldTurns.release(entry.cell, entry.header.target);
-        view.control[CONTROL_RESUMED] = (entry.cell?.self ?? -1) + 1;
-        return true;
+        if (entry.sender?.sendsWaiting === 0) this.#unblocked.push(entry.sender);
+        view.control[CONTROL_RESUMED] = (entry.sender?.self ?? -1) + 1;
+        return outcome;
       },
-      (entry) => {
-        this.#heldTurns.note(entry);
-        const { target } = entry.header;
-        // So that one batch of the journal takes many messages for one agent.
-        if (entry.ahead === "unwritten" && (stalled.has(target) || !this.#handOver(entry)))
-          stalled.add(target);
-      },
+      // So that one batch of the journal takes many messages for one agent.
+      writeAhead && ((entry) => entry.ahead !== "unwritten" || this.#handOver(entry)),
     );
     // First, because the turns that end now may send.
     this.#reviewFastPath();
-    this.#heldTurns.end();
+    for (const cell of this.#unblocked.splice(0)) this.#hooks.turns.onSendsDone(cell);
   }
 
-  /** Retries a waiting message; true if it has left the backlog, whatever the outcome. */
-  #retryOne(entry: WaitingSend): boolean {
+  #retryOne(entry: WaitingSend): RetryOutcome {
     const { header, ahead, length } = entry;
-    if (ahead === "writing" || ahead === "rejected") return ahead === "rejected";
+    if (ahead === "writing") return "waiting";
+    if (ahead === "rejected") return "done";
     this.#takeUp(entry);
     if (ahead === "written") {
-      if (!this.#place(length, true)) return false;
+      if (!this.#place(length, true)) return "waiting";
       this.#marks.settle(entry, "sent");
-      return true;
+      return "done";
     }
     // It was never sent, and its sender knows.
-    if (this.#marks.refuse(entry)) return true;
+    if (this.#marks.refuse(entry)) return "done";
     if (entry.barred !== undefined) return this.#dropWaiting(entry, entry.barred);
     if (header.deadlineMs !== 0 && header.deadlineMs <= this.#thread.nowMs)
       return this.#dropWaiting(entry, DeadLetterCode.EXPIRED);
-    const state = ahead === undefined ? this.#offerAgain(entry) : this.#overflow(header, length);
-    if (state === undefined) this.#writeAhead?.write(entry);
-    if (state === undefined || state === "full" || state === "no-room") return false;
+    const policy = entry.isAdmitted === true ? undefined : this.#applyPolicy(length);
+    const state = policy ?? (ahead === undefined && this.#place(length) ? "sent" : "full");
+    if (state === "no-room") return "blocked";
+    if (state === "full") return "waiting";
     if (state !== "dropped") this.#marks.settle(entry, state);
-    else if (!this.#dropWaiting(entry, DeadLetterCode.MAILBOX_FULL)) return false;
+    else if (this.#dropWaiting(entry, DeadLetterCode.MAILBOX_FULL) !== "done") return "waiting";
     if (state !== "sent" && header.kind === FrameKind.ASK)
       this.#refuseAsk(header.operation, header.source, header.target);
-    return true;
+    return "done";
   }
 
-  /** Dead-letters a waiting message after `#takeUp`; false if the journal has no space for it yet. */
-  #dropWaiting(entry: WaitingSend, code: number): boolean {
+  /** Dead-letters a waiting message after `#takeUp`, unless the journal has no space for it yet. */
+  #dropWaiting(entry: WaitingSend, code: number): RetryOutcome {
     const { deadLetters, journal } = this.#hooks;
-    const { header, length, slot, replaces } = entry;
+    const { header, length, replaces } = entry;
     if (replaces === undefined) {
-      if (isDurable(header) && journal?.hasRoomForDead(slot === 0 ? length : 0) === false)
-        return false;
-      deadLetters.deadLetterUnsent(this.#header, length, code, slot !== 0);
+      // Not "waiting", which would let the journal take this message.
+      if (isDurable(header) && journal?.hasRoomForDead(length) === false) return "blocked";
+      deadLetters.deadLetterUnsent(this.#header, length, code);
     }
     this.#marks.settle(entry, "dropped");
-    return true;
+    return "done";
   }
 
+  /** The entry has left the backlog, whether or not it was sent. */
   #release(entry: WaitingSend): void {
     if (entry.header.kind === FrameKind.ASK) this.#waitingAsks.delete(entry.header.sequence);
     if (entry.ahead !== undefined) this.#writeAhead?.release(entry);
-    this.#staged.release(entry);
-  }
-
-  /** Retries a send. It may exceed the mailbox limit if its target is in a cycle of agents blocked on each other. */
-  #offerAgain(entry: WaitingSend): Sent {
-    const { header, sender, length, slot } = entry;
-    if (entry.isAdmitted === true) return this.#place(length) ? "sent" : "full";
-    const isStaged = slot !== 0;
-    const sent = this.#offer(length, isStaged);
-    if (sent !== "no-room" || sender === undefined) return sent;
-    this.#heldTurns.note(entry);
-    if (!this.#heldTurns.isRing(sender.self, header.target)) return sent;
-    return this.#place(length, isStaged) ? "sent" : "full";
+    if (entry.sender !== undefined) entry.sender.sendsWaiting--;
+    if (entry.receipt instanceof BacklogReceipt) entry.receipt.entry = undefined;
   }
 
   /** Makes a waiting send the prepared one again. */
   #takeUp(entry: WaitingSend): void {
-    copyHeader(entry.header, this.#header);
+    this.#address(entry);
     this.#thread.codec.adopt(entry.bytes, entry.length);
+  }
+
+  #address({ header, nameHash }: WaitingSend): void {
+    copyHeader(header, this.#header);
+    this.#nameHash = nameHash;
   }
 
   /**
@@ -660,7 +791,7 @@ export class Outbox implements TimerTarget {
     const length = this.#prepare(FrameKind.ANSWER, agent, asker, value, priority, id, beganMs);
     this.#header.flags |= flag;
     if (this.#tryPost(length)) return;
-    if (!this.#posts.isFull(length)) {
+    if (!this.#posts.isFull(this.#postQueue, length)) {
       this.#postLater(length);
       return;
     }
@@ -686,7 +817,7 @@ export class Outbox implements TimerTarget {
   ): void {
     const length = this.#prepare(FrameKind.ANSWER, agent, asker, value, priority, id, beganMs);
     this.#header.flags |= flag;
-    const entry = waitingPost(this.#header, this.#thread.codec.bytes.slice(0, length), 0);
+    const entry = this.#entryOf(length, this.#postQueue, undefined, undefined);
     this.#staged.keep(entry);
     this.#postOnDisk(entry);
   }
@@ -728,7 +859,7 @@ export class Outbox implements TimerTarget {
     const length = this.#prepare(FrameKind.RESPONSE, agent, main, value, priority, operation, 0);
     if (this.#tryPost(length)) return;
     // Dropped when the backlog is full, to bound memory; the sector's report still carries the outcome.
-    if (!this.#posts.isFull(length)) this.#postLater(length);
+    if (!this.#posts.isFull(this.#postQueue, length)) this.#postLater(length);
   }
 
   /** Reports a CONFLICT turn to main. False if the backlog is full; throws as {@link respond} does. */
@@ -737,7 +868,7 @@ export class Outbox implements TimerTarget {
     const length = this.#prepare(FrameKind.CONFLICT, agent, main, report, 1, 0, 0);
     if (this.#tryPost(length)) return true;
     // A flood of conflicts must leave three quarters of the backlog to answers.
-    if (this.#posts.isFull(length + 0.75 * MAX_ANSWER_BYTES)) return false;
+    if (this.#posts.isFull(this.#postQueue, length + 0.75 * MAX_ANSWER_BYTES)) return false;
     this.#postLater(length);
     return true;
   }
@@ -755,7 +886,7 @@ export class Outbox implements TimerTarget {
     this.#header.flags = 0;
     this.#header.payload = length * 4;
     if (
-      !this.#posts.holdsBack(this.#header) &&
+      !this.#posts.holdsBack(this.#postQueue) &&
       this.#frames.placeWords(this.#header, words, length)
     )
       return;
@@ -780,21 +911,19 @@ export class Outbox implements TimerTarget {
     if (this.waiting > 0) this.retrySoon();
   }
 
-  get holdingBytes(): number {
-    return this.#backlog.holdingBytes;
-  }
-
   /** Sends that wait for capacity, or for the outcome of their turn. */
   get waiting(): number {
     const { deadLetters } = this.#hooks;
-    return this.#backlog.length + this.#posts.length + this.#deferred.length + deadLetters.waiting;
+    const messages = this.#backlog.length + this.#deferred.length + this.#outgoing.length;
+    return messages + this.#posts.length + deadLetters.waiting;
   }
 
   /** At shutdown: dead-letters the messages that are still waiting. */
   abandon(): void {
     const { deadLetters } = this.#hooks;
+    this.#outgoing.abandon();
     this.#backlog.retry((entry) => {
-      const { ahead, slot, turn, replaces, length } = entry;
+      const { ahead, turn, replaces, length } = entry;
       const isAhead = ahead === "writing" || ahead === "written";
       const isRepeated = turn?.key !== undefined && !turn.isOver;
       this.#takeUp(entry);
@@ -803,31 +932,33 @@ export class Outbox implements TimerTarget {
           this.#header,
           length,
           DeadLetterCode.MESH_STOPPING,
-          isAhead || isRepeated || slot !== 0,
+          isAhead || isRepeated,
         );
       if (isAhead) this.#writeAhead?.leaveToNextStart(entry);
       else if (ahead !== "rejected") entry.receipt?.settle("dropped");
       this.#release(entry);
-      return true;
+      return "done";
     });
   }
 
-  /** Saves an ending turn's waiting sends in custody; false if it cannot. See {@link StagedSends}. */
-  stage(cell: AgentCell): boolean {
-    return this.#staged.stage(this.#backlog.entries, cell);
-  }
-
-  /** On a replacement worker: requeues the waiting sends that completed turns had staged. */
-  adopt(slots: readonly number[]): void {
-    for (const slot of slots) {
+  /** On a replacement worker: requeues what completed turns had sent, and their replies. */
+  adopt(entries: readonly MessageEntry[]): void {
+    for (const slot of entries) {
+      if (isOverflowed(slot)) {
+        this.#outgoing.adopt(slot);
+        continue;
+      }
       const { header, bytes } = this.#staged.adopt(slot);
-      const backlog = isLastWord(header.kind) ? this.#posts : this.#backlog;
+      copyHeader(header, this.#header);
+      this.#thread.codec.adopt(bytes, bytes.length);
+      const entry = this.#entryOf(bytes.length, this.#postQueue, undefined, undefined);
+      entry.slot = slot;
       // An answer may have been waiting for the disk.
       if (header.kind === FrameKind.ANSWER && this.#hooks.journal !== undefined)
-        this.#postOnDisk(waitingPost(header, bytes, slot));
-      else backlog.add(header, bytes, bytes.length, undefined, undefined, undefined, slot);
+        this.#postOnDisk(entry);
+      else this.#posts.push(entry);
     }
-    if (slots.length > 0) this.retrySoon();
+    if (entries.length > 0) this.retrySoon();
   }
 
   /** The next sequence number of this thread's messages. */
@@ -836,16 +967,8 @@ export class Outbox implements TimerTarget {
   }
 }
 
-/** A frame that no receipt or agent waits for. */
-function waitingPost(header: Header, bytes: Uint8Array, slot: number): WaitingSend {
-  const { length } = bytes;
-  return {
-    header: { ...header },
-    bytes,
-    length,
-    receipt: undefined,
-    cell: undefined,
-    sender: undefined,
-    slot,
-  };
+/** The backlog's queue for a message: one for each target, or name of an agent, and urgency. */
+function queueOf(target: number, priority: number, nameHash: number): number {
+  const name = nameHash === NO_NAME ? 0 : (nameHash & 0xffffff) * 2 ** 28;
+  return name + target * 2 + urgency(priority);
 }

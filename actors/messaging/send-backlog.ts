@@ -1,4 +1,5 @@
 import type { WaitingReceipt } from "../../api/actor/receipt.ts";
+import { Fifo } from "../../mailbox/fifo.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { AgentCell } from "../cell.ts";
 import type { TurnSends } from "./turn-sends.ts";
@@ -14,17 +15,22 @@ const IN_HEAP_BYTES = 64;
 /** Small, because one waiting message keeps its whole block alive. */
 const BLOCK_BYTES = 4096;
 
+/** A target may fill this share of a backlog however many others are behind. */
+const FAIR_SHARE = 1 / 256;
+
 /** A message that did not fit: its header, its encoded payload, and the receipt and agent that wait for it. */
 export interface WaitingSend {
   readonly header: Header;
   readonly bytes: Uint8Array;
   readonly length: number;
+  /** The ordered queue that it belongs to. */
+  readonly queue: number;
+  /** See `call-targets.ts`. */
+  readonly nameHash: number;
   readonly receipt: WaitingReceipt | undefined;
-  /** The agent that it blocks. */
-  readonly cell: AgentCell | undefined;
-  /** The agent whose turn sent it; undefined if there was none. */
+  /** The agent whose turn sent it, and cannot end without it; undefined if there was none. */
   readonly sender: AgentCell | undefined;
-  /** Its custody slot, once its turn has ended; 0 while it exists only in this heap. */
+  /** For a reply that is kept in custody, its slot; 0 while it exists only in this heap. */
   slot: number;
   /** For a durable message: the sending turn, and the digest under which the send is recorded. */
   turn?: TurnSends | undefined;
@@ -42,86 +48,76 @@ export interface WaitingSend {
   isLeft?: boolean;
 }
 
-/** A backlog's limits, and the function that assigns each message to an ordered queue. */
-export interface BacklogBounds {
-  readonly maxMessages: number;
-  readonly maxBytes: number;
-  readonly queueOf: (header: Header) => number;
+/** What a retry did with a message: it has left the backlog, waits for transport, or waits for its target's mailbox. */
+export type RetryOutcome = "done" | "waiting" | "blocked";
+
+/** Messages, and the bytes of their payloads. */
+interface Load {
+  messages: number;
+  bytes: number;
 }
 
-/** Sends that wait for capacity, oldest first. Order is preserved within each queue. */
+interface Queue extends Load {
+  entries: Fifo<WaitingSend>;
+  /** Entries that were removed from the middle, and are skipped. */
+  removed: Set<WaitingSend> | undefined;
+  /** Its target's mailbox is full. */
+  isBlocked: boolean;
+}
+
+/**
+ * Sends that wait in this thread's heap, in ordered queues. Queues whose target's mailbox is full have a separate
+ * limit, so a slow agent does not use up the space for messages to others.
+ */
 export class SendBacklog {
-  readonly #bounds: BacklogBounds;
-  #entries: WaitingSend[] = [];
-  /** How many wait, by target and urgency. */
-  readonly #queues = new Map<number, number>();
-  #bytes = 0;
-  #holdingBytes = 0;
+  readonly #maxMessages: number;
+  readonly #maxBytes: number;
+  readonly #queues = new Map<number, Queue>();
+  readonly #moving: Load = { messages: 0, bytes: 0 };
+  readonly #blocked: Load = { messages: 0, bytes: 0 };
   #block = new ArrayBuffer(BLOCK_BYTES);
   #blockUsed = 0;
 
-  constructor(bounds: BacklogBounds) {
-    this.#bounds = bounds;
+  constructor(maxMessages: number, maxBytes: number) {
+    this.#maxMessages = maxMessages;
+    this.#maxBytes = maxBytes;
   }
 
   get length(): number {
-    return this.#entries.length;
+    return this.#moving.messages + this.#blocked.messages;
   }
 
-  /** Bytes of the messages that block an agent, which excludes what an agent sends itself. */
-  get holdingBytes(): number {
-    return this.#holdingBytes;
+  /** The number of queues, which is what a {@link retry} costs. */
+  get queues(): number {
+    return this.#queues.size;
   }
 
-  /** How full it is, in messages or in bytes, whichever is more: 0 to 1. */
-  get fill(): number {
-    if (this.#entries.length === 0) return 0;
-    const { maxMessages, maxBytes } = this.#bounds;
-    return Math.max(this.#entries.length / maxMessages, this.#bytes / maxBytes);
+  /** How full it is for a message of this queue, in messages or in bytes, whichever is more: 0 to 1. */
+  fillFor(key: number): number {
+    if (this.#queues.size === 0) return 0;
+    const queue = this.#queues.get(key);
+    if (queue?.isBlocked !== true) return this.#fillOf(this.#moving);
+    return Math.min(this.#fillOf(this.#blocked), this.#fillOf(queue) / FAIR_SHARE);
   }
 
-  /** True when `bytes` more would be too many. */
-  isFull(bytes: number): boolean {
-    const { maxMessages, maxBytes } = this.#bounds;
-    return this.#entries.length >= maxMessages || this.#bytes + bytes > maxBytes;
+  /** True when a message of this queue with `bytes` of payload would be too many. */
+  isFull(key: number, bytes: number, isBlocked = false): boolean {
+    const waitsForMailbox = this.#queues.get(key)?.isBlocked ?? isBlocked;
+    const load = waitsForMailbox ? this.#blocked : this.#moving;
+    // The flood gate stops the heavy queues at the limit. The light ones may use as much again.
+    const times = waitsForMailbox ? 2 : 1;
+    return (
+      load.messages >= times * this.#maxMessages || load.bytes + bytes > times * this.#maxBytes
+    );
   }
 
-  /** True when an earlier message still waits that one with this header must not overtake. */
-  holdsBack(header: Header): boolean {
-    return this.#entries.length > 0 && this.#queues.has(this.#bounds.queueOf(header));
-  }
-
-  /** Copies header and payload, even if the backlog is full: the caller must check that. */
-  add(
-    header: Header,
-    payload: Uint8Array,
-    length: number,
-    receipt: WaitingReceipt | undefined,
-    cell: AgentCell | undefined,
-    sender: AgentCell | undefined = undefined,
-    slot = 0,
-  ): WaitingSend {
-    const entry: WaitingSend = {
-      header: { ...header },
-      bytes: this.#copyOf(payload, length),
-      length,
-      receipt,
-      cell,
-      sender,
-      slot,
-      // A durable message gets these next; adding them later would copy the object's fields.
-      turn: undefined,
-      digest: 0,
-      ahead: undefined,
-      replaces: undefined,
-      thread: 0,
-    };
-    this.push(entry);
-    return entry;
+  /** True when an earlier message still waits that one of this queue must not overtake. */
+  holdsBack(key: number): boolean {
+    return this.#queues.size > 0 && this.#queues.has(key);
   }
 
   /** Short payloads share a block of memory: allocating and freeing one for each costs more than sending it. */
-  #copyOf(payload: Uint8Array, length: number): Uint8Array {
+  copyOf(payload: Uint8Array, length: number): Uint8Array {
     if (length <= IN_HEAP_BYTES || length > BLOCK_BYTES / 4) return payload.slice(0, length);
     if (this.#blockUsed + length > BLOCK_BYTES) {
       this.#block = new ArrayBuffer(BLOCK_BYTES);
@@ -133,58 +129,91 @@ export class SendBacklog {
     return copy;
   }
 
-  /** Like {@link add}, for an entry that already has its own copies. */
-  push(entry: WaitingSend): void {
-    const { header, length, cell } = entry;
-    this.#entries.push(entry);
-    const queue = this.#bounds.queueOf(header);
-    this.#queues.set(queue, (this.#queues.get(queue) ?? 0) + 1);
-    this.#bytes += length;
-    if (cell !== undefined) this.#holdingBytes += length;
-  }
-
-  /** Takes the entries out for which `isGone` is true, and returns them. */
-  remove(isGone: (entry: WaitingSend) => boolean): WaitingSend[] {
-    const gone = this.#entries.filter(isGone);
-    if (gone.length > 0) this.#entries = this.#entries.filter((entry) => !isGone(entry));
-    for (const entry of gone) this.#uncount(entry, this.#bounds.queueOf(entry.header));
-    return gone;
-  }
-
-  /** All entries, oldest first. */
-  get entries(): readonly WaitingSend[] {
-    return this.#entries;
-  }
-
-  /** Offers every entry in order. A refused entry blocks the later ones in its queue, which are passed to `behind`. */
-  retry(
-    offer: (entry: WaitingSend) => boolean,
-    behind: (entry: WaitingSend) => void = () => {},
-  ): void {
-    const entries = this.#entries;
-    // Entries that the offers add are appended after the kept ones.
-    this.#entries = [];
-    const refused = new Set<number>();
-    const kept: WaitingSend[] = [];
-    for (const entry of entries) {
-      const queue = this.#bounds.queueOf(entry.header);
-      const isBehind = refused.has(queue);
-      if (isBehind) behind(entry);
-      if (isBehind || !offer(entry)) {
-        refused.add(queue);
-        kept.push(entry);
-        continue;
-      }
-      this.#uncount(entry, queue);
+  /** Appends an entry, even if the backlog is full: the caller must check that. `isBlocked` applies to a new queue. */
+  push(entry: WaitingSend, isBlocked = false): void {
+    let queue = this.#queues.get(entry.queue);
+    if (queue === undefined) {
+      queue = { entries: new Fifo(), removed: undefined, messages: 0, bytes: 0, isBlocked };
+      this.#queues.set(entry.queue, queue);
     }
-    this.#entries = kept.concat(this.#entries);
+    queue.entries.push(entry);
+    this.#count(queue, 1, entry.length);
   }
 
-  #uncount(entry: WaitingSend, queue: number): void {
-    this.#bytes -= entry.length;
-    if (entry.cell !== undefined) this.#holdingBytes -= entry.length;
-    const left = (this.#queues.get(queue) ?? 1) - 1;
-    if (left === 0) this.#queues.delete(queue);
-    else this.#queues.set(queue, left);
+  /** Takes out an entry that is in the backlog. */
+  remove(entry: WaitingSend): void {
+    const queue = this.#queues.get(entry.queue) as Queue;
+    const removed = (queue.removed ?? new Set()).add(entry);
+    queue.removed = removed;
+    this.#count(queue, -1, -entry.length);
+    if (queue.messages === 0) this.#queues.delete(entry.queue);
+    if (removed.size <= queue.messages) return;
+    const kept = queue.entries.toArray().filter((each) => !removed.has(each));
+    queue.entries = new Fifo();
+    queue.removed = undefined;
+    for (const each of kept) queue.entries.push(each);
+  }
+
+  /** All entries, in order within each queue. */
+  get entries(): WaitingSend[] {
+    return [...this.#queues.values()].flatMap(({ entries, removed }) =>
+      entries.toArray().filter((entry) => removed?.has(entry) !== true),
+    );
+  }
+
+  /**
+   * Offers each queue's entries in order, until one stays. If that one waits only for transport, it and the later ones are
+   * passed to `behind` until it returns false. A queue that has sent something goes last next time.
+   */
+  retry(
+    offer: (entry: WaitingSend) => RetryOutcome,
+    behind?: (entry: WaitingSend) => boolean,
+  ): void {
+    for (const [key, queue] of [...this.#queues]) {
+      const before = queue.messages;
+      const outcome = this.#retryQueue(queue, offer);
+      if (queue.messages === 0 || queue.messages < before) this.#queues.delete(key);
+      if (queue.messages === 0) continue;
+      this.#queues.set(key, queue);
+      this.#setBlocked(queue, outcome === "blocked");
+      if (outcome !== "waiting" || behind === undefined) continue;
+      for (let i = 0; i < queue.entries.length; i++) {
+        const entry = queue.entries.at(i) as WaitingSend;
+        if (queue.removed?.has(entry) !== true && !behind(entry)) break;
+      }
+    }
+  }
+
+  #retryQueue(queue: Queue, offer: (entry: WaitingSend) => RetryOutcome): RetryOutcome {
+    while (queue.messages > 0) {
+      const entry = queue.entries.at(0) as WaitingSend;
+      if (queue.removed?.delete(entry) !== true) {
+        const outcome = offer(entry);
+        if (outcome !== "done") return outcome;
+        this.#count(queue, -1, -entry.length);
+      }
+      queue.entries.shift();
+    }
+    return "done";
+  }
+
+  #setBlocked(queue: Queue, isBlocked: boolean): void {
+    if (queue.isBlocked === isBlocked) return;
+    const { messages, bytes } = queue;
+    this.#count(queue, -messages, -bytes);
+    queue.isBlocked = isBlocked;
+    this.#count(queue, messages, bytes);
+  }
+
+  #count(queue: Queue, messages: number, bytes: number): void {
+    const total = queue.isBlocked ? this.#blocked : this.#moving;
+    queue.messages += messages;
+    queue.bytes += bytes;
+    total.messages += messages;
+    total.bytes += bytes;
+  }
+
+  #fillOf({ messages, bytes }: Load): number {
+    return Math.max(messages / this.#maxMessages, bytes / this.#maxBytes);
   }
 }

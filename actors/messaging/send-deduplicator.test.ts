@@ -208,8 +208,8 @@ describe("durable messages that a turn sent before it awaited", () => {
   });
 });
 
-describe("a turn whose durable sends wait for capacity", () => {
-  /** The target's mailbox is full, so the sends wait. */
+describe("a turn whose durable sends overflow", () => {
+  /** The target's mailbox is full, so the sends overflow. */
   async function waiting(ttlMs?: number): Promise<Process> {
     const process = await begun();
     const { maxMessages } = process.main.plan.bounds;
@@ -224,7 +224,7 @@ describe("a turn whose durable sends wait for capacity", () => {
   test("ends at once, and the journal records its end and all its sends", async () => {
     const process = await waiting();
     expect(process.shard.thread.counters.counts[Count.HANDLED]).toBe(1);
-    expect(process.shard.outbox.waiting).toBe(3);
+    expect(process.shard.view.gauge.messages).toBe(3);
     const messages = [...process.found().live.messages.values()].flatMap((of) => [...of.values()]);
     expect(messages.map(({ value }) => (value as { sender: number }).sender)).toEqual(
       [1, 1, 1].map(() => SENDER),
@@ -245,11 +245,15 @@ describe("a turn whose durable sends wait for capacity", () => {
     expect(process.found().live.messageCount).toBe(0);
   });
 
-  test("does not send a message that expires while it waits, and the journal agrees", async () => {
+  test("does not deliver a message that expires there, and the journal agrees", async () => {
     const process = await waiting(500);
-    expect(process.shard.outbox.waiting).toBe(3);
+    expect(process.shard.view.gauge.messages).toBe(3);
     await process.later(1000);
-    expect(process.shard.outbox.waiting).toBe(0);
+    process.isBlocked = false;
+    await process.killWorker();
+    await process.settle();
+    await process.later();
+    expect([process.heard, process.shard.view.gauge.messages]).toEqual([[], 0]);
     expect(process.found().live.messageCount).toBe(0);
   });
 });

@@ -1,6 +1,5 @@
 import type { AskOptions, SendOptions, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { FrameKind } from "../../mailbox/frame.ts";
 
 /** Throws InvalidOptionError, naming the field, for an invalid priority or time. */
 export function checkSendOptions(options: AskOptions | SendOptions | undefined): void {
@@ -57,12 +56,4 @@ function checkTime(field: string, value: number | undefined): void {
 /** The deadline `ms` from now, ms of the mesh clock; 0 for never, as in frames. */
 export function deadlineAfter(nowMs: number, ms: number | undefined): number {
   return ms === undefined || ms === Number.POSITIVE_INFINITY ? 0 : nowMs + ms;
-}
-
-/**
- * Whether a message's TTL pauses while the mesh is frozen. It does not for asks from outside or for operations, which
- * end at the caller's timeout or at a wall-clock T.
- */
-export function ttlPausesWhenFrozen(kind: number, source: number, outside: number): boolean {
-  return kind !== FrameKind.OPERATION && !(kind === FrameKind.ASK && source === outside);
 }

@@ -31,23 +31,22 @@ export class WriteAhead {
   replacing: Replaced | undefined;
   readonly #thread: ThreadContext;
   readonly #journal: JournalHooks;
-  /** By target: messages that are not in the journal yet. Later ones must not get there first. */
-  readonly #unwritten: Int32Array;
+  /** By queue of the backlog: messages that are not in the journal yet. Later ones must not get there first. */
+  readonly #unwritten = new Map<number, number>();
   /** By thread: bytes of the messages that are in the journal and still wait here. */
   readonly #undelivered: number[];
 
   constructor(thread: ThreadContext, journal: JournalHooks) {
     this.#thread = thread;
     this.#journal = journal;
-    this.#unwritten = new Int32Array(thread.view.topology.rows);
     this.#undelivered = new Array(thread.plan.threads).fill(0);
   }
 
-  /** Takes charge of a new entry of the backlog; true when no earlier one for its target is still unwritten. */
+  /** Takes charge of a new entry of the backlog; true when no earlier one of its queue is still unwritten. */
   add(entry: WaitingSend): boolean {
     entry.ahead = "unwritten";
     entry.replaces = this.replacing;
-    return this.#unwritten[entry.header.target]++ === 0;
+    return this.#countUnwritten(entry, 1) === 1;
   }
 
   /** Hands an unwritten entry to the journal; false if there is no space. Overwrites the codec's scratch buffer. */
@@ -68,13 +67,13 @@ export class WriteAhead {
     entry.ahead = "writing";
     entry.thread = thread;
     this.#undelivered[thread] += FRAME_BYTES + length;
-    this.#unwritten[header.target]--;
+    this.#countUnwritten(entry, -1);
     return true;
   }
 
   /** The entry leaves the backlog. */
   release(entry: WaitingSend): void {
-    if (entry.ahead === "unwritten") this.#unwritten[entry.header.target]--;
+    if (entry.ahead === "unwritten") this.#countUnwritten(entry, -1);
     else this.#undelivered[entry.thread as number] -= FRAME_BYTES + entry.length;
   }
 
@@ -82,6 +81,13 @@ export class WriteAhead {
   leaveToNextStart(entry: WaitingSend): void {
     entry.isLeft = true;
     if (entry.ahead === "written") entry.receipt?.settle("accepted");
+  }
+
+  #countUnwritten({ queue }: WaitingSend, change: number): number {
+    const count = (this.#unwritten.get(queue) ?? 0) + change;
+    if (count === 0) this.#unwritten.delete(queue);
+    else this.#unwritten.set(queue, count);
+    return count;
   }
 
   #written(entry: WaitingSend): void {

@@ -28,6 +28,8 @@ export interface Incident {
     | "keep-state"
     /** An unhandled rejection, or an exception outside any turn, on the subject's thread: the worker continues. */
     | "continue"
+    /** Messages wait for the subject, and none finishes. They are kept. */
+    | "wait"
     /** The subject is tried again after a delay. */
     | "retry"
     /** No action yet; several of these mark the subject as a rogue agent. */

@@ -16,6 +16,7 @@ import type { TickAccess } from "../named/every.ts";
 import type { NamedAccess, UntypedKinds } from "../named/handle.ts";
 import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
+import type { BacklogStatus } from "./backlog-api.ts";
 import type { BreakerOptions, CircuitEvent, Circuits, OpenCircuits } from "./circuit-api.ts";
 import type { Conflicts, HumanInbox, Quarantine } from "./conflict-api.ts";
 import type { Cut, LiveCut } from "./cut.ts";
@@ -60,7 +61,7 @@ import type { Trust, TrustLevel, TrustStatus } from "./trust-api.ts";
 import type { Why } from "./why-api.ts";
 
 /** The status of a mesh, as the `status` command shows it. Read from shared memory, without involving agents. */
-export interface MeshStatus {
+export interface MeshStatus extends BacklogStatus {
   readonly agents: AgentCounts;
   readonly sectors: { readonly total: number; readonly healthy: number };
   /** Mean impedance score, on a scale of 0 to 1,000. */
@@ -564,6 +565,11 @@ export interface MeshOptions {
   readonly maxPayloadBytes?: number;
   /** Shared memory for each worker's unfinished messages and snapshots. Default 64 MiB. */
   readonly custodyBytes?: number;
+  /**
+   * Total of the messages that may wait beyond their mailboxes, bytes. Default 4 GiB on disk with a `dataDir` (at most
+   * 24 GiB), otherwise 256 MiB of memory (at most 1.5 GiB). Past it, messages for agents that are behind are refused.
+   */
+  readonly overflowBytes?: number;
   /** Deliveries of one message to dying workers before it is quarantined as poison. Default 3. */
   readonly maxDeliveries?: number;
   /** Heartbeat period, ms. Default 5,000. */

@@ -23,6 +23,8 @@ export interface CallOptions {
 /** Options of `get` for calls that do not wait for their action. An error of the action makes a dead letter. */
 export interface OneWayOptions {
   readonly oneWay: true;
+  /** Until the call is accepted: rejects it with the signal's reason, and its action does not run. */
+  readonly signal?: AbortSignal;
   /** Default 1. */
   readonly priority?: Priority;
 }

@@ -57,6 +57,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
     ...(settings.maxPayload !== undefined && { maxPayloadBytes: settings.maxPayload }),
     ...(settings.maxDeliveries !== undefined && { maxDeliveries: settings.maxDeliveries }),
     ...(settings.custody !== undefined && { custodyBytes: settings.custody }),
+    ...(settings.overflow !== undefined && { overflowBytes: settings.overflow }),
     ...(settings.restart !== undefined && { restart: settings.restart }),
     ...(settings.predictor !== undefined && { predictor: settings.predictor }),
     ...(settings.trust !== undefined && { trust: settings.trust }),

@@ -89,6 +89,7 @@ export interface Settings {
   readonly maxPayload: number | undefined;
   readonly maxDeliveries: number | undefined;
   readonly custody: number | undefined;
+  readonly overflow: number | undefined;
   readonly restart: RestartType | undefined;
   readonly predictor: PredictorKind | undefined;
   readonly trust: TrustLevel | undefined;
@@ -350,6 +351,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "memory for the unfinished messages and snapshots of each worker (default: 64MiB)",
     "size",
     byteSize(1_048_576, 1_073_741_824),
+  ),
+  overflow: setting(
+    "total of the messages that may wait beyond their mailboxes (default: 4GiB on disk, or 256MiB without a data directory)",
+    "size",
+    byteSize(1_048_576, 24 * 1_073_741_824),
   ),
   restart: setting(
     `restart policy for an agent that stops: ${RESTARTS.join(", ")} (default: transient)`,

@@ -59,7 +59,8 @@ const SCALE = " (impedance, 0 to 1,000)";
 /**
  * Runs the check at `nowMs`, ms since the epoch.
  *
- * Critical: under 95% active, an open threat, a blocked worker, a tripped sector, an unresolved priority-4 conflict.
+ * Critical: under 95% active, a stalled agent, a full overflow, an open threat, a blocked worker, a tripped sector, an
+ * unresolved priority-4 conflict.
  * Attention includes a KPI missed in the last hour, anything frozen, an agent offline or quarantined, a worker lost or
  * no backup within a day, a waiting review, a high conflict rate and unusually slow agents. Both exit with 1.
  */
@@ -69,6 +70,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     threatLine(mesh),
     breakerLine(mesh),
     ...nodeLines(mesh),
+    ...backlogLines(mesh),
     ...journalLines(mesh),
     ...storeLines(mesh, nowMs),
     ...storedStateLines(mesh, nowMs),
@@ -210,6 +212,30 @@ function conflictTrend(mesh: Mesh, nowMs: number): HealthLine {
   const rising = usual !== undefined && share > RISING * usual && share > CONFLICT_TARGET / RISING;
   const grade = says && (share > CONFLICT_TARGET || rising) ? "attention" : "ok";
   return line("conflict trend", grade, `${percent}, ${compared}`, fix);
+}
+
+/** Empty while all agents with messages make progress, and the overflow is less than half full. */
+function backlogLines(mesh: Mesh): readonly HealthLine[] {
+  const { stalled, overflow } = mesh.status();
+  const lines: HealthLine[] = [];
+  if (stalled !== undefined) {
+    const named = stalled.agents
+      .slice(0, NAMED)
+      .map(
+        ({ address, messages, sinceMs, waitsFor }) =>
+          `${shownAddress(address)} (${formatNumber(messages)} queued, ${formatDuration(sinceMs)}) waits for ${firstLine(waitsFor)}`,
+      );
+    const found = `${formatNumber(stalled.count)} stalled: ${named.join("; ")}`;
+    const { address } = stalled.agents[0];
+    const command = /[:/]/.test(address) ? "why" : "inspect";
+    lines.push(line("progress", "critical", found, `${command} ${typedAddress(address)}`));
+  }
+  if (overflow !== undefined && (overflow.isFull || overflow.bytes > overflow.limitBytes / 2)) {
+    const { messages, bytes, limitBytes, isFull } = overflow;
+    const found = `${formatNumber(messages)} messages, ${formatBytes(bytes)} of ${formatBytes(limitBytes)}`;
+    lines.push(line("overflow", isFull ? "critical" : "attention", found, "top"));
+  }
+  return lines;
 }
 
 /** Empty while the journal is writable. */

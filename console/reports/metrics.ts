@@ -87,6 +87,20 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
     (shed ?? []).map((count, priority) => [{ priority: String(priority) }, count]),
   );
   text.one("mesh_messages_in_flight", "gauge", "Messages accepted and not finished.", inFlight);
+  const { overflow, stalled } = status;
+  text.one(
+    "mesh_overflow_messages",
+    "gauge",
+    "Messages beyond their mailboxes.",
+    overflow?.messages ?? 0,
+  );
+  text.one("mesh_overflow_bytes", "gauge", "Bytes of those messages.", overflow?.bytes ?? 0);
+  text.one(
+    "mesh_agents_stalled",
+    "gauge",
+    "Agents whose messages wait without progress.",
+    stalled?.count ?? 0,
+  );
   text.one("mesh_messages_lost", "gauge", "Messages unaccounted for; should be 0.", status.lost);
   text.one(
     "mesh_conflicts_last_hour",

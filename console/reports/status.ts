@@ -57,6 +57,7 @@ export function renderStatus(status: StatusDocument, style: Style): string {
     `Mode: ${styleState(status.mode, style)}`,
     `Last cascade: ${cascade}`,
     ...circuitLine(status, style),
+    ...backlogLines(status, style),
     ...trustLine(status, style),
     ...diskLines(status, style),
     ...storeLine(status, style),
@@ -76,6 +77,15 @@ function circuitLine(status: StatusDocument, style: Style): string[] {
   if (isolatedAgents === undefined) return [line];
   const refused = `${formatNumber(isolatedAgents)} agents (${formatShare(isolatedAgents, agents.total)})`;
   return [line, `Refused by breakers: ${style.red(refused)}`];
+}
+
+/** Empty while no mailbox overflows and no agent is stalled. */
+function backlogLines({ overflow, stalled }: StatusDocument, style: Style): string[] {
+  const color = overflow?.isFull === true ? style.red : style.yellow;
+  return [
+    ...(overflow ? [`Messages in overflow: ${color(formatNumber(overflow.messages))}`] : []),
+    ...(stalled ? [`Stalled agents: ${style.red(formatNumber(stalled.count))}`] : []),
+  ];
 }
 
 /** Empty while the journal and the log are writable. */

@@ -8,6 +8,7 @@ import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import type { CutMessage } from "../../api/mesh/cut.ts";
 import { kindOf, sectorOf } from "../../coordination/topology.ts";
+import { Fifo } from "../../mailbox/fifo.ts";
 import {
   FRAME_DEADLINE_F64,
   FRAME_LENGTH,
@@ -30,7 +31,6 @@ import type { ThreadContext } from "../../thread/context.ts";
 import { MessageBlock } from "../transport/message-block.ts";
 import { NodeKind, type NodeMessage, nameOf, sizeOf } from "../transport/node-message.ts";
 import { AwaitingJournal } from "./awaiting-journal.ts";
-import { IdQueue } from "./id-queue.ts";
 import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
 import { InboundMessages } from "./inbound-messages.ts";
 import { LaneQueue } from "./lane-queue.ts";
@@ -55,7 +55,8 @@ interface Held {
   node: string | undefined;
   /** The node whose send queue it waits in. It may be queued twice if its sector moved away and back. */
   unsentTo: string | undefined;
-  /** Whether it is counted in its agent's row. */
+  /** See {@link RemoteRows.rowOf}, and whether it is counted there. */
+  row: number;
   counted: boolean;
   /** The name of a durable message. */
   name: DurableName | null;
@@ -74,6 +75,7 @@ function nothingHeld(): Held {
     sector: 0,
     node: undefined,
     unsentTo: undefined,
+    row: 0,
     counted: false,
     name: null,
     isTaken: false,
@@ -127,7 +129,7 @@ export class NodeGateway implements Gateway {
   /** The durable held messages. Names are unique here, or finishing one copy would close the other in the journal. */
   readonly #named = new NameMap<Held>();
   /** By node: ids of the messages not yet sent. */
-  readonly #unsent = new Map<string, IdQueue>();
+  readonly #unsent = new Map<string, Fifo<number>>();
   /** By node: the other protocol messages to send, in order. */
   readonly #queued = new Map<string, NodeMessage[]>();
   readonly #owed: PendingAcks;
@@ -219,7 +221,8 @@ export class NodeGateway implements Gateway {
     held.name = name;
     held.isTaken = isTaken;
     if (name !== null) this.#named.set(...name, held);
-    held.counted = this.#rows.count(target, words[slot + SLOT_FRAME + FRAME_LENGTH], 1);
+    held.row = this.#rows.rowOf(view.custody, slot + SLOT_FRAME);
+    held.counted = this.#rows.count(held.row, words[slot + SLOT_FRAME + FRAME_LENGTH], 1);
     const isOfTurn = name !== null && this.#dependsOnCopy(name, slot, isTaken);
     const sender = words[slot + SLOT_FRAME + FRAME_SOURCE];
     held.isUnwritten = this.#unwritten?.keeps(held.id, sender, isOfTurn) === true;
@@ -305,7 +308,7 @@ export class NodeGateway implements Gateway {
     }
     let unsent = this.#unsent.get(node);
     if (unsent === undefined) {
-      unsent = new IdQueue();
+      unsent = new Fifo();
       this.#unsent.set(node, unsent);
     }
     unsent.push(held.id);
@@ -338,7 +341,7 @@ export class NodeGateway implements Gateway {
       // The agent's row now belongs to its thread, or to main again.
       if (this.#map.isHere(sector)) held.counted = false;
       else if (!held.counted)
-        held.counted = this.#rows.count(words[at + FRAME_TARGET], words[at + FRAME_LENGTH], 1);
+        held.counted = this.#rows.count(held.row, words[at + FRAME_LENGTH], 1);
       const isDurable = (frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) !== 0;
       if (!(isDurable || this.#isCall(held)) || held.node === undefined) this.#route(held);
     }
@@ -393,7 +396,7 @@ export class NodeGateway implements Gateway {
     const capacity = max - out.length;
     let written = 0;
     while (unsent && unsent.length > 0 && written < capacity && size + block.length < bytes) {
-      const held = this.#held.get(unsent.shift());
+      const held = this.#held.get(unsent.shift() as number);
       // The message has finished, or its sector has moved.
       if (held?.node !== node || held.unsentTo !== node) continue;
       held.unsentTo = undefined;
@@ -574,13 +577,12 @@ export class NodeGateway implements Gateway {
     const held = this.#held.take(id);
     if (held === undefined) return;
     if (held.name !== null) this.#named.take(...held.name);
-    if (held.counted) this.#uncount(slot);
+    if (held.counted) this.#uncount(held.row, slot);
     this.departures.ended(this.#held.size);
   }
 
-  #uncount(slot: number): void {
+  #uncount(row: number, slot: number): void {
     const { words } = this.#thread.view.custody;
-    const at = slot + SLOT_FRAME;
-    this.#rows.count(words[at + FRAME_TARGET], words[at + FRAME_LENGTH], -1);
+    this.#rows.count(row, words[slot + SLOT_FRAME + FRAME_LENGTH], -1);
   }
 }

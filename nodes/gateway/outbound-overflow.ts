@@ -1,7 +1,7 @@
 import type { DepartureQueue } from "../../actors/messaging/gateway.ts";
 import { MAX_WAITING_BYTES } from "../../actors/messaging/send-backlog.ts";
 import { sectorOf } from "../../coordination/topology.ts";
-import { FRAME_LENGTH, FRAME_TARGET } from "../../mailbox/frame.ts";
+import { FRAME_LENGTH } from "../../mailbox/frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { LaneQueue } from "./lane-queue.ts";
@@ -20,9 +20,9 @@ const TIMEOUT_MS = 100;
  * Overflow queue for messages to other nodes while main's custody is full. Left on their lanes they would block the
  * completions of inbound messages behind them, which other nodes may need before they can finish ours.
  *
- * While anything is queued here, remote agents count as full. Their senders wait, so the queue holds no more than the
- * lanes did. If no message finishes, however, those senders may be the receivers that would free main's custody. Their
- * messages are then admitted until one finishes, or the queue reaches the threads' combined backlog limit.
+ * While anything is queued here, remote agents count as full, and messages for them wait in their senders' overflow. If
+ * no message finishes, however, the held ones are for agents that are slow or await one of those that wait. Messages are
+ * then admitted until one finishes, or the queue reaches the threads' combined backlog limit.
  */
 export class OutboundOverflow implements DepartureQueue {
   readonly #rows: RemoteRows;
@@ -74,7 +74,7 @@ export class OutboundOverflow implements DepartureQueue {
     // At this size only urgent messages still arrive, and they can wait on their own lane.
     if (this.#bytes >= 2 * this.#maxBytes) return false;
     const length = words[word + FRAME_LENGTH];
-    const target = words[word + FRAME_TARGET];
+    const target = this.#rows.rowOf({ words, bytes }, word);
     const frame = bytes.slice(word * 4, word * 4 + length);
     const isCounted =
       sectorOf(this.#thread.view.topology, target) >= 0 && this.#rows.count(target, length, 1);

@@ -1,3 +1,4 @@
+import { queueRowOf, takesCalls } from "../../actors/messaging/call-targets.ts";
 import { isOver, NOT_STARTED, OFFLINE, VACANT_SLOT } from "../../coordination/agent-state.ts";
 import { foldCluster, foldSector } from "../../coordination/aggregate.ts";
 import { queuedAt } from "../../coordination/heartbeat.ts";
@@ -5,8 +6,12 @@ import { PRESENT } from "../../coordination/presence.ts";
 import { RouteMark } from "../../coordination/routes.ts";
 import { decodeShort, encodeShort } from "../../coordination/short-float.ts";
 import { coordinatorOf, isNamedRow, sectorOf, type Topology } from "../../coordination/topology.ts";
+import { FRAME_TARGET } from "../../mailbox/frame.ts";
 import { boundsAcrossNodes } from "../../mailbox/overflow.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import { peekName } from "../../named/calls.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
+import { hashOf } from "../../thread/names.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /**
@@ -139,6 +144,15 @@ export class RemoteRows {
     return this.#map.isHere(sector) || this.#leaving.has(sector);
   }
 
+  /** The row in which the frame at `word` is counted: its target's, or for a call the one that its name picks. */
+  rowOf({ words, bytes }: Pick<FrameMemory, "words" | "bytes">, word: number): number {
+    const { topology } = this.#view;
+    const target = words[word + FRAME_TARGET];
+    if (!takesCalls(topology, target)) return target;
+    const name = peekName(words, Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), word);
+    return name === undefined ? target : queueRowOf(topology, target, hashOf(name));
+  }
+
   /** Adds (`sign` 1) or removes (−1) a held message in an agent's row. Returns false if main does not own the row. */
   count(agent: number, bytes: number, sign: number): boolean {
     const { registry, topology } = this.#view;
@@ -166,7 +180,7 @@ export class RemoteRows {
     }
   }
 
-  /** Held calls of named agents are counted in the row of their sector's coordinator. */
+  /** Held calls whose name cannot be read are counted in the row of their sector's coordinator. */
   #uncountCalls(sector: number): void {
     const { topology, registry } = this.#view;
     registry.queueDepth[coordinatorOf(topology, sector)] = 0;

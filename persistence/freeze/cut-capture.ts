@@ -1,4 +1,3 @@
-import { isLastWord } from "../../actors/messaging/staged-sends.ts";
 import {
   CUT_VERSION,
   type Cut,
@@ -24,7 +23,7 @@ import {
   topologySize,
 } from "../../coordination/topology.ts";
 import { type ActorResource, resourceIn } from "../../mailbox/actor-resource.ts";
-import { Custody } from "../../mailbox/custody.ts";
+import type { Custody } from "../../mailbox/custody.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
 import {
   FRAME_CREATED_F64,
@@ -55,11 +54,12 @@ import {
 } from "../../mailbox/layout.ts";
 import { OPERATION_FLAGS, OPERATION_MAP, OperationFlag } from "../../mailbox/operation-frame.ts";
 import { broughtNameAt } from "../../mailbox/origin-id.ts";
+import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import { broughtNotesAt } from "../../mailbox/sent-digests.ts";
 import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import { PROGRESS_MAPS } from "../../operations/sector/sector-progress.ts";
-import { type MeshPlan, type ThreadView, viewMemory } from "../../thread/memory.ts";
+import { type MeshPlan, openMessages, type ThreadView, viewMemory } from "../../thread/memory.ts";
 import { withChildRows } from "./cut-rows.ts";
 
 /** Registry columns left out of a cut: transient values, and those derived from behaviors or options. */
@@ -164,9 +164,9 @@ function readThread(
   into: Collected,
 ): void {
   const committed = controlDoublesOf(plan.memory.control, thread)[CONTROL_COMMITTED_F64];
-  const custody = new Custody(plan.memory.custody[thread]);
-  const found = custody.survey(committed);
   const { topology } = view;
+  const { custody, overflow } = openMessages(plan, thread, topology);
+  const found = custody.survey(committed);
   const children = new Set<number>();
   for (const slot of found.belongings) {
     const resource = resourceIn(custody, slot);
@@ -180,15 +180,15 @@ function readThread(
     const bytes = custody.bytes.slice(from, from + custody.words[slot + SLOT_AUX]);
     into.snapshots.push({ agent, bytes });
   }
-  for (const slot of found.messages) {
-    const kind = frameKind(custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
-    if (kind === FrameKind.OPERATION)
-      into.operations.push(readOperation({ ...view, custody }, slot, committed));
-    else {
-      const message = readMessage(custody, slot + SLOT_FRAME, topology.orchestrator, takenMs);
-      into.belongings.push(...broughtNotesAt(custody, slot + SLOT_FRAME));
-      into.messages.push({ ...message, deaths: custody.words[slot + SLOT_DEATHS] });
+  for (const entry of overflow.survey(committed, found).messages) {
+    if (frameKind(overflow.typeOf(entry)) === FrameKind.OPERATION) {
+      into.operations.push(readOperation({ ...view, custody }, entry, committed));
+      continue;
     }
+    const [memory, slot] = isOverflowed(entry) ? [overflow.read(entry), 0] : [custody, entry];
+    const message = readMessage(memory, slot + SLOT_FRAME, topology.orchestrator, takenMs);
+    into.belongings.push(...broughtNotesAt(memory, slot + SLOT_FRAME));
+    into.messages.push({ ...message, deaths: memory.words[slot + SLOT_DEATHS] });
   }
 }
 
@@ -210,7 +210,7 @@ function readLanes(
   }
 }
 
-/** Messages from finished turns that wait for capacity. They come after everything on the lanes. */
+/** Messages from finished turns that wait for their lane. They come after everything on the lanes. */
 function readOutgoing(
   plan: MeshPlan,
   { topology }: ThreadView,
@@ -219,13 +219,10 @@ function readOutgoing(
   { messages }: Collected,
 ): void {
   const committed = controlDoublesOf(plan.memory.control, thread)[CONTROL_COMMITTED_F64];
-  const custody = new Custody(plan.memory.custody[thread]);
-  for (const slot of custody.survey(committed).outgoing) {
-    const at = slot + SLOT_FRAME;
-    // The callers that wait for these are not in the cut.
-    if (isLastWord(frameKind(custody.words[at + FRAME_TYPE]))) continue;
-    messages.push(readMessage(custody, at, topology.orchestrator, takenMs));
-  }
+  const { overflow } = openMessages(plan, thread, topology);
+  // Custody has only replies, and the callers that wait for them are not in the cut.
+  for (const ref of overflow.survey(committed, { messages: [], outgoing: [] }).outgoing)
+    messages.push(readMessage(overflow.read(ref), SLOT_FRAME, topology.orchestrator, takenMs));
 }
 
 /** Views of a custody or a ring. */

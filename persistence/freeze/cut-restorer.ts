@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import {
   type Cut,
@@ -13,7 +14,7 @@ import { applyPriors } from "../../coordination/profile.ts";
 import { REGISTRY_LAYOUT, type Registry, useRows } from "../../coordination/registry.ts";
 import { createTopology, topologySize } from "../../coordination/topology.ts";
 import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
-import { Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
+import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
 import { FRAME_BYTES, FRAME_DATA, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
@@ -30,9 +31,12 @@ import { bytesOfFirstName, FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { ShapeTable } from "../../mailbox/shapes.ts";
 import { openPredictor } from "../../operations/sector/lead-times.ts";
-import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
+import { type MeshPlan, openMessages, viewMemory } from "../../thread/memory.ts";
 import { carriedOperations } from "./carried-operations.ts";
 import { spawnRowsNeeded } from "./cut-rows.ts";
+
+/** Share of the custody not used by states that restored messages fill. The others go to the overflow. */
+const RESTORED_SHARE = 1 / 2;
 
 const KINDS: Readonly<Record<CutMessageKind, number>> = {
   tell: FrameKind.TELL,
@@ -89,7 +93,8 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
     throw new CutError("shapes", `${cut.shapes.length} shapes do not fit into their table`);
   restoreRegistry(view.registry, cut, view.topology.spawnBase);
   if (cut.arrivals.kind === plan.predictor) restoreArrivals(plan, cut);
-  const custodies = plan.memory.custody.map((memory) => new Custody(memory));
+  const threads = plan.memory.custody.map((_, thread) => openMessages(plan, thread, view.topology));
+  const custodies = threads.map(({ custody }) => custody);
   for (const { agent, bytes } of cut.snapshots) {
     checkPayload(plan, "snapshots", bytes.length);
     const custody = custodies[view.placement[agent]];
@@ -99,19 +104,31 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
     custody.bytes.set(bytes, (slot + SLOT_FRAME + FRAME_DATA) * 4);
     custody.stamp(slot, SlotState.CHECKPOINT, 0);
   }
+  const stateWords = custodies.map((custody) => custody.usedBytes / 4);
+  for (const resource of cut.belongings) {
+    const slot = keepResource(custodies[view.placement[ownerOf(resource)]], resource, 0);
+    if (slot === FULL) throw noRoom(custodies[0].bytes.length);
+  }
   const outside = view.topology.orchestrator;
-  for (const message of cut.messages)
-    restoreMessage(
+  // Recovery looks for the message of an open turn in custody.
+  const open = new Set(
+    cut.belongings.flatMap((one) => (one.kind === "sent" ? [one.sequence] : [])),
+  );
+  for (const message of cut.messages) {
+    const thread = view.placement[message.target];
+    const { custody, overflow } = threads[thread];
+    const slot = restoreMessage(
       plan,
-      custodies[view.placement[message.target]],
+      custody,
       message,
       outside,
       nowMs,
       isShared ? FrameFlag.SHARED : 0,
     );
-  for (const resource of cut.belongings) {
-    const slot = keepResource(custodies[view.placement[ownerOf(resource)]], resource, 0);
-    if (slot === FULL) throw noRoom(custodies[0].bytes.length);
+    const stays =
+      custody.hasShareLeft(RESTORED_SHARE, stateWords[thread]) && !custody.isInReserve(slot);
+    if (stays || open.has(message.sequence)) continue;
+    if (overflow.put(slot) === slot) throw noOverflow(view.gauge.limitBytes, overflow.fault);
   }
   restoreCounts(plan, cut, carriedOperations(cut, view.topology).parts);
 }
@@ -219,6 +236,11 @@ function noRoom(custodyBytes: number): InvalidOptionError {
   );
 }
 
+function noOverflow(limitBytes: number, fault: unknown): InvalidOptionError {
+  const expected = `a larger size, or free disk space: the stored messages do not fit (${thrownMessage(fault, 200)})`;
+  return new InvalidOptionError("overflowBytes", limitBytes, expected);
+}
+
 function restoreMessage(
   plan: MeshPlan,
   custody: Custody,
@@ -226,7 +248,7 @@ function restoreMessage(
   outside: number,
   nowMs: number,
   shared: number,
-): void {
+): number {
   const { payload, priority, target, firstName } = message;
   // Without a journal no message is durable.
   const origin = plan.journal === undefined ? undefined : message.origin;
@@ -264,6 +286,7 @@ function restoreMessage(
   custody.describe(slot, target, -1, 0);
   custody.words[slot + SLOT_DEATHS] = message.deaths;
   custody.stamp(slot, SlotState.QUEUED, 0);
+  return slot;
 }
 
 /**

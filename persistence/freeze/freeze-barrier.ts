@@ -1,8 +1,13 @@
 import type { FreezeGate, Hooks } from "../../actors/hooks.ts";
 import type { Outbox } from "../../actors/messaging/outbox.ts";
-import { ttlPausesWhenFrozen } from "../../actors/messaging/send-options.ts";
 import type { ResourceSnapshots } from "../../actors/resource-snapshots.ts";
-import { FRAME_DEADLINE_F64, FRAME_SOURCE, FRAME_TYPE, frameKind } from "../../mailbox/frame.ts";
+import {
+  FRAME_DEADLINE_F64,
+  FRAME_SOURCE,
+  FRAME_TYPE,
+  frameKind,
+  ttlPausesWhenFrozen,
+} from "../../mailbox/frame.ts";
 import {
   CONTROL_COMMAND,
   CONTROL_FREEZE,
@@ -133,6 +138,7 @@ export class FreezeBarrier implements FreezeGate {
   #shiftMessages(stoodMs: number): void {
     const { view, counters } = this.#thread;
     const { words, doubles } = view.custody;
+    view.gauge.addFrozenMs(view.thread, stoodMs);
     for (const slot of view.custody.survey(counters.committed).messages) {
       const at = slot + SLOT_FRAME;
       const deadline = (at >>> 1) + FRAME_DEADLINE_F64;

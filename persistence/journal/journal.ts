@@ -1,5 +1,5 @@
 import { createHash, randomInt } from "node:crypto";
-import { existsSync, renameSync } from "node:fs";
+import { closeSync, existsSync, renameSync } from "node:fs";
 import { basename, join } from "node:path";
 import { Worker } from "node:worker_threads";
 import type { Behavior } from "../../api/actor/behavior.ts";
@@ -27,6 +27,7 @@ import {
 import { systemClock } from "../../platform/clock.ts";
 import { type FolderLock, lockFolder } from "../../platform/directory-lock.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
+import { createScratchFile } from "../../platform/scratch-file.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { diskError, unsavedError } from "../../thread/journal-error.ts";
 import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
@@ -52,6 +53,8 @@ import { inheritedEntries } from "./seed-entries.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 
 const LOCK = "journal.lock";
+/** Has this name only for a moment: see `createScratchFile`. */
+const OVERFLOW_FILE = "overflow.tmp";
 /** Bytes after which a segment is full. */
 const SEGMENT_BYTES = 8 * 1024 * 1024;
 /** Segment size with several nodes. It is smaller because agents wait while their new node reads the journal. */
@@ -59,6 +62,8 @@ const COPIED_SEGMENT_BYTES = 1024 * 1024;
 const LEAST_RING_BYTES = 1024 * 1024;
 /** All one-way calls of a named agent's action must fit at once: see `named/transaction.ts`. */
 const NAMED_RING_BYTES = 8 * 1024 * 1024;
+/** What the writer allocates is its index of live messages, which a larger young generation would only copy. */
+const WRITER_YOUNG_MIB = 6;
 /** Polling interval while waiting for a write, ms. */
 const LOOK_MS = 1;
 /** Time that the writer gets to finish at a stop, ms. */
@@ -101,6 +106,7 @@ export class MeshJournal implements Journal {
   readonly #dataDir: string;
   readonly #folder: string;
   readonly #lock: FolderLock;
+  readonly #overflowFiles: number[] = [];
   readonly #control: Int32Array;
   readonly #mesh: JournalMesh;
   readonly #threads: number;
@@ -160,8 +166,10 @@ export class MeshJournal implements Journal {
         tornBytes: read.segments.at(-1)?.tornBytes ?? 0,
         cleanly: recovered.stopped || mesh === undefined,
       };
+      for (let worker = 1; worker <= settings.workers; worker++)
+        this.#overflowFiles.push(createScratchFile(join(dataDir, OVERFLOW_FILE)));
     } catch (error) {
-      this.#lock.release();
+      this.#release();
       throw error;
     }
     this.#threads = settings.workers + 1;
@@ -169,7 +177,8 @@ export class MeshJournal implements Journal {
     this.#inherits = this.cut === undefined && options.from !== undefined;
     if (options.nodes === undefined) this.#inheritedLetters = options.from?.deadLetters ?? [];
     const isWhole = this.cut !== undefined || this.#inherits;
-    this.plan = planJournal(settings, id + run, this.#threads, isWhole);
+    const overflowFiles = [...this.#overflowFiles];
+    this.plan = { ...planJournal(settings, id + run, this.#threads, isWhole), overflowFiles };
     this.#control = journalControl(this.plan);
     if (options.nodes !== undefined) this.tail = this.#openTail(id);
   }
@@ -212,6 +221,7 @@ export class MeshJournal implements Journal {
     this.#worker = new Worker(codeUrl("persistence/journal/journal-worker.ts"), {
       workerData: task,
       execArgv: loaderFlags(),
+      resourceLimits: { maxYoungGenerationSizeMb: WRITER_YOUNG_MIB },
     });
     const alarm = new JournalAlarm(log, onIncident);
     this.#alarm = alarm;
@@ -296,7 +306,7 @@ export class MeshJournal implements Journal {
     }
     this.#isOver = true;
     main?.abandon();
-    this.#lock.release();
+    this.#release();
     const isSaved =
       Atomics.load(this.#control, JOURNAL_STATE) === JournalState.STOPPED &&
       Atomics.load(this.#control, JOURNAL_UNSAVED) === 0;
@@ -306,6 +316,11 @@ export class MeshJournal implements Journal {
         : unsavedError(Atomics.load(this.#control, JOURNAL_ERRNO));
     this.#alarm?.close(unsaved);
     return unsaved;
+  }
+
+  #release(): void {
+    for (const descriptor of this.#overflowFiles.splice(0)) closeSync(descriptor);
+    this.#lock.release();
   }
 
   #error(): MeshError {

@@ -1,6 +1,6 @@
 import { createTopology } from "../../coordination/topology.ts";
 import { resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
-import { Custody } from "../../mailbox/custody.ts";
+import type { Custody } from "../../mailbox/custody.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DATA,
@@ -8,7 +8,6 @@ import {
   FRAME_OPERATION_F64,
   FRAME_SEQUENCE_F64,
   FRAME_TARGET,
-  FRAME_TYPE,
   FrameFlag,
   frameFlags,
 } from "../../mailbox/frame.ts";
@@ -22,7 +21,9 @@ import {
   writeSent,
 } from "../../mailbox/journal-entry.ts";
 import { SLOT_AUX, SLOT_FRAME } from "../../mailbox/layout.ts";
-import type { MeshPlan } from "../../thread/memory.ts";
+import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+import { type MeshPlan, openMessages } from "../../thread/memory.ts";
 
 /** Origin and sequence of durable messages, keyed by the name that their turns' send records use. */
 type DurableNames = Map<string, readonly [origin: number, sequence: number]>;
@@ -32,19 +33,22 @@ type DurableNames = Map<string, readonly [origin: number, sequence: number]>;
  * durable messages, and the send records of those messages' turns. Call it before any worker starts. With several
  * nodes, each journals all states now, and messages when their sector starts there (`nodes/durable-arrivals.ts`).
  */
-export function inheritedEntries({ memory, topology }: MeshPlan): Uint8Array[] {
-  const { agents } = createTopology(topology);
+export function inheritedEntries(plan: MeshPlan): Uint8Array[] {
+  const topology = createTopology(plan.topology);
+  const { agents } = topology;
   const entries: Uint8Array[] = [];
-  for (const each of memory.custody) {
-    const custody = new Custody(each);
-    const { checkpoints, messages, belongings } = custody.survey(0);
+  for (let thread = 0; thread < plan.threads; thread++) {
+    const { custody, overflow } = openMessages(plan, thread, topology);
+    const found = custody.survey(0);
+    const { checkpoints, belongings } = found;
     for (const [agent, slot] of checkpoints)
       if (agent < agents) entries.push(stateEntry(custody, agent, slot));
     const names: DurableNames = new Map();
-    for (const slot of messages) {
-      const flags = frameFlags(custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
-      if ((flags & (FrameFlag.DURABLE | FrameFlag.SHARED)) === FrameFlag.DURABLE)
-        entries.push(messageEntry(custody, slot + SLOT_FRAME, names));
+    for (const entry of overflow.survey(0, found).messages) {
+      const flags = frameFlags(overflow.typeOf(entry));
+      if ((flags & (FrameFlag.DURABLE | FrameFlag.SHARED)) !== FrameFlag.DURABLE) continue;
+      const [memory, slot] = isOverflowed(entry) ? [overflow.read(entry), 0] : [custody, entry];
+      entries.push(messageEntry(memory, slot + SLOT_FRAME, names));
     }
     for (const slot of belongings) {
       const note = resourceIn(custody, slot);
@@ -65,7 +69,7 @@ function stateEntry({ words, bytes }: Custody, agent: number, slot: number): Uin
 }
 
 /** A message's entry is its frame, unchanged. */
-function messageEntry({ words, doubles, bytes }: Custody, at: number, names: DurableNames) {
+function messageEntry({ words, doubles, bytes }: FrameMemory, at: number, names: DurableNames) {
   const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
   const createdMs = doubles[(at >>> 1) + FRAME_CREATED_F64];
   const name = nameOf({ agent: words[at + FRAME_TARGET], sequence, createdMs });

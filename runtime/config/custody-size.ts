@@ -26,19 +26,21 @@ interface Workers {
 
 /**
  * Bytes of custody for each thread of a mesh that starts from `cut`: `custodyBytes`, or more where the restored states
- * and messages would leave too little room for new messages. InvalidOptionError when they exceed a `custodyBytes` that
- * the user chose (`isChosen`), or leave no room in the largest custody.
+ * would leave too little room for new messages. Restored messages count too, unless the mesh `overflowsToDisk`.
+ * InvalidOptionError when the states exceed a `custodyBytes` that the user chose (`isChosen`), or the largest custody.
  */
 export function custodyBytesFor(
   { topology, workers, custodyBytes }: Workers,
   isChosen: boolean,
   cut: Cut | undefined,
   children: readonly PlacedChild[] | undefined,
+  overflowsToDisk = false,
 ): number {
   if (cut === undefined) return custodyBytes;
-  const restored = mostRestoredBytes(cut, placeIndices(topology, workers, children));
+  const threadOf = placeIndices(topology, workers, children);
+  const restored = mostRestoredBytes({ ...cut, messages: [] }, threadOf);
   const mebibytes = Math.ceil(restored / 1024 ** 2);
-  const held = `the stored states and messages of one worker take ${mebibytes} MiB`;
+  const held = `the stored states of one worker take ${mebibytes} MiB`;
   if (restored > MOST_RESTORED * MAX_CUSTODY_BYTES)
     throw new InvalidOptionError(
       "workers",
@@ -51,7 +53,8 @@ export function custodyBytesFor(
       custodyBytes,
       `more, or none so that it grows as needed: ${held}`,
     );
-  return Math.min(MAX_CUSTODY_BYTES, Math.max(custodyBytes, HEADROOM * restored));
+  const wanted = overflowsToDisk || isChosen ? restored : mostRestoredBytes(cut, threadOf);
+  return Math.min(MAX_CUSTODY_BYTES, Math.max(custodyBytes, HEADROOM * wanted));
 }
 
 /** Custody bytes needed by the thread that restores most. Slot sizes are powers of two, one size per chunk. */

@@ -28,6 +28,7 @@ export function planMesh(
     each.kind === "child" ? [{ child: each.child, parent: each.parent }] : [],
   );
   const { spawnCapacity, classOf } = settings.topology;
+  const overflowsToDisk = journal?.overflowFiles !== undefined;
   const plan: MeshPlan = {
     // Classes are assigned once, here, so that a replacement worker does not spend time on it.
     topology: { ...topologyFrom(options), spawnCapacity, classOf },
@@ -55,9 +56,16 @@ export function planMesh(
       settings.topology,
       threads,
       lanes,
-      custodyBytesFor(settings, options.custodyBytes !== undefined, options.from, children),
+      custodyBytesFor(
+        settings,
+        options.custodyBytes !== undefined,
+        options.from,
+        children,
+        overflowsToDisk,
+      ),
       settings.predictor,
       children,
+      { limitBytes: settings.overflowBytes, files: journal?.overflowFiles },
     ),
   };
   const registry = createRegistry(plan.memory.registry, settings.topology.rows);

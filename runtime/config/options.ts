@@ -11,6 +11,10 @@ import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/predicti
 import { defaultSpawnCapacity, withSpawnCapacity } from "../../coordination/spawn-capacity.ts";
 import { createTopology, type Topology } from "../../coordination/topology.ts";
 import { DEFAULT_BOUNDS, type MailboxBounds, type OverflowPolicy } from "../../mailbox/overflow.ts";
+import {
+  MAX_DISK_OVERFLOW_BYTES,
+  MAX_MEMORY_OVERFLOW_BYTES,
+} from "../../mailbox/overflow-memory.ts";
 import { VALUE_MODES, type ValueMode } from "../../mailbox/value-rewriter.ts";
 import { spawnRowsNeeded } from "../../persistence/freeze/cut-rows.ts";
 import { topologyFrom } from "../../persistence/freeze/cut-topology.ts";
@@ -33,6 +37,8 @@ export interface Settings extends AgentModules {
   readonly heartbeatMs: number;
   readonly watchdogMs: number;
   readonly custodyBytes: number;
+  /** Undefined for the default, which depends on where the overflow is. */
+  readonly overflowBytes: number | undefined;
   readonly supervision: Supervision;
   readonly restart: RestartType;
   readonly predictor: PredictorKind;
@@ -97,6 +103,15 @@ export function readOptions(options: MeshOptions): Settings {
       1024 * 1024,
       MAX_CUSTODY_BYTES,
     ),
+    overflowBytes:
+      options.overflowBytes === undefined
+        ? undefined
+        : number(
+            "overflowBytes",
+            options.overflowBytes,
+            1024 * 1024,
+            options.dataDir === undefined ? MAX_MEMORY_OVERFLOW_BYTES : MAX_DISK_OVERFLOW_BYTES,
+          ),
     supervision: named("supervision", options.supervision, () =>
       completeSupervision(options.supervision),
     ),

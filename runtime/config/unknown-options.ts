@@ -38,6 +38,7 @@ const NAMES: Names<MeshOptions> = {
   values: true,
   maxPayloadBytes: true,
   custodyBytes: true,
+  overflowBytes: true,
   maxDeliveries: true,
   heartbeatMs: true,
   watchdogMs: true,

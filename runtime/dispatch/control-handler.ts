@@ -10,6 +10,7 @@ import { MAX_STATE_TEXT, printed } from "../../inspection/printed.ts";
 import { FRAME_OPERATION_F64, FRAME_SOURCE, FRAME_TARGET } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
+import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { RepairHandler } from "../../supervisors/healing/repair-handler.ts";
 import { OperatorRestarts } from "../../supervisors/operator-restarts.ts";
@@ -278,10 +279,12 @@ export class ControlHandler {
     };
   }
 
-  #messageIn(slot: number): string {
-    const { words, bytes } = this.#dispatcher.view.custody;
+  #messageIn(entry: MessageEntry): string {
+    const { custody, overflow } = this.#dispatcher.view;
     try {
-      const message = this.#dispatcher.payloadReader.decodeAt(words, bytes, slot + SLOT_FRAME);
+      const { words, bytes } = isOverflowed(entry) ? overflow.read(entry) : custody;
+      const at = (isOverflowed(entry) ? 0 : entry) + SLOT_FRAME;
+      const message = this.#dispatcher.payloadReader.decodeAt(words, bytes, at);
       return printed(message, MAX_MESSAGE_TEXT);
     } catch (error) {
       return `(cannot be read: ${error instanceof Error ? error.message : String(error)})`;

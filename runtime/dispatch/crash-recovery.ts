@@ -12,15 +12,21 @@ import {
 } from "../../mailbox/frame.ts";
 import {
   CONTROL_CURRENT_SLOT,
+  CONTROL_CYCLES,
   Count,
   SLOT_DEATHS,
   SLOT_FRAME,
   SLOT_LANE,
   SLOT_POSITION,
 } from "../../mailbox/layout.ts";
+import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
+import { FULL } from "../../mailbox/ring.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { SuspectReplay } from "./suspect-replay.ts";
+
+/** Only the last frame taken can be ahead of its lane's position, and taking it adds few messages after it. */
+const NEWEST_MESSAGES = 4096;
 
 /** How the previous incarnation of a thread ended. */
 export interface Death {
@@ -38,7 +44,7 @@ export interface ThreadRecovery {
 
 /**
  * Recovers from the thread's previous incarnation, whose exit main has seen: completes or discards its last
- * publication, rebuilds custody as of its last committed cycle, and finds the messages that may have killed it. Does
+ * publication, rebuilds custody and the overflow as of its last committed cycle, and finds the messages that may have killed it. Does
  * nothing for the first incarnation.
  */
 export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecovery {
@@ -50,8 +56,9 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   view.lanes.recoverProducer(committed);
   view.custody.nextRank = counters.counts[Count.NEXT_RANK];
   const found = view.custody.recover(committed);
-  takeOverLanes(dispatcher, found.messages);
-  countAccepted(dispatcher, found.messages);
+  const { messages, outgoing } = view.overflow.recover(committed, found);
+  takeOverLanes(dispatcher, messages);
+  countAccepted(dispatcher, messages);
   const suspects = death.blameless
     ? new Set<number>()
     : findSuspects(dispatcher, found.messages, death.current);
@@ -59,10 +66,10 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   dispatcher.resourceSnapshots.adopt(found.belongings);
   dispatcher.deduplicator.keep(found.messages);
   resetRows(dispatcher);
-  dispatcher.outbox.adopt(found.outgoing);
+  dispatcher.outbox.adopt(outgoing);
   checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
   return {
-    redeliver: () => redeliver(dispatcher, found.messages, suspects, poison, death.current - 1),
+    redeliver: () => redeliver(dispatcher, messages, suspects, poison, death.current - 1),
   };
 }
 
@@ -104,15 +111,17 @@ function resetRows(dispatcher: Dispatcher): void {
 }
 
 /** A frame that reached custody must not be read from its lane again, even if the lane's position was not updated. */
-function takeOverLanes(dispatcher: Dispatcher, messages: readonly number[]): void {
-  const { words } = dispatcher.view.custody;
-  for (const [index, lane] of dispatcher.view.lanes.incoming.entries()) {
+function takeOverLanes(dispatcher: Dispatcher, messages: readonly MessageEntry[]): void {
+  const { custody, overflow, lanes } = dispatcher.view;
+  const origins = messages.slice(-NEWEST_MESSAGES).map((entry) => {
+    const { words } = isOverflowed(entry) ? overflow.read(entry) : custody;
+    const slot = isOverflowed(entry) ? 0 : entry;
+    return { id: words[slot + SLOT_LANE], position: words[slot + SLOT_POSITION] };
+  });
+  for (const [index, lane] of lanes.incoming.entries()) {
     let accepted = lane.ring.accepted;
-    for (const slot of messages) {
-      if (words[slot + SLOT_LANE] !== lane.id) continue;
-      const position = words[slot + SLOT_POSITION];
-      if (((position - accepted) | 0) > 0) accepted = position;
-    }
+    for (const { id, position } of origins)
+      if (id === lane.id && ((position - accepted) | 0) > 0) accepted = position;
     dispatcher.resumeLane(index, accepted);
   }
 }
@@ -123,7 +132,7 @@ function countAccepted(dispatcher: Dispatcher, messages: readonly number[]): voi
   const { counters } = dispatcher.thread;
   const counted = counters.counts[Count.NEXT_RANK];
   for (const slot of messages) {
-    if (view.custody.rankOf(slot) >= counted) counters.counts[Count.ACCEPTED]++;
+    if (view.overflow.rankOf(slot) >= counted) counters.counts[Count.ACCEPTED]++;
   }
   counters.counts[Count.IN_FLIGHT] = messages.length;
 }
@@ -188,7 +197,12 @@ function redeliver(
     .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= plan.maxDeliveries - 1)
     .map((slot) => words[slot + SLOT_FRAME + FRAME_TARGET]);
   if (isLastAttempt.length > 1) new SuspectReplay(dispatcher, isLastAttempt).start();
+  const overflowed = new OverflowedRedelivery(dispatcher);
   for (const slot of messages) {
+    if (isOverflowed(slot)) {
+      overflowed.redeliver(slot);
+      continue;
+    }
     const at = slot + SLOT_FRAME;
     words[at + FRAME_TYPE] |= FrameFlag.REDELIVERED << 16;
     const isOperation = frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION;
@@ -219,4 +233,45 @@ function redeliver(
     }
   }
   dispatcher.thread.touch();
+}
+
+/** Redelivers overflowed messages. Only the first for each agent is read: where that one goes, the others follow. */
+class OverflowedRedelivery {
+  readonly #dispatcher: Dispatcher;
+  /** The agents whose first message has reached their mailbox. */
+  readonly #receivers = new Set<number>();
+
+  constructor(dispatcher: Dispatcher) {
+    this.#dispatcher = dispatcher;
+  }
+
+  redeliver(ref: number): void {
+    const { view, inbox, lifecycle, hooks, thread } = this.#dispatcher;
+    const { overflow, topology, registry } = view;
+    const target = overflow.targetOf(ref);
+    if ((frameFlags(overflow.typeOf(ref)) & FrameFlag.VOLATILE) !== 0) {
+      inbox.closed.deadLetter(ref, DeadLetterCode.VOLATILE);
+      return;
+    }
+    overflow.addFlags(ref, FrameFlag.REDELIVERED);
+    thread.counters.counts[Count.REDELIVERED]++;
+    if (lifecycle.holdForRestore(ref)) return;
+    if (this.#receivers.has(target)) {
+      inbox.deliverOverflowed(target, ref);
+      return;
+    }
+    // A long backlog takes a while, which is no hang.
+    view.control[CONTROL_CYCLES]++;
+    const slot = inbox.overflow.load(ref);
+    if (slot === FULL) {
+      inbox.closed.passOn(ref);
+      return;
+    }
+    const depth = registry.queueDepth[target];
+    // A named agent may have another row now.
+    hooks.named?.readdress(slot);
+    inbox.deliver(slot);
+    if (target < topology.agents && registry.queueDepth[target] > depth)
+      this.#receivers.add(target);
+  }
 }

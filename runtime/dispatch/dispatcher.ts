@@ -13,6 +13,7 @@ import { AskSender } from "../../actors/messaging/ask-sender.ts";
 import { CapabilityGuard } from "../../actors/messaging/capability-guard.ts";
 import { DeadLetterRouter } from "../../actors/messaging/dead-letter-router.ts";
 import { Inbox } from "../../actors/messaging/inbox.ts";
+import { MailboxOverflow } from "../../actors/messaging/mailbox-overflow.ts";
 import { Outbox } from "../../actors/messaging/outbox.ts";
 import { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
@@ -121,7 +122,8 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
     const spans = new Spans(thread, payloads);
     const deduplicator = new SendDeduplicator(thread, hooks);
     const checkpoints = new Checkpoints(thread, hooks);
-    const outbox = new Outbox({ thread, hooks, cells, spans, deduplicator });
+    const overflow = new MailboxOverflow(thread, checkpoints, deduplicator);
+    const outbox = new Outbox({ thread, hooks, cells, spans, deduplicator, overflow });
     const replyRouter = new ReplyRouter({ thread, hooks, payloadReader, spans, outbox });
     const asks = replyRouter.asks;
     const deadLetterRouter = new DeadLetterRouter({
@@ -137,8 +139,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
       hooks,
       cells,
       deduplicator,
-      checkpoints,
-      outbox,
+      overflow,
       deadLetterRouter,
       aborts,
     });
@@ -172,7 +173,6 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
       capabilities,
       checkpoints,
       outbox,
-      deadLetterRouter,
       inbox,
       stashes,
       stopHooks,

@@ -355,19 +355,19 @@ describe("freeze and thaw", () => {
     await balance(mesh);
   });
 
-  test("a mesh with no capacity to accept in-flight messages still includes them in its snapshot", async () => {
+  test("messages that do not fit into custody are in the snapshot too", async () => {
     await using mesh = await startMesh("puppet", {
       custodyBytes: 1024 * 1024,
       mailbox: { maxMessages: 1_000_000, maxBytes: 2 ** 30 },
     });
-    mesh.tell(3, { do: "dawdle", ms: 1500, id: "first" });
+    await mesh.freeze(mesh.address(3));
     const value = "x".repeat(4000);
-    for (let i = 0; i < 400; i++) mesh.tell(3, { do: "note", id: i, value });
-    await pause(50);
+    for (let i = 0; i < 401; i++) mesh.tell(3, { do: "note", id: i, value });
+    await until("their acceptance", () => mesh.status().messages.inFlight === 401);
     await mesh.freeze();
     const { messages, counts } = mesh.cut();
-    const { accepted } = mesh.status().messages;
-    expect(counts.accepted).toBeGreaterThan(accepted);
+    expect(mesh.status().overflow?.messages).toBeGreaterThan(200);
+    expect(messages.length).toBe(401);
     expect(counts.inFlight).toBe(messages.length);
     await mesh.thaw();
     await settled(mesh);

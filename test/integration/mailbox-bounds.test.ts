@@ -161,33 +161,21 @@ describe("a full mailbox", () => {
 });
 
 describe("backpressure", () => {
-  test("block holds the sender: its turn does not end until there is capacity for all its sends", async () => {
+  test("block loses nothing: the sender goes on, and what does not fit waits in the overflow", async () => {
     await using mesh = await start("block");
-    await fill(mesh, 600);
+    await mesh.freeze(TARGET);
     for (const sender of [BESIDE, ACROSS]) {
       mesh.tell(sender, { do: "tellMany", to: TARGET, from: 100, count: 30 });
       mesh.tell(sender, { do: "note", id: "next" });
     }
-    for (const sender of [BESIDE, ACROSS]) {
-      await until(
-        "its turn to be held",
-        async () => (await mesh.inspect(sender)).current?.suspended === true,
-      );
-    }
-    // Its thread is free for others meanwhile.
-    expect(await call(mesh, "sector-4/cluster-1/agent-3", { do: "echo", value: 1 })).toBe(1);
-    await until(
-      "room",
-      async () =>
-        ((await mesh.inspect(BESIDE)).current ?? (await mesh.inspect(ACROSS)).current) ===
-        undefined,
-    );
+    for (const sender of [BESIDE, ACROSS]) expect(await seen(mesh, sender)).toEqual(["next"]);
+    await until("the overflow", () => mesh.status().overflow !== undefined);
+    await mesh.thaw();
     await settled(mesh);
     const ids = ((await seen(mesh)) as unknown[]).filter(
       (id) => typeof id === "number" && id >= 100,
     );
     expect(ids).toHaveLength(60);
-    for (const sender of [BESIDE, ACROSS]) expect(await seen(mesh, sender)).toEqual(["next"]);
   });
 
   test("awaiting each receipt limits the sender to the target's rate", async () => {

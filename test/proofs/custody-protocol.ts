@@ -76,6 +76,8 @@ export function custodyProtocol(
 ): Protocol {
   const stepper = new Stepper();
   const stubs = {
+    "actors/messaging/closed-mailboxes.js": { ClosedMailboxes: Object },
+    "mailbox/overflow-store.js": { isOverflowed: () => false },
     "api/actor/errors.js": { MeshError: Error },
     "coordination/profile.js": { observeHop: () => {} },
     "coordination/registry.js": { rowsInUse: ({ rows }: { rows: number }) => rows },
@@ -180,6 +182,17 @@ function dispatcherOf(parts: Parts): Module {
   dispatcher.thread = thread;
   dispatcher.hooks = hooks;
   const column = (): Int32Array => new Int32Array(2);
+  const custody = new code.Custody(parts.custody);
+  // Nothing overflows here: test/quick/backlog-invariants.test.ts kills workers while messages do.
+  const overflow = {
+    onCommitted() {},
+    recover: (_, found) => found,
+    rankOf: (slot) => custody.rankOf(slot),
+  };
+  dispatcher.overflow = {
+    isWritable: true,
+    allocate: (bytes, isUrgent) => custody.allocate(bytes, isUrgent),
+  };
   thread.view = {
     thread: 1,
     control,
@@ -187,7 +200,9 @@ function dispatcherOf(parts: Parts): Module {
     // Read for other threads' Lamport stamps, which stay 0 here.
     threadDoubles: [0, 1].map((thread) => code.controlDoublesOf(parts.control, thread)),
     lanes: new code.Lanes(parts.lanes, parts.control, 1, 2, parts.sizes, epoch),
-    custody: new code.Custody(parts.custody),
+    custody,
+    overflow,
+    gauge: { addFrozenMs() {} },
     topology: { rows: 2, spawnBase: 2 },
     placement: [1, 0],
     registry: {

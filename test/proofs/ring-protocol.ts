@@ -106,6 +106,7 @@ function viewOf({ code, control, lanes, sizes }: Parts, thread: number, epoch: n
     controlDoubles: code.controlDoublesOf(control, thread),
     lanes: new code.Lanes(lanes, control, thread, 2, sizes, epoch),
     custody: { nextRank: 0 },
+    overflow: { onCommitted() {} },
   };
 }
 

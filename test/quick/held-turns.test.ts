@@ -1,4 +1,4 @@
-// A turn whose send waits for capacity, and what a commit publishes of it.
+// A turn whose send finds a full mailbox, and what a commit publishes of it.
 import { expect, test } from "vitest";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
 import { Count } from "../../mailbox/layout.ts";
@@ -7,7 +7,7 @@ import { twoThreads } from "../support/two-threads.ts";
 const SENDER = 0;
 const SLOW = 1;
 
-test("a turn and its delayed send take effect in one commit", async () => {
+test("a turn and its send take effect in one commit, also past the mailbox limit", async () => {
   const taken: (() => void)[] = [];
   const { main, shard } = await twoThreads({
     receive(_state, message, ctx) {
@@ -27,12 +27,10 @@ test("a turn and its delayed send take effect in one commit", async () => {
     for (let j = 0; j < 12; j++) main.outbox.tell(orchestrator, SENDER, j, undefined, undefined);
     expect(cycle()).toBe(0);
   }
-  for (let i = 0; i < 10; i++) expect(cycle()).toBe(0);
-  expect(shard.outbox.waiting).toBe(1);
-  const before = committed[Count.SENT];
-  // The slow agent has capacity for one more message.
+  for (let i = 0; i < 1000 && committed[Count.SENT] < 1200; i++) expect(cycle()).toBe(0);
+  expect([committed[Count.SENT], shard.outbox.waiting]).toEqual([1200, 0]);
+  expect(shard.view.gauge.messages).toBe(1200 - 1 - shard.plan.bounds.maxMessages);
   taken[0]();
   await new Promise(setImmediate);
   for (let i = 0; i < 10; i++) expect(cycle()).toBe(1);
-  expect(committed[Count.SENT]).toBeGreaterThan(before);
 });

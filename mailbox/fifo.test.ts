@@ -1,8 +1,8 @@
 import { assert, test } from "vitest";
-import { IdQueue } from "./id-queue.ts";
+import { Fifo } from "./fifo.ts";
 
-test("ids are dequeued in FIFO order at any queue length", () => {
-  const queue = new IdQueue();
+test("items are dequeued in FIFO order at any queue length", () => {
+  const queue = new Fifo<number>();
   let next = 0;
   let expected = 0;
   for (const [more, fewer] of [
@@ -15,7 +15,7 @@ test("ids are dequeued in FIFO order at any queue length", () => {
   ]) {
     for (let i = 0; i < more; i++) queue.push(next++);
     for (let i = 0; i < fewer; i++)
-      assert.deepEqual(queue.shift(), expected < next ? expected++ : Number.NaN);
+      assert.deepEqual(queue.shift(), expected < next ? expected++ : undefined);
     assert.equal(queue.length, next - expected);
   }
 });

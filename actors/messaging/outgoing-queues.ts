@@ -1,0 +1,157 @@
+import { Fifo } from "../../mailbox/fifo.ts";
+import { FRAME_BYTES, FRAME_TARGET, framePriority } from "../../mailbox/frame.ts";
+import { type Header, urgency } from "../../mailbox/header.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { EMPTY } from "../../mailbox/mailboxes.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { Hooks } from "../hooks.ts";
+import type { CapacityCache } from "./capacity-cache.ts";
+import type { FrameRouter } from "./frame-router.ts";
+import type { MailboxOverflow } from "./mailbox-overflow.ts";
+
+/** Messages that one target sends before the next has its turn, and that one pass sends in all. */
+const MESSAGES_A_TARGET = 64;
+const MESSAGES_A_PASS = 2048;
+/** Pause after a pass for each target that could send nothing, ms, so that many of them do not take the thread's time. */
+const PAUSE_A_TARGET_MS = 0.0002;
+
+/** The collaborators of {@link OutgoingQueues}. */
+export interface OutgoingQueuesParts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "deadLetters" | "inbox">;
+  readonly frames: FrameRouter;
+  readonly room: CapacityCache;
+  readonly overflow: MailboxOverflow;
+}
+
+/**
+ * A worker's messages that are sent, but wait in its overflow: their lane is full, or their agent is on another node and
+ * has too many on their way. They commit with their turn like those on a lane. Each target has an ordered queue, and
+ * the queues take turns.
+ */
+export class OutgoingQueues {
+  length = 0;
+  readonly #parts: OutgoingQueuesParts;
+  readonly #thread: ThreadContext;
+  /** References by {@link keyOf}. */
+  readonly #queues = new Map<number, Fifo<number>>();
+  #nextPassMs = 0;
+
+  constructor(parts: OutgoingQueuesParts) {
+    this.#parts = parts;
+    this.#thread = parts.thread;
+  }
+
+  /** Whether messages of this priority wait under `row`, which is a `queueRowOf`. */
+  has(row: number, priority: number): boolean {
+    return this.length > 0 && this.#queues.has(keyOf(row, priority));
+  }
+
+  /** Sends the prepared message, or queues it. False if it fits neither its lane nor the overflow. */
+  send(header: Header, length: number, row: number): boolean {
+    const { frames, overflow } = this.#parts;
+    const { view, counters, codec } = this.#thread;
+    const { priority, source } = header;
+    const mustWait =
+      this.has(row, priority) || this.#isFarBehind(row, priority, FRAME_BYTES + length);
+    if (!mustWait && frames.place(header, length)) return true;
+    if (!overflow.isWritable) return false;
+    const ref = view.overflow.putOutgoing(header, codec.bytes, length, row, counters.cycle);
+    overflow.checkStore();
+    if (ref === EMPTY) return false;
+    counters.counts[Count.SENT]++;
+    if (source >= 0) Atomics.add(view.gauge.debts, source, 1);
+    this.adopt(ref);
+    this.#thread.touch();
+    return true;
+  }
+
+  /** Appends a message that is in the overflow, such as a predecessor's, to its queue. */
+  adopt(ref: number): void {
+    const { overflow } = this.#thread.view;
+    const key = keyOf(overflow.ownerOf(ref), framePriority(overflow.typeOf(ref)));
+    const queue = this.#queues.get(key) ?? new Fifo();
+    this.#queues.set(key, queue);
+    queue.push(ref);
+    this.length++;
+  }
+
+  /** Sends what fits now. */
+  retry(): void {
+    const { nowMs } = this.#thread;
+    if (this.length === 0 || nowMs < this.#nextPassMs) return;
+    let budget = MESSAGES_A_PASS;
+    let blocked = 0;
+    for (const [key, queue] of this.#queues) {
+      let sent = 0;
+      for (; sent < MESSAGES_A_TARGET && queue.length > 0; sent++) {
+        if (!this.#sendOne(queue.at(0) as number)) break;
+        queue.shift();
+      }
+      this.length -= sent;
+      budget -= sent;
+      if (sent === 0) {
+        blocked++;
+        continue;
+      }
+      this.#queues.delete(key);
+      if (queue.length > 0) this.#queues.set(key, queue);
+      if (budget <= 0) break;
+    }
+    this.#nextPassMs = nowMs + blocked * PAUSE_A_TARGET_MS;
+  }
+
+  /** At shutdown: turns the queued messages into dead letters. The journal keeps the durable ones. */
+  abandon(): void {
+    for (const queue of this.#queues.values())
+      for (const ref of queue.toArray()) this.#parts.hooks.deadLetters.abandon(ref);
+    this.#thread.counters.counts[Count.ACCEPTED] += this.length;
+    this.#queues.clear();
+    this.length = 0;
+  }
+
+  /** Main holds messages for other nodes in memory, so it gets no more for one agent than a mailbox may have on the way. */
+  #isFarBehind(row: number, priority: number, bytes: number): boolean {
+    const { view, nowMs } = this.#thread;
+    return (
+      view.placement[row] === 0 && priority < 3 && !this.#parts.room.has(row, bytes, nowMs | 0)
+    );
+  }
+
+  #sendOne(ref: number): boolean {
+    const { view, counters } = this.#thread;
+    const { overflow, lanes, custody } = view;
+    const row = overflow.ownerOf(ref);
+    const bytes = overflow.lengthOf(ref);
+    const priority = framePriority(overflow.typeOf(ref));
+    if (this.#isFarBehind(row, priority, bytes)) return false;
+    const lane = (priority === 3 ? lanes.urgentTo : lanes.bulkTo)[view.placement[row]];
+    const place = lane?.tryClaim(bytes) ?? this.#parts.overflow.allocate(bytes, priority === 3);
+    if (place === FULL) {
+      lane?.ring.wantRoom();
+      return false;
+    }
+    const frame = overflow.tryRead(ref)?.bytes.subarray(SLOT_FRAME * 4, SLOT_FRAME * 4 + bytes);
+    if (frame === undefined) {
+      if (lane === undefined) custody.free(place);
+      else lane.abort();
+      this.#parts.overflow.checkStore();
+      return false;
+    }
+    overflow.end(ref, counters.cycle);
+    if (lane !== undefined) {
+      lane.draft.bytes.set(frame, place * 4);
+      this.#thread.dirty = true;
+      return true;
+    }
+    custody.bytes.set(frame, (place + SLOT_FRAME) * 4);
+    custody.describe(place, custody.words[place + SLOT_FRAME + FRAME_TARGET], -1, 0);
+    this.#parts.hooks.inbox.acceptLocal(place);
+    return true;
+  }
+}
+
+function keyOf(row: number, priority: number): number {
+  return row * 2 + urgency(priority);
+}

@@ -1,0 +1,106 @@
+import {
+  FRAME_BYTES,
+  FRAME_CREATED_F64,
+  FRAME_DATA,
+  FRAME_DEADLINE_F64,
+  FRAME_LENGTH,
+  FRAME_OPERATION_F64,
+  FRAME_PAYLOAD,
+  FRAME_RELEASE_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameKind,
+  frameFlags,
+  frameKind,
+} from "../../mailbox/frame.ts";
+import { type Header, writeHeader } from "../../mailbox/header.ts";
+import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { WaitingSend } from "./send-backlog.ts";
+
+/** Largest share of a thread's custody for staged replies. */
+const MOST_OF_CUSTODY = 1 / 8;
+
+/**
+ * Whether frames of this kind report a turn's outcome: answers, conflicts and receipts. The turn ends with the commit,
+ * so they could not be produced again if they were lost.
+ */
+export function isLastWord(kind: number): boolean {
+  return kind === FrameKind.ANSWER || kind === FrameKind.CONFLICT || kind === FrameKind.RECEIPTS;
+}
+
+/**
+ * Keeps replies that wait for their lane or the disk in custody, so that they commit with their turn and a replacement
+ * worker sends them.
+ */
+export class StagedReplies {
+  readonly #thread: ThreadContext;
+  readonly #mostBytes: number;
+  /** Bytes staged in custody now. */
+  #bytes = 0;
+
+  constructor(thread: ThreadContext) {
+    this.#thread = thread;
+    this.#mostBytes = thread.view.custody.bytes.length * MOST_OF_CUSTODY;
+  }
+
+  /** Stages an {@link isLastWord} frame in the open cycle. If it does not fit, it waits only in this heap. */
+  keep(entry: WaitingSend): void {
+    const { view, counters } = this.#thread;
+    const { custody } = view;
+    const { header, length } = entry;
+    const bytes = FRAME_BYTES + length;
+    const slot = this.#bytes + bytes > this.#mostBytes ? FULL : custody.allocate(bytes, true);
+    if (slot === FULL) return;
+    entry.slot = slot;
+    this.#bytes += bytes;
+    const at = slot + SLOT_FRAME;
+    writeHeader(custody.words, custody.doubles, at, bytes, header);
+    custody.bytes.set(entry.bytes.subarray(0, length), (at + FRAME_DATA) * 4);
+    custody.describe(slot, header.target, -1, 0);
+    custody.stamp(slot, SlotState.OUTGOING, counters.cycle);
+    // Counted as sent, so that code that waits until everything sent is accepted waits for it too.
+    counters.counts[Count.SENT]++;
+  }
+
+  /** Releases a frame that has been sent. */
+  release({ slot, length }: WaitingSend): void {
+    if (slot === 0) return;
+    this.#bytes -= FRAME_BYTES + length;
+    const { view, counters } = this.#thread;
+    counters.counts[Count.SENT]--;
+    view.custody.endOutgoing(slot, counters.cycle);
+    this.#thread.giveBack(slot);
+  }
+
+  /** Takes over a dead thread's staged reply. */
+  adopt(slot: number): { readonly header: Header; readonly bytes: Uint8Array } {
+    const { words, doubles, bytes } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    const double = (field: number): number => doubles[(at >>> 1) + field];
+    const type = words[at + FRAME_TYPE];
+    const from = (at + FRAME_DATA) * 4;
+    // Use the frame's length: a trace context may follow the payload.
+    const end = at * 4 + words[at + FRAME_LENGTH];
+    this.#bytes += FRAME_BYTES + end - from;
+    const header: Header = {
+      kind: frameKind(type),
+      // The whole byte, because an answer keeps its state there.
+      priority: (type >>> 8) & 0xff,
+      flags: frameFlags(type),
+      target: words[at + FRAME_TARGET],
+      source: words[at + FRAME_SOURCE],
+      operation: double(FRAME_OPERATION_F64),
+      sequence: double(FRAME_SEQUENCE_F64),
+      createdMs: double(FRAME_CREATED_F64),
+      deadlineMs: double(FRAME_DEADLINE_F64),
+      release: double(FRAME_RELEASE_F64),
+      payload: words[at + FRAME_PAYLOAD],
+      hash: 0,
+    };
+    return { header, bytes: bytes.slice(from, end) };
+  }
+}

@@ -1,0 +1,162 @@
+import { takesCalls } from "../actors/messaging/call-targets.ts";
+import type { BacklogStatus, StalledAgent } from "../api/mesh/backlog-api.ts";
+import type { Incident } from "../api/mesh/incident-api.ts";
+import { ACTIVE, DEGRADED, operationalState } from "../coordination/agent-state.ts";
+import { PRESENT } from "../coordination/presence.ts";
+import { rowsInUse } from "../coordination/registry.ts";
+import { namedRowsOf } from "../coordination/topology.ts";
+import { addressIn } from "../thread/addresses.ts";
+import type { ThreadView } from "../thread/memory.ts";
+
+/** An agent is stalled when messages wait and none has finished for this long, ms. */
+const STALL_MS = 10_000;
+/** An agent whose turns are known to be long gets this many of them instead. */
+const USUAL_TURNS = 3;
+/** Agents that the status names, and that get an incident in one tick. */
+const NAMED_AGENTS = 10;
+/** Longest chain of waiting agents that is followed. */
+const MAX_CHAIN = 20;
+/** A full overflow is reported again only after it has drained to this share. */
+const RECOVERED_FILL = 0.5;
+
+/** The collaborators of {@link StallMonitor}. */
+export interface StallMonitorPorts {
+  readonly view: ThreadView;
+  readonly onIncident: (incident: Incident) => void;
+  /** The agent's own description of what it awaits, from its worker. Never rejects. */
+  readonly waitsFor: (row: number) => Promise<string | undefined>;
+}
+
+interface Watch {
+  readonly progress: number;
+  readonly sinceMs: number;
+  isStalled: boolean;
+  waitsFor?: string | undefined;
+}
+
+/** Reports agents whose messages wait without progress, and a full overflow. It reads shared memory from main. */
+export class StallMonitor {
+  readonly #ports: StallMonitorPorts;
+  /** By row: the agents that had waiting messages at the last tick. */
+  readonly #watches = new Map<number, Watch>();
+  #isOverflowFull = false;
+
+  constructor(ports: StallMonitorPorts) {
+    this.#ports = ports;
+  }
+
+  /** Call about once a second. While something `isFrozen`, waiting is intended. */
+  tick(nowMs: number, isFrozen: boolean): void {
+    const { registry, placement } = this.#ports.view;
+    const { queueDepth, presence } = registry;
+    this.#checkOverflow(nowMs);
+    const isWaiting = (row: number): boolean =>
+      !isFrozen && queueDepth[row] > 0 && placement[row] !== 0 && presence[row] === PRESENT;
+    for (const row of this.#watches.keys()) if (!isWaiting(row)) this.#watches.delete(row);
+    const stalled: number[] = [];
+    for (let row = 0, end = rowsInUse(registry); row < end; row++)
+      if (queueDepth[row] > 0 && isWaiting(row) && this.#hasJustStalled(row, nowMs))
+        stalled.push(row);
+    for (const row of this.#causesFirst(stalled)) void this.#report(row, nowMs, stalled.length);
+  }
+
+  /** What {@link MeshStatus} shows of it. */
+  status(nowMs: number): BacklogStatus {
+    const { messages, bytes, limitBytes, fill } = this.#ports.view.gauge;
+    const rows = [...this.#watches].flatMap(([row, { isStalled }]) => (isStalled ? [row] : []));
+    const agents = this.#causesFirst(rows).map((row) => this.#describe(row, nowMs));
+    return {
+      ...(messages > 0 && { overflow: { messages, bytes, limitBytes, isFull: fill >= 1 } }),
+      ...(rows.length > 0 && { stalled: { count: rows.length, agents } }),
+    };
+  }
+
+  #hasJustStalled(row: number, nowMs: number): boolean {
+    const { processingMs, processingSpreadMs, latencyMs } = this.#ports.view.registry;
+    const progress = this.#progressOf(row);
+    const watch = this.#watches.get(row);
+    if (watch?.progress !== progress) {
+      this.#watches.set(row, { progress, sinceMs: nowMs, isStalled: false });
+      return false;
+    }
+    const usualMs = latencyMs[row] + processingMs[row] + processingSpreadMs[row];
+    if (watch.isStalled || nowMs - watch.sinceMs < Math.max(STALL_MS, USUAL_TURNS * usualMs))
+      return false;
+    watch.isStalled = true;
+    return true;
+  }
+
+  /** A number that changes with each finished turn. Calls that wait for a row are served by any turn in their sector. */
+  #progressOf(row: number): number {
+    const { topology, registry } = this.#ports.view;
+    if (!takesCalls(topology, row)) return registry.handled[row];
+    const { from, to } = namedRowsOf(topology, row - topology.coordinatorBase);
+    return registry.handled.subarray(from, to).reduce((sum, each) => sum + each, 0);
+  }
+
+  /** The first few, beginning with those that wait for no other agent. */
+  #causesFirst(rows: readonly number[]): number[] {
+    const { waitsOn } = this.#ports.view.registry;
+    const causes = rows.filter((row) => waitsOn[row] < 0);
+    return [...causes, ...rows.filter((row) => waitsOn[row] >= 0)].slice(0, NAMED_AGENTS);
+  }
+
+  #describe(row: number, nowMs: number): StalledAgent {
+    const { view } = this.#ports;
+    const watch = this.#watches.get(row) as Watch;
+    return {
+      address: addressIn(view, row),
+      messages: view.registry.queueDepth[row],
+      sinceMs: nowMs - watch.sinceMs,
+      waitsFor: this.#chainOf(row) ?? watch.waitsFor ?? this.#obstacleOf(row),
+    };
+  }
+
+  #chainOf(row: number): string | undefined {
+    const { view } = this.#ports;
+    const { waitsOn } = view.registry;
+    const chain = new Set<number>();
+    for (
+      let next = waitsOn[row];
+      next >= 0 && chain.size < MAX_CHAIN && !chain.has(next);
+      next = waitsOn[next]
+    )
+      chain.add(next);
+    return chain.size === 0
+      ? undefined
+      : [...chain].map((each) => addressIn(view, each)).join(" → ");
+  }
+
+  #obstacleOf(row: number): string {
+    const { registry, topology } = this.#ports.view;
+    const state = registry.state[row];
+    if (takesCalls(topology, row))
+      return "a free row: all its active agents are busy (see maxActive)";
+    if (state !== ACTIVE && state !== DEGRADED)
+      return `its agent, which is ${operationalState(state)}`;
+    return registry.currentSinceMs[row] > 0
+      ? "a promise in its own code"
+      : "its worker or the journal";
+  }
+
+  async #report(row: number, atMs: number, count: number): Promise<void> {
+    const watch = this.#watches.get(row) as Watch;
+    watch.waitsFor = await this.#ports.waitsFor(row);
+    if (this.#watches.get(row) !== watch) return;
+    const { address, messages, sinceMs, waitsFor } = this.#describe(row, atMs);
+    const others = count > NAMED_AGENTS ? `; ${count - 1} other agents are stalled too` : "";
+    const error = `no progress for ${Math.round(sinceMs / 1000)} s with ${messages} queued, waiting for ${waitsFor}${others}`;
+    this.#ports.onIncident({ atMs, subject: address, error, decision: "wait", delayMs: 0 });
+  }
+
+  #checkOverflow(atMs: number): void {
+    const { fill, messages, bytes } = this.#ports.view.gauge;
+    if (fill < RECOVERED_FILL) this.#isOverflowFull = false;
+    if (fill < 1 || this.#isOverflowFull) return;
+    this.#isOverflowFull = true;
+    const error =
+      `the overflow of mailboxes is full, with ${messages} messages of ${bytes} bytes: messages for agents that ` +
+      "are behind are refused. Slow their senders, or raise overflowBytes";
+    this.#ports.onIncident({ atMs, subject: "mesh", error, decision: "shed", delayMs: 0 });
+  }
+}
