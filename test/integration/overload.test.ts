@@ -52,7 +52,7 @@ test("all messages that agents forward to each other under a flood are handled",
     maxLength: 20,
   });
   const workers = fc.constantFrom(1, 2);
-  const custodyKib = fc.constantFrom(16_384, 65_536);
+  const custodyKib = fc.constantFrom(1_024, 4_096, 16_384, 65_536);
   await fc.assert(
     fc.asyncProperty(kinds, workers, custodyKib, async (...given) => {
       const [handled, expected] = await flood(...given);
