@@ -137,7 +137,13 @@ export {
   type PreparedAction,
   type ValidatedAction,
 } from "./api/named/kind.ts";
-export type { KindContext, Register, Schedule, ScheduledCall } from "./api/named/kind-context.ts";
+export type {
+  CronOptions,
+  KindContext,
+  Register,
+  Schedule,
+  ScheduledCall,
+} from "./api/named/kind-context.ts";
 export type { Llm, LlmEvent, LlmRequest, LlmResult, LlmStream, LlmTools } from "./api/named/llm.ts";
 export {
   type ActionTool,

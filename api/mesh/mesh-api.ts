@@ -240,6 +240,17 @@ export interface DeadLetters {
    * letter that cannot be decoded, or was for a spawned child of an earlier run, cannot be replayed.
    */
   replay(id: number, node?: string): Promise<boolean>;
+  /**
+   * Replays the letters that `list` has for a filter, oldest first, and at most `limit` (default: all). `remaining`
+   * counts those that stay in the list. Rejects with InvalidOptionError, or as `replay` does.
+   */
+  replayAll(filter?: {
+    readonly reason?: DeadLetterReason;
+    /** An address, or `lamp:*` for a kind. */
+    readonly target?: string;
+    readonly node?: string;
+    readonly limit?: number;
+  }): Promise<{ readonly replayed: number; readonly remaining: number }>;
 }
 
 export interface AgentFilter {
