@@ -139,7 +139,7 @@ export class TurnRunner implements TurnHooks {
   readonly #rollback: Rollback;
   readonly #pacing: ProducerPacing;
   readonly #marks: Uint16Array;
-  readonly #debts: Int32Array;
+  readonly #delayedUntilMs: Float64Array;
   // Copies of fields of the thread, which V8 would otherwise look up again after every call.
   readonly #custody: Custody;
   readonly #registry: Registry;
@@ -200,7 +200,7 @@ export class TurnRunner implements TurnHooks {
     });
     this.#pacing = new ProducerPacing(thread);
     this.#marks = thread.view.routes.marks;
-    this.#debts = thread.view.gauge.debts;
+    this.#delayedUntilMs = thread.view.gauge.delayedUntilMs;
     this.#custody = thread.view.custody;
     this.#registry = thread.view.registry;
     this.#routes = thread.view.routes;
@@ -260,7 +260,7 @@ export class TurnRunner implements TurnHooks {
     for (let turns = 0; turns < TURNS_AN_AGENT; turns++) {
       const cell = this.#cells.cellOf(agent);
       if (!this.#isReady(cell)) return turns;
-      if (this.#debts[agent] > 0 && this.#isDelayed(agent)) return turns;
+      if (this.#delayedUntilMs[agent] > 0 && this.#isDelayed(agent)) return turns;
       let slot = mailboxes.pop(agent);
       if (slot <= EMPTY) {
         if (slot === EMPTY) return turns;

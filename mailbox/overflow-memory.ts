@@ -2,7 +2,7 @@
  * The shared memory of the overflow, and what all threads read from it.
  *
  *   ├ by thread: BYTES  MESSAGES  FROZEN_MS (f64, a cache line each) ┼ rows of names (i32) ┼
- *   ┼ debt by row (i32) ┼ call depth by row (u8) ┤
+ *   ┼ by row: delay (f64) ┼ credit (i32) ┼ call depth (u8) ┤
  */
 import { OVERFLOW_CHUNK_BYTES } from "./overflow-space.ts";
 
@@ -35,6 +35,7 @@ const THREAD_DOUBLES = 16;
 /** Entries of the table of names, and how many of them a name may use. */
 const NAME_ENTRIES = 65_536;
 const NAME_PROBES = 4;
+const ROW_BYTES = 13;
 
 /** The size and place of a mesh's overflow. */
 export interface OverflowOptions {
@@ -72,7 +73,9 @@ export function createOverflowMemory(
     files,
     limitBytes,
     capacityBytes,
-    gauge: new SharedArrayBuffer(threads * THREAD_DOUBLES * 8 + NAME_ENTRIES * 4 + rows * 5),
+    gauge: new SharedArrayBuffer(
+      threads * THREAD_DOUBLES * 8 + NAME_ENTRIES * 4 + rows * ROW_BYTES,
+    ),
     indexes: growable(HEADROOM * MAX_OVERFLOW_MESSAGES * OVERFLOW_RECORD_BYTES),
     bodies: growable(files === undefined ? capacityBytes : MEMORY_BEFORE_FILE_BYTES),
   };
@@ -80,11 +83,10 @@ export function createOverflowMemory(
 
 /** How full the overflow of all threads is, and which agents have caused that. Any thread can read it. */
 export class OverflowGauge {
-  /**
-   * By row: the agent's sends that have overflowed since it was last slowed, less the messages that it has taken from
-   * its own overflow. Any thread changes it, atomically.
-   */
-  readonly debts: Int32Array;
+  /** By row: the time before which the agent takes no turn, ms of the mesh clock; 0 for none. See `producer-pacing.ts`. */
+  readonly delayedUntilMs: Float64Array;
+  /** By row: messages that the agent has taken from its own overflow, and may pass on. Any thread changes it, atomically. */
+  readonly credits: Int32Array;
   /** By row: how many agents await each other down to this one, as of its latest message. Kept only under pressure. */
   readonly callDepths: Uint8Array;
   readonly limitBytes: number;
@@ -96,9 +98,10 @@ export class OverflowGauge {
     this.#threads = new Float64Array(gauge, 0, indexes.length * THREAD_DOUBLES);
     this.#names = new Int32Array(gauge, this.#threads.byteLength, NAME_ENTRIES);
     const rowsAt = this.#threads.byteLength + this.#names.byteLength;
-    const rows = (gauge.byteLength - rowsAt) / 5;
-    this.debts = new Int32Array(gauge, rowsAt, rows);
-    this.callDepths = new Uint8Array(gauge, rowsAt + rows * 4, rows);
+    const rows = (gauge.byteLength - rowsAt) / ROW_BYTES;
+    this.delayedUntilMs = new Float64Array(gauge, rowsAt, rows);
+    this.credits = new Int32Array(gauge, rowsAt + rows * 8, rows);
+    this.callDepths = new Uint8Array(gauge, rowsAt + rows * 12, rows);
   }
 
   get bytes(): number {
@@ -112,6 +115,12 @@ export class OverflowGauge {
   /** The share of the limit that is used: 1 or more when the overflow is full. */
   get fill(): number {
     return Math.max(this.bytes / this.limitBytes, this.messages / MAX_OVERFLOW_MESSAGES);
+  }
+
+  /** For a row that gets another agent. */
+  clearRow(row: number): void {
+    this.delayedUntilMs[row] = 0;
+    Atomics.store(this.credits, row, 0);
   }
 
   /** Publishes what a thread stores. Only that thread calls it. */

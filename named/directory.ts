@@ -1,5 +1,6 @@
 import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
 import { DeadLetterCode } from "../actors/messaging/dead-letter-code.ts";
+import { chargeProducer } from "../actors/messaging/producer-pacing.ts";
 import { AskCycleError } from "../api/actor/errors.ts";
 import { ready } from "../api/actor/result.ts";
 import { addressOf } from "../coordination/address.ts";
@@ -276,7 +277,8 @@ export class Directory {
     // Only an agent's ask has an edge in the wait graph, which has to follow it to its row.
     const isAwaited = words[slot + SLOT_FRAME + FRAME_HASH] > 0;
     const entry = isAwaited || inbox.overflow.mayStay(slot) ? slot : inbox.overflow.put(slot);
-    if (entry !== slot && source >= 0) Atomics.add(view.gauge.debts, source, 1);
+    if (entry !== slot)
+      chargeProducer(this.#thread.context, source, coordinatorOf(view.topology, sector), 0);
     if (waiting.get(name)?.push(entry) === undefined) waiting.set(name, [entry]);
     if (isAwaited) awaited.add(name);
     this.#countWaiting(sector, 1);
@@ -312,7 +314,7 @@ export class Directory {
     this.#rows.set(name, row);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
     profiles.clear(row);
-    Atomics.store(this.#thread.view.gauge.debts, row, 0);
+    this.#thread.view.gauge.clearRow(row);
     this.#thread.lifecycle.join(row);
     (this.at(row) ?? this.begin(row)).boundMs = boundMs;
     this.#parts.onDemand(false);

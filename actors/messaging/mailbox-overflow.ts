@@ -17,6 +17,7 @@ import { FULL } from "../../mailbox/ring.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { Checkpoints } from "../checkpoints.ts";
+import { backlogOf, chargeProducer } from "./producer-pacing.ts";
 import type { SendDeduplicator } from "./send-deduplicator.ts";
 
 /** Share of the custody not used by states that waiting messages may fill. */
@@ -125,7 +126,7 @@ export class MailboxOverflow implements TimerTarget {
           this.#hasShareLeft(isNext ? TURN_SHARES[this.#depthOf(agent, bytes)] : WAITING_SHARE);
     mailboxes.push(agent, priority, stays ? slot : this.put(slot), bytes);
     if (stays || (frameFlags(type) & FrameFlag.REDELIVERED) !== 0) return;
-    if (source >= 0) Atomics.add(view.gauge.debts, source, 1);
+    chargeProducer(this.#thread, source, agent, backlogOf(this.#thread, agent));
   }
 
   /** Moves a message to the overflow and returns its reference, or the slot if that fails. */
@@ -138,14 +139,14 @@ export class MailboxOverflow implements TimerTarget {
 
   /** Brings a message back for a turn of `agent`. If that gives FULL, the agent is queued again when there is space. */
   loadForTurn(agent: number, ref: number): number {
-    const { debts } = this.#thread.view.gauge;
+    const { credits } = this.#thread.view.gauge;
     const isUrgent = framePriority(this.#store.typeOf(ref)) === 3;
     const depth = isUrgent ? DEEPEST : this.#depthOf(agent, this.#store.lengthOf(ref));
     const slot = this.#hasRoomAt(depth) ? this.load(ref) : FULL;
     if (slot === FULL) {
       this.#starved[depth].add(agent);
       this.#schedule(Timer.RESUME, 1);
-    } else if (debts[agent] > -MAX_CREDIT) Atomics.sub(debts, agent, 1);
+    } else if (credits[agent] < MAX_CREDIT) Atomics.add(credits, agent, 1);
     return slot;
   }
 

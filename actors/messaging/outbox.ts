@@ -274,7 +274,7 @@ export class Outbox implements TimerTarget {
       if (this.#outgoing.has(queueRowOf(topology, target, nameHash), DEFAULT_PRIORITY)) return true;
       return registry.queueDepth[mailboxRowOf(this.#thread, target, nameHash, true)] > 0;
     });
-    return queued.length > Math.max(0, -gauge.debts[source]);
+    return queued.length > Math.max(0, gauge.credits[source]);
   }
 
   #refuseAsk(id: number, source: number, target: number): void {

@@ -9,6 +9,7 @@ import type { Hooks } from "../hooks.ts";
 import type { CapacityCache } from "./capacity-cache.ts";
 import type { FrameRouter } from "./frame-router.ts";
 import type { MailboxOverflow } from "./mailbox-overflow.ts";
+import { chargeProducer } from "./producer-pacing.ts";
 
 /** Messages that one target sends before the next has its turn, and that one pass sends in all. */
 const MESSAGES_A_TARGET = 64;
@@ -61,8 +62,15 @@ export class OutgoingQueues {
     overflow.checkStore();
     if (ref === EMPTY) return false;
     counters.counts[Count.SENT]++;
-    if (source >= 0) Atomics.add(view.gauge.debts, source, 1);
     this.adopt(ref);
+    const queued = (this.#queues.get(keyOf(row, priority)) as Fifo<number>).length;
+    const { maxMessages, maxBytes } = this.#thread.plan.bounds;
+    chargeProducer(
+      this.#thread,
+      source,
+      row,
+      queued * Math.max(1 / maxMessages, length / maxBytes),
+    );
     this.#thread.touch();
     return true;
   }

@@ -196,3 +196,28 @@ test("an agent's backlog does not delay an unrelated agent", {
     endOnFailure: true,
   });
 });
+
+test.each([1, 20])(
+  "producers without end settle near the mailbox limit, with %i sends a turn",
+  async (each) => {
+    const agent = defineAgent({
+      init: () => null,
+      receive(_, to, ctx) {
+        if (to === null) return ctx.timers.sleep(5);
+        for (let i = 0; i < each; i++) ctx.tell(to, null);
+        // Five times as fast as the receiver, and more.
+        ctx.timers.once(1, to);
+      },
+    });
+    const topology = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 };
+    const mailbox = { maxMessages: 64 };
+    const mesh = await testMesh({ realWaitMs: 0, log: "silent", agent, topology, mailbox });
+    await mesh.ask(0, null);
+    for (const producer of [1, 2, 3]) mesh.tell(producer, 0);
+    await mesh.advance(10_000);
+    const { messages, overflow } = mesh.status();
+    expect(messages.handled).toBeGreaterThan(1_500);
+    expect(overflow.messages).toBeLessThan(5 * mailbox.maxMessages);
+    await mesh.stop({ deadlineMs: 0 });
+  },
+);
