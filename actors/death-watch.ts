@@ -116,7 +116,12 @@ export class DeathWatch {
   }
 
   #ask(verb: "watch" | "unwatch", watcher: number, watched: number): void {
-    this.#outbox.control(this.#rowOf(watched), 0, { verb, watcher, watched }, this.#rowOf(watcher));
+    this.#outbox.posts.control(
+      this.#rowOf(watched),
+      0,
+      { verb, watcher, watched },
+      this.#rowOf(watcher),
+    );
     this.#thread.nudge();
   }
 

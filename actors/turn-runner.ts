@@ -758,7 +758,7 @@ export class TurnRunner implements TurnHooks {
     if (kind === FrameKind.OPERATION) {
       const part = operations.partIn(slot);
       if (part !== undefined && !operations.isHedge(slot, cell.self))
-        this.#outbox.respond(cell.self, part.operation, 0, reason);
+        this.#outbox.posts.respond(cell.self, part.operation, 0, reason);
       operations.note(slot, cell.self, 0);
     } else if (kind === FrameKind.ASK) {
       this.#replyRouter.answerRefusal(slot, reason, cell.behavior.durable === true);

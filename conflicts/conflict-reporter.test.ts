@@ -66,13 +66,13 @@ describe("a conflict is reported to main", () => {
     const { main, shard, conflicts, settle } = await twoThreads({
       receive: () => conflict(detail),
     });
-    const tell = shard.outbox.conflict.bind(shard.outbox);
-    shard.outbox.conflict = () => false;
+    const tell = shard.outbox.posts.conflict.bind(shard.outbox.posts);
+    shard.outbox.posts.conflict = () => false;
     for (const agent of [1, 2, 3])
       main.outbox.tell(main.view.topology.orchestrator, agent, "hello", undefined, undefined);
     settle();
     assert.isEmpty(conflicts);
-    shard.outbox.conflict = tell;
+    shard.outbox.posts.conflict = tell;
     for (const agent of [4, 5])
       main.outbox.tell(main.view.topology.orchestrator, agent, "hello", undefined, undefined);
     settle();

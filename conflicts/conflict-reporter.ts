@@ -140,8 +140,9 @@ export class ConflictReporter implements ConflictSink {
     const { ports, view } = this.#thread;
     try {
       if (view.thread === 0) ports.sink?.onConflict(agent, item);
-      else if (view.placement[agent] === view.thread) return this.#outbox.conflict(agent, item);
-      else return this.#outbox.conflict(item.source, { ...item, agent });
+      else if (view.placement[agent] === view.thread)
+        return this.#outbox.posts.conflict(agent, item);
+      else return this.#outbox.posts.conflict(item.source, { ...item, agent });
       return true;
     } catch {
       return undefined;

@@ -37,7 +37,8 @@ export class CoordinatorFailover {
     const place = placement.indexOf(backup, topology.coordinatorBase);
     if (place < 0 || place >= topology.orchestrator) return;
     for (const home of homes)
-      if (home < plan.threads) this.#outbox.control(place, 0, { verb: "deputise", thread: home });
+      if (home < plan.threads)
+        this.#outbox.posts.control(place, 0, { verb: "deputise", thread: home });
     this.#thread.nudge();
   }
 

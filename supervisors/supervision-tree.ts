@@ -466,14 +466,14 @@ export class SupervisionTree implements SupervisorHooks {
       const size =
         INCIDENT_BYTES + Buffer.byteLength(JSON.stringify([incident.error, incident.exception]));
       if (batch.length === 64 || (batch.length > 0 && bytes + size > plan.maxPayloadBytes)) {
-        this.#outbox.incidents(batch);
+        this.#outbox.posts.incidents(batch);
         batch = [];
         bytes = 0;
       }
       batch.push(incident);
       bytes += size;
     }
-    if (batch.length > 0) this.#outbox.incidents(batch);
+    if (batch.length > 0) this.#outbox.posts.incidents(batch);
     this.#unreported = [];
   }
 }

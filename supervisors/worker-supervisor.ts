@@ -125,7 +125,7 @@ export class WorkerSupervisor implements PoolListener {
     for (let other = 1; other < thread.plan.threads; other++) {
       const sector = placement.indexOf(other, topology.coordinatorBase);
       if (other !== threadId && sector >= 0)
-        outbox.control(sector, 0, { verb: "renew", thread: threadId });
+        outbox.posts.control(sector, 0, { verb: "renew", thread: threadId });
     }
     thread.nudge();
     this.#confirmQuarantine(threadId);

@@ -57,7 +57,7 @@ export class Aborts {
       const request: AbortRequest = { verb: "abort", sequence, createdMs };
       if (view.thread !== 0 && view.placement[target] === view.thread)
         this.receive(asker, target, request);
-      else this.#outbox.control(target, 0, request, asker);
+      else this.#outbox.posts.control(target, 0, request, asker);
       this.#thread.nudge();
     });
   }

@@ -36,7 +36,7 @@ async function told() {
 
 function fillLaneToMain(shard: Dispatcher): void {
   while (shard.outbox.waiting === 0) {
-    shard.outbox.incidents(["x".repeat(500)]);
+    shard.outbox.posts.incidents(["x".repeat(500)]);
     shard.commit();
   }
 }

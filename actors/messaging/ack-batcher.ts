@@ -39,7 +39,7 @@ export class AckBatcher {
     if (this.#count === 0) return;
     const { view } = this.#thread;
     const { orchestrator } = view.topology;
-    this.#outbox.postWords(FrameKind.RECEIPTS, orchestrator, 0, this.#words, this.#count * 2);
+    this.#outbox.posts.postWords(FrameKind.RECEIPTS, orchestrator, 0, this.#words, this.#count * 2);
     this.#count = 0;
   }
 }

@@ -25,7 +25,9 @@ export class ControlSender {
 
   /** Sends a request to the shard of `target`; undefined on a timeout. MeshError MESH_REQUEST if the request fails. */
   async ask(target: number, request: Request, timeoutMs: number): Promise<unknown> {
-    const answer = await this.#send(timeoutMs, (id) => this.#outbox.control(target, id, request));
+    const answer = await this.#send(timeoutMs, (id) =>
+      this.#outbox.posts.control(target, id, request),
+    );
     if (answer.state !== 1) return undefined;
     const value = (answer.value ?? {}) as { error?: string };
     if (value.error === undefined) return value;

@@ -42,6 +42,27 @@ export class FrameRouter {
     this.#hooks = hooks;
   }
 
+  /** Begins a frame: fills in everything but its payload, and gives it the thread's next sequence number. */
+  address(
+    header: Header,
+    kind: number,
+    source: number,
+    target: number,
+    priority: number,
+    operation: number,
+    deadlineMs: number,
+  ): void {
+    header.kind = kind;
+    header.priority = priority;
+    header.target = target;
+    header.source = source;
+    header.operation = operation;
+    header.sequence = ++this.#thread.sequence;
+    header.createdMs = this.#thread.nowMs;
+    header.deadlineMs = deadlineMs;
+    header.hash = 0;
+  }
+
   /**
    * Encodes a message into the codec's scratch buffer and fills in the header; returns the length, bytes. `isOwn`: the
    * message is a runtime record, to which the value mode does not apply.

@@ -53,7 +53,7 @@ test("incidents that find the lane full all arrive in order, however many are qu
   const heard: unknown[] = [];
   const { main, shard } = twoThreads({ onIncidents: (values) => heard.push(...values) });
   const count = 100_000;
-  for (let id = 0; id < count; id++) shard.outbox.incidents([id]);
+  for (let id = 0; id < count; id++) shard.outbox.posts.incidents([id]);
   expect(shard.outbox.waiting).toBeGreaterThan(65_536);
   runOut(main, shard);
   expect(heard).toEqual([...Array(count).keys()]);
@@ -66,7 +66,7 @@ test("when answers exceed the backlog limit, every ask still gets its value or a
   const asked = Array.from({ length: 1300 }, () => {
     return new Promise((resolve, reject) => {
       const id = main.asks.open(-1, -1, 0, 0, resolve, reject);
-      shard.outbox.sendAnswer(0, orchestrator, id, value, 2 << 2, 0);
+      shard.outbox.posts.sendAnswer(0, orchestrator, id, value, 2 << 2, 0);
     }).then(
       (answer) => ((answer as { value: string }).value === value ? "answered" : "wrong"),
       (error) => (error as { code: string }).code,
@@ -100,7 +100,7 @@ test("an answer does not wait behind a message to the same agent whose mailbox i
     (answer) => (answered = answer),
     () => {},
   );
-  main.outbox.sendAnswer(agent + 1, agent, id, "at last", 2 << 2, 0);
+  main.outbox.posts.sendAnswer(agent + 1, agent, id, "at last", 2 << 2, 0);
   expect(main.outbox.waiting).toBe(2);
   for (let i = 0; i < 10_000 && answered === undefined; i++) {
     main.cycle();

@@ -8,13 +8,7 @@ import {
   WaitingReceipt,
 } from "../../api/actor/receipt.ts";
 import { isNamedRow } from "../../coordination/topology.ts";
-import {
-  answerPriority,
-  FRAME_BYTES,
-  FrameFlag,
-  FrameKind,
-  ttlPausesWhenFrozen,
-} from "../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, FrameKind, ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, isMessage, urgency } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
@@ -37,6 +31,7 @@ import type { MailboxOverflow } from "./mailbox-overflow.ts";
 import { OutgoingQueues } from "./outgoing-queues.ts";
 import { PacedReceipts } from "./paced-receipts.ts";
 import { pollDelayMs } from "./poll-delay.ts";
+import { Posts } from "./posts.ts";
 import {
   MAX_WAITING,
   MAX_WAITING_BYTES,
@@ -48,17 +43,11 @@ import type { SendDeduplicator } from "./send-deduplicator.ts";
 import { deadlineAfter } from "./send-options.ts";
 import { traceSend } from "./send-trace.ts";
 import type { Spans } from "./spans.ts";
-import { isLastWord, StagedReplies } from "./staged-replies.ts";
 import type { TurnSends } from "./turn-sends.ts";
 import type { WriteAhead } from "./write-ahead.ts";
 
 /** The outcome of one attempt to send. */
 type Sent = "sent" | "full" | "no-room" | "dropped" | "rejected";
-
-/** Limit on a thread's waiting answers, bytes. Beyond it, an answer is replaced by a refusal. */
-const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
-const NO_ROOM_TO_ANSWER =
-  "its answer was dropped: too many answers are queued for the asker's thread";
 
 /** A backlog of up to this many queues is retried in every cycle. */
 const RETRY_EACH_CYCLE = 64;
@@ -97,16 +86,11 @@ class BacklogReceipt extends WaitingReceipt {
 export class Outbox implements TimerTarget {
   /** Sends since the last commit. */
   unseen = 0;
+  readonly posts: Posts;
   readonly #thread: ThreadContext;
   readonly #hooks: OutboxHooks;
   readonly #spans: Spans;
   readonly #backlog: SendBacklog;
-  /**
-   * Waiting answers, reports, incidents and requests. They have no receipt, so they are never refused; each results
-   * from something that is itself bounded: an open ask, an operation's sector, a restart. They must not queue behind
-   * messages, because a full mailbox may be waiting for that very answer.
-   */
-  readonly #posts: SendBacklog;
   readonly #deferred = new DeferredSends();
   #isFlushScheduled = false;
   readonly #room: CapacityCache;
@@ -114,7 +98,6 @@ export class Outbox implements TimerTarget {
   readonly #marks: DeliveryMode;
   readonly #fast: FastSender;
   readonly #frames: FrameRouter;
-  readonly #staged: StagedReplies;
   readonly #outgoing: OutgoingQueues;
   readonly #receipts: PacedReceipts;
   readonly #isMain: boolean;
@@ -145,14 +128,13 @@ export class Outbox implements TimerTarget {
     this.#admission = new LoadShedder(thread, hooks, cells);
     this.#marks = new DeliveryMode(thread, hooks, deduplicator);
     this.#frames = new FrameRouter(thread, hooks);
-    this.#staged = new StagedReplies(thread);
     this.#receipts = new PacedReceipts(thread, overflow);
     this.#room = new CapacityCache(thread.plan.bounds, thread.view);
     const [shedder, room] = [this.#admission, this.#room];
     this.#fast = new FastSender({ thread, hooks, cells, spans, shedder, room });
     this.#outgoing = new OutgoingQueues({ thread, hooks, frames: this.#frames, room, overflow });
     this.#backlog = new SendBacklog(MAX_WAITING, MAX_WAITING_BYTES);
-    this.#posts = new SendBacklog(Number.POSITIVE_INFINITY, MAX_ANSWER_BYTES);
+    this.posts = new Posts(thread, hooks, this.#frames, () => this.retrySoon());
   }
 
   /** See {@link ActorContext.tell}. `cell` is the sender, if an agent of this thread. For `tag` see `#dispatch`. */
@@ -365,11 +347,6 @@ export class Outbox implements TimerTarget {
     return queueOf(this.#header.target, this.#header.priority, this.#nameHash);
   }
 
-  /** The queue of the prepared post: there is one for each lane. */
-  get #postQueue(): number {
-    return this.#thread.view.placement[this.#header.target] * 2 + urgency(this.#header.priority);
-  }
-
   /** Makes the receipt of the prepared message wait while its target or its lane is behind. */
   #paced(receipt: Receipt, cell: AgentCell | undefined): Receipt {
     if (!this.#isTargetFull && this.#outgoing.length === 0) return receipt;
@@ -504,20 +481,12 @@ export class Outbox implements TimerTarget {
     priority: number,
     operation: number,
     deadlineMs: number,
-    isOwn = false,
   ): number {
     const header = this.#header;
-    header.kind = kind;
-    header.priority = priority;
-    header.target = target;
-    header.source = source;
-    header.operation = operation;
-    header.sequence = ++this.#thread.sequence;
-    header.createdMs = this.#thread.nowMs;
-    header.deadlineMs = deadlineMs;
-    header.hash = kind === FrameKind.ASK ? this.#askEdge + 1 : 0;
+    this.#frames.address(header, kind, source, target, priority, operation, deadlineMs);
+    if (kind === FrameKind.ASK) header.hash = this.#askEdge + 1;
     const mark = this.#marks.take();
-    const length = this.#frames.encode(header, message, mark === FrameFlag.DURABLE, isOwn);
+    const length = this.#frames.encode(header, message, mark === FrameFlag.DURABLE);
     header.flags |= this.#flags;
     if (mark !== 0) this.#marks.stamp(header, mark);
     return length;
@@ -558,22 +527,6 @@ export class Outbox implements TimerTarget {
     const isSent = this.#outgoing.send(header, length, row);
     if (this.#outgoing.length > 0) this.retrySoon();
     return isSent;
-  }
-
-  /** Places or queues a frame that is exempt from mailbox limits (answers, incidents, control). */
-  #post(length: number): void {
-    if (!this.#tryPost(length)) this.#postLater(length);
-  }
-
-  #tryPost(length: number): boolean {
-    return !this.#posts.holdsBack(this.#postQueue) && this.#place(length);
-  }
-
-  #postLater(length: number): void {
-    const entry = this.#entryOf(length, this.#postQueue, undefined, undefined);
-    this.#posts.push(entry);
-    if (isLastWord(this.#header.kind)) this.#staged.keep(entry);
-    this.retrySoon();
   }
 
   /** A copy of the prepared frame. */
@@ -688,12 +641,7 @@ export class Outbox implements TimerTarget {
 
   #retry(): void {
     if (this.#thread.ports.afterMicrotasks === undefined) this.#flushSuspended();
-    this.#posts.retry((entry) => {
-      this.#takeUp(entry);
-      if (!this.#place(entry.length)) return "waiting";
-      this.#staged.release(entry);
-      return "done";
-    });
+    this.posts.retry();
     const { view } = this.#thread;
     const { deadLetters } = this.#hooks;
     const writeAhead = this.#writeAhead;
@@ -775,125 +723,6 @@ export class Outbox implements TimerTarget {
     this.#nameHash = nameHash;
   }
 
-  /**
-   * Sends the answer to an ask from another thread. `priority` includes the trinary state, `flag` says why there is no
-   * answer, and `beganMs` is the start of the turn if the asker wants it, else 0.
-   */
-  sendAnswer(
-    agent: number,
-    asker: number,
-    id: number,
-    value: unknown,
-    priority: number,
-    flag: number,
-    beganMs = 0,
-  ): void {
-    const length = this.#prepare(FrameKind.ANSWER, agent, asker, value, priority, id, beganMs);
-    this.#header.flags |= flag;
-    if (this.#tryPost(length)) return;
-    if (!this.#posts.isFull(this.#postQueue, length)) {
-      this.#postLater(length);
-      return;
-    }
-    // Refuse immediately: that is better than unbounded memory, or an answer that never comes.
-    const none = answerPriority(priority & 3, 0);
-    const refusal = this.#prepare(FrameKind.ANSWER, agent, asker, NO_ROOM_TO_ANSWER, none, id, 0);
-    this.#header.flags |= FrameFlag.REFUSED;
-    this.#postLater(refusal);
-  }
-
-  /**
-   * Like {@link sendAnswer}, once the open cycle is on disk. The answer waits in custody, so that a replacement worker
-   * sends it: the turn will not be repeated.
-   */
-  sendAnswerOnDisk(
-    agent: number,
-    asker: number,
-    id: number,
-    value: unknown,
-    priority: number,
-    flag: number,
-    beganMs: number,
-  ): void {
-    const length = this.#prepare(FrameKind.ANSWER, agent, asker, value, priority, id, beganMs);
-    this.#header.flags |= flag;
-    const entry = this.#entryOf(length, this.#postQueue, undefined, undefined);
-    this.#staged.keep(entry);
-    this.#postOnDisk(entry);
-  }
-
-  #postOnDisk(entry: WaitingSend): void {
-    this.#hooks.journal?.onDisk(() => {
-      this.#takeUp(entry);
-      if (this.#tryPost(entry.length)) {
-        this.#staged.release(entry);
-        return;
-      }
-      this.#posts.push(entry);
-      this.retrySoon();
-    });
-  }
-
-  /** Reports incidents to main. They wait in the backlog if the lane is full. */
-  incidents(incidents: readonly unknown[]): void {
-    const main = this.#thread.view.topology.orchestrator;
-    this.#post(this.#prepare(FrameKind.INCIDENT, main, main, incidents, 0, 0, 0, true));
-  }
-
-  /** Sends a control request (see `control-handler.ts`) to the thread of `target`, from main or from a local agent. */
-  control(target: number, id: number, request: unknown, asker?: number): void {
-    const source = asker ?? this.#thread.view.topology.orchestrator;
-    this.#post(this.#prepare(FrameKind.CONTROL, source, target, request, 3, id, 0, true));
-  }
-
-  /** Answers a control request. */
-  replyControl(target: number, asker: number, id: number, value: unknown): void {
-    const priority = answerPriority(3, 1);
-    this.#post(this.#prepare(FrameKind.ANSWER, target, asker, value, priority, id, 0, true));
-  }
-
-  /** Sends main an agent's answer to an operation. Throws if it cannot be encoded or is too long. */
-  respond(agent: number, operation: number, trinary: number, value: unknown): void {
-    const main = this.#thread.view.topology.orchestrator;
-    const priority = answerPriority(1, trinary);
-    const length = this.#prepare(FrameKind.RESPONSE, agent, main, value, priority, operation, 0);
-    if (this.#tryPost(length)) return;
-    // Dropped when the backlog is full, to bound memory; the sector's report still carries the outcome.
-    if (!this.#posts.isFull(this.#postQueue, length)) this.#postLater(length);
-  }
-
-  /** Reports a CONFLICT turn to main. False if the backlog is full; throws as {@link respond} does. */
-  conflict(agent: number, report: unknown): boolean {
-    const main = this.#thread.view.topology.orchestrator;
-    const length = this.#prepare(FrameKind.CONFLICT, agent, main, report, 1, 0, 0);
-    if (this.#tryPost(length)) return true;
-    // A flood of conflicts must leave three quarters of the backlog to answers.
-    if (this.#posts.isFull(this.#postQueue, length + 0.75 * MAX_ANSWER_BYTES)) return false;
-    this.#postLater(length);
-    return true;
-  }
-
-  /** Sends main a payload of raw words, in order after this thread's earlier posts. */
-  postWords(
-    kind: number,
-    source: number,
-    operation: number,
-    words: Int32Array,
-    length: number,
-  ): void {
-    const { codec, view } = this.#thread;
-    this.#prepare(kind, source, view.topology.orchestrator, undefined, 1, operation, 0);
-    this.#header.flags = 0;
-    this.#header.payload = length * 4;
-    if (
-      !this.#posts.holdsBack(this.#postQueue) &&
-      this.#frames.placeWords(this.#header, words, length)
-    )
-      return;
-    codec.adopt(new Uint8Array(words.buffer, words.byteOffset, length * 4), length * 4);
-    this.#postLater(length * 4);
-  }
-
   /** Holds all further messages in the bounded backlog, because the mesh is frozen. */
   hold(): void {
     this.#held = true;
@@ -915,7 +744,7 @@ export class Outbox implements TimerTarget {
   get waiting(): number {
     const { deadLetters } = this.#hooks;
     const messages = this.#backlog.length + this.#deferred.length + this.#outgoing.length;
-    return messages + this.#posts.length + deadLetters.waiting;
+    return messages + this.posts.waiting + deadLetters.waiting;
   }
 
   /** At shutdown: dead-letters the messages that are still waiting. */
@@ -943,20 +772,9 @@ export class Outbox implements TimerTarget {
 
   /** On a replacement worker: requeues what completed turns had sent, and their replies. */
   adopt(entries: readonly MessageEntry[]): void {
-    for (const slot of entries) {
-      if (isOverflowed(slot)) {
-        this.#outgoing.adopt(slot);
-        continue;
-      }
-      const { header, bytes } = this.#staged.adopt(slot);
-      copyHeader(header, this.#header);
-      this.#thread.codec.adopt(bytes, bytes.length);
-      const entry = this.#entryOf(bytes.length, this.#postQueue, undefined, undefined);
-      entry.slot = slot;
-      // An answer may have been waiting for the disk.
-      if (header.kind === FrameKind.ANSWER && this.#hooks.journal !== undefined)
-        this.#postOnDisk(entry);
-      else this.#posts.push(entry);
+    for (const entry of entries) {
+      if (isOverflowed(entry)) this.#outgoing.adopt(entry);
+      else this.posts.adopt(entry);
     }
     if (entries.length > 0) this.retrySoon();
   }

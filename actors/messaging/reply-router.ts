@@ -119,7 +119,7 @@ export class ReplyRouter implements AskEnd {
       return;
     }
     const priority = answerPriority(urgency, trinary);
-    this.#outbox.sendAnswerOnDisk(agent, asker, id, value, priority, flag, beganMs);
+    this.#outbox.posts.sendAnswerOnDisk(agent, asker, id, value, priority, flag, beganMs);
     if (asker !== topology.orchestrator) waits.settle(asker, agent, edge);
   }
 
@@ -173,7 +173,7 @@ export class ReplyRouter implements AskEnd {
       return;
     }
     const priority = answerPriority(urgency, trinary);
-    this.#outbox.sendAnswer(agent, asker, id, value, priority, flag, beganMs);
+    this.#outbox.posts.sendAnswer(agent, asker, id, value, priority, flag, beganMs);
   }
 
   /**

@@ -95,7 +95,7 @@ export class RemoteReplies {
     const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
     if (id === 0) return;
     if (asker === view.topology.orchestrator) this.#asks.resolve(id, { state: 1, value });
-    else this.#outbox.replyControl(words[at + FRAME_TARGET], asker, id, value);
+    else this.#outbox.posts.replyControl(words[at + FRAME_TARGET], asker, id, value);
   }
 
   /** Handles a reply on one of main's lanes. False if it is for neither a remote agent nor a departing one. */

@@ -456,7 +456,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const respondent = this.respondentOf(slot, agent, result);
     if (respondent < 0) return;
     const value = result.state === -1 ? result.conflict : result.value;
-    this.#outbox.respond(respondent, this.#partOf(slot).operation, result.state, value);
+    this.#outbox.posts.respond(respondent, this.#partOf(slot).operation, result.state, value);
   }
 
   /** The agent in whose name {@link respond} sends this result; −1 when it is not sent. */

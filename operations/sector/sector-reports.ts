@@ -81,7 +81,7 @@ export class SectorReports {
       const rows = (flags & ReportFlag.FINAL) === 0 ? 0 : this.#writeRows(part, first, count);
       words[REPORT_ROWS - BODY] = rows;
       const length = MAPS + PROGRESS_MAPS * count + rows * part.stride;
-      this.#outbox.postWords(FrameKind.ACK, part.coordinator, part.operation, words, length);
+      this.#outbox.posts.postWords(FrameKind.ACK, part.coordinator, part.operation, words, length);
     }
   }
 

@@ -74,15 +74,15 @@ export class ControlHandler {
         answer
           .catch((error: unknown) => ({ error: String(error) }))
           .then((value) => {
-            outbox.replyControl(target, asker, id, value);
+            outbox.posts.replyControl(target, asker, id, value);
             this.#dispatcher.thread.nudge();
           });
       } else {
-        outbox.replyControl(target, asker, id, answer);
+        outbox.posts.replyControl(target, asker, id, answer);
       }
     } catch (error) {
       ports.log.error({ target, error: String(error) }, "a control request failed");
-      if (id !== 0) outbox.replyControl(target, asker, id, { error: String(error) });
+      if (id !== 0) outbox.posts.replyControl(target, asker, id, { error: String(error) });
     }
   }
 

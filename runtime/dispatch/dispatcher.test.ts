@@ -32,7 +32,7 @@ test("a control request is committed before the next turn, which may kill the th
   const answered = (): void => void answers++;
   const id = main.asks.open(-1, -1, clock.nowMs, 0, answered, () => {});
   main.outbox.tell(orchestrator, 0, "work", {}, undefined);
-  main.outbox.control(1, id, { verb: "inspect" });
+  main.outbox.posts.control(1, id, { verb: "inspect" });
   settle();
   expect(answersInTurn).toEqual([1]);
 });

@@ -165,7 +165,7 @@ export class FailureClassifier implements FailureReport {
       const said = answer.slice(0, EVIDENCE);
       const reason = `its answer contradicts its peers: ${said}`;
       const failure: FailureClass = "BYZANTINE_BEHAVIOR";
-      outbox.control(agent, 0, { verb: "quarantine", reason, failure });
+      outbox.posts.control(agent, 0, { verb: "quarantine", reason, failure });
     }
     thread.nudge();
   }

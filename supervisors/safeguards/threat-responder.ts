@@ -255,7 +255,7 @@ export class ThreatResponder implements Threats {
   #quarantine(agent: number, reason: string): void {
     const { thread, outbox } = this.#ports;
     const failure = "BYZANTINE_BEHAVIOR";
-    outbox.control(agent, 0, { verb: "quarantine", reason, failure });
+    outbox.posts.control(agent, 0, { verb: "quarantine", reason, failure });
     thread.nudge();
   }
 
@@ -347,7 +347,7 @@ export class ThreatResponder implements Threats {
   #retire(role: number): void {
     const { thread, outbox } = this.#ports;
     thread.refreshClock();
-    outbox.control(role, 0, { verb: "kill" });
+    outbox.posts.control(role, 0, { verb: "kill" });
     thread.nudge();
   }
 

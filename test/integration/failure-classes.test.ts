@@ -221,7 +221,7 @@ describe("CONTEXT_CORRUPTION", () => {
       "CONTEXT_CORRUPTION quarantine!",
     ]);
     expect(main.view.registry.state[0]).toBe(QUARANTINED);
-    main.outbox.control(0, 0, { verb: "restart", from: 0, to: 1 });
+    main.outbox.posts.control(0, 0, { verb: "restart", from: 0, to: 1 });
     await mesh.pass(5_000);
     expect(main.view.registry.state[0]).not.toBe(QUARANTINED);
     expect(mesh.story(ONE)).toHaveLength(2);

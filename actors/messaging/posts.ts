@@ -1,0 +1,244 @@
+import { answerPriority, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { copyHeader, emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { Hooks } from "../hooks.ts";
+import { NO_NAME } from "./call-targets.ts";
+import type { FrameRouter } from "./frame-router.ts";
+import { SendBacklog, type WaitingSend } from "./send-backlog.ts";
+import { isLastWord, StagedReplies } from "./staged-replies.ts";
+
+/** Limit on a thread's waiting answers, bytes. Beyond it, an answer is replaced by a refusal. */
+const MAX_ANSWER_BYTES = 64 * 1024 * 1024;
+const NO_ROOM_TO_ANSWER =
+  "its answer was dropped: too many answers are queued for the asker's thread";
+
+/**
+ * Sends the frames that go to no mailbox: answers, reports, incidents and control requests. They have no receipt, so
+ * they are never refused; each results from something that is itself bounded: an open ask, an operation's sector, a
+ * restart. They do not queue behind messages, because a full mailbox may be waiting for that very answer.
+ */
+export class Posts {
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
+  readonly #frames: FrameRouter;
+  readonly #onWaiting: () => void;
+  readonly #staged: StagedReplies;
+  readonly #backlog = new SendBacklog(Number.POSITIVE_INFINITY, MAX_ANSWER_BYTES);
+  readonly #header: Header = emptyHeader();
+
+  /** `onWaiting` is called when a frame has found its lane full, and must arrange for {@link retry}. */
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "journal">,
+    frames: FrameRouter,
+    onWaiting: () => void,
+  ) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#frames = frames;
+    this.#onWaiting = onWaiting;
+    this.#staged = new StagedReplies(thread);
+  }
+
+  /** Frames that wait for their lane. */
+  get waiting(): number {
+    return this.#backlog.length;
+  }
+
+  /** Sends those that fit now. */
+  retry(): void {
+    this.#backlog.retry((entry) => {
+      this.#takeUp(entry);
+      if (!this.#frames.place(this.#header, entry.length)) return "waiting";
+      this.#staged.release(entry);
+      return "done";
+    });
+  }
+
+  /** On a replacement worker: requeues a reply that a completed turn had staged. */
+  adopt(slot: number): void {
+    const { header, bytes } = this.#staged.adopt(slot);
+    copyHeader(header, this.#header);
+    this.#thread.codec.adopt(bytes, bytes.length);
+    const entry = this.#entryOf(bytes.length);
+    entry.slot = slot;
+    // An answer may have been waiting for the disk.
+    if (header.kind === FrameKind.ANSWER && this.#hooks.journal !== undefined)
+      this.#postOnDisk(entry);
+    else this.#backlog.push(entry);
+  }
+
+  /**
+   * Sends the answer to an ask from another thread. `priority` includes the trinary state, `flag` says why there is no
+   * answer, and `beganMs` is the start of the turn if the asker wants it, else 0.
+   */
+  sendAnswer(
+    agent: number,
+    asker: number,
+    id: number,
+    value: unknown,
+    priority: number,
+    flag: number,
+    beganMs = 0,
+  ): void {
+    const length = this.#prepare(FrameKind.ANSWER, agent, asker, value, priority, id, beganMs);
+    this.#header.flags |= flag;
+    if (this.#tryPost(length)) return;
+    if (!this.#backlog.isFull(this.#queue, length)) {
+      this.#postLater(length);
+      return;
+    }
+    // Refuse immediately: that is better than unbounded memory, or an answer that never comes.
+    const none = answerPriority(priority & 3, 0);
+    const refusal = this.#prepare(FrameKind.ANSWER, agent, asker, NO_ROOM_TO_ANSWER, none, id, 0);
+    this.#header.flags |= FrameFlag.REFUSED;
+    this.#postLater(refusal);
+  }
+
+  /**
+   * Like {@link sendAnswer}, once the open cycle is on disk. The answer waits in custody, so that a replacement worker
+   * sends it: the turn will not be repeated.
+   */
+  sendAnswerOnDisk(
+    agent: number,
+    asker: number,
+    id: number,
+    value: unknown,
+    priority: number,
+    flag: number,
+    beganMs: number,
+  ): void {
+    const length = this.#prepare(FrameKind.ANSWER, agent, asker, value, priority, id, beganMs);
+    this.#header.flags |= flag;
+    const entry = this.#entryOf(length);
+    this.#staged.keep(entry);
+    this.#postOnDisk(entry);
+  }
+
+  #postOnDisk(entry: WaitingSend): void {
+    this.#hooks.journal?.onDisk(() => {
+      this.#takeUp(entry);
+      if (this.#tryPost(entry.length)) {
+        this.#staged.release(entry);
+        return;
+      }
+      this.#backlog.push(entry);
+      this.#onWaiting();
+    });
+  }
+
+  /** Reports incidents to main. They wait in the backlog if the lane is full. */
+  incidents(incidents: readonly unknown[]): void {
+    const main = this.#thread.view.topology.orchestrator;
+    this.#post(this.#prepare(FrameKind.INCIDENT, main, main, incidents, 0, 0, 0, true));
+  }
+
+  /** Sends a control request (see `control-handler.ts`) to the thread of `target`, from main or from a local agent. */
+  control(target: number, id: number, request: unknown, asker?: number): void {
+    const source = asker ?? this.#thread.view.topology.orchestrator;
+    this.#post(this.#prepare(FrameKind.CONTROL, source, target, request, 3, id, 0, true));
+  }
+
+  /** Answers a control request. */
+  replyControl(target: number, asker: number, id: number, value: unknown): void {
+    const priority = answerPriority(3, 1);
+    this.#post(this.#prepare(FrameKind.ANSWER, target, asker, value, priority, id, 0, true));
+  }
+
+  /** Sends main an agent's answer to an operation. Throws if it cannot be encoded or is too long. */
+  respond(agent: number, operation: number, trinary: number, value: unknown): void {
+    const main = this.#thread.view.topology.orchestrator;
+    const priority = answerPriority(1, trinary);
+    const length = this.#prepare(FrameKind.RESPONSE, agent, main, value, priority, operation, 0);
+    if (this.#tryPost(length)) return;
+    // Dropped when the backlog is full, to bound memory; the sector's report still carries the outcome.
+    if (!this.#backlog.isFull(this.#queue, length)) this.#postLater(length);
+  }
+
+  /** Reports a CONFLICT turn to main. False if the backlog is full; throws as {@link respond} does. */
+  conflict(agent: number, report: unknown): boolean {
+    const main = this.#thread.view.topology.orchestrator;
+    const length = this.#prepare(FrameKind.CONFLICT, agent, main, report, 1, 0, 0);
+    if (this.#tryPost(length)) return true;
+    // A flood of conflicts must leave three quarters of the backlog to answers.
+    if (this.#backlog.isFull(this.#queue, length + 0.75 * MAX_ANSWER_BYTES)) return false;
+    this.#postLater(length);
+    return true;
+  }
+
+  /** Sends main a payload of raw words, in order after this thread's earlier posts. */
+  postWords(
+    kind: number,
+    source: number,
+    operation: number,
+    words: Int32Array,
+    length: number,
+  ): void {
+    const { codec, view } = this.#thread;
+    this.#prepare(kind, source, view.topology.orchestrator, undefined, 1, operation, 0);
+    this.#header.flags = 0;
+    this.#header.payload = length * 4;
+    if (
+      !this.#backlog.holdsBack(this.#queue) &&
+      this.#frames.placeWords(this.#header, words, length)
+    )
+      return;
+    codec.adopt(new Uint8Array(words.buffer, words.byteOffset, length * 4), length * 4);
+    this.#postLater(length * 4);
+  }
+
+  #post(length: number): void {
+    if (!this.#tryPost(length)) this.#postLater(length);
+  }
+
+  #tryPost(length: number): boolean {
+    return !this.#backlog.holdsBack(this.#queue) && this.#frames.place(this.#header, length);
+  }
+
+  #postLater(length: number): void {
+    const entry = this.#entryOf(length);
+    this.#backlog.push(entry);
+    if (isLastWord(this.#header.kind)) this.#staged.keep(entry);
+    this.#onWaiting();
+  }
+
+  /** The queue of the prepared post: there is one for each lane. */
+  get #queue(): number {
+    return this.#thread.view.placement[this.#header.target] * 2 + urgency(this.#header.priority);
+  }
+
+  /** Fills the header and the codec's scratch buffer; returns the payload's length. */
+  #prepare(
+    kind: number,
+    source: number,
+    target: number,
+    value: unknown,
+    priority: number,
+    operation: number,
+    deadlineMs: number,
+    isOwn = false,
+  ): number {
+    this.#frames.address(this.#header, kind, source, target, priority, operation, deadlineMs);
+    return this.#frames.encode(this.#header, value, false, isOwn);
+  }
+
+  /** A copy of the prepared frame. */
+  #entryOf(length: number): WaitingSend {
+    return {
+      header: { ...this.#header },
+      bytes: this.#backlog.copyOf(this.#thread.codec.bytes, length),
+      length,
+      queue: this.#queue,
+      nameHash: NO_NAME,
+      receipt: undefined,
+      sender: undefined,
+      slot: 0,
+    };
+  }
+
+  /** Makes a waiting frame the prepared one again. */
+  #takeUp({ header, bytes, length }: WaitingSend): void {
+    copyHeader(header, this.#header);
+    this.#thread.codec.adopt(bytes, length);
+  }
+}
