@@ -72,6 +72,11 @@ export class Checkpoints {
     return this.#write(cell.self, cell.behavior.snapshot?.(cell.state));
   }
 
+  /** Like {@link prepare}, for a snapshot that is binary data. */
+  prepareBinary(agent: number, snapshot: Uint8Array): number {
+    return this.#write(agent, snapshot);
+  }
+
   /** Makes a prepared snapshot the agent's newest. `durably`: the turn that produced it was a durable one. */
   commit(agent: number, slot: number, durably: boolean): void {
     const { view, counters } = this.#thread;

@@ -54,6 +54,8 @@ export interface Cycle {
    * yields. Does nothing within a cycle, where turns commit as a whole.
    */
   commitBetweenCycles(): void;
+  /** Runs `work`, during which {@link commitBetweenCycles} does nothing. */
+  withoutCommit<T>(work: () => T): T;
   /** Marks a message as finished in the open cycle; `handled` says that a turn handled it. */
   finish(slot: number, handled: boolean): void;
   /** Takes a bounded number of frames from each lane; returns how many in all. */

@@ -15,7 +15,7 @@ import type { Activation } from "./activation.ts";
 import { type Call, errorReply, isCall, resultReply } from "./calls.ts";
 import type { KindEntry } from "./catalog.ts";
 import { CommitQueue } from "./commit-queue.ts";
-import type { Committer, PendingCommit } from "./committer.ts";
+import { type Committer, PendingCommit } from "./committer.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import type { Loader } from "./loader.ts";
 import { OperationTurns } from "./operation-turns.ts";
@@ -61,7 +61,7 @@ export type StateInspector = (name: string, kind: string, state: unknown) => str
  * Runs the turns of named agents: loads the agent, runs one action as a transaction, and commits or rolls back. An
  * error of the action is the caller's, so nothing here throws to the supervisor.
  *
- * Each step returns the turn's outcome, or a {@link TurnEnd} if it has to wait.
+ * Each step returns the turn's answer or commit, or a {@link TurnEnd} if it has to wait.
  */
 export class ActionRunner implements Steps {
   readonly #parts: RunnerParts;
@@ -82,7 +82,6 @@ export class ActionRunner implements Steps {
   /** The `receive` and `act` of named rows. */
   receive(activation: Activation, message: unknown, cell: AgentCell): unknown {
     const { kind, name } = activation;
-    this.#parts.committer.endRead(activation, cell);
     if (kind?.outline.remote === true && !this.#isForOther(name, message, cell))
       return this.#parts.devices?.receive(activation, message, cell);
     if (!isCall(message))
@@ -142,13 +141,19 @@ export class ActionRunner implements Steps {
     if (typeof call[1] === "number") {
       const exists = activation.record !== undefined;
       if (!exists) this.#setListed(activation, false);
-      if (call[1] === Verb.LOAD) return ready(exists);
+      if (call[1] === Verb.LOAD) return this.#read(activation, cell, ready(exists));
       return this.#parts.streams.run(this, transaction, call);
     }
     // Only a call by name creates an agent.
     if (activation.isDestroyed && call[0] === kind.name)
-      return refuse(DESTROYED, `${activation.name} does not exist`);
+      return this.#read(activation, cell, refuse(DESTROYED, `${activation.name} does not exist`));
     return this.#runAction(transaction, call, call);
+  }
+
+  /** Ends a turn that has changed nothing. */
+  #read(activation: Activation, cell: AgentCell, answer: unknown): unknown {
+    const isAsked = this.#frameKind(cell) === FrameKind.ASK;
+    return isAsked ? this.#parts.committer.read(activation, answer) : answer;
   }
 
   runAction(transaction: Transaction, call: Call): unknown {
@@ -257,12 +262,13 @@ export class ActionRunner implements Steps {
     activation.usedMs = this.#thread.context.nowMs;
     try {
       if (isRefusal(result)) throw result;
-      const outcome = this.#resultOutcome(cell, result);
-      const pending = this.#parts.committer.commit(transaction);
+      transaction.answer = this.#resultOutcome(cell, result);
+      const commit = this.#parts.committer.commit(transaction);
+      const pending = commit instanceof PendingCommit ? commit : undefined;
       if (activation.record === undefined) this.#setListed(activation, false);
       else if (transaction.hasState && !transaction.isDestroying)
         this.#detachState(transaction, pending?.record);
-      return pending === undefined ? outcome : this.#commitLater(pending, message, outcome);
+      return pending === undefined ? commit : this.#commitLater(pending, message);
     } catch (error) {
       return this.#fail(transaction, message, error);
     }
@@ -278,7 +284,7 @@ export class ActionRunner implements Steps {
     if (!activation.isPrepared && !streams.usesState(activation)) activation.detachState(next);
   }
 
-  #commitLater(pending: PendingCommit, message: Call, outcome: unknown): TurnEnd {
+  #commitLater(pending: PendingCommit, message: Call): TurnEnd {
     const { transaction } = pending;
     const { cell } = transaction;
     const { committer } = this.#parts;
@@ -288,7 +294,7 @@ export class ActionRunner implements Steps {
     const attempt = (saved: PendingCommit): boolean => {
       const next = cell.alive ? committer.retry(saved) : undefined;
       const fault = this.#thread.journal?.fault;
-      if (next === undefined) end.settleWith(() => outcome);
+      if (!(next instanceof PendingCommit)) end.settleWith(() => next);
       else if (next !== saved) save(next);
       else if (fault !== undefined && this.#frameKind(cell) !== FrameKind.TELL) fail(fault);
       else return false;
@@ -309,11 +315,10 @@ export class ActionRunner implements Steps {
     transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
     if (hasState) this.#parts.streams.rollBack(transaction);
-    this.#parts.committer.endRead(activation, cell);
     if (message.length > 1) {
       if (this.#frameKind(cell) === FrameKind.TELL)
         this.#log(activation, message, error, "a one-way call failed, and is a dead letter");
-      return this.#errorOutcome(cell, error);
+      return this.#read(activation, cell, this.#errorOutcome(cell, error));
     }
     return this.#failScheduled(transaction, error);
   }

@@ -1,5 +1,4 @@
-import type { AgentCell } from "../actors/cell.ts";
-import type { Behavior } from "../api/actor/behavior.ts";
+import { Commit, type PendingSend, type SnapshotListener } from "../actors/commit.ts";
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { hashOf } from "../thread/names.ts";
@@ -16,7 +15,7 @@ import { dueOf } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
 import type { StoreAccess } from "./store.ts";
 import type { NamedThread } from "./thread.ts";
-import type { PendingSend, Transaction } from "./transaction.ts";
+import type { Transaction } from "./transaction.ts";
 import type { Wakeups } from "./wakeups.ts";
 import type { WriteBehind } from "./write-behind.ts";
 
@@ -27,11 +26,17 @@ const SMALL_RECORD_BYTES = 256;
 const NOTHING = new Uint8Array(0);
 
 /** A commit that has to wait for the store or the disk. */
-export interface PendingCommit {
+export class PendingCommit {
   readonly transaction: Transaction;
   /** The new whole record, and the snapshot that stands for it; undefined if there are only sends. */
   readonly record: Buffer | undefined;
   readonly snapshot: Buffer | undefined;
+
+  constructor(transaction: Transaction, record: Buffer | undefined, snapshot: Buffer | undefined) {
+    this.transaction = transaction;
+    this.record = record;
+    this.snapshot = snapshot;
+  }
 }
 
 /** The dependencies of {@link Committer}. */
@@ -41,47 +46,41 @@ export interface CommitterParts {
   readonly store: StoreAccess;
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
-  /** The behavior of named rows, which takes no snapshot. */
-  readonly behavior: Behavior;
 }
 
 /**
- * Commits transactions. It leaves the atomic part to the end of the turn, by choosing the behavior that the turn ends
- * under, as `become` does. A change ends as a durable turn whose snapshot is the record; a read ends as a plain turn,
- * and writes nothing. The snapshot, the sends and the end of the turn share a cycle.
+ * Turns transactions into the {@link Commit} that their turn returns. A change has the record as its snapshot; a read
+ * writes nothing.
  *
  * A commit never waits for another agent: sends overflow, and a state that does not fit into custody goes to the store.
  */
-export class Committer {
+export class Committer implements SnapshotListener {
   readonly #parts: CommitterParts;
   readonly #thread: NamedThread;
   readonly #codec: StateCodec;
   readonly #maxSnapshotBytes: number;
-  /** Answers once the journal has everything so far on disk. */
-  readonly #waiting: Behavior;
-  readonly #writing: Behavior;
+  readonly #isDurable: boolean;
   /** The latest cycle whose snapshots are on disk, and the latest for which that is being watched. */
   #syncedCycle = 0;
   #watchedCycle = 0;
 
   constructor(parts: CommitterParts) {
-    const { thread, behavior } = parts;
+    const { thread } = parts;
     this.#parts = parts;
     this.#thread = thread;
     this.#codec = parts.codec;
     this.#maxSnapshotBytes = thread.plan.maxPayloadBytes - BINARY_HEADER_BYTES;
-    const durable = thread.journal !== undefined;
-    this.#waiting = { ...behavior, durable };
-    this.#writing = {
-      ...behavior,
-      durable,
-      snapshot: (state) => this.#snapshot(state as Activation),
-    };
+    this.#isDurable = thread.journal !== undefined;
   }
 
-  /** Ends a turn that changes nothing. Its answer still waits for a change that it may have seen to reach the disk. */
-  endRead(activation: Activation, cell: AgentCell): void {
-    cell.behavior = activation.writtenIn > this.#syncedCycle ? this.#waiting : this.#parts.behavior;
+  /** What a turn that changes nothing returns. Its answer waits for a change that it may have seen to reach the disk. */
+  read(activation: Activation, answer: unknown): unknown {
+    if (activation.writtenIn <= this.#syncedCycle) return answer;
+    return new Commit(answer, undefined, undefined, true, undefined);
+  }
+
+  onSnapshot(state: unknown): void {
+    this.watchDisk(state as Activation);
   }
 
   /** Notes that the journal may not have the agent's snapshot on disk yet. */
@@ -98,10 +97,10 @@ export class Committer {
   }
 
   /**
-   * Commits, after which the turn must end without yielding; or returns what has to wait. Throws, with nothing
+   * Gives what the turn must return without yielding, or a {@link PendingCommit} if it has to wait. Throws, with nothing
    * committed, if the state cannot be encoded or is too large, or with MESH_OVERFLOW_FULL.
    */
-  commit(transaction: Transaction): PendingCommit | undefined {
+  commit(transaction: Transaction): unknown {
     const { activation, hasState, newSchedule, isDestroying } = transaction;
     if (transaction.sends !== undefined) this.#checkOverflow(activation, transaction.sends);
     const before = activation.record as Buffer;
@@ -115,17 +114,14 @@ export class Committer {
       if (isChanged && at + length === before.length && this.#fits(transaction, before)) {
         this.#codec.copyTo(length, before, at);
         setRevision(before, activation.revision + 1);
-        this.#apply(transaction, before, before);
-        return undefined;
+        return this.#apply(transaction, before, before);
       }
       if (isChanged) return this.#change(transaction, activation.scheduleBytes, length);
     }
     if (isChanged) return this.#rewrite(transaction);
-    if (transaction.sends === undefined || this.#fits(transaction, undefined)) {
-      this.#apply(transaction, undefined, undefined);
-      return undefined;
-    }
-    return { transaction, record: undefined, snapshot: undefined };
+    if (transaction.sends === undefined || this.#fits(transaction, undefined))
+      return this.#apply(transaction, undefined, undefined);
+    return new PendingCommit(transaction, undefined, undefined);
   }
 
   #checkOverflow({ row, name }: Activation, sends: readonly PendingSend[]): void {
@@ -137,7 +133,7 @@ export class Committer {
     throw new MeshError("MESH_OVERFLOW_FULL", text);
   }
 
-  #rewrite(transaction: Transaction): PendingCommit | undefined {
+  #rewrite(transaction: Transaction): unknown {
     const { activation, newSchedule, isDestroying } = transaction;
     if (isDestroying) return this.#change(transaction, NOTHING, undefined);
     const schedule =
@@ -148,11 +144,7 @@ export class Committer {
   }
 
   /** The state's `length` bytes are in the codec's scratch buffer; undefined destroys the agent. */
-  #change(
-    transaction: Transaction,
-    schedule: Uint8Array,
-    length: number | undefined,
-  ): PendingCommit | undefined {
+  #change(transaction: Transaction, schedule: Uint8Array, length: number | undefined): unknown {
     const { activation, kind, newSchedule } = transaction;
     const { name } = activation;
     for (const [part, bytes = 0] of [
@@ -174,15 +166,9 @@ export class Committer {
       schedule,
       length === undefined ? length : this.#codec.view(length),
     );
-    if (this.#fits(transaction, record)) {
-      this.#apply(transaction, record, record);
-      return undefined;
-    }
-    return {
-      transaction,
-      record,
-      snapshot: this.#fitsCustody(record) ? record : withoutBody(record),
-    };
+    if (this.#fits(transaction, record)) return this.#apply(transaction, record, record);
+    const snapshot = this.#fitsCustody(record) ? record : withoutBody(record);
+    return new PendingCommit(transaction, record, snapshot);
   }
 
   /** Writes the body of a record that is not its own snapshot to the store. Nothing refers to it until the commit. Rejects with MESH_STORE. */
@@ -203,13 +189,12 @@ export class Committer {
   }
 
   /** Like {@link commit}, for what had to wait and has its body saved. Returns `pending` itself while the disk is busy. */
-  retry(pending: PendingCommit): PendingCommit | undefined {
+  retry(pending: PendingCommit): unknown {
     const { transaction, record, snapshot } = pending;
     if (record !== undefined && snapshot === record && !this.#fitsCustody(record))
-      return { transaction, record, snapshot: withoutBody(record) };
+      return new PendingCommit(transaction, record, withoutBody(record));
     if (!this.#fits(transaction, snapshot)) return pending;
-    this.#apply(transaction, record, snapshot);
-    return undefined;
+    return this.#apply(transaction, record, snapshot);
   }
 
   /** Whether this snapshot and the sends can be taken now. */
@@ -235,34 +220,27 @@ export class Committer {
     return false;
   }
 
-  #apply(transaction: Transaction, record: Buffer | undefined, snapshot: Buffer | undefined): void {
-    const { activation, cell, sends } = transaction;
+  #apply(
+    transaction: Transaction,
+    record: Buffer | undefined,
+    snapshot: Buffer | undefined,
+  ): unknown {
+    const { activation, sends, answer } = transaction;
     if (record !== undefined) this.#adopt(transaction, record, snapshot);
-    else if (sends !== undefined) cell.behavior = this.#waiting;
-    else this.endRead(activation, cell);
     if (activation.snapshot === undefined) activation.isUnsaved = true;
     transaction.onCommit?.();
-    if (sends === undefined) return;
-    for (const { target, message, options } of sends) {
-      try {
-        const { status } = cell.tell(target, message, options);
-        if (status === "rejected") throw new Error("it was rejected");
-      } catch (error) {
-        const fields = { actor: activation.name, target, error: thrownMessage(error, 500) };
-        this.#thread.ports.log.error(fields, "a message of a committed action was not sent");
-      }
-    }
+    if (record === undefined && sends === undefined) return this.read(activation, answer);
+    return new Commit(answer, snapshot, sends, this.#isDurable, this);
   }
 
   #adopt(transaction: Transaction, record: Buffer, snapshot: Buffer | undefined): void {
-    const { activation, cell, newSchedule, isDestroying } = transaction;
+    const { activation, newSchedule, isDestroying } = transaction;
     const { writeBehind, wakeups } = this.#parts;
     if (record !== activation.record) activation.setRecord(isDestroying ? undefined : record);
     activation.snapshot = snapshot;
     activation.revision++;
     activation.mustCommit = false;
     activation.isUnsaved = false;
-    cell.behavior = this.#writing;
     if (isDestroying || newSchedule !== undefined) {
       activation.dueMs = isDestroying
         ? Number.POSITIVE_INFINITY
@@ -273,11 +251,6 @@ export class Committer {
     if (isDestroying || snapshot !== record) writeBehind.save(activation);
     if (isDestroying) activation.isLeaving = true;
     writeBehind.checkPressure();
-  }
-
-  #snapshot(activation: Activation): unknown {
-    this.watchDisk(activation);
-    return activation.snapshot;
   }
 }
 

@@ -129,7 +129,7 @@ export class ActionContext implements KindContext {
       ask: (target, call, each) => this.ask(target, call, each),
       oneWay: (target, call, { priority = 1, signal }) => {
         signal?.throwIfAborted();
-        return this.tell(target, call, { priority });
+        return this.#send(target, call, { priority }, true);
       },
     };
     return stubs.get(caller, entry.name, key, options) as never;
@@ -185,6 +185,10 @@ export class ActionContext implements KindContext {
   }
 
   tell<M>(target: Target<M>, message: M, given?: TellOptions): void {
+    this.#send(target, message, given, false);
+  }
+
+  #send<M>(target: Target<M>, message: M, given: TellOptions | undefined, isTuple: boolean): void {
     const { codec, plan, journal, view } = this.#parts.thread;
     this.#transaction.checkOpen();
     // Everything that could make the send fail is checked now, while the action can still be rolled back.
@@ -197,7 +201,13 @@ export class ActionContext implements KindContext {
       throw new InvalidOptionError("target", target, "the ref or address of an agent");
     const bytes = codec.encode(message, "message");
     if (bytes > plan.maxPayloadBytes) throw new PayloadTooLargeError(bytes, plan.maxPayloadBytes);
-    this.#transaction.addSend({ target: ref, message: codec.decodeOwn(bytes), options, bytes });
+    this.#transaction.addSend({
+      target: ref,
+      message: codec.decodeOwn(bytes),
+      options,
+      bytes,
+      isTuple,
+    });
   }
 
   sleep(delayMs: number): Promise<void> {

@@ -96,8 +96,8 @@ export class NamedHost implements NamedRouter {
     const { plan, view } = thread;
     const { topology } = view;
     const { store, model, inspectState, callMain = noMain } = this.#options;
-    // Only now: a module that is loaded with it must have `snapshot`, which here only a committing turn has.
-    const behavior = Object.assign(this.behavior, { onFailure: "restore" } as const);
+    // Only now: a module that is loaded with it must have `snapshot`, which here comes with a turn's commit.
+    Object.assign(this.behavior, { onFailure: "restore" } as const);
     const [catalog, codec] = [this.#catalog, this.#codec];
     const outline = catalog.entries.map((kind) => kind.outline);
     const table = new NameTable(this.#options.table, topology);
@@ -109,7 +109,7 @@ export class NamedHost implements NamedRouter {
     const loader = new Loader(store, codec, profiles);
     const wakeups = new Wakeups({ thread, store, catalog, directory });
     const writeBehind = new WriteBehind({ thread, store, directory, profiles, onSaved });
-    const committer = new Committer({ thread, codec, store, writeBehind, wakeups, behavior });
+    const committer = new Committer({ thread, codec, store, writeBehind, wakeups });
     const stubs = new Stubs(outline, topology);
     const shared = { thread, catalog, stubs, codec, callMain, model, newId: callIds(thread.ports) };
     const streams = new StreamHost(shared);

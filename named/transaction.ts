@@ -1,5 +1,5 @@
 import type { AgentCell } from "../actors/cell.ts";
-import type { TellOptions } from "../api/actor/context.ts";
+import type { PendingSend } from "../actors/commit.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Activation } from "./activation.ts";
 import type { Call } from "./calls.ts";
@@ -12,15 +12,6 @@ import { scheduleClock } from "./thread.ts";
 /** Limits on the one-way calls and tells of one action, which must fit into the journal's ring together. */
 const MAX_SENDS = 10_000;
 const MAX_SEND_BYTES = 1024 * 1024;
-
-/** A message that leaves if its action commits. `message` is a copy. */
-export interface PendingSend {
-  readonly target: number;
-  readonly message: unknown;
-  readonly options: TellOptions;
-  /** Encoded size. */
-  readonly bytes: number;
-}
 
 /** Ways to end the turn of a call. Each returns the turn's outcome, or a promise of it. */
 export interface Steps {
@@ -43,6 +34,8 @@ export class Transaction {
   /** Undefined while it is the committed one. */
   newSchedule: ScheduleTable | undefined = undefined;
   sends: PendingSend[] | undefined = undefined;
+  /** What the turn answers if the transaction commits. */
+  answer: unknown = undefined;
   /** The action has returned or thrown. */
   isOver = false;
   /** For a stream: aborts when it is cancelled, in whichever step. */

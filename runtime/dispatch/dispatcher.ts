@@ -446,6 +446,16 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
     if (!this.#inCycle) this.commit();
   }
 
+  withoutCommit<T>(work: () => T): T {
+    const wasInCycle = this.#inCycle;
+    this.#inCycle = true;
+    try {
+      return work();
+    } finally {
+      this.#inCycle = wasInCycle;
+    }
+  }
+
   /** Marks a message as finished in the open cycle; `handled` says that a turn handled it. */
   finish(slot: number, handled: boolean): void {
     this.journal?.finished(slot, handled);

@@ -1,0 +1,49 @@
+import type { TellOptions } from "../api/actor/context.ts";
+
+/** A message that leaves if its turn commits. Nothing else refers to `message`. */
+export interface PendingSend {
+  readonly target: number;
+  readonly message: unknown;
+  /** Undefined for the defaults, which take the fast path. */
+  readonly options: TellOptions | undefined;
+  /** Encoded size. */
+  readonly bytes: number;
+  /** The message is an array without other properties: see `declareTuple`. */
+  readonly isTuple: boolean;
+}
+
+/** Learns in which cycle a commit's snapshot became the agent's newest. */
+export interface SnapshotListener {
+  /** `state` is the agent's. */
+  onSnapshot(state: unknown): void;
+}
+
+/**
+ * What a turn returns to have its effects applied together: the snapshot, the sends, the answer and the end of its
+ * message share a cycle. The handler must have checked that they can be encoded and are within their limits.
+ */
+export class Commit {
+  /** What any other handler would return. */
+  readonly answer: unknown;
+  /** The agent's new snapshot; undefined keeps the present one. It must not change until the turn has ended. */
+  readonly snapshot: Uint8Array | undefined;
+  /** Undefined once they have been sent. */
+  sends: readonly PendingSend[] | undefined;
+  /** The journal gets the snapshot at once, and the answer waits until everything so far is on disk. */
+  readonly isDurable: boolean;
+  readonly listener: SnapshotListener | undefined;
+
+  constructor(
+    answer: unknown,
+    snapshot: Uint8Array | undefined,
+    sends: readonly PendingSend[] | undefined,
+    isDurable: boolean,
+    listener: SnapshotListener | undefined,
+  ) {
+    this.answer = answer;
+    this.snapshot = snapshot;
+    this.sends = sends;
+    this.isDurable = isDurable;
+    this.listener = listener;
+  }
+}

@@ -1,0 +1,182 @@
+import { FRAME_SEQUENCE_F64 } from "../mailbox/frame.ts";
+import { CONTROL_CURRENT, CONTROL_CYCLES, SLOT_FRAME } from "../mailbox/layout.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { AwaitingTurns, isThenable } from "./awaiting-turns.ts";
+import type { AgentCell } from "./cell.ts";
+import { Commit } from "./commit.ts";
+import type { Hooks } from "./hooks.ts";
+import type { TurnOutcomes } from "./turn-outcomes.ts";
+import type { TurnTimes } from "./turn-times.ts";
+
+type OpenTurnsHooks = Pick<Hooks, "cycle" | "freezeGate" | "journal" | "timings" | "turns">;
+
+/** Takes a turn from the return of its handler to its end, and holds it while it waits: for a promise, its sends or the journal. */
+export class OpenTurns {
+  readonly #thread: ThreadContext;
+  readonly #hooks: OpenTurnsHooks;
+  readonly #times: TurnTimes;
+  readonly #outcomes: TurnOutcomes;
+  readonly #suspensions = new AwaitingTurns((cell, slot, value, error) =>
+    this.#resume(cell, slot, value, error),
+  );
+  /** Continuations of the turns that wait for their sends to go out. */
+  readonly #unsent = new WeakMap<AgentCell, () => void>();
+
+  constructor(
+    thread: ThreadContext,
+    hooks: OpenTurnsHooks,
+    times: TurnTimes,
+    outcomes: TurnOutcomes,
+  ) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#times = times;
+    this.#outcomes = outcomes;
+  }
+
+  /** Turns that await a promise. */
+  get suspended(): number {
+    return this.#suspensions.size;
+  }
+
+  /** Ends a turn whose handler has thrown. */
+  threw(cell: AgentCell, error: unknown): void {
+    this.#thread.view.control[CONTROL_CURRENT] = 0;
+    this.#measure(cell);
+    this.#times.catchUp();
+    if (cell.alive) this.#outcomes.fail(cell, error);
+  }
+
+  /** Ends or suspends a turn whose handler has returned `result`. */
+  returned(cell: AgentCell, result: unknown): void {
+    // The turn itself may have ended the incarnation (a child's escalation), which consumed its message.
+    if (!cell.alive) {
+      if (isThenable(result)) result.then(undefined, ignore);
+      return;
+    }
+    if (isThenable(result)) {
+      this.#suspend(cell, result);
+      return;
+    }
+    let snapshot = 0;
+    try {
+      snapshot = this.#outcomes.prepare(cell, result);
+    } catch (error) {
+      this.#measure(cell);
+      this.#outcomes.fail(cell, error);
+      return;
+    }
+    if (cell.sendsWaiting > 0) {
+      this.#outcomes.discard(cell, snapshot);
+      this.#hold(cell);
+      this.#whenSent(cell, result);
+    } else {
+      this.#measure(cell);
+      this.#outcomes.complete(cell, result, snapshot);
+    }
+  }
+
+  #measure(cell: AgentCell): void {
+    this.#times.end(cell.self, cell.extras?.measured === undefined);
+  }
+
+  /** Suspends the turn until the promise settles. */
+  #suspend(cell: AgentCell, promise: PromiseLike<unknown>): void {
+    this.#hold(cell);
+    this.#suspensions.begin(cell, cell.slot, promise);
+  }
+
+  /** Blocks the agent's other turns until this one resumes. */
+  #hold(cell: AgentCell): void {
+    const { registry } = this.#thread.view;
+    const nowMs = this.#times.suspended(cell.self);
+    cell.busy = true;
+    registry.currentSinceMs[cell.self] = nowMs;
+    if (cell.slot !== 0) registry.currentMessage[cell.self] = this.#sequenceOf(cell.slot);
+  }
+
+  #resume(cell: AgentCell, slot: number, value: unknown, error: unknown): void {
+    // The incarnation may have ended meanwhile: its message was dealt with then.
+    if (!cell.alive || cell.slot !== slot || !cell.busy) return;
+    const { view } = this.#thread;
+    const { timings, freezeGate } = this.#hooks;
+    const sends = cell.extras?.sends;
+    if (sends !== undefined) sends.isSettled = true;
+    if (freezeGate.stands) {
+      freezeGate.whenGoing(() => this.#resume(cell, slot, value, error));
+      return;
+    }
+    const lastMs = this.#thread.nowMs;
+    const nowMs = this.#thread.refreshClock();
+    const continuedMs = (nowMs - lastMs) / (this.#suspensions.size + 1);
+    // Continuations run between cycles, and a long run of them is both a backlog and progress.
+    this.#thread.stalls?.busy(nowMs);
+    view.control[CONTROL_CYCLES]++;
+    let snapshot = 0;
+    try {
+      if (error === undefined) snapshot = this.#prepareResumed(cell, value);
+    } catch (thrown) {
+      this.#resume(cell, slot, undefined, thrown ?? new Error("threw without a reason"));
+      return;
+    }
+    if (error === undefined && cell.sendsWaiting > 0) {
+      this.#outcomes.discard(cell, snapshot);
+      this.#whenSent(cell, value);
+      return;
+    }
+    const { journal } = this.#hooks;
+    if (journal !== undefined && this.#isJournaled(cell, value) && !journal.hasRoom) {
+      this.#outcomes.discard(cell, snapshot);
+      journal.whenRoom(() => this.#resume(cell, slot, value, error));
+      return;
+    }
+    const { registry } = view;
+    const sinceMs = registry.currentSinceMs[cell.self];
+    this.#times.resumed(cell.self, nowMs, continuedMs, cell.extras?.measured === undefined);
+    if (error !== undefined && cell.deadlineMs <= nowMs)
+      registry.abandonedSinceMs[cell.self] = sinceMs;
+    if (error === undefined) timings.answered(cell.self, slot, sinceMs);
+    registry.currentSinceMs[cell.self] = 0;
+    cell.busy = false;
+    if (error === undefined) this.#outcomes.complete(cell, value, snapshot);
+    else this.#outcomes.fail(cell, error);
+    this.#hooks.turns.wake(cell.self);
+    this.#thread.nudge();
+  }
+
+  /** Between cycles a long run of sends commits on its way, which must not part those of a commit from its snapshot. */
+  #prepareResumed(cell: AgentCell, value: unknown): number {
+    return value instanceof Commit && value.sends !== undefined
+      ? this.#hooks.cycle.withoutCommit(() => this.#outcomes.prepare(cell, value))
+      : this.#outcomes.prepare(cell, value);
+  }
+
+  #isJournaled(cell: AgentCell, value: unknown): boolean {
+    const saves = value instanceof Commit && value.snapshot !== undefined;
+    return saves || this.#outcomes.isPromised(cell, cell.slot);
+  }
+
+  /** Completes the turn once its waiting sends have gone out. */
+  #whenSent(cell: AgentCell, value: unknown): void {
+    const { slot } = cell;
+    this.#unsent.set(cell, () => this.#resume(cell, slot, value, undefined));
+  }
+
+  /**
+   * Called when a cell's last waiting send has gone out. The turn must end in the same cycle: a death in between would
+   * redeliver its message and repeat its sends.
+   */
+  onSendsDone(cell: AgentCell): void {
+    const end = this.#unsent.get(cell);
+    this.#unsent.delete(cell);
+    end?.();
+  }
+
+  #sequenceOf(slot: number): number {
+    return (
+      this.#thread.view.custody.doubles[((slot + SLOT_FRAME) >>> 1) + FRAME_SEQUENCE_F64] % 2 ** 32
+    );
+  }
+}
+
+function ignore(): void {}

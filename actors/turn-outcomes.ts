@@ -1,0 +1,353 @@
+import { thrownMessage } from "../api/actor/error-details.ts";
+import { type MeshError, SpawnLimitError } from "../api/actor/errors.ts";
+import { isRefusal, type RefusalError, reasonOf, refuse } from "../api/actor/refusal.ts";
+import { asResult, type Result, ready } from "../api/actor/result.ts";
+import { UnsupportedValueError } from "../api/actor/unsupported-value.ts";
+import { observeOutcome } from "../coordination/profile.ts";
+import {
+  FRAME_LENGTH,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  framePriority,
+} from "../mailbox/frame.ts";
+import { CONTROL_CURRENT, CONTROL_CURRENT_SLOT, Count, SLOT_FRAME } from "../mailbox/layout.ts";
+import { declareTuple } from "../mailbox/small-writer.ts";
+import { addressIn } from "../thread/addresses.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { BehaviorSwap } from "./behavior-swap.ts";
+import { type AgentCell, forgetTurn } from "./cell.ts";
+import type { Checkpoints } from "./checkpoints.ts";
+import { SnapshotError } from "./checkpoints.ts";
+import { Commit, type PendingSend } from "./commit.ts";
+import type { Hooks } from "./hooks.ts";
+import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
+import type { DeadLetterRouter } from "./messaging/dead-letter-router.ts";
+import { failureText, MAX_REASON } from "./messaging/failure-text.ts";
+import type { Outbox } from "./messaging/outbox.ts";
+import type { ReplyRouter } from "./messaging/reply-router.ts";
+import type { SendDeduplicator } from "./messaging/send-deduplicator.ts";
+import { Rollback, type RollbackParts } from "./rollback.ts";
+import { unstashRunning } from "./stashes.ts";
+import { isTimeoutError } from "./timeout-error.ts";
+import { isRevoked } from "./turn-guards.ts";
+
+/** What a turn reports as measured if its duration says nothing about the agent. */
+export const UNMEASURED = { rttMs: 0, processingMs: 0 };
+
+type TurnOutcomesHooks = Pick<
+  Hooks,
+  "conflicts" | "cycle" | "operations" | "supervisor" | "timings"
+>;
+
+/** The collaborators of {@link TurnOutcomes}. */
+export interface TurnOutcomesParts extends RollbackParts {
+  readonly hooks: TurnOutcomesHooks;
+  readonly deduplicator: SendDeduplicator;
+  readonly deadLetterRouter: DeadLetterRouter;
+}
+
+/** Records how a turn ends: its snapshot, its sends, its answer, and what becomes of its message. */
+export class TurnOutcomes {
+  readonly #thread: ThreadContext;
+  readonly #hooks: TurnOutcomesHooks;
+  readonly #deduplicator: SendDeduplicator;
+  readonly #checkpoints: Checkpoints;
+  readonly #outbox: Outbox;
+  readonly #replyRouter: ReplyRouter;
+  readonly #deadLetterRouter: DeadLetterRouter;
+  readonly #behaviorSwap: BehaviorSwap;
+  readonly #rollback: Rollback;
+  readonly #marks: Uint16Array;
+
+  constructor(parts: TurnOutcomesParts) {
+    this.#thread = parts.thread;
+    this.#hooks = parts.hooks;
+    this.#deduplicator = parts.deduplicator;
+    this.#checkpoints = parts.checkpoints;
+    this.#outbox = parts.outbox;
+    this.#replyRouter = parts.replyRouter;
+    this.#deadLetterRouter = parts.deadLetterRouter;
+    this.#behaviorSwap = parts.behaviorSwap;
+    this.#rollback = new Rollback(parts);
+    this.#marks = parts.thread.view.routes.marks;
+  }
+
+  /** Whether the turn's effects must be journaled. */
+  isPromised(cell: AgentCell, slot: number): boolean {
+    const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    return (
+      (frameFlags(type) & FrameFlag.DURABLE) !== 0 ||
+      cell.behavior.durable === true ||
+      (frameKind(type) === FrameKind.OPERATION && this.#hooks.operations.isJournaled(slot))
+    );
+  }
+
+  /**
+   * Sends what the turn has held back until its handler `returned`, after taking its snapshot, which may throw. Returns
+   * the snapshot's slot, for {@link complete} or {@link discard}; 0 if none was taken.
+   */
+  prepare(cell: AgentCell, returned: unknown): number {
+    if (!(returned instanceof Commit))
+      return cell.extras?.sends === undefined ? 0 : this.#rollback.confirm(cell, returned);
+    const { snapshot, sends } = returned;
+    const slot = snapshot === undefined ? 0 : this.#checkpoints.prepareBinary(cell.self, snapshot);
+    // A turn whose sends have to wait is prepared again.
+    returned.sends = undefined;
+    if (sends !== undefined) for (const send of sends) this.#send(cell, send);
+    return slot;
+  }
+
+  #send(cell: AgentCell, { target, message, options, isTuple }: PendingSend): void {
+    try {
+      if (isTuple) declareTuple(message as unknown[]);
+      if (cell.tell(target, message, options).status === "rejected")
+        throw new Error("it was rejected");
+    } catch (error) {
+      const { view, ports } = this.#thread;
+      const fields = {
+        actor: addressIn(view, cell.self),
+        target,
+        error: thrownMessage(error, 500),
+      };
+      ports.log.error(fields, "a message of a committed action was not sent");
+    }
+  }
+
+  /** Frees a prepared snapshot, if there is one: its turn has failed, or will take another when it ends. */
+  discard(cell: AgentCell, snapshot: number): void {
+    if (snapshot !== 0) this.#checkpoints.discard(cell.self, snapshot);
+  }
+
+  /** Ends a turn whose handler has returned `value`. `prepared` is what {@link prepare} gave. */
+  complete(cell: AgentCell, value: unknown, prepared: number): void {
+    const commit = value instanceof Commit ? value : undefined;
+    const returned = commit === undefined ? value : commit.answer;
+    const isDurable = commit === undefined ? cell.behavior.durable === true : commit.isDurable;
+    const { view, counters } = this.#thread;
+    const { operations, supervisor } = this.#hooks;
+    const slot = cell.slot;
+    const type = view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const kind = frameKind(type);
+    const { extras } = cell;
+    if (extras?.stash?.[extras.stash.length - 1] === slot) {
+      this.#endTurn(cell);
+      if (extras.stopping === true) supervisor.ended(cell);
+      return;
+    }
+    if (isRevoked(this.#marks, cell, type)) {
+      this.discard(cell, prepared);
+      this.spend(cell, "its keys were revoked while it worked");
+      if (extras?.stopping === true) supervisor.ended(cell);
+      return;
+    }
+    // Undefined for a refusal. Checking `state` first spares READY results the slower `isRefusal`.
+    let result: Result | undefined;
+    // Saving and answering can both fail, and neither may count unless both succeed.
+    let snapshot = prepared;
+    try {
+      if (kind === FrameKind.SIGNAL) result = ready();
+      else if ((returned as Result | undefined)?.state === 1 || !isRefusal(returned))
+        result = asResult(returned);
+      const onlyLooks = kind === FrameKind.OPERATION && operations.onlyLooks(slot);
+      if (snapshot === 0 && cell.behavior.snapshot !== undefined && !onlyLooks)
+        snapshot = this.#checkpoints.prepare(cell);
+      if (result !== undefined) {
+        if (kind === FrameKind.ASK) this.#replyRouter.answer(slot, result, isDurable);
+        else if (kind === FrameKind.OPERATION) operations.respond(slot, cell.self, result);
+      }
+    } catch (error) {
+      this.discard(cell, snapshot);
+      this.fail(cell, error);
+      return;
+    }
+    if (snapshot !== 0) {
+      this.#checkpoints.commit(cell.self, snapshot, isDurable || this.isPromised(cell, slot));
+      commit?.listener?.onSnapshot(cell.state);
+    }
+    if (result === undefined) {
+      this.#refuse(cell, returned as RefusalError, isDurable);
+      if (extras?.stopping === true) supervisor.ended(cell);
+      return;
+    }
+    const { registry } = view;
+    observeOutcome(registry, cell.self, true);
+    if (result.state === -1 && !operations.isHedge(slot, cell.self)) {
+      counters.counts[Count.CONFLICTS]++;
+      this.#hooks.conflicts.note(cell.self, slot, result.conflict);
+    }
+    if (kind === FrameKind.OPERATION) {
+      operations.note(slot, cell.self, result.state);
+    } else {
+      counters.counts[Count.HANDLED]++;
+      this.#hooks.cycle.finish(slot, true);
+    }
+    if (extras?.measured !== undefined && extras.measured !== UNMEASURED) {
+      this.#hooks.timings.selfReported.turned(cell.self, extras.measured);
+    }
+    this.#endTurn(cell);
+    if (extras?.stopping === true) supervisor.ended(cell);
+  }
+
+  /**
+   * The current turn threw. A refusal, a snapshot that cannot be saved and a timeout end just this turn. Anything else
+   * is a failure: the message is consumed, and the supervisor decides what happens to the agent.
+   */
+  fail(cell: AgentCell, thrown: unknown): void {
+    const { view } = this.#thread;
+    const { supervisor } = this.#hooks;
+    const slot = cell.slot;
+    const isNoFault = thrown instanceof UnsupportedValueError || thrown instanceof SpawnLimitError;
+    const error = isNoFault ? this.#asRefusal(cell, thrown) : thrown;
+    if (isRefusal(error)) {
+      const end = (): void => this.#refuse(cell, error, cell.behavior.durable === true);
+      if (cell.behavior.snapshot === undefined) end();
+      else this.#rollback.rollBack(cell, end);
+      if (cell.extras?.stopping === true) supervisor.ended(cell);
+      return;
+    }
+    if (error instanceof SnapshotError) {
+      supervisor.rolledBack(cell.self, error);
+      const reason = `${error.message}; its previous state is kept`;
+      this.#rollback.rollBack(cell, () => this.spend(cell, reason, error));
+      return;
+    }
+    const isAborted = cell.extras?.controller?.signal.aborted === true;
+    const isLate = isAborted || cell.deadlineMs <= this.#thread.nowMs;
+    if (isLate && isTimeoutError(error, isAborted)) {
+      this.#expireRunning(cell);
+      return;
+    }
+    // Cancel the pending reload: the next incarnation starts with the current version and any rollback state.
+    if (cell.extras?.nextBehavior !== undefined) cell.extras.nextBehavior = undefined;
+    this.spend(cell, thrownMessage(error, MAX_REASON), error);
+    // If the restart's `init` hangs, the watchdog blames this message.
+    const { control } = view;
+    control[CONTROL_CURRENT_SLOT] = slot;
+    control[CONTROL_CURRENT] = cell.self + 1;
+    supervisor.fail(cell, error);
+    control[CONTROL_CURRENT] = 0;
+  }
+
+  /** An answer or a sent message that cannot be copied, or one child too many: a restart would fix nothing. */
+  #asRefusal(cell: AgentCell, { code, message }: MeshError): RefusalError {
+    // Logged, because the sender of a tell gets no error.
+    this.#thread.ports.log.warn({ actor: cell.address, code }, message);
+    return refuse(code, message);
+  }
+
+  /** Ends the turn with its handler's refusal. The agent has worked as it should, so its reliability does not fall. */
+  #refuse(cell: AgentCell, refusal: RefusalError, isDurable: boolean): void {
+    const { view, counters, plan } = this.#thread;
+    const { operations } = this.#hooks;
+    const { slot } = cell;
+    const reason = reasonOf(refusal, plan.maxPayloadBytes);
+    unstashRunning(cell);
+    observeOutcome(view.registry, cell.self, true);
+    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    if (kind === FrameKind.OPERATION) {
+      const part = operations.partIn(slot);
+      if (part !== undefined && !operations.isHedge(slot, cell.self))
+        this.#outbox.posts.respond(cell.self, part.operation, 0, reason);
+      operations.note(slot, cell.self, 0);
+    } else if (kind === FrameKind.ASK) {
+      this.#replyRouter.answerRefusal(slot, reason, isDurable);
+      counters.counts[Count.HANDLED]++;
+      this.#hooks.cycle.finish(slot, true);
+    } else {
+      this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.REFUSED);
+    }
+    this.#endTurn(cell);
+  }
+
+  /** The handler gave up because its message's deadline passed or its caller aborted: no failure of the agent. */
+  #expireRunning(cell: AgentCell): void {
+    const { view } = this.#thread;
+    const { operations } = this.#hooks;
+    const slot = cell.slot;
+    unstashRunning(cell);
+    const waitedFor = cell.extras?.waitsFor;
+    this.#endTurn(cell);
+    if (waitedFor !== undefined) cell.more.waitedFor = waitedFor;
+    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    if (kind === FrameKind.OPERATION) {
+      operations.skip(slot, cell.self);
+      return;
+    }
+    if (kind === FrameKind.ASK) this.#replyRouter.expire(slot);
+    this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+  }
+
+  /** Consumes the message of a turn that will not complete. An asker gets the reason and what was `thrown`. */
+  spend(cell: AgentCell, reason: string, thrown?: unknown): void {
+    const { view, counters, plan } = this.#thread;
+    const { operations } = this.#hooks;
+    const slot = cell.slot;
+    if (slot === 0) return;
+    const { behavior } = cell;
+    // A behavior whose turns return their commit has only `restore`.
+    const hasSnapshots = behavior.snapshot !== undefined || behavior.restore !== undefined;
+    if (hasSnapshots && this.#checkpoints.survivesFailure(behavior)) this.#outbox.dropDurable(cell);
+    unstashRunning(cell);
+    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    observeOutcome(view.registry, cell.self, false);
+    if (kind === FrameKind.ASK)
+      this.#replyRouter.refuse(
+        slot,
+        FrameFlag.FAILED,
+        failureText(reason, thrown, plan.maxPayloadBytes),
+      );
+    if (kind === FrameKind.OPERATION) {
+      operations.note(slot, cell.self, 0);
+    } else {
+      counters.counts[Count.HANDLED]++;
+      this.#hooks.cycle.finish(slot, false);
+    }
+    this.#endTurn(cell);
+  }
+
+  /**
+   * Cuts off an open turn as its worker's death would. An ordinary message returns to the front of the mailbox for the
+   * agent's next host, and an operation stays open. At shutdown, only durable or journaled turns are cut off.
+   */
+  cutOff(cell: AgentCell, isMeshEnd: boolean): void {
+    const { view, mailboxes } = this.#thread;
+    const { operations } = this.#hooks;
+    const { slot } = cell;
+    if (slot === 0) return;
+    const { words } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const type = words[at + FRAME_TYPE];
+    const isOperation = frameKind(type) === FrameKind.OPERATION;
+    const isDurable = (frameFlags(type) & FrameFlag.DURABLE) !== 0;
+    if (isMeshEnd && !(isOperation ? operations.isJournaled(slot) : isDurable)) return;
+    unstashRunning(cell);
+    // Keep the record of its sends, including those of the open cycle, so that the repeat does not resend them.
+    this.#deduplicator.leave(cell);
+    const controller = cell.extras?.controller;
+    this.#endTurn(cell);
+    // Keep the controller: the end of the incarnation, which follows, aborts the turn's remaining work.
+    if (controller !== undefined) cell.more.controller = controller;
+    if (isOperation) {
+      operations.skip(slot, cell.self, true);
+      return;
+    }
+    words[at + FRAME_TYPE] = type | (FrameFlag.REDELIVERED << 16);
+    mailboxes.pushFront(cell.self, framePriority(type), slot, words[at + FRAME_LENGTH]);
+  }
+
+  #endTurn(cell: AgentCell): void {
+    // What is still deferred belongs to a turn that is not rolled back, such as one that timed out.
+    if (cell.extras?.sends !== undefined) this.#outbox.flush(cell.extras.sends);
+    this.#deduplicator.end(cell);
+    cell.slot = 0;
+    const { extras } = cell;
+    if (extras === undefined) return;
+    if (extras.deadlineTimer) this.#thread.wheel.cancel(extras.deadlineTimer);
+    cell.endWaits();
+    forgetTurn(extras);
+    if (extras.nextBehavior !== undefined) this.#behaviorSwap.late(cell);
+  }
+}
