@@ -1,10 +1,11 @@
 // Named agents on several nodes, with a real NATS server and a real PostgreSQL.
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { schemaSql } from "../../conflicts/store/postgres-schema.ts";
 import { readStore } from "../../conflicts/store/store-plan.ts";
+import { createMesh } from "../../dist/index.js";
 import { AGENTS_SCHEMA } from "../../named/stores/postgres-schema.ts";
 import { PostgresStore } from "../../named/stores/postgres-store.ts";
 import { Bank } from "../support/bank.ts";
@@ -100,6 +101,49 @@ describe("the PostgreSQL store", () => {
     expect(postgres.sql(`${kept} WHERE mesh = 'reset'`)).toBe("2");
   });
 });
+
+test("a fan-out into blocked agents delays no other agent on either node, and drains", async () => {
+  const nats = await NatsServer.start();
+  onTestFinished(() => nats.stop());
+  const [root, mesh] = [temporaryDirectory(), `mesh-${meshes++}`];
+  const start = (name) =>
+    createMesh({
+      kinds: new URL("../agents/fan-out-kinds.mjs", import.meta.url),
+      maxActive: 600,
+      workers: 1,
+      custodyBytes: 8 * 1024 * 1024,
+      log: "silent",
+      dataDir: join(root, name),
+      store: { ...storeOption(), node: `${mesh}-${name}` },
+      nodes: { join: nats.url, mesh, secret: "the same for all nodes, ".repeat(2), name },
+    });
+  await using one = await start("one");
+  await using two = await start("two");
+  const isBalanced = (node) => {
+    const { nodes, unhosted } = node.status().nodes;
+    return (
+      nodes.length === 2 && unhosted === 0 && Math.abs(nodes[0].sectors - nodes[1].sectors) <= 1
+    );
+  };
+  await until("sectors on both", () => [one, two].every(isBalanced), 60_000);
+  const keys = Array.from({ length: 20 }, (_, i) => `u${i}`);
+  const kept = (node, prefix = "") =>
+    Promise.all(keys.map((key) => node.get("archive", prefix + key).kept()));
+  const gate = join(root, "open");
+  for (const key of keys) await one.get("archive", key, { oneWay: true }).waitFor(gate);
+  for (let i = 0; i < 40; i++) await one.get("campaign", `c${i}`).send();
+  const overflowed = () =>
+    [one, two].reduce((sum, node) => sum + (node.status("node").overflow?.messages ?? 0), 0);
+  await until("the backlog", () => overflowed() > 400, 60_000);
+  for (const node of [one, two]) expect(await kept(node, "other-")).toEqual(keys.map(() => 0));
+  const hosts = await Promise.all(
+    keys.map(async (key) => (await one.why(`archive:${key}`)).worker),
+  );
+  expect(new Set(hosts).size).toBe(2);
+  writeFileSync(gate, "");
+  await until("all documents", async () => (await kept(two)).every((each) => each >= 40), 120_000);
+  expect(await kept(one)).toEqual(keys.map(() => 40));
+}, 240_000);
 
 describe("bank transfers", () => {
   /** Returns a function that starts a node of one mesh, always with the same data directory. */
