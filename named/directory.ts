@@ -309,7 +309,7 @@ export class Directory {
   #activate(name: string, free: number[]): number {
     const { table, catalog, profiles } = this.#parts;
     const row = free.pop() as number;
-    // Before the name is visible to `listSector`.
+    // Before the name is visible to `KindRows`.
     const boundMs = this.#thread.ports.clock.nowMs();
     this.#rows.set(name, row);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);

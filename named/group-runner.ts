@@ -10,13 +10,15 @@ import {
   planOperation,
   type ScatterOptions,
 } from "../operations/orchestrator/operation-plan.ts";
-import { hashOf, keyOfName, sectorOfHash } from "../thread/names.ts";
-import { allResult, type Outcomes, outcomeOf } from "./all-result.ts";
+import { RowSelection } from "../operations/orchestrator/selection.ts";
+import { hashOf, keyOfName, kindOfName, sectorOfHash } from "../thread/names.ts";
+import { allResult, type Outcomes, RowOutcomes } from "./all-result.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf } from "./calls.ts";
 import type { GroupCall, TaskCall, TickCall } from "./group-calls.ts";
-import type { KindSelections, Roster } from "./kind-selections.ts";
+import type { KindSelections } from "./kind-selections.ts";
 import type { NamedMain } from "./main.ts";
 import { Verb } from "./protocol.ts";
+import type { Roster } from "./roster.ts";
 import type { AgentStore } from "./store.ts";
 
 const QUORUM = 0.95;
@@ -65,16 +67,16 @@ export class GroupRunner {
     const outcomes: Outcomes = new Map();
     try {
       // With the lease first, every agent is in this roster or already in the store.
-      let roster = isRemote
-        ? await this.#selections.devices(kind, () => hasT)
-        : await this.#selections.roster(kind, lease);
-      for (const name of roster.offline ?? []) outcomes.set(keyOfName(name), OFFLINE);
+      const fleet = isRemote ? await this.#selections.devices(kind, () => hasT) : undefined;
+      let roster = fleet?.roster ?? (await this.#selections.roster(kind, lease));
+      for (const name of fleet?.offline ?? []) outcomes.set(keyOfName(name), OFFLINE);
       if (lease !== undefined) {
         await this.#load(await this.#inactive(kind, roster), outcomes, options);
         roster = await this.#selections.roster(kind, lease);
+        roster.forEach((_, key) => void outcomes.delete(key));
       }
-      for (const [row, name] of roster.names) if (name === caller) roster.names.delete(row);
-      if (tick !== undefined) leaveOutBehind(tick, roster, outcomes);
+      roster = withoutCaller(roster, caller);
+      if (tick !== undefined) roster = withoutBehind(roster, tick, outcomes);
       if (options.forecast === true) return await this.#forecast(call, roster);
       return await this.#scatter(call, roster, outcomes, startedMs);
     } finally {
@@ -85,7 +87,7 @@ export class GroupRunner {
   /** The stored agents that are not active. Throws MESH_TOO_MANY_AGENTS if a sector has too few rows for its agents. */
   async #inactive(kind: string, roster: Roster): Promise<string[]> {
     const { sectors, named } = this.#main.thread.view.topology;
-    const active = new Set(roster.names.values());
+    const active = new Set(roster.names().values());
     const needed = new Int32Array(sectors);
     const count = (name: string): void => {
       if (++needed[sectorOfHash(hashOf(name), sectors)] <= named / sectors) return;
@@ -136,50 +138,47 @@ export class GroupRunner {
 
   async #scatter(
     { kind, action, args, options, tick }: GroupCall,
-    { names, listedMs }: Roster,
+    roster: Roster,
     outcomes: Outcomes,
     startedMs: number,
   ): Promise<AllResult<unknown>> {
-    const { topology } = this.#main.thread.view;
     const [operation, settings] = settingsOf(
       tick ? dueIn(tick.dueMs - this.#nowMs(), options) : options,
     );
-    const gather: ScatterOptions = tick ? { ...settings, onScatter: tick.onScatter } : settings;
-    const payload: Call = [kind, Verb.LISTED, listedMs, action, ...args];
+    let rows: RowOutcomes | undefined;
+    const gather: ScatterOptions = {
+      ...settings,
+      ...(tick && { onScatter: tick.onScatter }),
+      select: selectionOf(roster),
+      onGathered: (ended, skips) => {
+        rows = new RowOutcomes(roster, ended, skips);
+      },
+    };
+    const payload: Call = [kind, Verb.LISTED, roster.listedMs, action, ...args];
     const result =
-      names.size === 0
+      roster.size === 0
         ? undefined
-        : await this.#selections
-            .select(kind, names.keys(), (select) =>
-              this.#main.ingress.scatterGather({ ...operation, payload }, { ...gather, select }),
-            )
+        : await this.#main.ingress
+            .scatterGather({ ...operation, payload }, gather)
             .catch((error) => {
               // A fleet that is offline is a result, as a part of it is.
-              if (error?.skippedBy?.offline !== names.size) throw error;
-              for (const name of names.values()) outcomes.set(keyOfName(name), OFFLINE);
+              if (error?.skippedBy?.offline !== roster.size) throw error;
               return undefined;
             });
-    for (const each of result?.outcomes() ?? []) {
-      const key = keyOfName(names.get(indexOfAddress(topology, each.address)) as string);
-      const outcome = outcomeOf(each);
-      if (outcome === undefined) outcomes.delete(key);
-      else outcomes.set(key, outcome);
-    }
     const { thresholds } = planGather(gather, QUORUM);
-    return allResult(outcomes, result, thresholds, this.#nowMs() - startedMs);
+    return allResult(outcomes, rows, result, thresholds, this.#nowMs() - startedMs);
   }
 
-  async #forecast({ kind, action, options }: GroupCall, { names }: Roster): Promise<Forecast> {
+  async #forecast({ kind, action, options }: GroupCall, roster: Roster): Promise<Forecast> {
     const { topology } = this.#main.thread.view;
     const [operation, gather] = settingsOf(options);
-    if (names.size === 0)
+    if (roster.size === 0)
       throw new MeshError("MESH_NOBODY", `forecast: ${kind} has no active agent`);
-    const forecast = await this.#selections.select(kind, names.keys(), (select) =>
-      this.#main.orchestrator.forecast(
-        { ...operation, payload: [kind, action] },
-        { ...gather, select },
-      ),
+    const forecast = await this.#main.orchestrator.forecast(
+      { ...operation, payload: [kind, action] },
+      { ...gather, select: selectionOf(roster) },
     );
+    const names = roster.names();
     const skips = forecast.skips.map((skip) => ({
       ...skip,
       address: names.get(indexOfAddress(topology, skip.address)) as string,
@@ -189,20 +188,17 @@ export class GroupRunner {
 
   async #delegate({ kind, action, args, options, caller }: GroupCall): Promise<unknown> {
     const { topology } = this.#main.thread.view;
-    const { names } = await this.#selections.roster(kind);
-    const rows = [...names].flatMap(([row, name]) => (name === caller ? [] : [row]));
-    if (rows.length === 0) {
+    const roster = withoutCaller(await this.#selections.roster(kind), caller);
+    if (roster.size === 0) {
       const text = `delegate: ${kind} has no active agent besides the caller; call some first, and give the kind a long idleMs`;
       throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
     }
-    const { agent, answer } = await this.#selections.select(kind, rows, (to) =>
-      this.#main.ingress.delegate([kind, action, ...args], {
-        timeoutMs: CALL_TIMEOUT_MS,
-        ...options,
-        to,
-      }),
-    );
-    return resultOf(answer, [names.get(indexOfAddress(topology, agent)) ?? kind, action]);
+    const { agent, answer } = await this.#main.ingress.delegate([kind, action, ...args], {
+      timeoutMs: CALL_TIMEOUT_MS,
+      ...options,
+      to: selectionOf(roster),
+    });
+    return resultOf(answer, [roster.nameAt(indexOfAddress(topology, agent)) ?? kind, action]);
   }
 
   #nowMs(): number {
@@ -223,16 +219,27 @@ function dueIn(leftMs: number, options: AllOptions): AllOptions {
   return { ...options, timeoutMs: options.windowMs ?? WINDOW_MS };
 }
 
+function selectionOf(roster: Roster): RowSelection {
+  return new RowSelection(`${roster.kind}:*`, roster.rows());
+}
+
+function withoutCaller(roster: Roster, caller: string | undefined): Roster {
+  if (caller === undefined || kindOfName(caller) !== roster.kind) return roster;
+  const own = keyOfName(caller);
+  return roster.without((_, key) => key === own);
+}
+
 /** Moves the agents that have not finished an earlier tick from the roster to the outcomes. */
-function leaveOutBehind(tick: TickCall, { names }: Roster, outcomes: Outcomes): void {
+function withoutBehind(roster: Roster, tick: TickCall, outcomes: Outcomes): Roster {
   const keys: string[] = [];
-  for (const [row, name] of names) {
-    if (!tick.isBehind(row)) continue;
-    names.delete(row);
-    keys.push(keyOfName(name));
-    outcomes.set(keyOfName(name), OVERRUN);
-  }
+  const rest = roster.without((row, key) => {
+    if (!tick.isBehind(row)) return false;
+    keys.push(key);
+    outcomes.set(key, OVERRUN);
+    return true;
+  });
   if (keys.length > 0) tick.onBehind(keys);
+  return rest;
 }
 
 /** The options of `all` as those of a scatter-gather, which still lacks its payload and selection. */

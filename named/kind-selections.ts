@@ -6,8 +6,9 @@ import type { NamedSelections } from "../operations/orchestrator/selection.ts";
 import type { ListNamedRequest, ListUnreachedRequest } from "../thread/control-requests.ts";
 import type { NameTable } from "../thread/name-table.ts";
 import { hashOf, keyOfName, kindOfName, sectorOfHash } from "../thread/names.ts";
-import { fittingNames, type Listing, listSector } from "./listing.ts";
+import { fittingNames, KindRows, type Listed, type Listing } from "./listing.ts";
 import type { NamedMain } from "./main.ts";
+import { Roster } from "./roster.ts";
 
 /** Time that a sector gets to list its agents, ms. */
 const LIST_MS = 5000;
@@ -21,53 +22,48 @@ export interface Enrolment {
   readonly removed: ReadonlySet<string>;
 }
 
-/** The active agents of a kind on all nodes. */
-export interface Roster {
-  /** Names by row, in the order of the rows. */
-  readonly names: Map<number, string>;
-  /** By sector: see `Listing.listedMs`. */
-  readonly listedMs: readonly number[];
-  /** Enrolled devices that have no row, and so are offline. */
-  readonly offline?: readonly string[];
+/** The enrolled devices of a kind. */
+export interface Fleet {
+  readonly roster: Roster;
+  /** The names of those that have no row, and so are offline. */
+  readonly offline: readonly string[];
 }
 
 /** Finds the rows of named agents for operations and delegations, and resolves `kind:*` and `kind:key`. */
 export class KindSelections implements NamedSelections {
   readonly #main: NamedMain;
-  readonly #table: NameTable;
+  readonly #rows: KindRows;
   readonly #kinds: () => readonly KindOutline[];
   /** By kind, its latest roster. Only the rows on other nodes are used. */
   readonly #rosters = new Map<string, Roster>();
-  readonly #temporary = new Map<string, Int32Array>();
   /** By remote kind, as of its latest selection. */
   readonly #removed = new Map<string, ReadonlySet<string>>();
-  #count = 0;
   /** Set in a mesh with remote kinds. */
   enrolmentOf: ((kind: string) => Promise<Enrolment>) | undefined;
 
   constructor(main: NamedMain, table: NameTable, kinds: () => readonly KindOutline[]) {
     this.#main = main;
-    this.#table = table;
+    this.#rows = new KindRows(table, main.thread.view.topology, main.thread.ports.clock);
     this.#kinds = kinds;
   }
 
   rowsOf(selection: string, isLocal: boolean): Int32Array | undefined {
     const kind = this.#kindIn(selection);
-    if (kind === undefined) return this.#temporary.get(selection);
-    const isAll = keyOfName(selection) === "*";
+    if (kind === undefined) return undefined;
+    const wanted = keyOfName(selection);
     const removed = this.#removed.get(kind);
-    const isMeant = (name: string): boolean =>
-      isAll ? removed?.has(name) !== true : name === selection;
+    const isMeant = (key: string): boolean =>
+      wanted === "*" ? removed?.has(`${kind}:${key}`) !== true : key === wanted;
     const rows: number[] = [];
-    const { topology, placement } = this.#main.thread.view;
-    for (let sector = 0; sector < topology.sectors; sector++) {
-      if (!this.#isHere(sector)) continue;
-      for (const [row, name] of this.#listHere(sector, kind).agents)
-        if (isMeant(name)) rows.push(row);
+    const elsewhere = isLocal ? undefined : this.#rosters.get(kind);
+    for (const sector of this.#sectors()) {
+      const agents = this.#isHere(sector)
+        ? this.#listHere(sector, kind).agents
+        : elsewhere?.sectors[sector];
+      if (agents !== undefined)
+        for (const [i, key] of agents.keys.entries()) if (isMeant(key)) rows.push(agents.rows[i]);
     }
-    for (const [row, name] of (isLocal ? undefined : this.#rosters.get(kind)?.names) ?? [])
-      if (placement[row] === 0 && isMeant(name)) rows.push(row);
-    return Int32Array.from(rows).sort();
+    return Int32Array.from(rows);
   }
 
   refresh(selection: string): Promise<void> | undefined {
@@ -76,7 +72,9 @@ export class KindSelections implements NamedSelections {
     const isLocal = this.#sectors().every((sector) => this.#isHere(sector));
     if (isLocal && !this.isRemote(kind)) return undefined;
     const isMeant = (name: string): boolean => keyOfName(selection) === "*" || name === selection;
-    const listed = this.isRemote(kind) ? this.devices(kind, isMeant) : this.roster(kind);
+    const listed = this.isRemote(kind)
+      ? this.devices(kind, isMeant).then(({ roster }) => roster)
+      : this.roster(kind);
     return listed.then((roster) => {
       this.#rosters.set(kind, roster);
     });
@@ -91,13 +89,14 @@ export class KindSelections implements NamedSelections {
       this.#sectors().map((sector) =>
         lease === undefined && this.#isHere(sector)
           ? this.#listHere(sector, kind)
-          : this.#request({ verb: "list-named", kind, sector, from: 0, ...(lease && { lease }) }),
+          : this.#listThere({ verb: "list-named", kind, sector, from: 0, ...(lease && { lease }) }),
       ),
     );
-    return {
-      names: new Map(listings.flatMap(({ agents }) => agents)),
-      listedMs: listings.map(({ listedMs }) => listedMs),
-    };
+    return new Roster(
+      kind,
+      listings.map(({ agents }) => agents),
+      listings.map(({ listedMs }) => listedMs),
+    );
   }
 
   /** Whether the kind's agents are devices. */
@@ -109,12 +108,12 @@ export class KindSelections implements NamedSelections {
    * Lists a remote kind with all its enrolled devices. Offline ones that `needsRow` get one if their sector can spare
    * it, so that they take part if they return. Rejects like {@link roster}, and with MESH_STORE.
    */
-  async devices(kind: string, needsRow: (name: string) => boolean): Promise<Roster> {
+  async devices(kind: string, needsRow: (name: string) => boolean): Promise<Fleet> {
     const enrolment = await this.enrolmentOf?.(kind);
     let roster = await this.roster(kind);
-    if (enrolment === undefined) return roster;
-    const withoutRow = ({ names }: Roster): string[] => {
-      const listed = new Set(names.values());
+    if (enrolment === undefined) return { roster, offline: [] };
+    const withoutRow = (active: Roster): string[] => {
+      const listed = new Set(active.names().values());
       return [...enrolment.valid].filter((name) => !listed.has(name));
     };
     let offline = withoutRow(roster);
@@ -125,9 +124,9 @@ export class KindSelections implements NamedSelections {
       offline = withoutRow(roster);
     }
     this.#removed.set(kind, enrolment.removed);
-    for (const [row, name] of roster.names)
-      if (enrolment.removed.has(name)) roster.names.delete(row);
-    return { ...roster, offline };
+    const { removed } = enrolment;
+    if (removed.size > 0) roster = roster.without((_, key) => removed.has(`${kind}:${key}`));
+    return { roster, offline };
   }
 
   async #load(all: readonly string[]): Promise<void> {
@@ -157,19 +156,10 @@ export class KindSelections implements NamedSelections {
     return agents.map(([, name]) => name);
   }
 
-  /** Runs `work` with a selection of exactly these rows. */
-  async select<T>(
-    kind: string,
-    rows: Iterable<number>,
-    work: (select: string) => Promise<T>,
-  ): Promise<T> {
-    const select = `${kind} (selection ${++this.#count})`;
-    this.#temporary.set(select, Int32Array.from(rows));
-    try {
-      return await work(select);
-    } finally {
-      this.#temporary.delete(select);
-    }
+  async #listThere(request: ListNamedRequest): Promise<Listed> {
+    const { agents, listedMs } = await this.#request(request);
+    const rows = agents.map(([row]) => row);
+    return { agents: { rows, keys: agents.map(([, name]) => keyOfName(name)) }, listedMs };
   }
 
   async #request(request: ListNamedRequest | ListUnreachedRequest): Promise<Listing> {
@@ -186,10 +176,9 @@ export class KindSelections implements NamedSelections {
     return { agents: [...page.agents, ...rest.agents], listedMs: page.listedMs };
   }
 
-  #listHere(sector: number, kind: string): Listing {
-    const { view, ports } = this.#main.thread;
+  #listHere(sector: number, kind: string): Listed {
     const index = this.#kinds().findIndex(({ name }) => name === kind);
-    return listSector(this.#table, view.topology, ports.clock, sector, index);
+    return this.#rows.list(sector, index);
   }
 
   #kindIn(selection: string): string | undefined {

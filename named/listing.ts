@@ -3,14 +3,16 @@ import type { Clock } from "../api/actor/ports.ts";
 import { namedRowsOf, type Topology } from "../coordination/topology.ts";
 import type { ListNamedRequest } from "../thread/control-requests.ts";
 import type { NameTable } from "../thread/name-table.ts";
+import { keyOfName } from "../thread/names.ts";
 import type { Activation } from "./activation.ts";
+import { type SectorAgents, withoutAgents } from "./roster.ts";
 import type { NamedThread } from "./thread.ts";
 
 /** Upper bound of the bytes that a reply needs besides its names, for the whole and for each agent. */
 const REPLY_BYTES = 64;
 const ENTRY_BYTES = 12;
 
-/** The agents of one kind in one sector. */
+/** The agents of one kind in one sector, as a reply carries them. */
 export interface Listing {
   readonly agents: readonly (readonly [row: number, name: string])[];
   /** A time at which they all had these rows, ms of their own node's clock. */
@@ -19,26 +21,77 @@ export interface Listing {
   readonly next?: number;
 }
 
-/** Reads a local sector from shared memory, so it works on any thread and while the sector's worker hangs. */
-export function listSector(
-  table: NameTable,
-  topology: Topology,
-  clock: Clock,
-  sector: number,
-  kind: number,
-): Listing {
-  const { from, to } = namedRowsOf(topology, sector);
-  const seen: [number, string][] = [];
-  for (let row = from; row < to; row++) {
-    const name = table.kindOf(row) === kind ? table.nameOf(row) : undefined;
-    if (name !== undefined) seen.push([row, name]);
+/** A sector's agents of one kind, and {@link Listing.listedMs}. */
+export interface Listed {
+  readonly agents: SectorAgents;
+  readonly listedMs: number;
+}
+
+/** What has been read of a sector's named rows. The arrays are by place among them. */
+interface KnownSector {
+  readonly versions: Int32Array;
+  readonly keys: (string | undefined)[];
+  readonly byKind: Map<number, SectorAgents>;
+}
+
+/**
+ * Reads local sectors from shared memory, so it works on any thread and while a sector's worker hangs. A key is
+ * decoded once for as long as its agent keeps the row, and a sector that has not changed is not listed again.
+ */
+export class KindRows {
+  readonly #table: NameTable;
+  readonly #topology: Topology;
+  readonly #clock: Clock;
+  readonly #sectors = new Map<number, KnownSector>();
+
+  constructor(table: NameTable, topology: Topology, clock: Clock) {
+    this.#table = table;
+    this.#topology = topology;
+    this.#clock = clock;
   }
-  const listedMs = clock.nowMs();
-  // Read again: a row that has changed hands meanwhile may have done so before that time.
-  const agents = seen.filter(
-    ([row, name]) => table.nameOf(row) === name && table.kindOf(row) === kind,
-  );
-  return { agents, listedMs };
+
+  /** `kind` is an index in the outline. */
+  list(sector: number, kind: number): Listed {
+    const table = this.#table;
+    const { from, to } = namedRowsOf(this.#topology, sector);
+    const { versions, keys, byKind } = this.#known(sector, to - from);
+    const checkedMs = this.#clock.nowMs();
+    table.readVersions(sector, versions, (place) => {
+      keys[place] = undefined;
+      if (byKind.size > 0) byKind.clear();
+    });
+    const unchanged = byKind.get(kind);
+    if (unchanged !== undefined) return { agents: unchanged, listedMs: checkedMs };
+    const seen = { rows: [] as number[], keys: [] as string[] };
+    for (let row = from; row < to; row++) {
+      if (table.kindOf(row) !== kind) continue;
+      const key = keys[row - from] ?? this.#keyOf(row);
+      if (key === undefined) continue;
+      keys[row - from] = key;
+      seen.rows.push(row);
+      seen.keys.push(key);
+    }
+    const listedMs = this.#clock.nowMs();
+    // A row that has changed hands meanwhile may have done so before that time.
+    const agents = withoutAgents(seen, (row) => table.versionOf(row) !== versions[row - from]);
+    byKind.set(kind, agents);
+    return { agents, listedMs };
+  }
+
+  #keyOf(row: number): string | undefined {
+    const name = this.#table.nameOf(row);
+    return name === undefined ? undefined : keyOfName(name);
+  }
+
+  #known(sector: number, rows: number): KnownSector {
+    const known = this.#sectors.get(sector) ?? {
+      versions: new Int32Array(rows),
+      keys: new Array(rows),
+      byKind: new Map(),
+    };
+    this.#sectors.set(sector, known);
+    return known;
+  }
 }
 
 /** The part of a listing from the row `from` on that fits in a reply. */
@@ -65,12 +118,12 @@ export function fittingNames(names: readonly string[], maxBytes: number): number
 /** A worker's answers to `list-named` requests, and the leases by which they keep a kind's agents loaded. */
 export class KindLeases {
   readonly #thread: NamedThread;
-  readonly #table: NameTable;
+  readonly #rows: KindRows;
   readonly #leases = new Map<string, { readonly kind: number; readonly untilMs: number }>();
 
   constructor(thread: NamedThread, table: NameTable) {
     this.#thread = thread;
-    this.#table = table;
+    this.#rows = new KindRows(table, thread.view.topology, thread.ports.clock);
   }
 
   /** Whether a lease keeps the agent loaded. */
@@ -83,15 +136,16 @@ export class KindLeases {
   }
 
   /** One page of a sector's listing. `kind` is the index of the request's kind on this node. */
-  list({ sector, from, lease }: ListNamedRequest, kind: number): Listing {
-    const { view, ports, plan } = this.#thread;
+  list({ sector, from, lease, kind: name }: ListNamedRequest, kind: number): Listing {
+    const { ports, plan } = this.#thread;
     if (lease?.ms === 0) {
       this.#leases.delete(lease.id);
       return { agents: [], listedMs: 0 };
     }
     if (lease !== undefined)
       this.#leases.set(lease.id, { kind, untilMs: ports.clock.nowMs() + lease.ms });
-    const whole = listSector(this.#table, view.topology, ports.clock, sector, kind);
-    return pageOf(whole, from, plan.maxPayloadBytes);
+    const { agents, listedMs } = this.#rows.list(sector, kind);
+    const named = agents.rows.map((row, i) => [row, `${name}:${agents.keys[i]}`] as const);
+    return pageOf({ agents: named, listedMs }, from, plan.maxPayloadBytes);
   }
 }

@@ -2,20 +2,25 @@ import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import type { Outbox } from "../actors/messaging/outbox.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
-import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
+import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
+import type { ScatterOptions } from "../operations/orchestrator/operation-plan.ts";
+import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
 import type { Selector } from "../operations/orchestrator/selection.ts";
+import type { TaskOptions } from "../operations/tasks/delegations.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** The main thread's services that named calls go through. */
 export interface NamedMain {
   readonly thread: Pick<ThreadContext, "plan" | "view" | "ports" | "codec" | "wheel" | "nudge">;
-  readonly ingress: Pick<Mesh, "scatterGather" | "delegate"> & {
+  readonly ingress: {
+    scatterGather(operation: Operation, options?: ScatterOptions): Promise<GatherResult>;
+    delegate(task: unknown, options?: TaskOptions): Promise<DelegationResult<unknown>>;
     ask(target: number, message: unknown, options?: AskOptions): Promise<unknown>;
   };
   readonly listeners: Pick<MeshListeners, "on">;
   readonly isRunning: boolean;
-  readonly orchestrator: Pick<Mesh, "forecast">;
+  readonly orchestrator: Pick<Orchestrator, "forecast">;
   readonly selector: Pick<Selector, "kinds">;
   readonly requests: Pick<ControlSender, "ask">;
   readonly dispatcher: { readonly outbox: Pick<Outbox, "withdraw"> };

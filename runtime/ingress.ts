@@ -8,18 +8,22 @@ import type {
   AskSelection,
   CascadeOptions,
   CascadeResult,
-  DelegateOptions,
   DelegationResult,
-  GatherOptions,
   GatherResult,
   Operation,
   PipelineOptions,
   PipelineResult,
 } from "../api/mesh/operation-api.ts";
+import type { ScatterOptions } from "../operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
 import type { ScatterGather } from "../operations/orchestrator/scatter-gather.ts";
-import type { Selector } from "../operations/orchestrator/selection.ts";
-import { DELEGATE_MS, type Delegations, SAMPLE } from "../operations/tasks/delegations.ts";
+import type { Selection, Selector } from "../operations/orchestrator/selection.ts";
+import {
+  DELEGATE_MS,
+  type Delegations,
+  SAMPLE,
+  type TaskOptions,
+} from "../operations/tasks/delegations.ts";
 import type { Span } from "../platform/telemetry.ts";
 import type { MeshModes, OperationRequest } from "../supervisors/safeguards/modes.ts";
 
@@ -38,7 +42,7 @@ export interface IngressPorts {
 
 /** A request for admission, with the selection that it is for. */
 interface Request extends OperationRequest {
-  readonly select: string | undefined;
+  readonly select: Selection;
 }
 
 /** Entry point for work from outside the mesh. The operating mode decides whether, when and how the work starts. */
@@ -72,7 +76,7 @@ export class Ingress {
     );
   }
 
-  scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
+  scatterGather(operation: Operation, options?: ScatterOptions): Promise<GatherResult> {
     const { modes, orchestrator } = this.#ports;
     const request = this.#operation("scatter", operation, options);
     return this.#run(
@@ -105,7 +109,7 @@ export class Ingress {
     );
   }
 
-  delegate<V>(task: unknown, options?: DelegateOptions): Promise<DelegationResult<V>> {
+  delegate<V>(task: unknown, options?: TaskOptions): Promise<DelegationResult<V>> {
     const { modes, delegations } = this.#ports;
     const request = { ...this.#request("delegate", options, options?.to, []), agents: () => 1 };
     return this.#run("mesh delegate", request, () =>
@@ -159,7 +163,7 @@ export class Ingress {
     if (!quorum.achieved) this.#ports.spans.telemetry?.failed(span, quorum.reason);
   }
 
-  #operation(name: string, operation: Operation, options: GatherOptions | undefined): Request {
+  #operation(name: string, operation: Operation, options: ScatterOptions | undefined): Request {
     // The orchestrator reports an invalid operation.
     const { priority, requiresCapabilities = [] } = operation ?? {};
     const { select, signal } = options ?? {};
@@ -170,7 +174,7 @@ export class Ingress {
   #request(
     operation: string,
     options: { readonly priority?: number; readonly signal?: AbortSignal } | undefined,
-    select: string | undefined,
+    select: Selection,
     needs: readonly string[],
   ): Request {
     const { priority = 1, signal } = options ?? {};
@@ -178,7 +182,7 @@ export class Ingress {
     return { operation, priority, signal, agents, scatters: true, select };
   }
 
-  #count(select: string | undefined, needs: readonly string[]): number {
+  #count(select: Selection, needs: readonly string[]): number {
     return this.#ports.selector.able(select, needs).length;
   }
 }

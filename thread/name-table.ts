@@ -103,6 +103,22 @@ export class NameTable {
     return rows;
   }
 
+  /** A number that changes whenever a named row's entry does. */
+  versionOf(row: number): number {
+    return Atomics.load(this.#words, 1 + this.#indexOf(row) * ENTRY_WORDS + SEQUENCE);
+  }
+
+  /** Copies the {@link versionOf} of each named row of a sector into `versions`, and calls `onChange` where it differed. */
+  readVersions(sector: number, versions: Int32Array, onChange: (place: number) => void): void {
+    let at = 1 + sector * this.#perSector * ENTRY_WORDS + SEQUENCE;
+    for (let place = 0; place < this.#perSector; place++, at += ENTRY_WORDS) {
+      const version = Atomics.load(this.#words, at);
+      if (version === versions[place]) continue;
+      versions[place] = version;
+      onChange(place);
+    }
+  }
+
   /** The hash of the name in a named row, as a signed word. */
   hashAt(row: number): number {
     return this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + HASH];

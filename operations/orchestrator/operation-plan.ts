@@ -10,6 +10,9 @@ import {
 } from "../../coordination/arrival-time.ts";
 import { QUORUM_BASES } from "../../coordination/quorum.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { Gather } from "./gather.ts";
+import type { Selection } from "./selection.ts";
+import type { Skip } from "./skips.ts";
 
 /** Read-only verbs: they are safe to repeat, and change nothing that would have to be saved. */
 const LOOKING: ReadonlySet<Verb> = new Set(["observe", "orient"]);
@@ -32,14 +35,17 @@ export interface OperationPlan {
 }
 
 /** The options of a scatter-gather that the runtime starts itself. */
-export interface ScatterOptions extends GatherOptions {
+export interface ScatterOptions extends Omit<GatherOptions, "select"> {
+  readonly select?: Selection;
   /** Called when it is sent, with `Gather.isPending`. Requires `answers`. */
   readonly onScatter?: (isPending: (agent: number) => boolean) => void;
+  /** Called before the result is returned, with what it is built from. */
+  readonly onGathered?: (gather: Gather, skips: readonly Skip[]) => void;
 }
 
 /** How an operation is gathered, with every default filled in. */
 export interface GatherSettings {
-  readonly select: string | undefined;
+  readonly select: Selection;
   readonly windowMs: number;
   /** The caller set the window, so it is not extended for the reports of devices. */
   readonly isWindowChosen: boolean;
@@ -60,6 +66,7 @@ export interface GatherSettings {
   readonly oneTruth: boolean;
   readonly onProgress: GatherOptions["onProgress"];
   readonly onScatter?: ScatterOptions["onScatter"];
+  readonly onGathered?: ScatterOptions["onGathered"];
 }
 
 /**
@@ -131,6 +138,7 @@ export function planGather(
     oneTruth: options.oneTruth ?? false,
     onProgress: options.onProgress,
     onScatter: options.onScatter,
+    onGathered: options.onGathered,
   };
 }
 

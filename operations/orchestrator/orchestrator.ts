@@ -10,7 +10,6 @@ import type {
   CascadeStrategy,
   Forecast,
   ForecastOptions,
-  GatherOptions,
   GatherResult,
   Operation,
   ResumeOptions,
@@ -47,6 +46,7 @@ import {
   isInVain,
   planGather,
   planOperation,
+  type ScatterOptions,
 } from "./operation-plan.ts";
 import { laterClasses, type TimeLimits, timesAt } from "./operation-times.ts";
 import {
@@ -111,7 +111,10 @@ export class Orchestrator {
     this.#tag = Math.floor(ports.random.next() * 2 ** 32).toString(36);
   }
 
-  async forecast(operation: Operation, options: ForecastOptions = {}): Promise<Forecast> {
+  async forecast(
+    operation: Operation,
+    options: ScatterOptions & Pick<ForecastOptions, "limit"> = {},
+  ): Promise<Forecast> {
     const listed = this.#ports.selector.refresh(options.select);
     if (listed !== undefined) await listed;
     const nowMs = this.#now();
@@ -176,7 +179,7 @@ export class Orchestrator {
   /** `usualMs` is the default timeout of an operation without a T. */
   async scatterGather(
     operation: Operation,
-    options: GatherOptions = {},
+    options: ScatterOptions = {},
     usualMs?: number,
   ): Promise<GatherResult> {
     const settings = planGather(options, 0.95, usualMs);
@@ -413,7 +416,9 @@ export class Orchestrator {
         const resume: Ended["resume"] = (options, isLater) =>
           this.#resume(attempt, ended, options, isLater);
         const skips = skippedBySectors(view, ended);
-        this.#streaks.record(ended, [...leftOut, ...skips]);
+        const allSkips = [...leftOut, ...skips];
+        this.#streaks.record(ended, allSkips);
+        settings.onGathered?.(ended, allSkips);
         const facts: OutcomeFacts = {
           topology: view.topology,
           names: view.names,

@@ -86,7 +86,7 @@ function classesFrom(from: number, { plan, settings, turn }: Attempt): CutClasse
     hold,
     expiresMs: Number.isFinite(expiresMs) ? expiresMs : null,
     timeoutMs,
-    select,
+    select: select === null ? null : String(select),
     ...(quorum !== undefined && { quorum }),
   };
 }

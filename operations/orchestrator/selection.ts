@@ -21,6 +21,25 @@ export interface AgentRange {
   readonly to: number;
 }
 
+/** Exactly these agents, which the runtime has chosen itself. It prints as `label`. */
+export class RowSelection {
+  /** Distinct and ascending. */
+  readonly rows: Int32Array;
+  readonly #label: string;
+
+  constructor(label: string, rows: Int32Array) {
+    this.#label = label;
+    this.rows = rows;
+  }
+
+  toString(): string {
+    return this.#label;
+  }
+}
+
+/** A user's selection, or the runtime's own; undefined for all agents. */
+export type Selection = string | RowSelection | undefined;
+
 const NOBODY = new Int32Array(0);
 
 /** Filters agents, keeping their order. A typed array's `filter` takes ten times as long: 5 ms for 30,000. */
@@ -98,7 +117,7 @@ export class Selector {
    * rest (`shut`). MeshError MESH_NOBODY when traffic may go to none.
    */
   split(
-    selection: string | undefined,
+    selection: Selection,
     names: readonly string[],
   ): { readonly agents: Int32Array; readonly shut: Int32Array } {
     const able = this.able(selection, names);
@@ -116,7 +135,7 @@ export class Selector {
   }
 
   /** The `agents` of {@link split}. */
-  routable(selection: string | undefined, names: readonly string[]): Int32Array {
+  routable(selection: Selection, names: readonly string[]): Int32Array {
     return this.split(selection, names).agents;
   }
 
@@ -133,7 +152,7 @@ export class Selector {
   }
 
   /** The selected agents that have all of these capabilities, whether or not they are routable. */
-  able(selection: string | undefined, names: readonly string[]): Int32Array {
+  able(selection: Selection, names: readonly string[]): Int32Array {
     const [low, high] = this.#bitsOf(names);
     const { capabilitiesLow, capabilitiesHigh } = this.#registry;
     const agents = this.#agentsOf(selection);
@@ -152,14 +171,15 @@ export class Selector {
   }
 
   /** Bits of capabilities that a selection and a list of names ask for. */
-  bitsFor(selection: string | undefined, names: readonly string[]): readonly number[] {
-    const named = selection === undefined ? -1 : this.#capabilities.bitOf(selection);
+  bitsFor(selection: Selection, names: readonly string[]): readonly number[] {
+    const named = typeof selection === "string" ? this.#capabilities.bitOf(selection) : -1;
     const bits = names.map((name) => this.#capabilities.bitOf(name));
     return named < 0 ? bits : [...bits, named];
   }
 
   /** Do not mutate the result: the list of all agents, the most common selection, is cached. */
-  #agentsOf(selection: string | undefined): Int32Array {
+  #agentsOf(selection: Selection): Int32Array {
+    if (selection instanceof RowSelection) return selection.rows;
     if (selection !== undefined && selection !== "all") {
       const rows = this.#namedRows(selection, false);
       if (rows !== undefined) return rows;

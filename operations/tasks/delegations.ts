@@ -27,7 +27,7 @@ import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";
 import type { ScoreAnswers } from "../orchestrator/kpi-recorder.ts";
-import type { Selector } from "../orchestrator/selection.ts";
+import type { Selection, Selector } from "../orchestrator/selection.ts";
 import { Retrials } from "./retrials.ts";
 import { firstOf, heard, LacksCapability, type Won } from "./task-race.ts";
 import { type Attempt, type Entry, TaskTable } from "./task-table.ts";
@@ -42,6 +42,11 @@ const MAX_TRIED = 3;
 const HEDGE_AT = 0.95;
 /** Default timeout of a delegation, ms. */
 export const DELEGATE_MS = 300_000;
+
+/** The options of a delegation, also of one that the runtime starts itself. */
+export interface TaskOptions extends Omit<DelegateOptions, "to"> {
+  readonly to?: Selection;
+}
 
 /** Dependencies of {@link Delegations}. */
 export interface DelegationPorts {
@@ -192,7 +197,7 @@ export class Delegations {
    * Sends a task to the agent that is predicted to finish it first. If that agent cannot take it or answers
    * CAPABILITY_MISMATCH, the next best is tried. With `idempotent`, a slow attempt is hedged.
    */
-  async delegate<V>(task: unknown, options: DelegateOptions = {}): Promise<DelegationResult<V>> {
+  async delegate<V>(task: unknown, options: TaskOptions = {}): Promise<DelegationResult<V>> {
     checkSendOptions(options);
     const candidates = this.#candidates(task, options);
     const entry = this.taskTable.open(candidates.needs);
@@ -207,7 +212,7 @@ export class Delegations {
 
   async #delegate<V>(
     task: unknown,
-    options: DelegateOptions,
+    options: TaskOptions,
     candidates: Candidates,
     entry: Entry,
   ): Promise<DelegationResult<V>> {
@@ -335,7 +340,7 @@ export class Delegations {
 
   #candidates(
     task: unknown,
-    { to = "best_available", requiresCapabilities = [] }: DelegateOptions,
+    { to = "best_available", requiresCapabilities = [] }: TaskOptions,
   ): Candidates {
     const { selector, thread } = this.#ports;
     const selection = to === "best_available" ? undefined : to;
@@ -359,7 +364,7 @@ export class Delegations {
       },
       error: () =>
         new NoCapableAgentError(
-          requiresCapabilities.join(", ") || to,
+          requiresCapabilities.join(", ") || String(to),
           "the mesh",
           countCapable(registry, able, isFree),
         ),
@@ -376,7 +381,7 @@ export class Delegations {
   async #attempt<V>(
     agent: number,
     task: unknown,
-    options: DelegateOptions,
+    options: TaskOptions,
     timeoutMs: number,
     race: AbortSignal,
     at?: Attempt,
@@ -432,7 +437,7 @@ export class Delegations {
     answerOfFirst: Promise<Won<V>>,
     candidates: Candidates,
     task: unknown,
-    options: DelegateOptions,
+    options: TaskOptions,
     leftMs: number,
     race: AbortSignal,
   ): {
