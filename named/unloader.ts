@@ -1,5 +1,5 @@
 import { ACTIVE, DEGRADED, STOPPED } from "../coordination/agent-state.ts";
-import { namedRowsOf } from "../coordination/topology.ts";
+import { namedRowsOf, sectorOf } from "../coordination/topology.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
 import type { Activation } from "./activation.ts";
 import type { Catalog } from "./catalog.ts";
@@ -16,6 +16,16 @@ const EVICT_MS = 1;
 /** Share of a full sector that is unloaded beyond the need, so that each new agent does not cost a scan and a write. */
 const SPARE_SHARE = 1 / 32;
 const Timer = { SWEEP: 0, EVICT: 1 } as const;
+
+/** What a sector keeps between evictions, so that only one in many scans and sorts its rows. */
+interface Evictions {
+  /** Agents that give up their row once they are saved. */
+  readonly leaving: Set<Activation>;
+  /** The rows whose agents were idle at the last scan, least recently used last. */
+  readonly candidates: number[];
+  /** A candidate with a later `usedMs` has been used since that scan. */
+  lastUsedMs: number;
+}
 
 /** The dependencies of {@link Unloader}. */
 export interface UnloaderParts {
@@ -34,6 +44,8 @@ export class Unloader implements TimerTarget {
   readonly #thread: NamedThread;
   readonly #sweepMs: number;
   readonly #isScheduled = [false, false];
+  /** By sector. */
+  readonly #evictions: (Evictions | undefined)[] = [];
 
   constructor(parts: UnloaderParts) {
     this.#parts = parts;
@@ -71,6 +83,9 @@ export class Unloader implements TimerTarget {
   onSaved(saved: readonly Activation[]): void {
     const { directory, writeBehind } = this.#parts;
     for (const activation of saved) {
+      this.#evictionsOf(sectorOf(this.#thread.view.topology, activation.row)).leaving.delete(
+        activation,
+      );
       if (!activation.isLeaving || directory.at(activation.row) !== activation) continue;
       activation.isLeaving = false;
       if (this.#isIdle(activation) && !writeBehind.isBehind(activation)) this.#unload(activation);
@@ -95,18 +110,48 @@ export class Unloader implements TimerTarget {
   }
 
   #evict({ sector, free }: SectorRows, needed: number): void {
+    const { directory } = this.#parts;
     const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
-    let wanted = needed - free.length;
-    const idle: Activation[] = [];
-    for (let row = from; row < to; row++) {
-      const activation = this.#parts.directory.at(row);
-      if (activation?.isLeaving === true) wanted--;
-      else if (activation !== undefined && this.#isIdle(activation)) idle.push(activation);
-    }
+    const evictions = this.#evictionsOf(sector);
+    const { leaving, candidates } = evictions;
+    for (const activation of leaving)
+      if (!activation.isLeaving || directory.at(activation.row) !== activation)
+        leaving.delete(activation);
+    let wanted = needed - free.length - leaving.size;
     if (wanted <= 0) return;
-    idle.sort((a, b) => a.usedMs - b.usedMs);
-    for (const activation of idle.slice(0, wanted + Math.floor((to - from) * SPARE_SHARE)))
-      this.#release(activation);
+    wanted += Math.floor((to - from) * SPARE_SHARE);
+    for (let isFresh = false; wanted > 0; ) {
+      if (candidates.length === 0) {
+        if (isFresh) return;
+        this.#findCandidates(evictions, from, to);
+        isFresh = true;
+      }
+      const activation = directory.at(candidates.pop() ?? -1);
+      if (this.#mayLeave(activation) && activation.usedMs <= evictions.lastUsedMs) {
+        this.#release(activation);
+        wanted--;
+      }
+    }
+  }
+
+  #evictionsOf(sector: number): Evictions {
+    this.#evictions[sector] ??= { leaving: new Set(), candidates: [], lastUsedMs: 0 };
+    return this.#evictions[sector];
+  }
+
+  #findCandidates(evictions: Evictions, from: number, to: number): void {
+    const idle: Activation[] = [];
+    for (let row = to - 1; row >= from; row--) {
+      const activation = this.#parts.directory.at(row);
+      if (this.#mayLeave(activation)) idle.push(activation);
+    }
+    idle.sort((a, b) => b.usedMs - a.usedMs);
+    for (const { row } of idle) evictions.candidates.push(row);
+    evictions.lastUsedMs = idle[0]?.usedMs ?? 0;
+  }
+
+  #mayLeave(activation: Activation | undefined): activation is Activation {
+    return activation !== undefined && !activation.isLeaving && this.#isIdle(activation);
   }
 
   /** A quarantined agent keeps its row, so that it stays quarantined. */
@@ -126,6 +171,7 @@ export class Unloader implements TimerTarget {
       return;
     }
     activation.isLeaving = true;
+    this.#evictionsOf(sectorOf(this.#thread.view.topology, activation.row)).leaving.add(activation);
     this.#parts.writeBehind.save(activation);
   }
 
