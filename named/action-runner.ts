@@ -91,6 +91,14 @@ export class ActionRunner implements Steps {
     activation.usedMs = this.#thread.context.nowMs;
     activation.isLeaving = false;
     if (activation.isLoaded) return this.#run(activation, kind, message, cell);
+    if (!this.#parts.loader.loadNew(activation))
+      return this.#loadAndRun(activation, kind, message, cell);
+    this.#parts.wakeups.arm(activation);
+    return this.#run(activation, kind, message, cell);
+  }
+
+  /** Apart from {@link receive}, where its closures would cost every turn an allocation. */
+  #loadAndRun(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnEnd {
     return this.#after(
       cell,
       this.#fromStore(cell, () => this.#parts.loader.load(activation, kind)),
@@ -220,7 +228,10 @@ export class ActionRunner implements Steps {
       if (activation.record === undefined) this.#create(activation, kind);
       transaction.action = call[1] as string;
       const ctx = new ActionContext(this.#parts, transaction);
-      result = call.length === 3 ? action(ctx, call[2]) : action(ctx, ...call.slice(2));
+      if (call.length === 2) result = action(ctx);
+      else if (call.length === 3) result = action(ctx, call[2]);
+      else if (call.length === 4) result = action(ctx, call[2], call[3]);
+      else result = action(ctx, ...call.slice(2));
     } catch (error) {
       return this.#fail(transaction, message, error);
     }
@@ -240,7 +251,12 @@ export class ActionRunner implements Steps {
   }
 
   #finish(transaction: Transaction, message: Call, result: unknown): unknown {
-    if (!isThenable(result)) return this.#commit(transaction, message, result);
+    return isThenable(result)
+      ? this.#await(transaction, message, result)
+      : this.#commit(transaction, message, result);
+  }
+
+  #await(transaction: Transaction, message: Call, result: PromiseLike<unknown>): TurnEnd {
     const { cell } = transaction;
     const end = new TurnEnd();
     const onValue = (value: unknown): void => {

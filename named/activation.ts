@@ -1,4 +1,4 @@
-import { keyOfName } from "../thread/names.ts";
+import { hashOf, keyOfName } from "../thread/names.ts";
 import type { TimerId } from "../thread/timer-wheel.ts";
 import type { KindEntry } from "./catalog.ts";
 import { bodyAt, stateAt } from "./record.ts";
@@ -16,6 +16,8 @@ export class Activation {
   readonly row: number;
   readonly name: string;
   readonly key: string;
+  /** `hashOf(name)`, as a signed word. */
+  readonly hash: number;
   /** Undefined if the module no longer exports it; the agent is then only saved and unloaded. */
   readonly kind: KindEntry | undefined;
   readonly #codec: StateCodec;
@@ -65,6 +67,7 @@ export class Activation {
     this.row = row;
     this.name = name;
     this.key = keyOfName(name);
+    this.hash = hashOf(name) | 0;
     this.kind = kind;
     this.#codec = codec;
     this.usedMs = nowMs;

@@ -233,16 +233,17 @@ export class Directory {
     const { words } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const known = this.#byQuickHash.get(peekHash(words, this.#bytes, at));
-    let row = known !== undefined && isNameAt(known.name, this.#bytes, at) ? known.row : undefined;
-    if (row === undefined) {
+    let activation =
+      known !== undefined && isNameAt(known.name, this.#bytes, at) ? known : undefined;
+    if (activation === undefined) {
       const name = this.#nameIn(slot);
       if (name === undefined) return false;
-      row = this.#rows.get(name);
-      if (row === undefined) return this.#routeToNew(slot, name);
+      activation = this.find(name);
+      if (activation === undefined) return this.#routeToNew(slot, name);
     }
     // Only if the row's agent has left with its sector, which `close` is about to follow.
-    if (words[at + FRAME_TARGET] === row) return false;
-    this.#deliver(slot, row);
+    if (words[at + FRAME_TARGET] === activation.row) return false;
+    this.#deliver(slot, activation);
     return true;
   }
 
@@ -306,7 +307,7 @@ export class Directory {
     return placement[coordinatorOf(topology, sector)] === thread;
   }
 
-  #activate(name: string, free: number[]): number {
+  #activate(name: string, free: number[]): Activation {
     const { table, catalog, profiles } = this.#parts;
     const row = free.pop() as number;
     // Before the name is visible to `KindRows`.
@@ -316,17 +317,18 @@ export class Directory {
     profiles.clear(row);
     this.#thread.view.gauge.clearRow(row);
     this.#thread.lifecycle.join(row);
-    (this.at(row) ?? this.begin(row)).boundMs = boundMs;
+    const activation = this.at(row) ?? this.begin(row);
+    activation.boundMs = boundMs;
     this.#parts.onDemand(false);
-    return row;
+    return activation;
   }
 
-  #deliver(slot: number, row: number): void {
+  #deliver(slot: number, { row, hash }: Activation): void {
     const { view, inbox } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
-    view.traces.noteCall(words[at + FRAME_SOURCE], sequence, this.#parts.table.hashAt(row));
+    view.traces.noteCall(words[at + FRAME_SOURCE], sequence, hash);
     const asker = this.#retarget(slot, row);
     if (asker >= 0 && view.waits.findCycle(asker, row) !== undefined)
       this.#refuseCycle(slot, { asker, target: row, edge: words[at + FRAME_HASH] - 1 });
@@ -431,10 +433,10 @@ export class Directory {
     waiting.delete(name);
     awaited.delete(name);
     this.#countWaiting(sector, -entries.length);
-    const row = this.#activate(name, free);
+    const activation = this.#activate(name, free);
     for (const entry of entries) {
-      if (isOverflowed(entry)) this.#thread.inbox.deliverOverflowed(row, entry);
-      else this.#deliver(entry, row);
+      if (isOverflowed(entry)) this.#thread.inbox.deliverOverflowed(activation.row, entry);
+      else this.#deliver(entry, activation);
     }
   }
 }

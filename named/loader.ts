@@ -6,7 +6,10 @@ import type { Profiles } from "./profiles.ts";
 import { createRecord, ownCopy, type RecordHead, readHead, withBody } from "./record.ts";
 import type { StateCodec } from "./state-codec.ts";
 import type { StoreAccess, StoredAgent } from "./store.ts";
+import { NameFilter } from "./stores/name-filter.ts";
 
+/** Loads that find nothing before the store is asked for its filter, which costs it a scan of all names. */
+const MISSES_FOR_FILTER = 256;
 /** Agents in one request to the store. */
 const BATCH = 512;
 const NOTHING = new Uint8Array(0);
@@ -23,6 +26,8 @@ export class Loader {
   readonly #codec: StateCodec;
   readonly #profiles: Profiles;
   #wanted: Wanted[] = [];
+  #filter: NameFilter | undefined;
+  #misses = 0;
 
   constructor(store: StoreAccess, codec: StateCodec, profiles: Profiles) {
     this.#store = store;
@@ -38,6 +43,15 @@ export class Loader {
     activation.isLoaded = true;
   }
 
+  /** Loads an agent that is known never to have been stored, without waiting. False for any other. */
+  loadNew(activation: Activation): boolean {
+    if (activation.snapshot !== undefined || this.#filter?.mayHave(activation.hash) !== false)
+      return false;
+    activation.dueMs = Number.POSITIVE_INFINITY;
+    activation.isLoaded = true;
+    return true;
+  }
+
   /**
    * Loads an agent. Rejects with MESH_STORE if the store fails, and with MESH_STATE_UNREADABLE if its record cannot be
    * used. Nothing stored is changed, and the load can be repeated.
@@ -51,6 +65,7 @@ export class Loader {
     if (activation.snapshot === undefined) {
       const stored = await this.#fetch(name).catch(failed);
       activation.dueMs = Number.POSITIVE_INFINITY;
+      if (stored === undefined && ++this.#misses === MISSES_FOR_FILTER) void this.#getFilter();
       if (stored?.record !== undefined) {
         readable(name, () => this.#adopt(activation, stored.record as Uint8Array));
         activation.profile = stored.profile;
@@ -116,6 +131,16 @@ export class Loader {
     activation.setRecord(createRecord({ ...head, version }, schedule, bytes));
     activation.rollBack();
     activation.mustCommit = true;
+  }
+
+  async #getFilter(): Promise<void> {
+    try {
+      const memory = await this.#store.nameFilter?.();
+      this.#filter = memory && new NameFilter(memory);
+    } catch {
+      // Loads report the store's error. It is asked again after as many more misses.
+      this.#misses = 0;
+    }
   }
 
   /** The turns of one cycle share a request. */

@@ -16,11 +16,13 @@ export function remoteStore(call: (request: unknown) => Promise<unknown>): Store
     saveBody: method("saveBody"),
     loadBody: method("loadBody"),
     due: method("due"),
+    nameFilter: method("nameFilter"),
   };
 }
 
 /** Main's end: carries out one request. */
 export function serveStore(store: StoreAccess, request: unknown): Promise<unknown> {
   const [method, ...args] = request as StoreRequest;
-  return Reflect.apply(store[method], store, args);
+  const serve = store[method];
+  return serve === undefined ? Promise.resolve(undefined) : Reflect.apply(serve, store, args);
 }

@@ -55,6 +55,11 @@ export interface StoreAccess {
   loadBody(name: string, revision: number): Promise<Uint8Array | undefined>;
   /** Agents with scheduled calls, by `dueMs` and then by name. */
   due(query: DueQuery): Promise<readonly DueAgent[]>;
+  /**
+   * The memory of a `NameFilter` that has every stored name from now on; undefined if there are too many. Only a store
+   * that nobody else writes has this. The first call reads all names.
+   */
+  nameFilter?(): Promise<SharedArrayBuffer | undefined>;
 }
 
 /**

@@ -2,8 +2,10 @@ import { Worker } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { PendingRequests } from "../../platform/pending-requests.ts";
+import { hashOf } from "../../thread/names.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "../store.ts";
 import type { Dump } from "./dump.ts";
+import { MAX_FILTERED_NAMES, NameFilter } from "./name-filter.ts";
 import { NO_STORE, type SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
 
 /** A method call for the store's thread. */
@@ -24,6 +26,8 @@ export interface SqliteAnswer {
 
 /** The thread's young generation, MiB. Its garbage is short-lived, and a larger one would only hold more of it. */
 const YOUNG_MIB = 4;
+/** Names that are read at a time for the filter. Other requests wait for one such page. */
+const FILTER_PAGE = 1024;
 
 /**
  * The store of a single node: an SQLite file on its own thread. Calls reject with MESH_STORE_FULL on a full disk and
@@ -35,6 +39,8 @@ export class SqliteStore implements AgentStore {
   readonly #pending = new PendingRequests();
   #worker: Worker | undefined;
   #closed: Promise<void> | undefined;
+  #filter: NameFilter | undefined;
+  #filled: Promise<SharedArrayBuffer | undefined> | undefined;
 
   private constructor(path: string, mayCreate: boolean) {
     this.#path = path;
@@ -65,7 +71,31 @@ export class SqliteStore implements AgentStore {
   }
 
   save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
+    if (this.#filter !== undefined) for (const { hash } of agents) this.#filter.add(hash);
     return this.#call("save", agents);
+  }
+
+  nameFilter(): Promise<SharedArrayBuffer | undefined> {
+    this.#filled ??= this.#fillFilter().catch((error) => {
+      this.#filled = undefined;
+      throw error;
+    });
+    return this.#filled;
+  }
+
+  async #fillFilter(): Promise<SharedArrayBuffer | undefined> {
+    // From here on `save` adds its names, and the reads below follow every earlier one.
+    this.#filter ??= new NameFilter();
+    const filter = this.#filter;
+    const counts = await this.counts();
+    if (Object.values(counts).reduce((sum, count) => sum + count, 0) > MAX_FILTERED_NAMES)
+      return undefined;
+    for (const kind of Object.keys(counts)) {
+      let page = await this.names(kind, undefined, FILTER_PAGE);
+      for (; page.length > 0; page = await this.names(kind, page.at(-1), FILTER_PAGE))
+        for (const name of page) filter.add(hashOf(name));
+    }
+    return filter.memory;
   }
 
   swap(swaps: readonly Swap[]): Promise<readonly boolean[]> {
