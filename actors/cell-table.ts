@@ -23,6 +23,8 @@ export class CellTable {
   /** Sets the rows of this thread's topology agents, and the spawn range. */
   open(range: Range, spawned: Range): void {
     this.#range = range;
+    // Named agents take scattered rows, and V8 turns an array with large gaps into a hash table.
+    while (this.#cells.length < range.to - range.from) this.#cells.push(undefined);
     this.#spawnFrom = spawned.from;
     this.#children = new ChildIndex(spawned.from, spawned.to);
   }

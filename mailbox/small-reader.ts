@@ -146,9 +146,24 @@ function cacheText(entry: number, start: number, length: number): string | undef
   let bits = 0;
   for (let i = 0; i < length; i++) bits |= bytes[start + i];
   if (bits >= 0x80) return giveUp();
-  const text = buffer.toString("latin1", start, start + length);
+  const text = asciiText(start, length);
   for (let i = 0; i < length; i++) cachedBytes[entry * LONG_TEXT + i] = bytes[start + i];
   cachedTexts[entry] = text;
+  return text;
+}
+
+/** V8 keeps a concatenation of fewer characters flat, and builds it faster than a call into Node. */
+const FLAT_TEXT = 13;
+const { fromCharCode } = String;
+
+function asciiText(start: number, length: number): string {
+  if (length >= FLAT_TEXT) return buffer.toString("latin1", start, start + length);
+  const stop = start + length;
+  let text = "";
+  let i = start;
+  for (; i + 4 <= stop; i += 4)
+    text += fromCharCode(bytes[i], bytes[i + 1], bytes[i + 2], bytes[i + 3]);
+  for (; i < stop; i++) text += fromCharCode(bytes[i]);
   return text;
 }
 

@@ -7,6 +7,7 @@ import {
   bodyAt,
   createRecord,
   MAX_STATE_BYTES,
+  resized,
   setRevision,
   stateAt,
   withoutBody,
@@ -110,16 +111,17 @@ export class Committer implements SnapshotListener {
       const at = stateAt(before);
       const length = this.#codec.encode(activation.state, "state");
       isChanged = !this.#codec.equals(length, before, at);
-      // The usual change, a counter or a flag, fits into the record as it is.
-      if (isChanged && at + length === before.length && this.#fits(transaction, before)) {
-        this.#codec.copyTo(length, before, at);
-        setRevision(before, activation.revision + 1);
-        return this.#apply(transaction, before, before);
+      // The usual change keeps the rest of the record as it is.
+      if (isChanged && length <= MAX_STATE_BYTES && this.#fits(transaction, at + length)) {
+        const record = at + length === before.length ? before : resized(before, at + length);
+        this.#codec.copyTo(length, record, at);
+        setRevision(record, activation.revision + 1);
+        return this.#apply(transaction, record, record);
       }
       if (isChanged) return this.#change(transaction, activation.scheduleBytes, length);
     }
     if (isChanged) return this.#rewrite(transaction);
-    if (transaction.sends === undefined || this.#fits(transaction, undefined))
+    if (transaction.sends === undefined || this.#fits(transaction, 0))
       return this.#apply(transaction, undefined, undefined);
     return new PendingCommit(transaction, undefined, undefined);
   }
@@ -166,8 +168,8 @@ export class Committer implements SnapshotListener {
       schedule,
       length === undefined ? length : this.#codec.view(length),
     );
-    if (this.#fits(transaction, record)) return this.#apply(transaction, record, record);
-    const snapshot = this.#fitsCustody(record) ? record : withoutBody(record);
+    if (this.#fits(transaction, record.length)) return this.#apply(transaction, record, record);
+    const snapshot = this.#fitsCustody(record.length) ? record : withoutBody(record);
     return new PendingCommit(transaction, record, snapshot);
   }
 
@@ -191,28 +193,24 @@ export class Committer implements SnapshotListener {
   /** Like {@link commit}, for what had to wait and has its body saved. Returns `pending` itself while the disk is busy. */
   retry(pending: PendingCommit): unknown {
     const { transaction, record, snapshot } = pending;
-    if (record !== undefined && snapshot === record && !this.#fitsCustody(record))
+    if (record !== undefined && snapshot === record && !this.#fitsCustody(record.length))
       return new PendingCommit(transaction, record, withoutBody(record));
-    if (!this.#fits(transaction, snapshot)) return pending;
+    if (!this.#fits(transaction, snapshot?.length ?? 0)) return pending;
     return this.#apply(transaction, record, snapshot);
   }
 
-  /** Whether this snapshot and the sends can be taken now. */
-  #fits({ sends }: Transaction, snapshot: Buffer | undefined): boolean {
+  /** Whether a snapshot of `length` bytes, 0 for none, and the sends can be taken now. */
+  #fits({ sends }: Transaction, length: number): boolean {
     const { journal, inbox, freezeBarrier } = this.#thread;
-    if (freezeBarrier.stands || (snapshot !== undefined && !this.#fitsCustody(snapshot)))
-      return false;
+    if (freezeBarrier.stands || !this.#fitsCustody(length)) return false;
     if (journal === undefined) return true;
     if (journal.fault !== undefined) return false;
     if (sends === undefined) return journal.hasRoom;
-    const lengths = [
-      (snapshot?.length ?? 0) + BINARY_HEADER_BYTES,
-      ...sends.map(({ bytes }) => bytes),
-    ];
+    const lengths = [length + BINARY_HEADER_BYTES, ...sends.map(({ bytes }) => bytes)];
     return !inbox.overflow.isFailing && journal.hasRoomFor(lengths);
   }
 
-  #fitsCustody({ length }: Buffer): boolean {
+  #fitsCustody(length: number): boolean {
     const bytes = length + BINARY_HEADER_BYTES;
     if (length > this.#maxSnapshotBytes) return false;
     if (bytes <= SMALL_RECORD_BYTES || this.#thread.checkpoints.hasRoomFor(bytes)) return true;

@@ -1,13 +1,17 @@
+import type { PendingSend } from "../actors/commit.ts";
+import { DEFAULT_PRIORITY } from "../actors/messaging/fast-sender.ts";
 import { checkTellOptions } from "../actors/messaging/send-options.ts";
 import type { AskOptions, Envelope, TellOptions } from "../api/actor/context.ts";
 import { InvalidOptionError, PayloadTooLargeError } from "../api/actor/errors.ts";
 import type { Clock, Log, Random } from "../api/actor/ports.ts";
 import type { Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
+import type { OneWayOptions } from "../api/named/handle.ts";
 import { isKind } from "../api/named/kind.ts";
 import type { KindContext, Schedule } from "../api/named/kind-context.ts";
 import type { Llm } from "../api/named/llm.ts";
 import { indexOfAddress } from "../coordination/address.ts";
+import type { Call } from "./calls.ts";
 import type { Catalog, KindEntry } from "./catalog.ts";
 import { type GroupCall, groupHandle, type TaskCall } from "./group-calls.ts";
 import { callMain, type GroupRequest } from "./group-rpc.ts";
@@ -121,18 +125,8 @@ export class ActionContext implements KindContext {
   }
 
   get(kind: unknown, key: string, options?: GetOptions): never {
-    const { stubs, newId } = this.#parts;
-    const entry = this.#entryOf(kind);
-    const caller: Caller = {
-      newId,
-      signal: this.#transaction.signal,
-      ask: (target, call, each) => this.ask(target, call, each),
-      oneWay: (target, call, { priority = 1, signal }) => {
-        signal?.throwIfAborted();
-        return this.#send(target, call, { priority }, true);
-      },
-    };
-    return stubs.get(caller, entry.name, key, options) as never;
+    const caller = new ActionCaller(this, this.#parts, this.#transaction);
+    return this.#parts.stubs.get(caller, this.#entryOf(kind).name, key, options) as never;
   }
 
   all(kind: unknown, options?: object): never {
@@ -185,11 +179,7 @@ export class ActionContext implements KindContext {
   }
 
   tell<M>(target: Target<M>, message: M, given?: TellOptions): void {
-    this.#send(target, message, given, false);
-  }
-
-  #send<M>(target: Target<M>, message: M, given: TellOptions | undefined, isTuple: boolean): void {
-    const { codec, plan, journal, view } = this.#parts.thread;
+    const { journal, view } = this.#parts.thread;
     this.#transaction.checkOpen();
     // Everything that could make the send fail is checked now, while the action can still be rolled back.
     const options = { durable: journal !== undefined && given?.volatile !== true, ...given };
@@ -199,15 +189,7 @@ export class ActionContext implements KindContext {
     const ref = typeof target === "number" ? target : indexOfAddress(view.topology, target);
     if (!(Number.isSafeInteger(ref) && ref >= 0))
       throw new InvalidOptionError("target", target, "the ref or address of an agent");
-    const bytes = codec.encode(message, "message");
-    if (bytes > plan.maxPayloadBytes) throw new PayloadTooLargeError(bytes, plan.maxPayloadBytes);
-    this.#transaction.addSend({
-      target: ref,
-      message: codec.decodeOwn(bytes),
-      options,
-      bytes,
-      isTuple,
-    });
+    this.#transaction.addSend(pendingSend(this.#parts.thread, ref, message, options, false));
   }
 
   sleep(delayMs: number): Promise<void> {
@@ -244,4 +226,61 @@ export class ActionContext implements KindContext {
     transaction.hasState = true;
     return transaction;
   }
+}
+
+/** Sends the calls of the handles that an action gets. */
+class ActionCaller implements Caller {
+  readonly signal: AbortSignal | undefined;
+  readonly #context: ActionContext;
+  readonly #parts: ContextParts;
+  readonly #transaction: Transaction;
+
+  constructor(context: ActionContext, parts: ContextParts, transaction: Transaction) {
+    this.signal = transaction.signal;
+    this.#context = context;
+    this.#parts = parts;
+    this.#transaction = transaction;
+  }
+
+  newId(): string {
+    return this.#parts.newId();
+  }
+
+  ask(target: number, call: Call, options: AskOptions): Promise<Answer> {
+    return this.#context.ask(target, call, options);
+  }
+
+  oneWay(target: number, call: Call, given: Omit<OneWayOptions, "oneWay">): void {
+    const { thread } = this.#parts;
+    const { priority = DEFAULT_PRIORITY, signal } = given;
+    signal?.throwIfAborted();
+    this.#transaction.checkOpen();
+    const durable = thread.journal !== undefined;
+    // The fast path does not look at the agent's own mailbox, which any other overflow policy must.
+    const isPlain =
+      priority === DEFAULT_PRIORITY &&
+      !durable &&
+      thread.plan.bounds.overflow[priority] === "block";
+    const options = isPlain ? undefined : { durable, priority };
+    checkTellOptions(options);
+    this.#transaction.addSend(pendingSend(thread, target, call, options, true));
+  }
+}
+
+/** Throws if the message cannot be sent. A handle's own array of primitives needs no copy: nothing can change it. */
+function pendingSend(
+  { codec, plan }: NamedThread,
+  target: number,
+  given: unknown,
+  options: TellOptions | undefined,
+  isTuple: boolean,
+): PendingSend {
+  const bytes = codec.encode(given, "message");
+  if (bytes > plan.maxPayloadBytes) throw new PayloadTooLargeError(bytes, plan.maxPayloadBytes);
+  const message = isTuple && (given as Call).every(isPrimitive) ? given : codec.decodeOwn(bytes);
+  return { target, message, options, bytes, isTuple };
+}
+
+function isPrimitive(value: unknown): boolean {
+  return typeof value === "string" || typeof value === "number" || typeof value === "boolean";
 }

@@ -23,6 +23,12 @@ const DESTROYED = 1;
 /** The record ends after the name; the store has its body, under the record's revision. */
 const BODY_IN_STORE = 2;
 
+/** Space behind a record whose length has changed, for the next changes, bytes. */
+const SPARE_BYTES = 16;
+
+const doubleBytes = new Uint8Array(8);
+const double = new DataView(doubleBytes.buffer);
+
 /** Largest state, bytes. */
 export const MAX_STATE_BYTES: number = 16 * 1024 * 1024;
 
@@ -82,7 +88,22 @@ export function createRecord(
 
 /** Changes the revision of a record in place. */
 export function setRevision(record: Buffer, revision: number): void {
-  record.writeDoubleLE(revision, REVISION_AT);
+  // Written for every change, and Buffer's own methods check their arguments first.
+  double.setFloat64(0, revision, true);
+  for (let i = 0; i < 8; i++) record[REVISION_AT + i] = doubleBytes[i];
+}
+
+/**
+ * A record of `length` bytes with the same header, name and schedule, for the caller to write the state into. It takes
+ * over the memory of `record` if that is about as large, since new memory costs as much as the rest of a call.
+ */
+export function resized(record: Buffer, length: number): Buffer {
+  const { buffer } = record;
+  const spare = buffer.byteLength - length;
+  if (spare >= 0 && spare <= 2 * SPARE_BYTES) return Buffer.from(buffer, 0, length);
+  const larger = Buffer.from(new ArrayBuffer(length + SPARE_BYTES), 0, length);
+  record.copy(larger, 0, 0, stateAt(record));
+  return larger;
 }
 
 /** Offset of the body of a record. */

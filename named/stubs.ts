@@ -62,7 +62,7 @@ class Stub {
     for (const action of Object.keys(actions)) {
       function value(this: Stub, ...args: unknown[]): unknown {
         const name = this.#name;
-        return this.#send(args.length === 1 ? [name, action, args[0]] : [name, action, ...args]);
+        return this.#send(callOf(name, action, args));
       }
       function stream(this: Stub, ...args: unknown[]): unknown {
         if (this.#options.oneWay === true) throw streamNeedsReader(name, action);
@@ -99,6 +99,13 @@ class Stub {
   }
 }
 
+/** A spread grows its array item by item, so the usual lengths are written out. */
+function callOf(name: string, action: string, args: readonly unknown[]): Call {
+  if (args.length === 0) return [name, action];
+  if (args.length === 1) return [name, action, args[0]];
+  return args.length === 2 ? [name, action, args[0], args[1]] : [name, action, ...args];
+}
+
 /** An object with a method for any action: only a device knows its own. */
 export function anyActions(methodOf: (action: string) => unknown, target: object = {}): object {
   return new Proxy(target, {
@@ -120,7 +127,7 @@ function withDefaults(options: GetOptions | undefined, defaults: StubOptions): S
   if (typeof options !== "object" || options === null)
     throw new InvalidOptionError("options", options, `an object with ${OPTIONS.join(", ")}`);
   for (const field in options)
-    if (!OPTIONS.includes(field))
+    if (field !== "oneWay" && !OPTIONS.includes(field))
       throw new InvalidOptionError("options", field, `one of ${OPTIONS.join(", ")}`);
   const { timeoutMs = defaults.timeoutMs as number, oneWay = false } = options as CallOptions;
   if (typeof oneWay !== "boolean") throw new InvalidOptionError("oneWay", oneWay, "true or false");

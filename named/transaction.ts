@@ -123,14 +123,14 @@ export class Transaction {
 
   /** Throws MESH_SEND_LIMIT beyond 10,000 messages or 1 MiB. */
   addSend(send: PendingSend): void {
-    this.sends ??= [];
-    if (this.sends.length >= MAX_SENDS || this.#sendBytes + send.bytes > MAX_SEND_BYTES) {
+    if (this.sends?.length === MAX_SENDS || this.#sendBytes + send.bytes > MAX_SEND_BYTES) {
       const limit = `${MAX_SENDS} one-way calls of ${MAX_SEND_BYTES} bytes in all`;
       const text = `an action of ${this.activation.name} may make ${limit}; continue in a scheduled call`;
       throw new MeshError("MESH_SEND_LIMIT", text);
     }
     this.#sendBytes += send.bytes;
-    this.sends.push(send);
+    if (this.sends === undefined) this.sends = [send];
+    else this.sends.push(send);
   }
 
   /** Throws MESH_ACTION_ENDED once the action has ended: a later change would belong to no transaction. */
