@@ -132,8 +132,11 @@ export class MemoryStore implements AgentStore {
     return this.#kinds.get(kindOfName(name))?.get(name);
   }
 
-  #put(agent: StoredAgent): void {
-    const { name, record, dueMs } = agent;
+  #put(given: StoredAgent): void {
+    const { name, dueMs, profile } = given;
+    // They may be views of a whole batch.
+    const record = given.record && new Uint8Array(given.record);
+    const agent = { ...given, record, profile: profile && new Uint8Array(profile) };
     const kind = kindOfName(name);
     const agents = this.#kinds.get(kind) ?? new Map<string, StoredAgent>();
     if (agents.has(name) === (record === undefined)) this.#nameOrder.delete(kind);

@@ -28,6 +28,10 @@ const ALL_FLOATS = VOTES_AT + BINS / 4;
 /** The length with the predictor's earlier layout. */
 const OLD_FLOATS = PREDICTOR_AT + OLD_AGENT_FLOATS;
 
+/** Scratch for a profile without predictor samples: V8 keeps so short an array in its heap until `buffer` is read. */
+const shortFloats = new Float32Array(PREDICTOR_AT);
+const shortBytes = new Uint8Array(shortFloats.buffer);
+
 /** New predictor samples, or a change of the processing time (a factor, and ms), that are worth a write. */
 const NEW_SAMPLES = 4;
 const CHANGE = 1.25;
@@ -66,10 +70,12 @@ export class Profiles {
   /** The profile of the agent in a row. */
   read(row: number): Uint8Array {
     const { registry } = this.#view;
-    const floats = new Float32Array(this.#samples(row) > 0 ? ALL_FLOATS : PREDICTOR_AT);
-    floats.set([FORMAT, registry.flags[row] & MEASURED]);
-    for (const [i, column] of COLUMNS.entries()) floats[COLUMNS_AT + i] = registry[column][row];
-    if (floats.length === ALL_FLOATS) copyParts(this.#predictorParts(row), partsOf(floats));
+    const floats = this.#samples(row) > 0 ? new Float32Array(ALL_FLOATS) : shortFloats;
+    floats[0] = FORMAT;
+    floats[1] = registry.flags[row] & MEASURED;
+    for (let i = 0; i < COLUMNS.length; i++) floats[COLUMNS_AT + i] = registry[COLUMNS[i]][row];
+    if (floats === shortFloats) return shortBytes.slice();
+    copyParts(this.#predictorParts(row), partsOf(floats));
     return new Uint8Array(floats.buffer);
   }
 
@@ -116,9 +122,14 @@ function copyParts(from: readonly Part[], to: readonly Part[]): void {
   for (let i = 0; i < Math.min(from.length, to.length); i++) to[i].set(from[i]);
 }
 
+/** Valid until the next call. */
 function floatsOf(profile: Uint8Array | undefined): Float32Array | undefined {
   if (profile === undefined) return undefined;
-  if (![PREDICTOR_AT, ALL_FLOATS, OLD_FLOATS].includes(profile.length / 4)) return undefined;
+  if (profile.length === shortBytes.length) {
+    shortBytes.set(profile);
+    return shortFloats[0] === FORMAT ? shortFloats : undefined;
+  }
+  if (![ALL_FLOATS, OLD_FLOATS].includes(profile.length / 4)) return undefined;
   const floats = new Float32Array(new Uint8Array(profile).buffer);
   if (floats[0] !== FORMAT) return undefined;
   if (floats.length !== OLD_FLOATS) return floats;

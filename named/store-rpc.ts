@@ -1,5 +1,6 @@
 /** Gives workers access to the store on the main thread. */
 import type { StoreAccess } from "./store.ts";
+import { type PackedAgents, packAgents, unpackAgents } from "./stores/packed-agents.ts";
 
 type Method = keyof StoreAccess;
 type StoreRequest = readonly [method: Method, ...args: unknown[]];
@@ -12,7 +13,7 @@ export function remoteStore(call: (request: unknown) => Promise<unknown>): Store
       call([name, ...args] satisfies StoreRequest) as Promise<never>;
   return {
     load: method("load"),
-    save: method("save"),
+    save: (agents) => method("save")(packAgents(agents)),
     saveBody: method("saveBody"),
     loadBody: method("loadBody"),
     due: method("due"),
@@ -23,6 +24,7 @@ export function remoteStore(call: (request: unknown) => Promise<unknown>): Store
 /** Main's end: carries out one request. */
 export function serveStore(store: StoreAccess, request: unknown): Promise<unknown> {
   const [method, ...args] = request as StoreRequest;
+  if (method === "save") return store.save(unpackAgents(args[0] as PackedAgents));
   const serve = store[method];
   return serve === undefined ? Promise.resolve(undefined) : Reflect.apply(serve, store, args);
 }

@@ -1,9 +1,8 @@
 import { thrownMessage } from "../api/actor/error-details.ts";
-import { hashOf } from "../thread/names.ts";
 import type { Activation } from "./activation.ts";
 import type { Directory } from "./directory.ts";
 import type { Profiles } from "./profiles.ts";
-import { ownCopy, readHead } from "./record.ts";
+import { readHead } from "./record.ts";
 import type { StoreAccess, StoredAgent } from "./store.ts";
 import { type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
 
@@ -150,15 +149,14 @@ export class WriteBehind {
   #storedOf(activation: Activation): StoredAgent {
     const { checkpoints, codec } = this.#thread;
     const { row, name, snapshot, record } = activation;
-    const bytes = ownCopy(
-      checkpoints.has(row)
-        ? (codec.decodeBytes(checkpoints.bytesOf(row)) as Uint8Array)
-        : ((snapshot ?? record) as Buffer),
-    );
+    // A copy, because the next action changes the record in place.
+    const bytes = checkpoints.has(row)
+      ? (codec.decodeBytes(checkpoints.bytesOf(row)) as Uint8Array)
+      : Buffer.from((snapshot ?? record) as Buffer);
     const { revision, dueMs, isDestroyed } = readHead(bytes);
     return {
       name,
-      hash: hashOf(name),
+      hash: activation.hash >>> 0,
       revision,
       dueMs: Number.isFinite(dueMs) ? dueMs : undefined,
       record: isDestroyed ? undefined : bytes,

@@ -59,7 +59,8 @@ export class StagedReplies {
     this.#bytes += bytes;
     const at = slot + SLOT_FRAME;
     writeHeader(custody.words, custody.doubles, at, bytes, header);
-    custody.bytes.set(entry.bytes.subarray(0, length), (at + FRAME_DATA) * 4);
+    // A number is in the header.
+    if (length > 0) custody.bytes.set(entry.bytes.subarray(0, length), (at + FRAME_DATA) * 4);
     custody.describe(slot, header.target, -1, 0);
     custody.stamp(slot, SlotState.OUTGOING, counters.cycle);
     // Counted as sent, so that code that waits until everything sent is accepted waits for it too.

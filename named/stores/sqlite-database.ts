@@ -4,6 +4,7 @@ import { syncFolder } from "../../platform/atomic-write.ts";
 import { openSqlite, type SqliteDatabase, type SqliteStatement } from "../../platform/sqlite.ts";
 import type { DueAgent, DueQuery, StoredAgent, Swap } from "../store.ts";
 import { type Dump, DumpWriter } from "./dump.ts";
+import { type PackedAgents, unpackAgents } from "./packed-agents.ts";
 import { agentOfRow, agentOfSwap, bytesOf, kindRange, matchSwaps, textOf } from "./rows.ts";
 
 /** The file's format, in `PRAGMA user_version`. */
@@ -103,18 +104,22 @@ export class SqliteAgents {
     });
   }
 
-  save(agents: readonly StoredAgent[]): string[] {
+  save(packed: PackedAgents): string[] {
+    this.#save(unpackAgents(packed));
+    return [];
+  }
+
+  #save(agents: readonly StoredAgent[]): void {
     this.#transaction(() => {
       const hasBodies = this.#sql("SELECT 1 FROM bodies LIMIT 1").get() !== undefined;
       for (const agent of agents) this.#put(agent, hasBodies);
     });
     this.#shrink(SPARE_BYTES);
-    return [];
   }
 
   swap(swaps: readonly Swap[]): boolean[] {
     const matches = matchSwaps(swaps, this.load(swaps.map(({ name }) => name)));
-    this.save(swaps.filter((_, i) => matches[i]).map(agentOfSwap));
+    this.#save(swaps.filter((_, i) => matches[i]).map(agentOfSwap));
     return matches;
   }
 

@@ -6,6 +6,7 @@ import { hashOf } from "../../thread/names.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "../store.ts";
 import type { Dump } from "./dump.ts";
 import { MAX_FILTERED_NAMES, NameFilter } from "./name-filter.ts";
+import { packAgents } from "./packed-agents.ts";
 import { NO_STORE, type SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
 
 /** A method call for the store's thread. */
@@ -72,7 +73,7 @@ export class SqliteStore implements AgentStore {
 
   save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
     if (this.#filter !== undefined) for (const { hash } of agents) this.#filter.add(hash);
-    return this.#call("save", agents);
+    return this.#call("save", packAgents(agents));
   }
 
   nameFilter(): Promise<SharedArrayBuffer | undefined> {

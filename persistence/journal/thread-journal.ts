@@ -5,6 +5,7 @@ import { WriteAhead } from "../../actors/messaging/write-ahead.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
 import { WaitingReceipt } from "../../api/actor/receipt.ts";
+import { copyBytes } from "../../mailbox/copy.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import {
   FRAME_BYTES,
@@ -590,8 +591,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
       this.#states.set(agent, word);
     }
     writeEntry(ring.words, word, length, EntryKind.STATE, agent, bytes);
-    const from = (slot + SLOT_FRAME + FRAME_DATA) * 4;
-    ring.bytes.set(custody.bytes.subarray(from, from + bytes), (word + ENTRY_DATA) * 4);
+    copyBytes(custody, slot + SLOT_FRAME + FRAME_DATA, ring, word + ENTRY_DATA, bytes);
     this.#changed.delete(agent);
     this.#ended.delete(agent);
     this.#thread.touch();

@@ -1,0 +1,66 @@
+/** A batch of agents on its way to another thread, which copies three objects much faster than three for each agent. */
+import type { StoredAgent } from "../store.ts";
+
+/** Numbers of one agent. A missing `dueMs` is NaN, and the length of missing bytes −1. */
+const HASH = 0;
+const REVISION = 1;
+const DUE_MS = 2;
+const RECORD_BYTES = 3;
+const PROFILE_BYTES = 4;
+const NUMBERS = 5;
+
+/** What {@link packAgents} makes. It is never stored. */
+export interface PackedAgents {
+  readonly names: readonly string[];
+  readonly numbers: Float64Array;
+  /** The record and then the profile of each agent. */
+  readonly bytes: Uint8Array;
+}
+
+/** Copies a batch. */
+export function packAgents(agents: readonly StoredAgent[]): PackedAgents {
+  let length = 0;
+  for (const { record, profile } of agents)
+    length += (record?.length ?? 0) + (profile?.length ?? 0);
+  const numbers = new Float64Array(agents.length * NUMBERS);
+  const bytes = new Uint8Array(length);
+  let end = 0;
+  const put = (part: Uint8Array | undefined): number => {
+    if (part === undefined) return -1;
+    bytes.set(part, end);
+    end += part.length;
+    return part.length;
+  };
+  const names = agents.map(({ name, hash, revision, dueMs, record, profile }, i) => {
+    const at = i * NUMBERS;
+    numbers[at + HASH] = hash;
+    numbers[at + REVISION] = revision;
+    numbers[at + DUE_MS] = dueMs ?? Number.NaN;
+    numbers[at + RECORD_BYTES] = put(record);
+    numbers[at + PROFILE_BYTES] = put(profile);
+    return name;
+  });
+  return { names, numbers, bytes };
+}
+
+/** The agents of a batch. Their records and profiles are views of its memory. */
+export function unpackAgents({ names, numbers, bytes }: PackedAgents): StoredAgent[] {
+  const { buffer } = bytes;
+  let end = bytes.byteOffset;
+  const take = (length: number): Uint8Array | undefined => {
+    if (length < 0) return undefined;
+    end += length;
+    return Buffer.from(buffer, end - length, length);
+  };
+  return names.map((name, i) => {
+    const at = i * NUMBERS;
+    return {
+      name,
+      hash: numbers[at + HASH],
+      revision: numbers[at + REVISION],
+      dueMs: Number.isNaN(numbers[at + DUE_MS]) ? undefined : numbers[at + DUE_MS],
+      record: take(numbers[at + RECORD_BYTES]),
+      profile: take(numbers[at + PROFILE_BYTES]),
+    };
+  });
+}
