@@ -147,7 +147,7 @@ export interface OperationTurns {
   begin(slot: number): void;
   /** True when the slot holds an operation of which this thread has a part. */
   has(slot: number): boolean;
-  /** Whether each agent simply takes one turn and is counted: no T, `act`, answers or earlier attempt. */
+  /** Whether each agent simply takes one turn: no T, `act` or earlier attempt. */
   isImmediate(slot: number): boolean;
   /** Whether the agent's turn of the operation is its `act`, after an earlier READY. */
   isActing(slot: number, agent: number): boolean;

@@ -6,11 +6,14 @@ type Callback = (settled: unknown) => void;
  * before the handler has returned it.
  */
 export class TurnEnd implements PromiseLike<unknown> {
-  #listeners: (readonly [onValue: Callback, onError: Callback])[] = [];
+  // No list: there is nearly always one listener, and thousands of turns wait at once.
+  #onValue: Callback | undefined = undefined;
+  #onError: Callback | undefined = undefined;
 
   /** Registers callbacks that are called synchronously. */
   onSettled(onValue: Callback, onError: Callback): void {
-    this.#listeners.push([onValue, onError]);
+    this.#onValue = both(this.#onValue, onValue);
+    this.#onError = both(this.#onError, onError);
   }
 
   /** Settles with what `step` returns or throws. A step that has to wait again returns another TurnEnd. */
@@ -19,11 +22,13 @@ export class TurnEnd implements PromiseLike<unknown> {
     try {
       value = step();
     } catch (error) {
-      for (const [, onError] of this.#listeners) onError(error);
+      this.#onError?.(error);
       return;
     }
-    if (value instanceof TurnEnd) value.#listeners = this.#listeners;
-    else for (const [onValue] of this.#listeners) onValue(value);
+    if (value instanceof TurnEnd) {
+      value.#onValue = this.#onValue;
+      value.#onError = this.#onError;
+    } else this.#onValue?.(value);
   }
 
   // biome-ignore lint/suspicious/noThenProperty: the runtime recognizes a waiting turn by it
@@ -36,4 +41,15 @@ export class TurnEnd implements PromiseLike<unknown> {
       rejected,
     );
   }
+}
+
+function both(first: Callback | undefined, second: Callback): Callback {
+  return first === undefined ? second : inOrder(first, second);
+}
+
+function inOrder(first: Callback, second: Callback): Callback {
+  return (settled) => {
+    first(settled);
+    second(settled);
+  };
 }

@@ -59,7 +59,7 @@ export const FrameKind = {
   DEAD_LETTER: 12,
   /** A failure and the supervisor's decision, sent to main. */
   INCIDENT: 13,
-  /** One agent's answer to an operation, sent to main: `operation` is the operation's id. */
+  /** One agent's answer to an operation, or several (`packed-responses.ts`), sent to main: `operation` is its id. */
   RESPONSE: 14,
   /** A turn that ended in CONFLICT, reported to main: see `conflict-reporter.ts`. */
   CONFLICT: 15,

@@ -1,12 +1,25 @@
 import { TurnEnd } from "../actors/turn-end.ts";
 import { refuse } from "../api/actor/refusal.ts";
 import { OperationFlag } from "../mailbox/operation-frame.ts";
+import type { DeferredEnd } from "../operations/sector/act-batch.ts";
 import type { SectorOperation } from "../operations/sector/sector-operation.ts";
 import type { Activation } from "./activation.ts";
 import type { Call } from "./calls.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import { DESTROYED, UNLOADED, Verb } from "./protocol.ts";
+import type { NamedThread } from "./thread.ts";
 import type { Steps, Transaction } from "./transaction.ts";
+
+/** An operation's payload, taken apart once for all agents of the thread. */
+interface SharedCall {
+  readonly payload: Call;
+  /** By sector: when its agents were listed, ms; undefined if they were not. */
+  readonly listedMs: readonly number[] | undefined;
+  /** The payload as a plain call. Its name may be just the kind. */
+  readonly call: Call;
+  readonly action: string;
+  readonly args: readonly unknown[];
+}
 
 /**
  * Runs a named agent's turns of an operation. An agent that holds for T gets two. The first loads it and runs `prepare`,
@@ -16,6 +29,7 @@ export class OperationTurns {
   readonly #parts: ContextParts;
   /** What `prepare` returned, by row. After a worker's death it runs again, at T. */
   readonly #prepared = new WeakMap<SectorOperation, Map<number, unknown>>();
+  #latest: SharedCall | undefined;
 
   constructor(parts: ContextParts) {
     this.#parts = parts;
@@ -26,63 +40,124 @@ export class OperationTurns {
     const { activation, kind, cell } = transaction;
     const { sectorCoordinator } = this.#parts.thread;
     const part = sectorCoordinator.partIn(cell.slot) as SectorOperation;
-    const isListed = message[1] === Verb.LISTED;
-    if (isListed && activation.boundMs > (message[2] as number[])[part.sector])
+    if (this.#latest?.payload !== message) this.#latest = sharedCall(message);
+    const shared = this.#latest;
+    if (shared.listedMs !== undefined && activation.boundMs > shared.listedMs[part.sector])
       return refuse(UNLOADED, "the agent was unloaded after it was selected");
     if (activation.isDestroyed) return refuse(DESTROYED, `${activation.name} does not exist`);
-    if (part.has(OperationFlag.HEDGE) || part.has(OperationFlag.LOOKS)) {
+    if (part.has(OperationFlag.HEDGE | OperationFlag.LOOKS)) {
       const text = "no other agent can stand in for a named one: omit `verb` and `idempotent`";
       return refuse("MESH_INVALID_OPTION", text);
     }
-    const [action, ...args] = message.slice(isListed ? 3 : 1) as [string, ...unknown[]];
-    const call: Call = [activation.name, action, ...args];
+    if (!part.holds) return steps.runAction(transaction, shared.call);
+    const isActing = part.isActing(activation.row - part.firstAgent);
+    const plain = kind.phases.has(shared.action) ? undefined : kind.actions.get(shared.action);
+    if (plain === undefined) return this.#runPhase(steps, transaction, shared, part, isActing);
+    if (!isActing) return decodeState(activation);
+    // A step would release the state that another operation's `prepare` still refers to.
+    if (activation.isPrepared) return steps.runAction(transaction, shared.call);
+    return this.#act(steps, transaction, shared.call, plain, shared.args);
+  }
+
+  /** A turn of an action with a `prepare`, or of one that the kind does not have. */
+  #runPhase(
+    steps: Steps,
+    transaction: Transaction,
+    { call, action, args }: SharedCall,
+    part: SectorOperation,
+    isActing: boolean,
+  ): unknown {
+    const { activation, kind } = transaction;
     const phases = kind.phases.get(action);
-    if (!part.holds) return steps.runAction(transaction, call);
-    const context = (): ActionContext => new ActionContext(this.#parts, transaction);
-    if (!sectorCoordinator.isActing(cell.slot, activation.row)) {
-      if (phases === undefined) return decodeState(activation);
+    if (!isActing) {
+      if (phases === undefined) return undefined;
       return steps.runStep(transaction, call, async () => {
-        const value = await phases.prepare(context(), ...args);
+        const value = await phases.prepare(new ActionContext(this.#parts, transaction), ...args);
         const values = this.#prepared.get(part) ?? new Map();
         this.#prepared.set(part, values.set(activation.row, value));
       });
     }
     const values = this.#prepared.get(part);
-    if (phases !== undefined && values?.has(activation.row) === true)
-      return this.#act(steps, transaction, call, () =>
-        phases.act(context(), values.get(activation.row)),
-      );
-    const plain = kind.actions.get(action);
-    // A step would release the state that another operation's `prepare` still refers to.
-    if (plain === undefined || activation.isPrepared) return steps.runAction(transaction, call);
-    return this.#act(steps, transaction, call, () => plain(context(), ...args));
+    if (phases !== undefined && values?.has(activation.row) === true) {
+      const act: Action = (ctx, value) => phases.act(ctx, value);
+      return this.#act(steps, transaction, call, act, [values.get(activation.row)]);
+    }
+    const whole = kind.actions.get(action);
+    if (whole === undefined || activation.isPrepared) return steps.runAction(transaction, call);
+    return this.#act(steps, transaction, call, whole, args);
   }
 
   /** Runs an action at T. In a batch, its commit or rollback waits for the batch's last action. */
-  #act(steps: Steps, transaction: Transaction, call: Call, action: () => unknown): unknown {
-    const { activation, cell } = transaction;
-    const { sectorCoordinator, view, context } = this.#parts.thread;
-    if (!sectorCoordinator.batch.isOpen || activation.record === undefined)
-      return steps.runStep(transaction, call, action);
-    let replay: () => unknown;
+  #act(
+    steps: Steps,
+    transaction: Transaction,
+    call: Call,
+    action: Action,
+    args: readonly unknown[],
+  ): unknown {
+    const { thread } = this.#parts;
+    const { batch } = thread.sectorCoordinator;
+    const ctx = new ActionContext(this.#parts, transaction);
+    if (!batch.isOpen || transaction.activation.record === undefined)
+      return steps.runStep(transaction, call, stepOf(action, ctx, args));
+    const end = new DeferredCommit(thread, steps, transaction, call);
     transaction.action = call[1] as string;
     try {
-      const result = action();
-      replay = () => result;
+      end.result = args.length === 0 ? action(ctx) : action(ctx, ...args);
     } catch (error) {
-      replay = () => {
-        throw error;
-      };
+      end.result = error;
+      end.hasThrown = true;
     }
-    const end = new TurnEnd();
-    sectorCoordinator.batch.defer(() => {
-      if (!cell.alive) return end.settleWith(() => undefined);
-      // The other agents' actions must not be learned as this one's processing time.
-      view.registry.currentSinceMs[activation.row] = context.nowMs;
-      end.settleWith(() => steps.runStep(transaction, call, replay));
-    });
+    batch.defer(end);
     return end;
   }
+}
+
+type Action = (ctx: ActionContext, ...args: unknown[]) => unknown;
+
+/** Apart from its caller, where the closure would cost every action an allocation. */
+function stepOf(action: Action, ctx: ActionContext, args: readonly unknown[]): () => unknown {
+  return () => action(ctx, ...args);
+}
+
+/** What an action in a batch has returned or thrown. Thousands wait at once, so it is a single object. */
+class DeferredCommit extends TurnEnd implements DeferredEnd {
+  result: unknown = undefined;
+  hasThrown = false;
+  readonly #thread: NamedThread;
+  readonly #steps: Steps;
+  readonly #transaction: Transaction;
+  readonly #call: Call;
+
+  constructor(thread: NamedThread, steps: Steps, transaction: Transaction, call: Call) {
+    super();
+    this.#thread = thread;
+    this.#steps = steps;
+    this.#transaction = transaction;
+    this.#call = call;
+  }
+
+  finish(): void {
+    const { activation, cell } = this.#transaction;
+    const { view, context } = this.#thread;
+    const replay = (): unknown => {
+      if (this.hasThrown) throw this.result;
+      return this.result;
+    };
+    // The other agents' actions must not be learned as this one's processing time.
+    if (cell.alive) view.registry.currentSinceMs[activation.row] = context.nowMs;
+    this.settleWith(() =>
+      cell.alive ? this.#steps.runStep(this.#transaction, this.#call, replay) : undefined,
+    );
+  }
+}
+
+/** The arrays are copied because the payload is frozen, and V8 reads frozen arrays slowly. */
+function sharedCall(payload: Call): SharedCall {
+  const isListed = payload[1] === Verb.LISTED;
+  const [action, ...args] = payload.slice(isListed ? 3 : 1) as [string, ...unknown[]];
+  const listedMs = isListed ? [...(payload[2] as number[])] : undefined;
+  return { payload, listedMs, call: [payload[0], action, ...args], action, args };
 }
 
 /** Decodes the state now, so that the action need not at T. */

@@ -4,6 +4,7 @@ import type { ThreadContext } from "../../thread/context.ts";
 import type { Hooks } from "../hooks.ts";
 import { NO_NAME } from "./call-targets.ts";
 import type { FrameRouter } from "./frame-router.ts";
+import { PackedResponses } from "./packed-responses.ts";
 import { SendBacklog, type WaitingSend } from "./send-backlog.ts";
 import { isLastWord, StagedReplies } from "./staged-replies.ts";
 
@@ -23,6 +24,8 @@ export class Posts {
   readonly #frames: FrameRouter;
   readonly #onWaiting: () => void;
   readonly #staged: StagedReplies;
+  /** Undefined if frames are signed: each answer then has its own agent's signature. */
+  readonly #packed: PackedResponses | undefined;
   readonly #backlog = new SendBacklog(Number.POSITIVE_INFINITY, MAX_ANSWER_BYTES);
   readonly #header: Header = emptyHeader();
 
@@ -38,6 +41,8 @@ export class Posts {
     this.#frames = frames;
     this.#onWaiting = onWaiting;
     this.#staged = new StagedReplies(thread);
+    if (thread.trust?.signs !== true)
+      this.#packed = new PackedResponses(thread.plan.maxPayloadBytes);
   }
 
   /** Frames that wait for their lane. */
@@ -149,10 +154,27 @@ export class Posts {
   respond(agent: number, operation: number, trinary: number, value: unknown): void {
     const main = this.#thread.view.topology.orchestrator;
     const priority = answerPriority(1, trinary);
+    const packed = this.#packed;
+    if (packed?.operation !== operation || packed.isFull) this.sendResponses();
     const length = this.#prepare(FrameKind.RESPONSE, agent, main, value, priority, operation, 0);
+    if (trinary === 1 && packed?.add(this.#header, this.#thread.codec) === true) {
+      this.#thread.dirty = true;
+      return;
+    }
     if (this.#tryPost(length)) return;
     // Dropped when the backlog is full, to bound memory; the sector's report still carries the outcome.
     if (!this.#backlog.isFull(this.#queue, length)) this.#postLater(length);
+  }
+
+  /** Sends the answers that {@link respond} has packed. Called before a sector's report and in each commit. */
+  sendResponses(): void {
+    const packed = this.#packed;
+    if (packed === undefined || packed.length === 0) return;
+    const { operation, words, length } = packed;
+    packed.length = 0;
+    const main = this.#thread.view.topology.orchestrator;
+    if (this.#tryPostWords(FrameKind.RESPONSE, main, operation, words, length)) return;
+    if (!this.#backlog.isFull(this.#queue, length * 4)) this.#postLater(length * 4);
   }
 
   /** Reports a CONFLICT turn to main. False if the backlog is full; throws as {@link respond} does. */
@@ -174,6 +196,17 @@ export class Posts {
     words: Int32Array,
     length: number,
   ): void {
+    if (!this.#tryPostWords(kind, source, operation, words, length)) this.#postLater(length * 4);
+  }
+
+  /** If false, the frame is left prepared. */
+  #tryPostWords(
+    kind: number,
+    source: number,
+    operation: number,
+    words: Int32Array,
+    length: number,
+  ): boolean {
     const { codec, view } = this.#thread;
     this.#prepare(kind, source, view.topology.orchestrator, undefined, 1, operation, 0);
     this.#header.flags = 0;
@@ -182,9 +215,9 @@ export class Posts {
       !this.#backlog.holdsBack(this.#queue) &&
       this.#frames.placeWords(this.#header, words, length)
     )
-      return;
+      return true;
     codec.adopt(new Uint8Array(words.buffer, words.byteOffset, length * 4), length * 4);
-    this.#postLater(length * 4);
+    return false;
   }
 
   #post(length: number): void {

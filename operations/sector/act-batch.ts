@@ -8,6 +8,12 @@ const LONGEST_MS = 100;
 /** Turns that end in one commit of the thread. The commit frees the space of the states that they replace. */
 const TURNS_PER_COMMIT = 512;
 
+/** The rest of a turn whose action has run in a batch. */
+export interface DeferredEnd {
+  /** Commits or rolls back, and ends the turn. */
+  finish(): void;
+}
+
 /** The collaborators of {@link ActBatch}. */
 export interface ActBatchParts {
   readonly thread: ThreadContext;
@@ -30,7 +36,7 @@ export class ActBatch {
   readonly #parts: ActBatchParts;
   readonly #operations: SectorOperation[] = [];
   readonly #agents: number[] = [];
-  readonly #ends: (() => void)[] = [];
+  readonly #ends: DeferredEnd[] = [];
   readonly #returnedMs: number[] = [];
   readonly #work = (serve: (agent: number) => number): number => this.#run(serve);
 
@@ -49,8 +55,8 @@ export class ActBatch {
     this.#agents.push(agent);
   }
 
-  /** Calls `end` after the last action. */
-  defer(end: () => void): void {
+  /** Finishes `end` after the last action. */
+  defer(end: DeferredEnd): void {
     this.#ends.push(end);
   }
 
@@ -71,7 +77,7 @@ export class ActBatch {
     for (const [at, end] of ends.splice(0).entries()) {
       if (at > 0 && at % TURNS_PER_COMMIT === 0) hooks.cycle.commit();
       this.actedMs = returnedMs[at];
-      end();
+      end.finish();
     }
     this.actedMs = undefined;
     for (const part of this.#operations.splice(0)) onDone(part);

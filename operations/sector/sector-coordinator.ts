@@ -384,7 +384,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   /** The part in `slot`; undefined when it is over. */
   partIn(slot: number): SectorOperation | undefined {
-    return this.#parts.get(slot);
+    return this.#last?.slot === slot ? this.#last : this.#parts.get(slot);
   }
 
   /** True when the slot holds an operation of which this thread has a part. */
@@ -463,7 +463,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   respondentOf(slot: number, agent: number, result: Result): number {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
-    const whose = part.hedges.get(bit)?.straggler ?? bit;
+    const whose = part.hedgeOf(bit)?.straggler ?? bit;
     const isActing = part.isActing(bit);
     // Only the first outcome counts, and never the conflict of a hedging agent.
     if (!part.waitsFor(whose) && !isActing) return -1;
@@ -486,7 +486,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
     const isActing = part.isActing(bit);
-    const hedge = part.hedges.get(bit);
+    const hedge = part.hedgeOf(bit);
     const isInVain = hedge !== undefined && !part.waitsFor(hedge.straggler);
     if (isActing && (isInVain || !this.isOpen(part) || this.#heldActs.hasLapsed(part))) {
       this.skip(slot, agent);
@@ -525,7 +525,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const bit = agent - part.firstAgent;
     const { nowMs } = this.#thread;
     part.standing--;
-    const hedge = part.hedges.get(bit);
+    const hedge = part.hedgeOf(bit);
     if (hedge !== undefined) {
       this.#onHedgeAnswer(part, bit, hedge, trinary);
       return;
@@ -557,6 +557,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   noteReady(slot: number, agent: number): void {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
+    if (part.has(OperationFlag.ANSWERS))
+      this.#outbox.posts.respond(agent, part.operation, 1, undefined);
     part.standing--;
     this.#settleAs(part, bit, 1);
     this.#settle(part);

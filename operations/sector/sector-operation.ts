@@ -235,7 +235,12 @@ export class SectorOperation {
 
   /** Whether the agent's turn is, or would be, an `act`: its own or a straggler's. */
   isActing(bit: number): boolean {
-    return this.hedges.get(bit)?.acts ?? this.isHolding(bit);
+    return this.hedgeOf(bit)?.acts ?? this.isHolding(bit);
+  }
+
+  /** The hedged attempt that agent `bit` is making, if any. */
+  hedgeOf(bit: number): Hedge | undefined {
+    return this.hedges.size === 0 ? undefined : this.hedges.get(bit);
   }
 
   /** Whether the outcome of agent `bit` is pending. */
@@ -279,15 +284,11 @@ export class SectorOperation {
   }
 
   /**
-   * Whether each agent simply takes one turn as soon as it can, and is counted: this is a first attempt without a T,
-   * and therefore without hedging, that wants neither an `act` nor answers.
+   * Whether each agent simply takes one turn as soon as it can: this is a first attempt without a T, and therefore
+   * without hedging, that wants no `act`.
    */
   get isImmediate(): boolean {
-    return (
-      this.arrivalMs === 0 &&
-      this.known === undefined &&
-      !this.has(OperationFlag.HOLD | OperationFlag.ANSWERS)
-    );
+    return this.arrivalMs === 0 && this.known === undefined && !this.holds;
   }
 
   /** True when nothing is left: no mailbox entry, no scheduled send and no holding agent. */

@@ -60,6 +60,7 @@ export class SectorReports {
   ): void {
     // Refresh the clock, so that the frame's timestamp is not earlier than the events it reports.
     this.#thread.refreshClock();
+    this.#outbox.posts.sendResponses();
     const all = mapWords(part.agents);
     const clusters = part.has(OperationFlag.ROWS) ? this.#clustersReached(part) : 0;
     for (let first = 0; first < all; first += this.#wordsPerFrame) {

@@ -423,6 +423,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
     ports.failpoint?.("commit-begun");
     this.deduplicator.write();
     this.ackBatcher.write();
+    this.outbox.posts.sendResponses();
     counters.counts[Count.NEXT_RANK] = view.custody.nextRank;
     view.controlDoubles[CONTROL_LAMPORT_F64] = this.thread.lamport;
     counters.prepare();

@@ -1,4 +1,5 @@
 import { readReceipts } from "../../actors/messaging/ack-batcher.ts";
+import { readResponses } from "../../actors/messaging/packed-responses.ts";
 import { agentInConflict } from "../../conflicts/conflict-reporter.ts";
 import {
   FRAME_OPERATION_F64,
@@ -30,6 +31,12 @@ export function tellMain(
       return true;
     case FrameKind.RESPONSE: {
       const operation = doubles[(word >>> 1) + FRAME_OPERATION_F64];
+      if (words[word + FRAME_SOURCE] === dispatcher.view.topology.orchestrator) {
+        readResponses(ring, word, dispatcher.thread.codec, (agent, answer) =>
+          sink?.onResponse(agent, operation, 1, answer),
+        );
+        return true;
+      }
       const value = payloadReader.decodeAt(words, bytes, word);
       const trinary = frameTrinary(words[word + FRAME_TYPE]);
       sink?.onResponse(words[word + FRAME_SOURCE], operation, trinary, value);
