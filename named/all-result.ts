@@ -8,6 +8,7 @@ import {
   type QuorumThresholds,
 } from "../coordination/quorum.ts";
 import { ROW_ACT_ERROR, ROW_FLOATS } from "../mailbox/operation-frame.ts";
+import type { AgentValues } from "../operations/orchestrator/agent-values.ts";
 import { summarizeErrors } from "../operations/orchestrator/error-summary.ts";
 import type { Gather, SectorShare } from "../operations/orchestrator/gather.ts";
 import type { Skip } from "../operations/orchestrator/skips.ts";
@@ -27,7 +28,7 @@ const NO_AGENTS: QuorumDecision = Object.freeze({
 export class RowOutcomes {
   readonly #roster: Roster;
   readonly #gather: Gather;
-  readonly #values: ReadonlyMap<number, unknown>;
+  readonly #values: AgentValues;
   /** Of the agents that are not ready, by row; undefined for one that turned out to be destroyed. */
   readonly #others = new Map<number, AllOutcome<unknown> | undefined>();
 
@@ -35,7 +36,7 @@ export class RowOutcomes {
   constructor(roster: Roster, gather: Gather, skips: readonly Skip[]) {
     this.#roster = roster;
     this.#gather = gather;
-    this.#values = gather.values as ReadonlyMap<number, unknown>;
+    this.#values = gather.values as AgentValues;
     const isAllReady = this.#values.size === roster.size && gather.counts.failed === 0;
     if (isAllReady && skips.length === 0) return;
     const reasons = new Map(skips.map(({ agent, reason }) => [agent, reason]));

@@ -10,6 +10,11 @@ import { DESTROYED, UNLOADED, Verb } from "./protocol.ts";
 import type { NamedThread } from "./thread.ts";
 import type { Steps, Transaction } from "./transaction.ts";
 
+/** A record up to this size is decoded without a turn of its agent, bytes. */
+const SMALL_RECORD_BYTES = 1024;
+/** The flags of an operation that lets one agent stand in for another. */
+const STANDS_IN = OperationFlag.HEDGE | OperationFlag.LOOKS;
+
 /** An operation's payload, taken apart once for all agents of the thread. */
 interface SharedCall {
   readonly payload: Call;
@@ -23,7 +28,8 @@ interface SharedCall {
 
 /**
  * Runs a named agent's turns of an operation. An agent that holds for T gets two. The first loads it and runs `prepare`,
- * and changes nothing. The second, at T, is the action's transaction. It commits after the other agents' actions.
+ * and changes nothing; it is left out if it has neither to do. The second, at T, is the action's transaction. It commits
+ * after the other agents' actions.
  */
 export class OperationTurns {
   readonly #parts: ContextParts;
@@ -33,6 +39,36 @@ export class OperationTurns {
 
   constructor(parts: ContextParts) {
     this.#parts = parts;
+    parts.thread.sectorCoordinator.isPrepared = (part, state) =>
+      this.#prepareAtOnce(part, state as Activation);
+  }
+
+  /** Does what the first turn of a plain action would. False if that needs a turn: to load the agent, or to refuse. */
+  #prepareAtOnce(part: SectorOperation, activation: Activation): boolean {
+    const { kind, record } = activation;
+    const { sectorCoordinator, context } = this.#parts.thread;
+    if (!activation.isLoaded || record === undefined || record.length > SMALL_RECORD_BYTES)
+      return false;
+    let payload: Call;
+    try {
+      payload = sectorCoordinator.payloadOf(part) as Call;
+    } catch {
+      // The turn reports a payload that is gone.
+      return false;
+    }
+    const shared = this.#shared(payload);
+    if (kind === undefined || shared.call[0] !== kind.name || kind.phases.has(shared.action))
+      return false;
+    if (part.has(STANDS_IN) || isNewerThanList(activation, shared, part)) return false;
+    activation.usedMs = context.nowMs;
+    activation.isLeaving = false;
+    decodeState(activation);
+    return true;
+  }
+
+  #shared(payload: Call): SharedCall {
+    if (this.#latest?.payload !== payload) this.#latest = sharedCall(payload);
+    return this.#latest;
   }
 
   /** `message` is the operation's payload: a call, or one behind {@link Verb.LISTED}. */
@@ -40,12 +76,11 @@ export class OperationTurns {
     const { activation, kind, cell } = transaction;
     const { sectorCoordinator } = this.#parts.thread;
     const part = sectorCoordinator.partIn(cell.slot) as SectorOperation;
-    if (this.#latest?.payload !== message) this.#latest = sharedCall(message);
-    const shared = this.#latest;
-    if (shared.listedMs !== undefined && activation.boundMs > shared.listedMs[part.sector])
+    const shared = this.#shared(message);
+    if (isNewerThanList(activation, shared, part))
       return refuse(UNLOADED, "the agent was unloaded after it was selected");
     if (activation.isDestroyed) return refuse(DESTROYED, `${activation.name} does not exist`);
-    if (part.has(OperationFlag.HEDGE | OperationFlag.LOOKS)) {
+    if (part.has(STANDS_IN)) {
       const text = "no other agent can stand in for a named one: omit `verb` and `idempotent`";
       return refuse("MESH_INVALID_OPTION", text);
     }
@@ -150,6 +185,15 @@ class DeferredCommit extends TurnEnd implements DeferredEnd {
       cell.alive ? this.#steps.runStep(this.#transaction, this.#call, replay) : undefined,
     );
   }
+}
+
+/** Whether the agent has taken its row since the operation's agents were listed. */
+function isNewerThanList(
+  { boundMs }: Activation,
+  { listedMs }: SharedCall,
+  { sector }: SectorOperation,
+): boolean {
+  return listedMs !== undefined && boundMs > listedMs[sector];
 }
 
 /** The arrays are copied because the payload is frozen, and V8 reads frozen arrays slowly. */

@@ -21,6 +21,7 @@ import {
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { SectorOperation } from "../sector/sector-operation.ts";
 import { PROGRESS_MAPS, ProgressMap } from "../sector/sector-progress.ts";
+import type { AgentValues } from "./agent-values.ts";
 import type { DatedTime } from "./operation-times.ts";
 
 /** Conflict details, and refusal messages, that an operation keeps. Further ones are only counted. */
@@ -265,7 +266,8 @@ export class Gather {
   readonly conflicts: { readonly agent: number; readonly detail: ConflictDetail }[] = [];
   /** By agent. */
   readonly refusals: Map<number, RefusalReason> = new Map();
-  readonly values: Map<number, unknown> | undefined;
+  /** Undefined unless answers are gathered. */
+  readonly values: AgentValues | undefined;
   /** Sectors whose final report is in. */
   finals = 0;
   timer = 0;
@@ -278,7 +280,7 @@ export class Gather {
     shares: ReadonlyMap<number, SectorShare>,
     held: { readonly slot: number; readonly digest: Int32Array },
     gate: number,
-    wantsValues: boolean,
+    values: AgentValues | undefined,
   ) {
     this.operation = operation;
     this.plan = plan;
@@ -286,7 +288,7 @@ export class Gather {
     this.payload = held.slot;
     this.digest = held.digest;
     this.gate = gate;
-    this.values = wantsValues ? new Map() : undefined;
+    this.values = values;
     let selected = 0;
     for (const share of shares.values()) {
       selected += share.selected;

@@ -36,6 +36,7 @@ import { CustodyReader } from "../sector/custody-reader.ts";
 import { PendingActs } from "../sector/pending-acts.ts";
 import { operationBytes } from "../sector/sector-operation.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
+import { AgentValues } from "./agent-values.ts";
 import { Gather, type GatherEnd, type GatherPlan, SectorShare } from "./gather.ts";
 import { carriedGather } from "./resumed-operation.ts";
 
@@ -159,9 +160,11 @@ export class ScatterGather {
       }
       return shares;
     }
-    for (const agent of agents) {
+    let share: SectorShare | undefined;
+    for (let i = 0; i < agents.length; i++) {
+      const agent = agents[i];
       const sector = Math.floor(agent / agentsPerSector);
-      let share = shares.get(sector);
+      if (share?.sector !== sector) share = shares.get(sector);
       if (share === undefined) {
         share = new SectorShare(sector, agentsPerSector);
         shares.set(sector, share);
@@ -189,7 +192,8 @@ export class ScatterGather {
       throw new MeshError("MESH_TOO_MANY_OPERATIONS", "too many operations are running at once");
     }
     const wantsValues = (plan.flags & OperationFlag.ANSWERS) !== 0;
-    const gather = new Gather(operation, plan, shares, held, gate, wantsValues);
+    const values = wantsValues ? new AgentValues(view.topology.agentsPerSector) : undefined;
+    const gather = new Gather(operation, plan, shares, held, gate, values);
     this.#gathers.set(operation, { gather, listener });
     this.#setTimeout(gather, 0);
     for (const share of shares.values())

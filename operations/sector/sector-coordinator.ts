@@ -4,6 +4,7 @@ import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { SendDeduplicator } from "../../actors/messaging/send-deduplicator.ts";
 import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
 import { HashMismatchError } from "../../actors/messaging/shared-payloads.ts";
+import { isTraced } from "../../actors/messaging/spans.ts";
 import type { TurnRunner } from "../../actors/turn-runner.ts";
 import type { OperationEnvelope } from "../../api/actor/context.ts";
 import type { ConflictDetail, Result } from "../../api/actor/result.ts";
@@ -17,6 +18,7 @@ import {
 import { ABSENT } from "../../coordination/presence.ts";
 import { SKIP_MARKS } from "../../coordination/routes.ts";
 import { isNamedRow } from "../../coordination/topology.ts";
+import { FRAME_TYPE } from "../../mailbox/frame.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { CONTROL_ARRIVAL_F64, Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
@@ -78,6 +80,7 @@ export interface SectorCoordinatorParts {
 export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #thread: ThreadContext;
   readonly #hooks: SectorCoordinatorHooks;
+  readonly #cells: CellTable;
   readonly #payloads: SharedPayloads;
   readonly #deduplicator: SendDeduplicator;
   readonly #outbox: Outbox;
@@ -89,6 +92,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly batch: ActBatch;
   /** Set in a mesh with remote kinds. */
   devices: DeviceOperations | undefined;
+  /** Set in a mesh with kinds: whether an idle named agent, given by its cell's state, is READY as it is. */
+  isPrepared: ((part: SectorOperation, state: unknown) => boolean) | undefined;
   readonly #reports: SectorReports;
   readonly #hedges: HedgedRequests;
   readonly #gates: OperationGates;
@@ -116,6 +121,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }: SectorCoordinatorParts) {
     this.#thread = thread;
     this.#hooks = hooks;
+    this.#cells = cells;
     this.#payloads = payloads;
     this.#deduplicator = deduplicator;
     this.#outbox = outbox;
@@ -371,7 +377,30 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   #release(part: SectorOperation, bit: number): void {
     this.#arrivalPlanner.released(part, bit, this.#thread.nowMs);
     this.#outcomes.mark(part, bit, MARK_SENT);
-    this.enqueue(part, part.firstAgent + bit, part.priority);
+    const agent = part.firstAgent + bit;
+    if (!this.#isReadyAlready(part, agent)) {
+      this.enqueue(part, agent, part.priority);
+      return;
+    }
+    this.#thread.touch();
+    part.standing++;
+    this.note(part.slot, agent, 1);
+  }
+
+  /** Whether the turn before T would begin at once and do nothing, as for a plain action of an idle named agent. */
+  #isReadyAlready(part: SectorOperation, agent: number): boolean {
+    if (part.action?.prepares !== false || part.known !== undefined) return false;
+    const { view, mailboxes, nowMs } = this.#thread;
+    return (
+      isNamedRow(view.topology, agent) &&
+      mailboxes.depth[agent] === 0 &&
+      view.routes.marks[agent] === 0 &&
+      nowMs < part.deadlineMs &&
+      !isTraced(view.custody.words[part.slot + SLOT_FRAME + FRAME_TYPE]) &&
+      this.#hooks.journal?.hasRoom !== false &&
+      !this.#turnRunner.isBusy(agent) &&
+      this.isPrepared?.(part, this.#cells.cellOf(agent)?.state) === true
+    );
   }
 
   /** Puts the operation into an agent's mailbox. */
