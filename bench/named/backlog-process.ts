@@ -25,7 +25,7 @@ const feeder = mesh.get("stage", "feeder");
 await feeder.taken();
 await mesh.get("stage", "sink", { oneWay: true }).waitFor(gate);
 // The spare worker starts after the mesh, and belongs to the idle size.
-await sleep(Math.min(3_000, calls / 4));
+await sleep(Math.min(6_000, calls / 4));
 const idleBytes = process.memoryUsage.rss();
 
 const step = Math.min(1_000, Math.floor(2 ** 19 / bytes));

@@ -1,16 +1,20 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { type Bench, type Contestant, parameter } from "../harness.ts";
+import { withDirectory } from "../directory.ts";
+import { type Bench, type Contestant, type Measured, parameter } from "../harness.ts";
 import { askProcess } from "../processes.ts";
 import type { BacklogAnswer } from "./backlog-process.ts";
-import type { CallsQuestion } from "./calls-process.ts";
+import type { EveryAnswer, EveryQuestion } from "./every-process.ts";
+import type { StartAnswer, StartQuestion } from "./start-process.ts";
 import type { StoredAnswer } from "./stored-process.ts";
+import { NAMED_WORKLOADS } from "./workloads.ts";
 
-const OUTSTANDING = parameter("named.calls outstanding", { smoke: 20, full: 1_000 });
-const EACH = parameter("named.calls each", { smoke: 5, full: 100 });
-const DURABLE_OUTSTANDING = parameter("named.durable outstanding", { smoke: 20, full: 1_000 });
-const DURABLE_EACH = parameter("named.durable each", { smoke: 2, full: 40 });
+const TICKING: EveryQuestion = {
+  agents: parameter("named.every agents", { smoke: 100, full: 10_000 }),
+  periodMs: 100,
+  warmUpTicks: parameter("named.every warm-up ticks", { smoke: 2, full: 50 }),
+  ticks: parameter("named.every ticks", { smoke: 5, full: 100 }),
+};
+/** Long enough for the spare thread to have started. */
+const LATER_MS = parameter("named.start later ms", { smoke: 10, full: 8_000 });
 const STORED = parameter("named.stored agents", { smoke: 2_000, full: 1_000_000 });
 const ACTIVE = parameter("named.stored active", { smoke: 50, full: 30_000 });
 const BACKLOG_CALLS = parameter("named.backlog calls", { smoke: 4_000, full: 1_000_000 });
@@ -19,18 +23,11 @@ const LARGE_BYTES = 32 * 1024;
 
 function backlog(calls: number, bytes: number): Contestant {
   return async (measured) => {
-    const dataDir = mkdtempSync(join(tmpdir(), "mesh-30k-bench-"));
-    try {
-      const { drainMs, addedBytes } = await askProcess<BacklogAnswer>("named/backlog-process", {
-        dataDir,
-        calls,
-        bytes,
-      });
-      measured("perSecond", (1000 * calls) / drainMs);
-      measured("added", addedBytes / 2 ** 20);
-    } finally {
-      rmSync(dataDir, { recursive: true, force: true });
-    }
+    const { drainMs, addedBytes } = await withDirectory((dataDir) =>
+      askProcess<BacklogAnswer>("named/backlog-process", { dataDir, calls, bytes }),
+    );
+    measured("perSecond", (1000 * calls) / drainMs);
+    measured("added", addedBytes / 2 ** 20);
   };
 }
 
@@ -47,46 +44,55 @@ function backlogBench(name: string, what: string, calls: number, bytes: number):
 
 function stored(agents: number): Contestant {
   return async (measured) => {
-    const dataDir = mkdtempSync(join(tmpdir(), "mesh-30k-bench-"));
-    try {
+    const { startMs, rssBytes } = await withDirectory(async (dataDir) => {
       await askProcess("named/stored-process", { dataDir, stored: agents });
       const question = { dataDir, stored: agents, active: ACTIVE };
-      const { startMs, rssBytes } = await askProcess<StoredAnswer>(
-        "named/stored-process",
-        question,
-      );
-      measured("start", startMs);
-      measured("rss", rssBytes / 2 ** 20);
-    } finally {
-      rmSync(dataDir, { recursive: true, force: true });
-    }
+      return askProcess<StoredAnswer>("named/stored-process", question);
+    });
+    measured("start", startMs);
+    measured("rss", rssBytes / 2 ** 20);
   };
 }
 
-function calls(runtime: CallsQuestion["runtime"], counters: number, each: number): Contestant {
-  return async (measured) =>
-    measured("perSecond", await askProcess("named/calls-process", { runtime, counters, each }));
+async function start(measured: Measured, question: StartQuestion): Promise<void> {
+  const started = await askProcess<StartAnswer>("named/start-process", question);
+  measured("firstAnswer", started.answeredMs);
+  measured("cpu", started.coreMs);
+  measured("rss", started.rssBytes / 2 ** 20);
+  measured("rssLater", started.laterRssBytes / 2 ** 20);
+}
+
+async function every(measured: Measured): Promise<void> {
+  const { overruns, cores } = await askProcess<EveryAnswer>("named/every-process", TICKING);
+  measured("overruns", overruns);
+  measured("cpu", 100 * cores);
 }
 
 /** The benchmarks of named agents. */
 export const NAMED: readonly Bench[] = [
+  ...NAMED_WORKLOADS,
   {
-    name: "named.calls",
-    question:
-      "How many state-changing calls a second do active named agents take, without a dataDir?",
-    metrics: { perSecond: { unit: "1/s", better: "more" } },
-    ours: calls("named", OUTSTANDING, EACH),
-    peers: {
-      "mesh.ask": calls("ask", OUTSTANDING, EACH),
-      "mesh.ask without snapshot": calls("ask without snapshot", OUTSTANDING, EACH),
+    name: "named.every",
+    question: "How many ticks of mesh.every do named agents miss at ten a second, once warm?",
+    metrics: {
+      overruns: { unit: "1", better: "less", goal: 0 },
+      cpu: { unit: "%", better: "less" },
     },
+    ours: every,
+    peers: {},
   },
   {
-    name: "named.durable",
-    question: "How many state-changing calls a second are on disk when they resolve?",
-    metrics: { perSecond: { unit: "1/s", better: "more" } },
-    ours: calls("named on disk", DURABLE_OUTSTANDING, DURABLE_EACH),
-    peers: { "SQLite, one transaction a call": calls("SQLite", DURABLE_OUTSTANDING, 1) },
+    name: "named.start",
+    question:
+      "How soon does a program with a dataDir get its first answer, and in how much memory?",
+    metrics: {
+      firstAnswer: { unit: "ms", better: "less", goal: 350 },
+      cpu: { unit: "ms", better: "less" },
+      rss: { unit: "MiB", better: "less", goal: 120 },
+      rssLater: { unit: "MiB", better: "less", goal: 120 },
+    },
+    ours: (measured) => withDirectory((dataDir) => start(measured, { dataDir, laterMs: LATER_MS })),
+    peers: { "Node alone": (measured) => start(measured, { laterMs: 0 }) },
   },
   {
     name: "named.stored",

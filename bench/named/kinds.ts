@@ -1,10 +1,12 @@
 import { defineKind, type Kind, type KindContext } from "../../index.ts";
 
+const ONE_WAY = { oneWay: true } as const;
+
 interface Count {
   count: number;
 }
 
-/** The same work as `counter-agent.ts`. */
+/** The smallest state that a call can change. */
 export const counter: Kind<Count, { add(ctx: KindContext<Count>, amount: number): number }> =
   defineKind({
     state: () => ({ count: 0 }),
@@ -15,3 +17,37 @@ export const counter: Kind<Count, { add(ctx: KindContext<Count>, amount: number)
       },
     },
   });
+
+interface Unit {
+  name: string;
+  x: number;
+  y: number;
+  moves: number;
+  /** When a token last ended here, on the process's clock; 0 until then. */
+  doneMs: number;
+}
+
+type UnitActions = {
+  /** Returns the number of moves so far. */
+  move(ctx: KindContext<Unit>): number;
+  /** Passes a token on round a ring of `ring` units, `left` more times. */
+  pass(ctx: KindContext<Unit>, left: number, ring: number): void;
+  look(ctx: KindContext<Unit>): Unit;
+};
+
+/** A piece of a game, with a small state that `move` and `pass` change. */
+export const unit: Kind<Unit, UnitActions> = defineKind({
+  state: (): Unit => ({ name: "scout", x: 0.5, y: 0.5, moves: 0, doneMs: 0 }),
+  actions: {
+    move({ state }: KindContext<Unit>): number {
+      state.x += 0.125;
+      return ++state.moves;
+    },
+    pass(ctx: KindContext<Unit>, left: number, ring: number): void {
+      ctx.state.moves++;
+      if (left === 0) ctx.state.doneMs = performance.timeOrigin + performance.now();
+      else ctx.get(unit, String((Number(ctx.key) + 1) % ring), ONE_WAY).pass(left - 1, ring);
+    },
+    look: ({ state }: KindContext<Unit>): Unit => state,
+  },
+});

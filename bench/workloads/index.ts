@@ -1,50 +1,26 @@
-import { type Bench, type Contestant, type Metric, parameter } from "../harness.ts";
-import { erlang } from "../peer-erlang.ts";
-import { askProcess } from "../processes.ts";
+import { type Bench, parameter } from "../harness.ts";
+import { duration, inErlang, inNode, metricsOf, type Reading, rate } from "./contestants.ts";
 import { GROUP, type Workload } from "./workload.ts";
-import type { WorkloadQuestion } from "./workload-process.ts";
-
-/** How the time of one run is reported. */
-interface Reading {
-  readonly name: string;
-  readonly metric: Metric;
-  of(runMs: number): number;
-}
-
-function rate(operations: number): Reading {
-  const metric: Metric = { unit: "1/s", better: "more" };
-  return { name: "perSecond", metric, of: (runMs) => (operations * 1_000) / runMs };
-}
-
-function duration(unit: "ms" | "µs", operations: number): Reading {
-  const scale = (unit === "ms" ? 1 : 1_000) / operations;
-  return { name: "time", metric: { unit, better: "less" }, of: (runMs) => runMs * scale };
-}
 
 function bench(
   name: string,
   question: string,
   workload: Workload,
   reading: Reading,
-  { versusUnsigned = false } = {},
+  { versusUnsigned = false, versusBareLoop = false } = {},
 ): Bench {
-  const inNode =
-    (runtime: WorkloadQuestion["runtime"]): Contestant =>
-    async (measured) => {
-      const runMs = await askProcess<number>("workloads/workload-process", { workload, runtime });
-      measured(reading.name, reading.of(runMs));
-    };
-  const { kind, ...sizes } = workload;
-  const inErlang = erlang(kind, Object.values(sizes), { module: "workloads/erlang_workloads" });
   return {
     name: `workload.${name}`,
     question,
-    metrics: { [reading.name]: reading.metric },
-    ours: inNode("mesh"),
+    metrics: metricsOf(reading),
+    ours: inNode({ runtime: "mesh", workload }, reading),
     peers: {
-      ...(versusUnsigned ? { 'trust "off"': inNode("unsigned mesh") } : {}),
-      nact: inNode("nact"),
-      Erlang: (measured) => inErlang((_, runMs) => measured(reading.name, reading.of(runMs))),
+      ...(versusUnsigned && {
+        'trust "off"': inNode({ runtime: "unsigned mesh", workload }, reading),
+      }),
+      nact: inNode({ runtime: "nact", workload }, reading),
+      Erlang: inErlang(workload, reading),
+      ...(versusBareLoop && { "bare loop": inNode({ runtime: "bare loop", workload }, reading) }),
     },
   };
 }
@@ -89,12 +65,14 @@ export const WORKLOADS: readonly Bench[] = [
     "How many messages a second do two actors on one thread exchange?",
     { kind: "ring", actors: 2, threads: 1, hops: HOPS },
     rate(HOPS),
+    { versusBareLoop: true },
   ),
   bench(
     "ring",
     "How many hops a second does a token make round a ring of actors?",
     { kind: "ring", actors: RING, threads: 2, hops: RING_HOPS },
     rate(RING_HOPS),
+    { versusBareLoop: true },
   ),
   bench(
     "counter",
@@ -107,12 +85,14 @@ export const WORKLOADS: readonly Bench[] = [
     "How many messages a second pass when all actors ping each other at random?",
     { kind: "all-to-all", actors: PLAYERS, pings: PINGS },
     rate(2 * PLAYERS * PINGS),
+    { versusBareLoop: true },
   ),
   bench(
     "heartbeats",
     "How many heartbeats a second do leads collect by message from 30 members each?",
     { kind: "heartbeats", leads: LEADS, rounds: POLLS },
     rate(LEADS * GROUP * POLLS),
+    { versusBareLoop: true },
   ),
   bench(
     "spawn-tree",

@@ -10,6 +10,13 @@ import { GROUP, type Prepared, sumBelow, type Workload } from "./workload.ts";
 const POLL_MS = 25;
 const TIMEOUT_MS = 120_000;
 
+/** How a workload reaches the agents of `mesh-agent.ts` from outside. */
+export interface Driver {
+  tell(agent: ActorRef, message: Message): void;
+  /** Resolves to the value of the agent's answer. */
+  ask(agent: ActorRef, message: Message): Promise<unknown>;
+}
+
 /** Starts a mesh for a workload, with default options except for `options`. */
 export async function onMesh(workload: Workload, options: Partial<MeshOptions>): Promise<Prepared> {
   const [sectors, clustersPerSector, agentsPerCluster] = shapeOf(workload);
@@ -18,8 +25,15 @@ export async function onMesh(workload: Workload, options: Partial<MeshOptions>):
     ...options,
   });
   const agents = mesh.select("all");
+  const driver: Driver = {
+    tell: (agent, message) => mesh.tell(agent, message),
+    ask: (agent, message) => ask(mesh, agent, message),
+  };
   return {
-    run: () => run(workload, mesh, agents),
+    run: () =>
+      workload.kind === "cascade"
+        ? runCascades(mesh, workload.rounds)
+        : runOnAgents(workload, driver, agents),
     async stop() {
       assert.equal(mesh.status().lost, 0);
       await mesh.stop();
@@ -55,13 +69,28 @@ async function ask(mesh: Mesh, agent: ActorRef, message: Message): Promise<unkno
   return answer.value;
 }
 
-async function run(workload: Workload, mesh: Mesh, agents: readonly ActorRef[]): Promise<number> {
+async function runCascades(mesh: Mesh, rounds: number): Promise<number> {
+  const startMs = nowMs();
+  for (let round = 0; round < rounds; round++) {
+    const payload = { type: "nothing" };
+    const result = await mesh.cascade({ payload, at: "now" }, { strategy: "wave" });
+    assert.equal(result.ready, mesh.topology.agents);
+  }
+  return nowMs() - startMs;
+}
+
+/** Runs a workload of tells and asks once, checks its result and returns its time, ms. */
+export async function runOnAgents(
+  workload: Workload,
+  driver: Driver,
+  agents: readonly ActorRef[],
+): Promise<number> {
   const link = (some: readonly ActorRef[], peersOf: (index: number) => readonly ActorRef[]) =>
     Promise.all(
-      some.map((agent, i) => ask(mesh, agent, { type: "link", peers: peersOf(i), seed: i + 1 })),
+      some.map((agent, i) => driver.ask(agent, { type: "link", peers: peersOf(i), seed: i + 1 })),
     );
   const progressOf = (agent: ActorRef) =>
-    ask(mesh, agent, { type: "progress" }) as Promise<Progress>;
+    driver.ask(agent, { type: "progress" }) as Promise<Progress>;
   const total = async (some: readonly ActorRef[], field: "count" | "sum"): Promise<number> =>
     (await Promise.all(some.map(progressOf))).reduce((sum, each) => sum + each[field], 0);
   /** Sends `message` to the starters, and returns the time until the last finisher is done. */
@@ -71,7 +100,7 @@ async function run(workload: Workload, mesh: Mesh, agents: readonly ActorRef[]):
     finishers = starters,
   ): Promise<number> => {
     const startMs = nowMs();
-    for (const agent of starters) mesh.tell(agent, message);
+    for (const agent of starters) driver.tell(agent, message);
     let endMs = 0;
     for (const agent of finishers) {
       while ((await progressOf(agent)).doneMs === 0) await sleep(POLL_MS);
@@ -120,19 +149,12 @@ async function run(workload: Workload, mesh: Mesh, agents: readonly ActorRef[]):
       await Promise.all(
         agents.slice(0, workload.actors).map(async (agent) => {
           for (let n = 0; n < workload.each; n++)
-            assert.equal(await ask(mesh, agent, { type: "echo", n }), n + 1);
+            assert.equal(await driver.ask(agent, { type: "echo", n }), n + 1);
         }),
       );
       return nowMs() - startMs;
     }
-    case "cascade": {
-      const startMs = nowMs();
-      for (let round = 0; round < workload.rounds; round++) {
-        const payload = { type: "nothing" };
-        const result = await mesh.cascade({ payload, at: "now" }, { strategy: "wave" });
-        assert.equal(result.ready, agents.length);
-      }
-      return nowMs() - startMs;
-    }
+    case "cascade":
+      throw new Error("a cascade needs a mesh");
   }
 }

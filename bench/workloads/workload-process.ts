@@ -2,15 +2,21 @@
 // state or heap.
 import { Bench } from "tinybench";
 import { answer, question } from "../processes.ts";
-import type { Prepared, Workload } from "./workload.ts";
+import type { NamedWorkload, Prepared, Workload } from "./workload.ts";
 
 /** What to run. The answer is the median time of one run, in ms. */
-export interface WorkloadQuestion {
-  readonly workload: Workload;
-  readonly runtime: "mesh" | "unsigned mesh" | "nact";
-}
+export type WorkloadQuestion =
+  | {
+      readonly runtime: "mesh" | "unsigned mesh" | "nact" | "bare loop";
+      readonly workload: Workload;
+    }
+  | { readonly runtime: "named"; readonly workload: NamedWorkload; readonly dataDir?: string };
 
-async function prepare({ workload, runtime }: WorkloadQuestion): Promise<Prepared> {
+async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
+  if (asked.runtime === "named")
+    return (await import("./on-named.ts")).onNamed(asked.workload, asked.dataDir);
+  const { workload, runtime } = asked;
+  if (runtime === "bare loop") return (await import("./on-bare-loop.ts")).onBareLoop(workload);
   if (runtime === "nact") return (await import("./on-nact.ts")).onNact(workload);
   const { onMesh } = await import("./on-mesh.ts");
   return onMesh(workload, runtime === "mesh" ? {} : { trust: "off" });

@@ -20,6 +20,17 @@ export type Workload =
   /** One message reaches sectors × 10 × 30 actors, and all acknowledge it. */
   | { readonly kind: "cascade"; readonly sectors: number; readonly rounds: number };
 
+/** The workloads of named agents, as sizes. */
+export type NamedWorkload =
+  /** The caller keeps one call open to each agent. */
+  | { readonly kind: "calls"; readonly agents: number; readonly each: number }
+  /** Each run makes the first call of that many new keys. */
+  | { readonly kind: "create"; readonly agents: number }
+  /** A token passes `hops` times round a ring of agents, by one-way calls. */
+  | { readonly kind: "hops"; readonly agents: number; readonly hops: number }
+  /** `mesh.all` calls every agent, and all answer. */
+  | { readonly kind: "all"; readonly agents: number; readonly rounds: number };
+
 /** Members per lead in `heartbeats`, and agents per cluster in `cascade`. */
 export const GROUP = 30;
 

@@ -1,0 +1,44 @@
+/** Turns a workload into contestants of a bench, and the time of a run into a metric. */
+import type { Bench, Contestant, Metric } from "../harness.ts";
+import { erlang } from "../peer-erlang.ts";
+import { askProcess } from "../processes.ts";
+import type { Workload } from "./workload.ts";
+import type { WorkloadQuestion } from "./workload-process.ts";
+
+/** How the time of one run is reported. */
+export interface Reading {
+  readonly name: string;
+  readonly metric: Metric;
+  of(runMs: number): number;
+}
+
+/** Operations a second, for a run of `operations`. */
+export function rate(operations: number): Reading {
+  const metric: Metric = { unit: "1/s", better: "more" };
+  return { name: "perSecond", metric, of: (runMs) => (operations * 1_000) / runMs };
+}
+
+/** The time of one operation, for a run of `operations`. */
+export function duration(unit: "ms" | "µs", operations: number): Reading {
+  const scale = (unit === "ms" ? 1 : 1_000) / operations;
+  return { name: "time", metric: { unit, better: "less" }, of: (runMs) => runMs * scale };
+}
+
+/** The one metric of a bench whose contestants report `reading`. */
+export function metricsOf({ name, metric }: Reading): Bench["metrics"] {
+  return { [name]: metric };
+}
+
+/** Runs a workload in a fresh Node process. */
+export function inNode(question: WorkloadQuestion, reading: Reading): Contestant {
+  return async (measured) => {
+    const runMs = await askProcess<number>("workloads/workload-process", question);
+    measured(reading.name, reading.of(runMs));
+  };
+}
+
+/** Runs a workload in Erlang, if it is installed. */
+export function inErlang({ kind, ...sizes }: Workload, reading: Reading): Contestant {
+  const run = erlang(kind, Object.values(sizes), { module: "workloads/erlang_workloads" });
+  return (measured) => run((_, runMs) => measured(reading.name, reading.of(runMs)));
+}
