@@ -33,7 +33,11 @@ export function droppedLinesCounter(): Int32Array {
 
 const SILENT: Log = { debug() {}, info() {}, warn() {}, error() {} };
 
-/** Loads pino lazily: many threads never log, and loading it adds a fifth to their start time. */
+/** A thread that has not logged loads pino after this long, ms, because later it may be out of file descriptors. */
+const LOAD_AFTER_MS = 1_000;
+const LEVELS = ["debug", "info", "warn", "error"] as const;
+
+/** Loads pino lazily, because loading it adds a fifth to a thread's start time. */
 function loadPino(): typeof import("pino") {
   return createRequire(import.meta.url)("pino");
 }
@@ -43,10 +47,35 @@ function loadPino(): typeof import("pino") {
  * through main's event loop and be lost when the worker dies. A line that cannot be written is dropped and counted, and
  * the next successful line is followed by a warning with the count.
  */
-export function createLog({ level, file, thread, dropped, recent }: LogOptions): Log {
+export function createLog(options: LogOptions): Log {
+  const { level, file, dropped } = options;
   if (level === "silent") return SILENT;
-  const { pino } = loadPino();
   const destination = new LogDestination(file);
+  let opened: Log | undefined;
+  const open = (): Log | undefined => {
+    try {
+      opened ??= openPino(options, destination);
+    } catch {
+      // The next line retries.
+    }
+    return opened;
+  };
+  setTimeout(open, LOAD_AFTER_MS).unref();
+  const log = { ...SILENT };
+  for (const name of LEVELS.slice(LEVELS.indexOf(level)))
+    log[name] = (...line) => {
+      const target = open();
+      if (target !== undefined) target[name](...line);
+      else if (dropped !== undefined) Atomics.add(dropped, 0, 1);
+    };
+  return log;
+}
+
+function openPino(
+  { level, file, thread, dropped, recent }: LogOptions,
+  destination: LogDestination,
+): Log {
+  const { pino } = loadPino();
   const isRead = file === undefined && isatty(STDERR);
   const written = isRead ? readableLine : harmlessJson;
   const kept = recent && new RecentLog(recent);

@@ -60,6 +60,11 @@ const GROUPS = [
     test: /\/(api\/actor|coordination)\/|\/platform\/(clock|real-timers|package-files|back-off|pending-requests)\.ts/,
   },
   { name: "thread", test: /\/(runtime\/dispatch\/dispatcher|persistence\/freeze\/cut-file)\.ts/ },
+  // What named agents need of the adapters, so that a mesh without adapters does not load them all.
+  {
+    name: "llm",
+    test: /\/(adapters\/(llm\/(mesh-model|model-settings)|shared\/message-body)|platform\/until-aborted)\.ts/,
+  },
   { name: "adapters", test: /\/adapters\//, minShareCount: 2 },
 ];
 
@@ -115,6 +120,12 @@ async function bundleDoors(entries, groups) {
       format: "esm",
       // Comments would be a tenth of what each thread reads at startup; the declaration files keep theirs.
       comments: false,
+      // Each thread keeps the source in memory, at two bytes a character if one of them is not ASCII.
+      minify: {
+        compress: false,
+        mangle: false,
+        codegen: { removeWhitespace: false, asciiOnly: true },
+      },
       entryFileNames: "[name].js",
       chunkFileNames: "chunks/[name]-[hash].js",
       codeSplitting: {

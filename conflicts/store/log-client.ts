@@ -74,6 +74,8 @@ export async function openLog(task: LogTask, listener: LogListener = NOBODY): Pr
 
 /** How long to wait for the thread of a closed log to end, ms. */
 const EXIT_MS = 2_000;
+/** The thread's young generation, MiB. Its garbage is short-lived, and a larger one would only hold more of it. */
+const YOUNG_MIB = 4;
 
 class LogClient {
   readonly opened: Promise<unknown>;
@@ -87,7 +89,11 @@ class LogClient {
   constructor(workerData: LogTask, listener: LogListener) {
     this.#listener = listener;
     const url = codeUrl("conflicts/store/log-thread.ts");
-    this.#worker = new Worker(url, { workerData, execArgv: loaderFlags() });
+    this.#worker = new Worker(url, {
+      workerData,
+      execArgv: loaderFlags(),
+      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
+    });
     // Only pending calls keep the process alive, not the idle thread.
     this.#worker.unref();
     this.#worker.on("message", (answer: LogAnswer) => this.#onAnswer(answer));

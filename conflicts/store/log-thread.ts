@@ -2,7 +2,6 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { type ConflictLog, LOG_VERBS, promised } from "../../api/mesh/conflict-log.ts";
 import type { LogAnswer, LogError, LogRequest, LogTask, OpenedLog } from "./log-client.ts";
-import { PostgresLog } from "./postgres-log.ts";
 import { SqliteLog } from "./sqlite-log.ts";
 
 const port = parentPort;
@@ -25,6 +24,8 @@ async function open(): Promise<OpenedLog & { readonly log: ConflictLog }> {
     const file = new SqliteLog(String(dataDir), { env });
     return { log: promised(file), takenOver: file.takenOver };
   }
+  // On demand, so that a mesh without a shared store does not load it, nor TLS.
+  const { PostgresLog } = await import("./postgres-log.ts");
   const log = await PostgresLog.open({ store, dataDir, env }, (trouble) =>
     say({ id: -1, ...(trouble && { error: spoken(trouble) }) }),
   );
