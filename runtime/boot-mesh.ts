@@ -1,3 +1,4 @@
+import type { Behavior } from "../api/actor/behavior.ts";
 import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
@@ -6,14 +7,16 @@ import { openJournal } from "../persistence/journal/journal.ts";
 import { sizeOfJournal } from "../persistence/journal/journal-size.ts";
 import { systemClock } from "../platform/clock.ts";
 import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
+import { isReadyMade } from "./config/agent-modules.ts";
 import { withNamedRows } from "./config/named-topology.ts";
-import { readOptions, withRowsFor } from "./config/options.ts";
+import { readOptions, type Settings, withRowsFor } from "./config/options.ts";
 import { hasKinds, readRemoteKinds } from "./config/remote-kinds.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
 import { warmUpForecasts } from "./forecast-warmup.ts";
-import { ThreadedMesh } from "./mesh.ts";
+import type { ThreadedMesh } from "./mesh.ts";
 import { surveyModules } from "./modules/module-survey.ts";
 import type { NamedParts } from "./named-agents.ts";
+import { endUnusedThreads, startThreads, type ThreadPool } from "./workers/thread-pool.ts";
 
 /** See `createMesh`. */
 export async function bootMesh(options: MeshOptions): Promise<Mesh> {
@@ -50,42 +53,15 @@ function withStoredRows(options: MeshOptions): MeshOptions | undefined {
 async function boot(given: MeshOptions): Promise<Mesh> {
   const settings = readOptions(given);
   const options = withNamedRows(given);
-  const { spawnCapacity } = settings.topology;
-  const modules = await surveyModules(
-    settings,
-    { ...topologyFrom(options), spawnCapacity },
-    options.signal,
-  );
-  const behaviors = modules.map(({ behavior }) => behavior);
-  const capabilities = createCapabilityTable(
-    [...behaviors, ...readRemoteKinds(options)].flatMap((each) => each.capabilities ?? []),
-  );
-  // On demand, so that a single-node mesh does not load the multi-node code.
-  const multiNode =
-    options.nodes === undefined ? undefined : await import("../nodes/node-layer.ts");
-  const journal = openJournal(settings, options, behaviors);
-  const from = journal?.cut ?? options.from;
-  const all = from === undefined ? options : { ...options, from };
-  let mesh: ThreadedMesh;
-  let named: NamedParts | undefined;
+  const threads = startThreads(settings.workers, settings.modules.filter(isReadyMade));
+  let assembled: Assembled;
   try {
-    // After opening the journal, whose lock guarantees that no other mesh is using the keys.
-    if (settings.trust !== "off" && settings.dataDir !== undefined)
-      await renewEndedKeys(settings.dataDir, process.env, systemClock.nowMs());
-    if (hasKinds(options))
-      named = await (await import("./named-agents.ts")).openNamed(settings, options, modules);
-    mesh = new ThreadedMesh(withRowsFor(journal?.cut, settings, options), all, {
-      modules: named?.modules ?? modules,
-      named,
-      capabilities: capabilities.names,
-      journal,
-      multiNode,
-    });
+    assembled = await assemble(settings, options, threads);
   } catch (error) {
-    await named?.store.close();
-    await journal?.stop();
+    await endUnusedThreads(threads);
     throw error;
   }
+  const { mesh, behaviors } = assembled;
   try {
     await mesh.start(options.onProgress);
   } catch (error) {
@@ -96,4 +72,61 @@ async function boot(given: MeshOptions): Promise<Mesh> {
   // A forecast would pass its empty payload to `weigh`.
   if (behaviors.every(({ weigh }) => weigh === undefined)) warmUpForecasts(mesh);
   return mesh;
+}
+
+interface Assembled {
+  readonly mesh: ThreadedMesh;
+  readonly behaviors: readonly Behavior[];
+}
+
+/** Reads the modules, opens the journal and the store, and creates the mesh. Closes what it opened if it rejects. */
+async function assemble(
+  settings: Settings,
+  options: MeshOptions,
+  threads: ThreadPool,
+): Promise<Assembled> {
+  const { spawnCapacity } = settings.topology;
+  const shape = { ...topologyFrom(options), spawnCapacity };
+  const surveying = surveyModules(settings, shape, options.signal);
+  const modules = await (options.agent === undefined ? surveying : whileLoadingMesh(surveying));
+  const behaviors = modules.map(({ behavior }) => behavior);
+  const capabilities = createCapabilityTable(
+    [...behaviors, ...readRemoteKinds(options)].flatMap((each) => each.capabilities ?? []),
+  );
+  // On demand, so that a single-node mesh does not load the multi-node code.
+  const multiNode =
+    options.nodes === undefined ? undefined : await import("../nodes/node-layer.ts");
+  const journal = openJournal(settings, options, behaviors);
+  const from = journal?.cut ?? options.from;
+  const all = from === undefined ? options : { ...options, from };
+  let named: NamedParts | undefined;
+  try {
+    // After opening the journal, whose lock guarantees that no other mesh is using the keys.
+    if (settings.trust !== "off" && settings.dataDir !== undefined)
+      await renewEndedKeys(settings.dataDir, process.env, systemClock.nowMs());
+    if (hasKinds(options)) {
+      const { openNamed } = await import("./named-agents.ts");
+      named = await whileLoadingMesh(openNamed(settings, options, modules));
+    }
+    const { ThreadedMesh } = await import("./mesh.ts");
+    const mesh = new ThreadedMesh(withRowsFor(journal?.cut, settings, options), all, {
+      threads,
+      modules: named?.modules ?? modules,
+      named,
+      capabilities: capabilities.names,
+      journal,
+      multiNode,
+    });
+    return { mesh, behaviors };
+  } catch (error) {
+    await named?.store.close();
+    await journal?.stop();
+    throw error;
+  }
+}
+
+/** Loads main's services while another thread works on `task`. A failure to load shows when they are needed. */
+function whileLoadingMesh<Result>(task: Promise<Result>): Promise<Result> {
+  import("./mesh.ts").catch(() => {});
+  return task;
 }

@@ -10,6 +10,7 @@ import type { Devices } from "../api/named/device-access.ts";
 import { addressOf } from "../coordination/address.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import type { Topology } from "../coordination/topology.ts";
+import { countFreeNamedRows } from "../inspection/agent-counts.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
 import type { NamedClient } from "../named/client.ts";
 import type { AbortReports } from "../named/remote/abort-reports.ts";
@@ -43,6 +44,7 @@ import { AdapterServices } from "./workers/adapter-services.ts";
 import { untilBooted } from "./workers/boot.ts";
 import { runDuty } from "./workers/duty.ts";
 import { ShardPool } from "./workers/shard-pool.ts";
+import type { ThreadPool } from "./workers/thread-pool.ts";
 
 /** Interval of housekeeping (dead letters, KPIs), ms. */
 const TICK_MS = 1000;
@@ -51,6 +53,8 @@ const STOP_GRACE_MS = 2000;
 
 /** What `ThreadedMesh` needs in addition to its options. */
 export interface MeshParts {
+  /** The mesh ends them when it stops. */
+  readonly threads: ThreadPool;
   readonly modules: readonly MainModule[];
   readonly capabilities: readonly string[];
   readonly journal: MeshJournal | undefined;
@@ -99,7 +103,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   constructor(
     settings: Settings,
     options: MeshOptions,
-    { modules, capabilities, journal, multiNode, named }: MeshParts,
+    { threads, modules, capabilities, journal, multiNode, named }: MeshParts,
   ) {
     super();
     this.journal = journal;
@@ -152,8 +156,13 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#aborts = aborts;
     const versions = new ModuleVersions(settings.modules, settings.dataDir, log);
     this.#pool = new ShardPool(
+      threads,
       this.#plan,
-      this.topology.agents,
+      {
+        rows: this.topology.agents,
+        namedRows: this.topology.named,
+        freeNamedRows: () => countFreeNamedRows(this.#mainServices.dispatcher.view),
+      },
       systemClock,
       logOptions,
       log,

@@ -1,8 +1,16 @@
+import { workerData } from "node:worker_threads";
 import type runShard from "./shard.ts";
+import type { ThreadData } from "./thread-pool.ts";
+
+const { meshPreload } = workerData as ThreadData;
 
 /**
  * What the pool loads on a worker. Piscina tries `require` first, and a loader such as tsx would then compile a second,
  * CommonJS copy of the runtime, whose classes differ from those that agents import. `import()` always gives the same.
+ * A module that cannot be preloaded is reported when the shard loads it.
  */
-const shard: Promise<typeof runShard> = import("./shard.ts").then((module) => module.default);
+const shard: Promise<typeof runShard> = Promise.all([
+  import("./shard.ts"),
+  Promise.allSettled(meshPreload.map((url) => import(url))),
+]).then(([module]) => module.default);
 export default shard;

@@ -1,5 +1,4 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { Piscina } from "piscina";
 import { reviveError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
@@ -19,25 +18,33 @@ import {
 } from "../../mailbox/layout.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import { warnOfConversion } from "../../platform/conversion-warning.ts";
-import { memoryLimitBytes, youngGenerationMib } from "../../platform/heap.ts";
 import type { LogOptions } from "../../platform/log.ts";
-import { codeUrl } from "../../platform/package-files.ts";
-import { agentThreadFlags } from "../../platform/worker-flags.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
 import type { Session } from "../../trust/lanes/trust-plan.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
 import { serveAdapterServices } from "./main-thread-rpc.ts";
 import type { ShardEnd, ShardTask, SpareTask } from "./shard.ts";
+import { endUnusedThreads, type ThreadPool } from "./thread-pool.ts";
+import { createGate, isOpen, needsWarmUp, openGate, type WarmUpGate } from "./warmup-gate.ts";
 
-/** Delay from the start of a mesh until the spare thread is created, ms. */
+/** Delay from the start of a mesh until the spare thread is created, ms. It also waits until the workers run. */
 const SPARE_AFTER_MS = 1_000;
 /** The same for a small mesh, which has often stopped by then without needing a spare. */
 const SMALL_SPARE_AFTER_MS = 5_000;
 const SPARE_AGAIN_MS = 500;
+/** Interval at which the agents are counted while they are too few for a warm-up, ms. */
+const COUNT_MS = 250;
 
-/** Minimum agents per thread for JIT warm-up. With fewer, the first operation ends before anything is compiled. */
-const PRACTISING_AGENTS = 1_000;
+/** The size of a mesh, which decides about the JIT warm-up. */
+export interface MeshSize {
+  /** Its rows, used or not. */
+  readonly rows: number;
+  /** The rows that are reserved for named agents. */
+  readonly namedRows: number;
+  /** Counts those that no agent is using. */
+  freeNamedRows(): number;
+}
 
 /** Called with the thread of a lost worker and the reason. */
 export type LossListener = (thread: number, reason: string) => void;
@@ -77,7 +84,7 @@ export type OwnService = (thread: number, request: unknown) => Promise<unknown>;
  */
 export class ShardPool {
   readonly #plan: MeshPlan;
-  readonly #pool: Piscina;
+  readonly #pool: ThreadPool;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #logOptions: Omit<LogOptions, "thread">;
@@ -86,20 +93,24 @@ export class ShardPool {
   readonly #services: Promise<readonly AdapterService[]>;
   /** The module versions that a new worker starts with. */
   readonly #versions: ModuleVersions;
-  /** Whether the threads warm up the JIT. */
-  readonly #practises: boolean;
+  readonly #size: MeshSize;
+  /** Undefined if the mesh can never have enough agents for a warm-up. */
+  readonly #warmUpGate: WarmUpGate | undefined;
   readonly #shards: Shard[] = [];
   readonly #lossListeners = new Set<LossListener>();
   readonly #openSession: SessionOpener | undefined;
   readonly #call: OwnService | undefined;
   #spare: NodeJS.Timeout | undefined;
+  #hasSpare = false;
+  #counting: NodeJS.Timeout | undefined;
   /** Resolves when the spare thread has loaded its modules. */
   #loading: Promise<unknown> = Promise.resolve();
   #stopping = false;
 
   constructor(
+    pool: ThreadPool,
     plan: MeshPlan,
-    agents: number,
+    size: MeshSize,
     clock: Clock,
     logOptions: Omit<LogOptions, "thread">,
     log: Log,
@@ -118,26 +129,16 @@ export class ShardPool {
     this.#listener = listener;
     this.#services = services;
     this.#versions = versions;
-    this.#practises = agents / (plan.threads - 1) >= PRACTISING_AGENTS;
-    const workers = plan.threads - 1;
-    this.#pool = new Piscina({
-      filename: codeUrl("runtime/workers/shard-entry.ts").href,
-      execArgv: agentThreadFlags(),
-      minThreads: workers,
-      maxThreads: workers + 1,
-      concurrentTasksPerWorker: 1,
-      idleTimeout: Number.POSITIVE_INFINITY,
-      // The default parks idle workers in Atomics.wait, which would stop their timers and sockets.
-      atomics: "disabled",
-      resourceLimits: { maxYoungGenerationSizeMb: youngGenerationMib(workers, memoryLimitBytes()) },
-      recordTiming: false,
-    });
-    // Without a listener an error of the pool itself would end the process.
+    this.#size = size;
+    this.#warmUpGate = needsWarmUp(size.rows, plan.threads - 1) ? createGate() : undefined;
+    this.#pool = pool;
     this.#pool.on("error", (error: Error) => log.error({ error: error.message }, "worker pool"));
   }
 
   /** Starts every shard; {@link booted} counts the agents that are ready. */
   start(): void {
+    this.#keepSpare(SMALL_SPARE_AFTER_MS);
+    if (this.#warmUpGate !== undefined) this.#warmUpWhenLarge(this.#warmUpGate);
     for (let thread = 1; thread < this.#plan.threads; thread++) {
       const shard: Shard = {
         thread,
@@ -154,7 +155,23 @@ export class ShardPool {
       this.#shards.push(shard);
       shard.running = this.#host(shard);
     }
-    this.#keepSpare(this.#practises ? SPARE_AFTER_MS : SMALL_SPARE_AFTER_MS);
+  }
+
+  /** Opens the gate, and brings the spare thread forward, as soon as the mesh has enough agents. */
+  #warmUpWhenLarge(gate: WarmUpGate): void {
+    const { rows, namedRows } = this.#size;
+    const spareAtMs = this.#clock.nowMs() + SPARE_AFTER_MS;
+    const check = (free: number): void => {
+      if (!needsWarmUp(rows - free, this.#plan.threads - 1)) return;
+      clearInterval(this.#counting);
+      openGate(gate);
+      if (!this.#hasSpare) this.#keepSpare(Math.max(0, spareAtMs - this.#clock.nowMs()));
+    };
+    check(namedRows);
+    if (isOpen(gate)) return;
+    // A worker marks its rows as free while it starts.
+    const count = (): unknown => this.running && check(this.#size.freeNamedRows());
+    this.#counting = setInterval(count, COUNT_MS).unref();
   }
 
   /** Schedules a spare thread to replace the next lost worker. */
@@ -162,15 +179,27 @@ export class ShardPool {
     clearTimeout(this.#spare);
     const make = async (): Promise<void> => {
       await this.#versions.pinChanged();
-      const [plan, sources, practises] = [this.#plan, [...this.#versions.sources], this.#practises];
-      const task: SpareTask = { spare: true, plan, sources, practises };
+      const gate = this.#warmUpGate;
+      const sources = [...this.#versions.sources];
+      const task: SpareTask = { spare: true, sources, warmUp: gate && { gate, plan: this.#plan } };
       // If the pool stops or the spare dies meanwhile, there is no spare until the next worker is lost.
       if (!this.#stopping) await this.#pool.run(task).catch(() => {});
     };
     this.#spare = setTimeout(() => {
-      if (!this.#stopping) this.#loading = make();
+      if (this.#stopping) return;
+      // It would take a core from the workers that are starting.
+      if (this.#isStarting) return this.#keepSpare(COUNT_MS);
+      this.#hasSpare = true;
+      this.#loading = make();
     }, afterMs);
     this.#spare.unref();
+  }
+
+  get #isStarting(): boolean {
+    return this.#shards.some(
+      ({ restarts, control }) =>
+        restarts === 0 && Atomics.load(control, CONTROL_STATE) === ThreadState.STARTING,
+    );
   }
 
   /** The ports of the running workers, by thread. */
@@ -236,6 +265,7 @@ export class ShardPool {
   async stop(graceMs: number): Promise<void> {
     this.#stopping = true;
     clearTimeout(this.#spare);
+    clearInterval(this.#counting);
     for (const shard of this.#shards) {
       Atomics.store(shard.control, CONTROL_COMMAND, Command.STOP);
       ringDoorbell(shard.control);
@@ -250,7 +280,7 @@ export class ShardPool {
     clearTimeout(timer);
     // Node 20 may abort the whole process if a thread is terminated while it loads modules.
     await this.#loading;
-    await this.#pool.destroy();
+    await (this.#shards.length === 0 ? endUnusedThreads(this.#pool) : this.#pool.destroy());
     this.#versions.copies.close();
   }
 
@@ -340,7 +370,7 @@ export class ShardPool {
       first: shard.restarts === 0,
       death: { blameless: shard.blameless, current },
       log: this.#logOptions,
-      practises: this.#practises,
+      warmUpGate: this.#warmUpGate,
       lifeline: port2,
     };
     shard.blameless = false;

@@ -33,6 +33,7 @@ import { runDuty } from "./duty.ts";
 import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
 import { MAIN_SERVICE, MainThreadRpc } from "./main-thread-rpc.ts";
 import { bootShard, stopShard } from "./shard-boot.ts";
+import { isOpen, untilOpen, type WarmUpGate } from "./warmup-gate.ts";
 
 /** A successor delays its warm-up this long, ms: by then it has cleared its backlog and repeated crashes are over. */
 const SETTLED_MS = 3_000;
@@ -55,8 +56,8 @@ export interface ShardTask {
   /** Agent states that override the predecessor's, which came from a module version that was rolled back. */
   readonly states: readonly SavedState[];
   readonly log: Omit<LogOptions, "thread">;
-  /** Whether the thread has enough agents for JIT warm-up. */
-  readonly practises: boolean;
+  /** Opens when the mesh has enough agents for JIT warm-up; undefined if it never can. */
+  readonly warmUpGate: WarmUpGate | undefined;
   /** Closes when the thread has exited for any reason; main waits for that. Agents also call main over it. */
   readonly lifeline: MessagePort;
 }
@@ -75,11 +76,10 @@ export interface ShardEnd {
 /** The spare thread's task: load the modules, then stay idle until needed. */
 export interface SpareTask {
   readonly spare: true;
-  readonly plan: MeshPlan;
   /** As in {@link ShardTask}. They are imported ahead of time, but no agent runs. */
   readonly sources: readonly string[];
-  /** As in {@link ShardTask}. The spare warms up until it is needed. */
-  readonly practises: boolean;
+  /** Once the gate is open, the spare warms up until it is needed. */
+  readonly warmUp?: { readonly gate: WarmUpGate; readonly plan: MeshPlan } | undefined;
 }
 
 /** True once this thread has its shard task; until then it may warm up. */
@@ -96,7 +96,8 @@ export default async function runShard(task: ShardTask | SpareTask): Promise<Sha
     // The running workers have loaded the same modules and report the same errors.
     if (!isNeeded) catchStrayErrors(() => {});
     await importAhead(task.sources);
-    if (task.practises) practise(task.plan);
+    const { warmUp } = task;
+    if (warmUp !== undefined) untilOpen(warmUp.gate).then(() => isNeeded || practise(warmUp.plan));
     return undefined;
   }
   isNeeded = true;
@@ -181,14 +182,19 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   const sources = [...task.sources];
   changeVersions((order) => changeVersion(dispatcher, order, sources, hostOf));
   const isStopped = (): boolean => Atomics.load(control, CONTROL_COMMAND) === Command.STOP;
-  if (task.practises && !isPractised) {
+  if (task.warmUpGate !== undefined && !isPractised) {
+    const gate = task.warmUpGate;
     const isOver = (): boolean => dispatcher.sectorCoordinator.size > 0 || isStopped();
-    const begin = (): void => {
-      warmUp(plan, isOver)
-        .then(() => shrinkHeapIfIdle(dispatcher, isOver))
-        .catch((error) => log.warn({ error }, "JIT warm-up failed"));
+    const begin = async (): Promise<void> => {
+      // Not awaited, because the gate may open meanwhile.
+      if (!isOpen(gate)) shrinkHeapIfIdle(dispatcher, () => isOver() || isOpen(gate));
+      await untilOpen(gate);
+      if (isOver()) return;
+      await warmUp(plan, isOver);
+      await shrinkHeapIfIdle(dispatcher, isOver);
     };
-    setTimeout(begin, task.first ? 0 : SETTLED_MS);
+    const warn = (error: unknown): void => log.warn({ error }, "JIT warm-up failed");
+    setTimeout(() => begin().catch(warn), task.first ? 0 : SETTLED_MS);
   }
   await runDuty(dispatcher, isStopped);
   await stopShard(dispatcher);

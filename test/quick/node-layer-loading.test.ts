@@ -18,10 +18,12 @@ function loadedBy(chunk: string): string {
 }
 
 test("starting a single-node mesh loads none of the multi-node classes", () => {
-  const [single, multi] = ["boot-mesh", "node-layer"].map(loadedBy);
+  const single = ["boot-mesh", "mesh"].map(loadedBy).join("");
+  const multi = loadedBy("node-layer");
   const names = ["NodeLayer", "NodeClient", "NodeGateway", "NodeRpc", "SectorLeases"];
   const definedIn = (code: string) =>
     names.filter((name) => new RegExp(`\\b${name} = class\\b`).test(code));
   expect(definedIn(multi)).toEqual(names);
   expect(definedIn(single)).toEqual([]);
+  expect(single).toMatch(/\bThreadedMesh = class\b/);
 });

@@ -1,0 +1,36 @@
+/**
+ * Tells the threads when the mesh has enough agents for a JIT warm-up, which costs seconds of CPU and tens of MiB. Rows
+ * for named agents do not count until agents use them.
+ */
+
+/** One word of shared memory: 0 until the warm-up may begin, then 1. */
+export type WarmUpGate = Int32Array;
+
+/** Minimum agents per thread for JIT warm-up. With fewer, the first operation ends before anything is compiled. */
+const LEAST_AGENTS = 1_000;
+
+/** Whether `agents` on `workers` threads are worth a warm-up. */
+export function needsWarmUp(agents: number, workers: number): boolean {
+  return agents / workers >= LEAST_AGENTS;
+}
+
+/** A closed gate. */
+export function createGate(): WarmUpGate {
+  return new Int32Array(new SharedArrayBuffer(4));
+}
+
+/** Opens the gate permanently, for all threads. */
+export function openGate(gate: WarmUpGate): void {
+  Atomics.store(gate, 0, 1);
+  Atomics.notify(gate, 0);
+}
+
+/** Whether the warm-up may begin. */
+export function isOpen(gate: WarmUpGate): boolean {
+  return Atomics.load(gate, 0) === 1;
+}
+
+/** Resolves when the gate is open, which may be never. Does not keep the thread alive. */
+export async function untilOpen(gate: WarmUpGate): Promise<void> {
+  await Atomics.waitAsync(gate, 0, 0).value;
+}
