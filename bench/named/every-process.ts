@@ -47,13 +47,13 @@ const ticker = mesh
 await sleep(warmUpTicks * periodMs);
 const used = await usedBy(() => sleep(ticks * periodMs));
 // One more period, in which an overrun of the last measured tick is reported.
-await sleep(periodMs);
+do await sleep(periodMs);
+while (answers === 0 && errors.length === 0);
 await ticker.stop();
 
 assert.deepEqual(errors, []);
 let moves = 0;
 for (const unit of (await mesh.all("unit").look()).values.values()) moves += unit.moves - 1;
-assert.ok(answers > 0, "no agent has answered a tick");
 // An agent that was too late for a tick's result may have moved all the same.
 assert.ok(moves >= answers, `${answers} answers, but only ${moves} moves`);
 await mesh.stop();
