@@ -36,6 +36,7 @@ import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
 import { type ReadJournal, readJournal } from "./journal-segments.ts";
+import { SegmentPayloads } from "./segment-payloads.ts";
 
 /** Identifies the mesh that a journal belongs to; written in every segment. */
 export interface JournalMesh {
@@ -71,8 +72,12 @@ export interface RecoveredJournal {
   readonly finished: FinishedMessages;
 }
 
-/** Reads a journal. Throws JournalCorruptError when it is damaged. */
-export function recoverJournal(files: JournalReader): RecoveredJournal {
+/**
+ * Reads a journal. Throws JournalCorruptError when it is damaged. If it `isForStart`, it leaves `finished` empty, and
+ * the payloads of messages can be read only until the writer starts.
+ */
+export function recoverJournal(files: JournalReader, isForStart = false): RecoveredJournal {
+  const payloads = isForStart ? new SegmentPayloads(files) : undefined;
   const live = new LiveEntries<Kept>();
   const finished = new FinishedMessages();
   let mesh: JournalMesh | undefined;
@@ -82,7 +87,7 @@ export function recoverJournal(files: JournalReader): RecoveredJournal {
   const sees = (sequence: number): void => {
     epoch = Math.max(epoch, Math.floor(sequence / SEQUENCES_AN_EPOCH));
   };
-  const read = readJournal(files, (memory, word, ordinal) => {
+  const read = readJournal(files, (memory, word, ordinal, segment) => {
     const { words, doubles } = memory;
     const kind = words[word + FRAME_TYPE] & 0xff;
     stopped = kind === EntryKind.STOPPED;
@@ -93,8 +98,14 @@ export function recoverJournal(files: JournalReader): RecoveredJournal {
       const at = (word + ENTRY_DATA) >>> 1;
       for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) sees(doubles[at + i * 2 + 1]);
     }
-    finished.apply(memory, word, ordinal);
-    live.apply(memory, word, () => ({ ordinal, value: keptOf(memory, word, kind) }));
+    if (!isForStart) finished.apply(memory, word, ordinal);
+    const payloadAt =
+      payloads && ((from: number, length: number) => payloads.at(segment, from, length));
+    live.apply(memory, word, () => ({
+      ordinal,
+      value:
+        kind === EntryKind.ACCEPT ? messageAt(memory, word, payloadAt) : keptOf(memory, word, kind),
+    }));
   });
   epoch = Math.max(epoch, mesh?.epoch ?? 0);
   return { read, live, mesh, shapes, epoch, stopped, finished };
@@ -105,19 +116,24 @@ function textOf({ words, bytes }: EntryMemory, word: number): string {
   return new TextDecoder().decode(bytes.subarray(from, from + words[word + ENTRY_SUBJECT]));
 }
 
-/** The value kept for a live entry: a message, the bytes of a state or plan, or the digest of a send. */
+/** The value kept for a live entry other than a message: the bytes of a state or plan, or the digest of a send. */
 function keptOf(memory: EntryMemory, word: number, kind: number): Kept["value"] {
   const { words, doubles, bytes } = memory;
   if (kind === EntryKind.SENT) return doubles[((word + ENTRY_DATA) >>> 1) + 2];
-  if (kind === EntryKind.ACCEPT) return messageAt(memory, word);
   const from = (word + (kind === EntryKind.OPENED ? OPENED_DATA : ENTRY_DATA)) * 4;
   const length = words[word + (kind === EntryKind.OPENED ? ENTRY_SUBJECT : ENTRY_DETAIL)];
   return bytes.slice(from, from + length);
 }
 
 /** Decodes the ACCEPT entry at `word` into its durable message. */
-export function messageAt(memory: EntryMemory, word: number): CutMessage {
-  const { words, doubles, bytes } = memory;
+export function messageAt(
+  memory: EntryMemory,
+  word: number,
+  payloadAt = (from: number, length: number): { readonly bytes: Uint8Array } => ({
+    bytes: memory.bytes.slice(from, from + length),
+  }),
+): CutMessage {
+  const { words, doubles } = memory;
   const firstName = broughtNameAt(memory, word);
   const double = (field: number): number => doubles[(word >>> 1) + field];
   const flags = frameFlags(words[word + FRAME_TYPE]);
@@ -127,8 +143,8 @@ export function messageAt(memory: EntryMemory, word: number): CutMessage {
       ? undefined
       : (flags & FrameFlag.NUMBER) !== 0
         ? { number: double(FRAME_RELEASE_F64) }
-        : { bytes: bytes.slice(from, from + words[word + FRAME_PAYLOAD]) };
-  return {
+        : payloadAt(from, words[word + FRAME_PAYLOAD]);
+  const message: CutMessage = {
     kind: "tell",
     target: words[word + FRAME_TARGET],
     sender: words[word + FRAME_SOURCE],
@@ -140,9 +156,9 @@ export function messageAt(memory: EntryMemory, word: number): CutMessage {
     payload,
     redelivered: true,
     deaths: 0,
-    ...(firstName !== undefined && { firstName }),
     origin: double(FRAME_OPERATION_F64),
   };
+  return firstName === undefined ? message : { ...message, firstName };
 }
 
 /**
@@ -160,11 +176,14 @@ export function cutOfJournal(
   const targets = named > 0 ? orchestrator : agents;
   const messages = messagesOf(live)
     .filter(({ target }) => target < targets)
-    .map((message) => ({
-      ...message,
-      sender: message.sender < agents ? message.sender : -1,
-      leftMs: message.leftMs - nowMs,
-    }));
+    .map((message) => {
+      const sender = message.sender < agents ? message.sender : -1;
+      const leftMs = message.leftMs - nowMs;
+      // A copy of each would double the memory for a long backlog.
+      return sender === message.sender && leftMs === message.leftMs
+        ? message
+        : { ...message, sender, leftMs };
+    });
   const held = messages.length;
   return withChildRows({
     version: CUT_VERSION,
@@ -203,7 +222,9 @@ export function cutOfJournal(
 export function messagesOf(live: LiveEntries<Kept>): CutMessage[] {
   const origins = [...live.messages].sort(([a], [b]) => a - b);
   return origins.flatMap(([, messages]) =>
-    [...messages].sort(([a], [b]) => a - b).map(([, { value }]) => value as CutMessage),
+    Array.from(messages.values(), ({ value }) => value as CutMessage).sort(
+      (a, b) => a.sequence - b.sequence,
+    ),
   );
 }
 
@@ -212,7 +233,12 @@ function deadLettersOf({ letters }: LiveEntries<Kept>): CutDeadLetter[] {
   return [...letters.values()]
     .flatMap((ofOrigin) => [...ofOrigin.values()])
     .map(({ message, mark: { origin, sequence, code, atMs } }) => {
-      const { target, sender, priority, payload } = message.value as CutMessage;
+      const { target, sender, priority, payload: stored } = message.value as CutMessage;
+      // A letter is kept after the start, when its segment may be gone.
+      const payload =
+        stored !== undefined && "bytes" in stored
+          ? { bytes: new Uint8Array(stored.bytes) }
+          : stored;
       const reason = DEAD_LETTER_REASONS[code] ?? "undecodable";
       return { origin, sequence, reason, atMs, target, sender, priority, payload };
     })

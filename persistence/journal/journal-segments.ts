@@ -55,7 +55,12 @@ export interface ReadSegment {
 }
 
 /** Called for each entry of a journal, in order. */
-export type EntryVisitor = (memory: EntryMemory, word: number, ordinal: number) => void;
+export type EntryVisitor = (
+  memory: EntryMemory,
+  word: number,
+  ordinal: number,
+  segment: string,
+) => void;
 
 /** The result of reading all segments of a journal. */
 export interface ReadJournal {
@@ -158,7 +163,7 @@ function readSegment(
     }
     const fault = faultOfOrder(batch, sequence, ordinal);
     if (fault !== undefined) throw new JournalCorruptError(name, offset, fault);
-    visitEntries(memory, batch, (word, place) => visit(memory, word, place));
+    visitEntries(memory, batch, (word, place) => visit(memory, word, place, name));
     offset += batch.bytes;
     sequence = batch.sequence + 1;
     ordinal = batch.ordinal + batch.count;

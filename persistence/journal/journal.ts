@@ -5,7 +5,7 @@ import { Worker } from "node:worker_threads";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
-import type { Cut, CutDeadLetter } from "../../api/mesh/cut.ts";
+import type { Cut, CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { Journal, JournalRestored, JournalStatus } from "../../api/mesh/journal-api.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
@@ -145,7 +145,7 @@ export class MeshJournal implements Journal {
       }
       const nowMs = systemClock.nowMs();
       const files = openJournalFiles(this.#folder);
-      const recovered = recoverJournal(files);
+      const recovered = recoverJournal(files, true);
       this.#recovered = recovered;
       const { mesh, live, read } = recovered;
       extent.check(read, mesh?.id);
@@ -250,6 +250,8 @@ export class MeshJournal implements Journal {
   takeUnfinished(): Pick<RecoveredJournal["live"], "operations" | "states"> {
     const { live } = this.#recovered;
     this.#recovered = { ...this.#recovered, live: new LiveEntries() };
+    // The start's options still refer to the cut, and a backlog may have millions of messages.
+    (this.cut?.messages as CutMessage[] | undefined)?.splice(0);
     this.cut = undefined;
     return live;
   }
