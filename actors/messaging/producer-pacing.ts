@@ -26,7 +26,7 @@ export function chargeProducer(
 ): void {
   const { view, plan, nowMs } = thread;
   const { credits, delayedUntilMs, fill } = view.gauge;
-  if (source < 0 || source === target) return;
+  if (source < 0) return;
   const lead = Math.max(0, backlog - backlogOf(thread, source) - 1);
   const turnMs = turnMsOf(thread, target);
   const isLocal = view.placement[target] !== 0;

@@ -1,4 +1,4 @@
-// A turn with several sends, some of which wait for capacity, commits all of them or none.
+// A turn with several sends, some of which overflow, commits all of them or none.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -20,7 +20,7 @@ const BEFORE = ["a", "b", "c", "d"];
 const IDS = Array.from({ length: 12 }, (_, id) => id);
 const BOUNDS = { mailbox: { maxMessages: BEFORE.length } };
 
-/** A turn has told ROOMY, which is committed, and its other sends wait for `full`. */
+/** A turn has told ROOMY, which is committed, and its other sends are in the overflow of `full`. */
 async function waitForRoom(mesh: Mesh, full: number): Promise<void> {
   await mesh.freeze(mesh.address(full));
   for (const id of BEFORE) mesh.tell(full, { do: "note", id });
@@ -29,7 +29,7 @@ async function waitForRoom(mesh: Mesh, full: number): Promise<void> {
   await accepted(BEFORE.length);
   const message = { do: "note", id: "first" };
   mesh.tell(HERE, { do: "tellBoth", first: ROOMY, message, second: full, ids: IDS });
-  await accepted(BEFORE.length + 2);
+  await accepted(BEFORE.length + 2 + IDS.length);
   await until("the first", () => mesh.status().messages.handled >= 1);
   await pause(20);
 }
@@ -38,7 +38,7 @@ function notes(mesh: Mesh, agent: number): Promise<unknown> {
   return call(mesh, agent, { do: "seen" });
 }
 
-describe("a turn that has ended with sends waiting for capacity", () => {
+describe("a turn that has ended with sends in the overflow", () => {
   test.each([FULL_THERE, FULL_HERE])(
     "delivers each send once after a thaw in another mesh (to agent %i)",
     async (full) => {
@@ -74,18 +74,19 @@ describe("a turn that has ended with sends waiting for capacity", () => {
     expect(mesh.status().lost).toBe(0);
   });
 
-  test("blocks its agent although its message is done, and a stop waits for its sends", async () => {
+  test("leaves its agent free, and a stop waits for its sends", async () => {
     await using mesh = await startMesh("puppet", BOUNDS);
     await waitForRoom(mesh, FULL_THERE);
-    const { handled, sent, accepted } = mesh.status().messages;
-    expect({ handled, waiting: sent - accepted }).toEqual({ handled: 2, waiting: IDS.length });
-    expect((await mesh.ask(HERE, { do: "count" }, { timeoutMs: 50 })).state).toBe(0);
+    expect(mesh.status()).toMatchObject({
+      messages: { handled: 2 },
+      overflow: { messages: IDS.length },
+    });
+    expect((await mesh.ask(HERE, { do: "count" })).state).toBe(1);
     await mesh.thaw();
     await mesh.stop();
-    // The earlier messages, the one that triggered the sends, the first send, twelve notes, and the ask that came too
-    // late.
+    // The earlier messages, the one that triggered the sends, the first send, twelve notes, and the ask.
     const { messages } = mesh.status();
-    expect(messages).toMatchObject({ handled: 18, expired: 1, deadLettered: 0, inFlight: 0 });
+    expect(messages).toMatchObject({ handled: 19, expired: 0, deadLettered: 0, inFlight: 0 });
     expect(mesh.status().lost).toBe(0);
   });
 });
