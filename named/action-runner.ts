@@ -86,7 +86,7 @@ export class ActionRunner implements Steps {
       return this.#parts.devices?.receive(activation, message, cell);
     if (!isCall(message))
       return refuse("MESH_NOT_A_CALL", `${name} takes only calls: use mesh.get`);
-    if (kind === undefined || (message[0] !== name && message[0] !== kind.name))
+    if (kind === undefined || (message[0] !== kind.name && message[0] !== name))
       return this.#misdirected(activation, message, cell);
     activation.usedMs = this.#thread.context.nowMs;
     activation.isLeaving = false;

@@ -91,6 +91,14 @@ export class Activation {
     this.#state = state;
   }
 
+  /** Reads from each object that a turn will use, and changes nothing. The result has no meaning. */
+  prefetch(): number {
+    const { record } = this;
+    const state = this.#state;
+    const byte = record === undefined ? 0 : record[record.length - 1];
+    return byte + Number(typeof state === "object") + Number(this.usedMs > this.boundMs);
+  }
+
   /** Whether `value` is the live state itself. */
   isLiveState(value: unknown): boolean {
     return this.#state === value;

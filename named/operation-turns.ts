@@ -7,6 +7,7 @@ import type { Activation } from "./activation.ts";
 import type { Call } from "./calls.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import { DESTROYED, UNLOADED, Verb } from "./protocol.ts";
+import { RowPrefetch } from "./row-prefetch.ts";
 import type { NamedThread } from "./thread.ts";
 import type { Steps, Transaction } from "./transaction.ts";
 
@@ -35,10 +36,12 @@ export class OperationTurns {
   readonly #parts: ContextParts;
   /** What `prepare` returned, by row. After a worker's death it runs again, at T. */
   readonly #prepared = new WeakMap<SectorOperation, Map<number, unknown>>();
+  readonly #prefetch: RowPrefetch;
   #latest: SharedCall | undefined;
 
   constructor(parts: ContextParts) {
     this.#parts = parts;
+    this.#prefetch = new RowPrefetch(parts.thread.cells);
     parts.thread.sectorCoordinator.isPrepared = (part, state) =>
       this.#prepareAtOnce(part, state as Activation);
   }
@@ -84,8 +87,10 @@ export class OperationTurns {
       const text = "no other agent can stand in for a named one: omit `verb` and `idempotent`";
       return refuse("MESH_INVALID_OPTION", text);
     }
+    const bit = activation.row - part.firstAgent;
+    const isActing = part.isActing(bit);
+    if (isActing || !part.holds) this.#prefetch.after(part, bit);
     if (!part.holds) return steps.runAction(transaction, shared.call);
-    const isActing = part.isActing(activation.row - part.firstAgent);
     const plain = kind.phases.has(shared.action) ? undefined : kind.actions.get(shared.action);
     if (plain === undefined) return this.#runPhase(steps, transaction, shared, part, isActing);
     if (!isActing) return decodeState(activation);

@@ -1,4 +1,5 @@
 import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
+import type { CellTable } from "../actors/cell-table.ts";
 import type { Checkpoints } from "../actors/checkpoints.ts";
 import type { Cycle, Hooks, SupervisorHooks } from "../actors/hooks.ts";
 import type { DeadLetterRouter } from "../actors/messaging/dead-letter-router.ts";
@@ -21,6 +22,7 @@ import type { ScheduleClock } from "./schedule-table.ts";
 export interface ThreadParts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "cycle" | "named" | "supervisor">;
+  readonly cells: CellTable;
   readonly inbox: Inbox;
   readonly payloadReader: PayloadReader;
   readonly checkpoints: Checkpoints;
@@ -56,6 +58,7 @@ export function namedThread(parts: ThreadParts): NamedThread {
     ...{ inbox, payloadReader, checkpoints, outbox, replyRouter, deadLetterRouter },
     ...{ lifecycle, turnRunner, journal, freezeBarrier, sectorCoordinator },
     ...{ arrivalPlanner: parts.arrivalPlanner, capabilities: parts.capabilities },
+    cells: parts.cells,
     supervisor: hooks.supervisor,
   };
 }

@@ -116,6 +116,8 @@ export class SectorOperation {
   /** T has come, or there is none, so READY agents act. */
   arrived: boolean;
   hedgeTimer = 0;
+  /** The first agent that has not been read ahead (`named/row-prefetch.ts`). */
+  prefetchedBit = 0;
   /** The close time has passed; the part waits only for agents that were READY by then to act. */
   isOverdue = false;
   readonly #words: Int32Array;

@@ -80,6 +80,9 @@ const lampActions = {
   async hang(ctx, key) {
     if (ctx.key === key) await new Promise((resolve) => setTimeout(resolve, 3000));
   },
+  /** Answers with the value that `byKey` has for its key. */
+  pick: (ctx, byKey) => byKey[ctx.key],
+  pad: (ctx, length) => ctx.key.padEnd(length, "."),
   remove: (ctx) => ctx.destroy(),
   *history() {},
   others: async (ctx, options) => ctx.all(ctx.kind, options).flash("blue"),

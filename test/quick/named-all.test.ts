@@ -1,3 +1,4 @@
+import { inspect } from "node:util";
 import { describe, expect, test } from "vitest";
 import { Verb } from "../../named/protocol.ts";
 import { createMesh, until } from "../support/mesh.ts";
@@ -75,6 +76,39 @@ describe("all", () => {
     await expect(mesh.all("spark", { stored: true }).read()).rejects.toMatchObject({
       code: "MESH_TOO_MANY_AGENTS",
     });
+  });
+
+  test("keeps the keys of a result that is read after other agents have taken the rows", async () => {
+    const old = ["a", "b", "c", "d"];
+    const fresh = Array.from({ length: 40 }, (_, i) => `new-${i}`);
+    const options = { maxActive: 8, workers: 1, dataDir: temporaryDirectory() };
+    const mesh = await start("lamp", old, options);
+    const result = await mesh.all("lamp").pad(0);
+    for (const key of old) await mesh.get("lamp", key).remove();
+    for (const key of fresh) await mesh.get("lamp", key).read();
+    const later = await mesh.all("lamp").pad(0);
+    expect(later.ready).toBeGreaterThan(0);
+    for (const [key, value] of later.values)
+      expect([value, fresh.includes(key)]).toEqual([key, true]);
+    expect(result.values).toEqual(new Map(old.map((key) => [key, key])));
+    expect(result.outcomes.get("c")).toEqual({ status: "ready", value: "c" });
+    expect(result.values).toBe(result.values);
+    expect(inspect(result)).toContain("'c' => 'c'");
+  });
+
+  test("returns every kind of value, however many answers share a frame", async () => {
+    const some = [undefined, null, -0, Number.NaN, 2 ** 53, true, "灯", [1], new Map([[1, 2n]])];
+    const keys = Array.from({ length: 90 }, (_, i) => `k${i}`);
+    const mesh = await start("lamp", keys, { maxActive: 256, maxPayloadBytes: 2048 });
+    const byKey = Object.fromEntries(keys.map((key, i) => [key, some[i % some.length]]));
+    for (const options of [{}, TIMED]) {
+      const { values } = await mesh.all("lamp", options).pick(byKey);
+      expect(values).toEqual(new Map(Object.entries(byKey)));
+    }
+    for (const length of [100, 1012, 1013, 1014, 2000]) {
+      const { values } = await mesh.all("lamp").pad(length);
+      expect(values).toEqual(new Map(keys.map((key) => [key, key.padEnd(length, ".")])));
+    }
   });
 
   test("acts once although a worker dies before T", async () => {
