@@ -91,11 +91,11 @@ export class Activation {
     this.#state = state;
   }
 
-  /** Reads from each object that a turn will use, and changes nothing. The result has no meaning. */
-  prefetch(): number {
+  /** Reads from each object that an action will use, and its commit if it `commits` at once. The result has no meaning. */
+  prefetch(commits: boolean): number {
     const { record } = this;
     const state = this.#state;
-    const byte = record === undefined ? 0 : record[record.length - 1];
+    const byte = commits && record !== undefined ? record[record.length - 1] : 0;
     return byte + Number(typeof state === "object") + Number(this.usedMs > this.boundMs);
   }
 

@@ -21,12 +21,13 @@ export class RowPrefetch {
   /** Call in the turn of agent `bit`. Each agent of a part is read at most once. */
   after(part: SectorOperation, bit: number): void {
     if (bit < part.prefetchedBit) return;
+    const commits = !part.holds;
     let sum = 0;
     let next = part.nextBit(bit + 1);
     for (let left = AGENTS; left > 0 && next < part.agents; left--) {
       const cell = this.#cells.cellOf(part.firstAgent + next);
       if (cell?.alive === true && cell.extras === undefined && cell.state instanceof Activation)
-        sum += cell.state.prefetch();
+        sum += cell.state.prefetch(commits);
       next = part.nextBit(next + 1);
     }
     part.prefetchedBit = next;

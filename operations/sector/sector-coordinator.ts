@@ -405,10 +405,13 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   /** Puts the operation into an agent's mailbox. */
   enqueue(part: SectorOperation, agent: number, priority: number): void {
-    const { mailboxes, runQueue } = this.#thread;
-    mailboxes.push(agent, priority, part.slot, 0);
+    this.#queue(part, agent, priority);
+    if (!this.#turnRunner.isBusy(agent)) this.#thread.runQueue.push(agent);
+  }
+
+  #queue(part: SectorOperation, agent: number, priority: number): void {
+    this.#thread.mailboxes.push(agent, priority, part.slot, 0);
     part.standing++;
-    if (!this.#turnRunner.isBusy(agent)) runQueue.push(agent);
   }
 
   /** The part in `slot`; undefined when it is over. */
@@ -656,9 +659,15 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const agent = part.firstAgent + bit;
     const { view } = this.#thread;
     const reportedMs = part.actReports?.get(bit);
-    const acts = reportedMs === undefined && this.#heldActs.has(agent);
     // Do not act if aborted, or if the agent takes no more turns and would keep the operation open forever.
     const isInVain = !this.isOpen(part) || isOver(view.registry.state[agent]);
+    if (reportedMs === undefined && !isInVain && part.action && isNamedRow(view.topology, agent)) {
+      // Every named agent has an `act`. Loading thousands of cells here would delay the first action.
+      this.#queue(part, agent, 3);
+      this.#thread.runQueue.push(agent);
+      return;
+    }
+    const acts = reportedMs === undefined && this.#heldActs.has(agent);
     if (acts && !isInVain) {
       this.enqueue(part, agent, 3);
       return;
