@@ -68,8 +68,8 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "mailbox/custody.js",
-        from: "if (!happened)\n            return SlotState.FREE;",
-        to: "if (!happened && state !== SlotState.QUEUED) return SlotState.FREE;",
+        from: "return happened ? state : SlotState.FREE;",
+        to: "return happened || state === SlotState.QUEUED ? state : SlotState.FREE;",
       },
     ],
   },
@@ -90,8 +90,8 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "runtime/dispatch/crash-recovery.js",
-        from: "if (((position - accepted) | 0) > 0)",
-        to: "if (false)",
+        from: "((position - accepted) | 0) > 0",
+        to: "false",
       },
     ],
   },

@@ -219,7 +219,13 @@ function dispatcherOf(parts: Parts): Module {
   thread.counters = new code.CycleCounters(thread.view.controlDoubles);
   thread.plan = { maxDeliveries: 3, maxPayloadBytes: 1024 };
   thread.dirty = false;
-  dispatcher.outbox = { retry: () => 0, hold() {}, letGo() {}, adopt() {} };
+  dispatcher.outbox = {
+    retry: () => 0,
+    hold() {},
+    letGo() {},
+    adopt() {},
+    posts: { sendResponses() {} },
+  };
   // Nothing comes from other nodes.
   dispatcher.ackBatcher = { write() {} };
   // Without a journal nothing is sent durably.
@@ -271,7 +277,7 @@ function same(value: unknown): unknown {
   return value;
 }
 
-/** The end of a turn: its effect, its reply, its snapshot, and its message is done. See `actors/turn-runner.ts`. */
+/** The end of a turn: its effect, its reply, its snapshot, and its message is done. See `actors/turn-outcomes.ts`. */
 function complete(parts: Parts, dispatcher: Module, slot: number): void {
   const { code, stepper } = parts;
   const { thread, cell, checkpoints, inbox } = dispatcher;

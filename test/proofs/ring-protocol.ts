@@ -123,7 +123,7 @@ function dispatcherOf({ code }: Parts, view: Module): Module {
   });
   return Object.assign(Object.create(code.Dispatcher.prototype), {
     thread,
-    outbox: { unseen: 0 },
+    outbox: { unseen: 0, posts: { sendResponses() {} } },
     deduplicator: { write() {} },
     ackBatcher: { write() {} },
   });
