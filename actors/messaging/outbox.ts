@@ -511,7 +511,12 @@ export class Outbox implements TimerTarget {
     if (policy === "reject") return this.#isOfAction(kind, source) ? "dropped" : "rejected";
     if (policy === "drop-newest") return "dropped";
     this.#isTargetFull = policy === "block";
-    return this.#isTargetFull && this.#isMain ? "no-room" : undefined;
+    if (!this.#isTargetFull || !this.#isMain) return undefined;
+    const { handled, queueDepth } = this.#thread.view.registry;
+    const { sequence } = this.#header;
+    return this.#backlog.isOverdue(this.#queue, sequence, handled[row], queueDepth[row])
+      ? undefined
+      : "no-room";
   }
 
   /** Journals the prepared frame unless it `isJournaled`, and places it; false if there is no space. */

@@ -21,6 +21,8 @@ interface Waiters {
   readonly senders: { readonly cell: AgentCell; readonly resume: () => void }[];
   /** The row that the senders are shown as waiting on. */
   row: number;
+  /** Its count of turns at which their messages have been handled. Other senders may keep it behind for ever. */
+  dueTurns: number;
 }
 
 /**
@@ -56,7 +58,7 @@ export class PacedReceipts implements TimerTarget {
   #wait(cell: AgentCell, target: WatchedTarget, resume: () => void): void {
     this.#changedMs = this.#thread.nowMs;
     this.#pollLater();
-    const waiters = this.#waiters.get(target.key) ?? { target, senders: [], row: -1 };
+    const waiters = this.#waiters.get(target.key) ?? { target, senders: [], row: -1, dueTurns: 0 };
     this.#waiters.set(target.key, waiters);
     waiters.senders.push({ cell, resume });
     this.#thread.nudge();
@@ -72,12 +74,14 @@ export class PacedReceipts implements TimerTarget {
   }
 
   onTimer(): void {
-    const { waitsOn } = this.#thread.view.registry;
+    const { waitsOn, handled, queueDepth } = this.#thread.view.registry;
     this.#timer = 0;
     for (const waiters of this.#waiters.values()) {
       const row = waiters.target.rowIfBehind();
+      if (row >= 0 && row !== waiters.row) waiters.dueTurns = handled[row] + queueDepth[row] + 1;
+      const isOver = row < 0 || ((handled[row] - waiters.dueTurns) | 0) >= 0;
       // Their turns hold the custody that other agents, perhaps their targets, need in order to run.
-      if (row < 0 || this.#overflow.hasStarvedAgents) {
+      if (isOver || this.#overflow.hasStarvedAgents) {
         this.#release(waiters);
         continue;
       }

@@ -63,6 +63,9 @@ interface Queue extends Load {
   removed: Set<WaitingSend> | undefined;
   /** Its target's mailbox is full. */
   isBlocked: boolean;
+  /** See {@link SendBacklog.isOverdue}: the target's count of turns that ends the wait, and the last sequence let through. */
+  dueTurns: number | undefined;
+  overdueSequence: number;
 }
 
 /**
@@ -116,6 +119,22 @@ export class SendBacklog {
     return this.#queues.size > 0 && this.#queues.has(key);
   }
 
+  /**
+   * Whether a waiting message may pass its full mailbox, which has finished `turns` and holds `depth`. Agents' sends
+   * overflow at once, and could keep it full for ever. So when all that it held has been handled, half as many may pass.
+   */
+  isOverdue(key: number, sequence: number, turns: number, depth: number): boolean {
+    const queue = this.#queues.get(key);
+    if (queue === undefined) return false;
+    if (sequence <= queue.overdueSequence) return true;
+    queue.dueTurns ??= turns + depth;
+    if (((turns - queue.dueTurns) | 0) < 0) return false;
+    const last = queue.entries.at(Math.min(queue.entries.length - 1, depth >> 1)) as WaitingSend;
+    queue.overdueSequence = last.header.sequence;
+    queue.dueTurns = undefined;
+    return sequence <= queue.overdueSequence;
+  }
+
   /** Short payloads share a block of memory: allocating and freeing one for each costs more than sending it. */
   copyOf(payload: Uint8Array, length: number): Uint8Array {
     if (length <= IN_HEAP_BYTES || length > BLOCK_BYTES / 4) return payload.slice(0, length);
@@ -133,7 +152,15 @@ export class SendBacklog {
   push(entry: WaitingSend, isBlocked = false): void {
     let queue = this.#queues.get(entry.queue);
     if (queue === undefined) {
-      queue = { entries: new Fifo(), removed: undefined, messages: 0, bytes: 0, isBlocked };
+      queue = {
+        entries: new Fifo(),
+        removed: undefined,
+        messages: 0,
+        bytes: 0,
+        isBlocked,
+        dueTurns: undefined,
+        overdueSequence: 0,
+      };
       this.#queues.set(entry.queue, queue);
     }
     queue.entries.push(entry);
@@ -193,6 +220,7 @@ export class SendBacklog {
         this.#count(queue, -1, -entry.length);
       }
       queue.entries.shift();
+      queue.dueTurns = undefined;
     }
     return "done";
   }

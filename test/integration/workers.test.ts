@@ -422,7 +422,6 @@ describe("workers killed under load", () => {
     const successors = await killAtRandom(mesh, 30, random);
     const { total, twice, held } = await audit(mesh, await driven.stop());
     process.stdout.write(`${total} messages, ${mesh.status().messages.redelivered} redelivered\n`);
-    // A turn that waits for room would be another matter: see the next test.
     expect({ twice, held }).toEqual({ twice: 0, held: 0 });
     expect(total).toBeGreaterThan(5_000);
     expect(mesh.status().restarts.workers).toBeGreaterThanOrEqual(successors);
@@ -430,14 +429,15 @@ describe("workers killed under load", () => {
     expectNothingLost(mesh);
   }, 110_000);
 
-  test("with senders held back by full mailboxes: none lost, none out of order", async () => {
+  test("with senders that overflow their mailboxes: none lost, none out of order", async () => {
     const random = randomOf(printedSeed());
     await using mesh = await startMesh("ledger", { mailbox: { maxMessages: 50 } });
     const driven = load(mesh, false);
     await killAtRandom(mesh, 10, random);
     const { total, twice, held } = await audit(mesh, await driven.stop());
-    process.stdout.write(`${total} messages, ${twice} sent again by turns that were held\n`);
+    process.stdout.write(`${total} messages\n`);
     expect(held).toBeGreaterThan(0);
+    expect(twice).toBe(0);
     expect(mesh.status().messages.deadLettered).toBe(0);
     expectNothingLost(mesh);
   }, 110_000);

@@ -198,12 +198,13 @@ test("an agent's backlog does not delay an unrelated agent", {
 });
 
 test.each([1, 20])(
-  "producers without end settle near the mailbox limit, with %i sends a turn",
+  "producers without end settle near the mailbox limit, and starve no caller, with %i sends a turn",
   async (each) => {
     const agent = defineAgent({
       init: () => null,
       receive(_, to, ctx) {
         if (to === null) return ctx.timers.sleep(5);
+        if (to === "await") return Promise.resolve(ctx.tell(0, null)).then(ready);
         for (let i = 0; i < each; i++) ctx.tell(to, null);
         // Five times as fast as the receiver, and more.
         ctx.timers.once(1, to);
@@ -213,11 +214,15 @@ test.each([1, 20])(
     const mailbox = { maxMessages: 64 };
     const mesh = await testMesh({ realWaitMs: 0, log: "silent", agent, topology, mailbox });
     await mesh.ask(0, null);
-    for (const producer of [1, 2, 3]) mesh.tell(producer, 0);
+    for (const producer of [1, 2]) mesh.tell(producer, 0);
     await mesh.advance(10_000);
     const { messages, overflow } = mesh.status();
     expect(messages.handled).toBeGreaterThan(1_500);
     expect(overflow.messages).toBeLessThan(5 * mailbox.maxMessages);
+    const calls = Array.from({ length: 20 }, () => mesh.ask(0, null, { timeoutMs: 10_000 }));
+    const receipt = mesh.ask(3, "await", { timeoutMs: 10_000 });
+    expect(new Set((await Promise.all(calls)).map(({ state }) => state))).toEqual(new Set([1]));
+    expect(await receipt).toMatchObject({ value: "accepted" });
     await mesh.stop({ deadlineMs: 0 });
   },
 );
