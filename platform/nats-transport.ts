@@ -1,5 +1,6 @@
 /** Opens NATS connections through the optional NATS client package. */
 import { readFileSync } from "node:fs";
+import type { Socket } from "node:net";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
 import { loginOf, type NatsLogin, requiresTls, withoutLogin } from "./nats-login.ts";
@@ -46,7 +47,7 @@ export async function connectNats(
   }
   // The client ignores a URL's scheme.
   const tls = access.tls ?? (requiresTls(servers) ? {} : undefined);
-  return transport.connect({
+  const connection = await transport.connect({
     // The client would parse a numeric password in a URL as a port.
     servers: servers.map(withoutLogin),
     maxReconnectAttempts: -1,
@@ -54,6 +55,25 @@ export async function connectNats(
     ...options,
     ...securityOf(field, { ...loginOf(servers, access), tls }, transport),
   });
+  void ignoreLateSocketErrors(connection);
+  return connection;
+}
+
+/**
+ * The client removes a socket's listeners when it closes it. If the server has just hung up, the error of a last write
+ * arrives after that, and would end the process as an uncaught exception.
+ */
+async function ignoreLateSocketErrors(connection: NatsConnection): Promise<void> {
+  const guard = (): void => {
+    const socket = (connection as { protocol?: { transport?: { socket?: Socket } } }).protocol
+      ?.transport?.socket;
+    if (socket === undefined) return;
+    const removeAll = socket.removeAllListeners.bind(socket) as (...events: string[]) => Socket;
+    socket.removeAllListeners = (...events: unknown[]) =>
+      removeAll(...(events as string[])).on("error", () => {});
+  };
+  guard();
+  for await (const { type } of connection.status()) if (type === "reconnect") guard();
 }
 
 /** Throws InvalidOptionError for a `ws://` or `wss://` URL, which the client for Node cannot connect to. */
