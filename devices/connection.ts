@@ -206,7 +206,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     return isMeasured;
   }
 
-  /** The mesh clock stands still during a sleep, which puts every device's clock ahead of its estimate. */
+  /** The mesh clock does not advance during a sleep, which puts every device's clock ahead of its estimate. */
   #noteSleeps(sleeps: number): void {
     if (sleeps === this.#sleeps) return;
     this.#sleeps = sleeps;

@@ -45,7 +45,7 @@ test("rounding, and preemption between two readings, are not steps", () => {
   }
 });
 
-test("a wall clock that stands still does not hang the measurement", () => {
+test("a wall clock that never advances does not hang the measurement", () => {
   const offsetMs = trackWallOffset(
     () => 5000,
     () => 1000,

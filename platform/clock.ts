@@ -67,7 +67,7 @@ export function wallNowMs(clock: Clock): number {
 }
 
 /**
- * Detects steps of the wall clock. A sleep of the machine is a step forward, because the monotonic clock stands still
+ * Detects steps of the wall clock. A sleep of the machine is a step forward, because the monotonic clock pauses
  * during it. The system announces neither, so poll this from a periodic task.
  */
 export class WallStepDetector {

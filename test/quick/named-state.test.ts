@@ -25,11 +25,14 @@ describe("the state", () => {
       return this.#value;
     }
   }
-  class Heir extends Secret {}
+  class Subclass extends Secret {}
 
   test.each([
     [() => new Secret(), /state\.items\[0\] is an instance of Secret, whose private fields/],
-    [() => new Map([["a", new Heir()]]), /state\.items\[0\]\.get\("a"\) is an instance of Heir/],
+    [
+      () => new Map([["a", new Subclass()]]),
+      /state\.items\[0\]\.get\("a"\) is an instance of Subclass/,
+    ],
     [(ctx) => ctx.get("box", "b"), /state\.items\[0\] is a handle.*store the key/],
     [(ctx) => ctx.all("box"), /state\.items\[0\] is a handle/],
   ])("refuses a value that would lose data: %#", async (make, message) => {

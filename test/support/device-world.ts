@@ -51,7 +51,7 @@ export class World {
     });
   }
 
-  /** Lets `ms` pass for everything but the mesh. Call it while the mesh's clock stands still. */
+  /** Lets `ms` pass for everything but the mesh. Call it while the mesh's clock is paused. */
   async sleepMesh(ms) {
     this.#nowMs = this.nowMs;
     this.meshWakesMs = this.#nowMs + ms;
@@ -126,7 +126,7 @@ export class SimulatedDevice {
     this.#wallOffsetMs += ms;
   }
 
-  /** Its monotonic clock and its timers stand still, and frames wait in its socket. */
+  /** Its monotonic clock and its timers are paused, and frames wait in its socket. */
   sleep(ms) {
     this.#sleptMs += ms;
     this.#wakesMs = Math.max(this.#wakesMs, this.#world.nowMs) + ms;
