@@ -9,6 +9,7 @@ import {
   readDead,
   turnKeyOf,
 } from "../../mailbox/journal-entry.ts";
+import { SequenceMap } from "./sequence-map.ts";
 
 /** An unfinished operation and its progress. */
 export interface LiveOperation<Value> {
@@ -37,7 +38,7 @@ export class LiveEntries<Value> {
   /** By agent: its newest state. */
   readonly states: Map<number, Value> = new Map();
   /** By origin and sequence. */
-  readonly messages: Map<number, Map<number, Value>> = new Map();
+  readonly messages: Map<number, SequenceMap<Value>> = new Map();
   /** By origin and sequence. */
   readonly letters: Map<number, Map<number, LiveLetter<Value>>> = new Map();
   readonly operations: Map<number, LiveOperation<Value>> = new Map();
@@ -48,7 +49,8 @@ export class LiveEntries<Value> {
   static of<Value>(parts: LiveParts<Value>): LiveEntries<Value> {
     const live = new LiveEntries<Value>();
     for (const [agent, value] of parts.states) live.states.set(agent, value);
-    for (const [origin, messages] of parts.messages) live.messages.set(origin, messages);
+    for (const [origin, messages] of parts.messages)
+      live.messages.set(origin, SequenceMap.of(messages));
     for (const [origin, letters] of parts.letters) live.letters.set(origin, letters);
     for (const [operation, standing] of parts.operations) live.operations.set(operation, standing);
     for (const [origin, turns] of parts.sends) live.sends.set(origin, turns);
@@ -150,7 +152,7 @@ export class LiveEntries<Value> {
     const other = new LiveEntries<Other>();
     for (const [agent, value] of this.states) other.states.set(agent, change(value));
     for (const [origin, messages] of this.messages) {
-      const changed = new Map<number, Other>();
+      const changed = new SequenceMap<Other>();
       for (const [sequence, value] of messages) changed.set(sequence, change(value));
       other.messages.set(origin, changed);
     }
@@ -167,7 +169,8 @@ export class LiveEntries<Value> {
   #accept(origin: number, sequence: number, value: Value): void {
     this.#dropLetter(origin, sequence);
     const messages = this.messages.get(origin);
-    if (messages === undefined) this.messages.set(origin, new Map([[sequence, value]]));
+    if (messages === undefined)
+      this.messages.set(origin, new SequenceMap<Value>().set(sequence, value));
     else messages.set(sequence, value);
   }
 
