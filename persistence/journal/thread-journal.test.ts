@@ -397,3 +397,16 @@ test("a message's origin identifies its thread and run", async () => {
   expect(main.journal?.origin).toBe(ORIGIN);
   expect(shard.journal?.origin).toBe(ORIGIN + 1);
 });
+
+test("outcomes that do not fit into the ring wait for the disk, and all are written", async () => {
+  const { shard, write, found } = await harness(COUNTER);
+  const journal = shard.journal as ThreadJournal;
+  const agents = RING_BYTES / 8;
+  expect(journal.opened(7, new Uint8Array(8))).toBe(true);
+  for (let agent = 0; agent < agents; agent++) journal.outcome(7, agent, 1);
+  shard.commit();
+  expect([journal.hasRoom, journal.isWaiting]).toEqual([false, true]);
+  for (let i = 0; i < 5; i++) write();
+  expect(found().live.operations.get(7)?.outcomes.size).toBe(agents);
+  expect([journal.hasRoom, journal.isWaiting]).toEqual([true, false]);
+});

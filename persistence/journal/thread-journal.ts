@@ -108,7 +108,10 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   #deadSlot = 0;
   /** Messages that were handed over to another node in the open cycle. */
   #handedOver: number[] = [];
-  /** Operation, agent, outcome, … of the open cycle. */
+  /**
+   * Operation, agent, outcome, … that are not in the ring yet. A turn runs only while all of them fit, so its outcome
+   * commits with it. Those without a turn, such as a whole sector's at T, may have to wait for space.
+   */
   #outcomes: number[] = [];
   /** Messages of open turns for which a SENT entry may follow in the open cycle. */
   #expected = 0;
@@ -405,6 +408,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     this.#writeItems(EntryKind.DONE, this.#handled, 2, false);
     this.#writeHandedOver();
     this.#writeItems(EntryKind.OUTCOMES, this.#outcomes, 3, false);
+    if (this.#outcomes.length > 0) this.#ring.wantRoom();
     this.#writeItems(EntryKind.DONE, this.#deadLettered, 2, true);
     if (this.#dead.length > 0) this.#writeDead();
     for (const agent of this.#ended) {
@@ -451,7 +455,8 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     const { fault } = this;
     let settled = fault === undefined ? 0 : this.#withdraw(fault);
     if (fault === undefined) this.#isLockedOut = false;
-    if (this.#dead.length + this.#deadLettered.length > 0) this.#thread.touch();
+    if (this.#dead.length + this.#deadLettered.length + this.#outcomes.length > 0)
+      this.#thread.touch();
     const kept: Waiting[] = [];
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -512,6 +517,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
       this.#waiting.length > 0 ||
       this.#open.length > 0 ||
       this.#dead.length > 0 ||
+      this.#outcomes.length > 0 ||
       this.#held.size > 0 ||
       this.#ending.length > 0
     );
@@ -611,13 +617,19 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     if (list.length === 0) return;
     const { words, doubles } = this.#ring;
     let next = 0;
+    let most = ITEMS_AN_ENTRY;
     while (next < list.length) {
-      const count = Math.min(ITEMS_AN_ENTRY, (list.length - next) / stride);
+      const count = Math.min(most, (list.length - next) / stride);
       const length = ENTRY_BYTES + count * ENTRY_ITEM_BYTES;
       if (mayWait && this.#freeCells() < this.#spareCells + 2 * cellsOf(length)) break;
       let word = this.#ring.tryClaim(length);
       if (word === FULL) {
         if (mayWait) break;
+        if (kind === EntryKind.OUTCOMES) {
+          most = count >> 1;
+          if (most > 0) continue;
+          break;
+        }
         throw new Error(
           `no room in the journal's ring: items=${count} free=${this.#ring.freeCells}`,
         );

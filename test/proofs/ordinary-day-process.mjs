@@ -17,6 +17,7 @@ const counts = { asks: 0, cascades: 0, throws: 0 };
 const faults = {};
 const fault = (what) => (faults[what] = (faults[what] ?? 0) + 1);
 
+let replacedWorkers = 0;
 let state = seed >>> 0;
 function random(below) {
   state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
@@ -85,7 +86,11 @@ for (
   const { mode, openCircuits, restarts } = mesh.status();
   if (mode !== "FULL") fault(`the mode was ${mode}`);
   if (openCircuits !== undefined) fault("a circuit breaker was open");
-  if (restarts.workers > 0) fault("a worker was replaced");
+  if (restarts.workers > replacedWorkers) {
+    const cause = mesh.incidents().find(({ decision }) => decision === "replace-worker")?.error;
+    fault(`a worker was replaced (${cause})`);
+  }
+  replacedWorkers = restarts.workers;
   if (restarts.agents > counts.throws) fault("more agents were restarted than had thrown");
   await sleep(random(Math.min(3_000, durationMs / 10)));
 }
