@@ -8,7 +8,7 @@ let collect: Collect | undefined;
 /** Runs a minor garbage collection on this thread now. It takes a few milliseconds at most. */
 export function emptyNursery(): void {
   collect ??= collector();
-  collect({ type: "minor" });
+  collect?.({ type: "minor" });
 }
 
 /** Bytes. Under half of the 16 MiB by which V8 lets a small heap grow, because a collection frees in the background. */
@@ -30,13 +30,16 @@ export class MinorGcTrigger {
   }
 }
 
-/** Obtains `gc`, which V8 exposes only to contexts created while `--expose-gc` is set. */
-function collector(): Collect {
+/**
+ * Obtains `gc`, which V8 exposes only to contexts created while `--expose-gc` is set. The flag belongs to the process, so
+ * this gives undefined if another thread has just cleared it, and the next collection tries again.
+ */
+function collector(): Collect | undefined {
   // If the process was started with the flag, leave it set.
   if (globalThis.gc !== undefined) return globalThis.gc as unknown as Collect;
   setFlagsFromString("--expose-gc");
   try {
-    return runInNewContext("gc") as Collect;
+    return runInNewContext("globalThis.gc") as Collect | undefined;
   } finally {
     setFlagsFromString("--no-expose-gc");
   }
