@@ -1,0 +1,94 @@
+/** What a server for clients needs of the mesh, beyond its public methods. */
+import type { CallOptions, OneWayOptions } from "./handle.ts";
+
+/** How long an agent remembers a client's call, ms. A client must stop resending it well before. */
+export const RESEND_WINDOW_MS = 300_000;
+
+/** Identifies a call that its client may send again, through any node. */
+export interface CallTicket {
+  /** Unique to one client and its user, and not guessable by others. At most 64 characters. */
+  readonly session: string;
+  /** Grows with each call of the session, from 1. */
+  readonly number: number;
+  /** The client will not resend any call up to this number. */
+  readonly settled: number;
+}
+
+/** On whose behalf a call is made. */
+export interface CallOrigin {
+  /** Becomes `ctx.caller.user`. */
+  readonly user?: unknown;
+  /** Becomes `ctx.caller.address`. */
+  readonly address?: string | undefined;
+  /** With it, a repeated call takes effect once and returns its first result. Not for streams and `all`. */
+  readonly ticket?: CallTicket | undefined;
+}
+
+/** A committed event. All subscribers on one node get the same object. */
+export interface AgentEvent {
+  /** `kind:key` */
+  readonly agent: string;
+  /** Grows with each event of the agent, not always by 1. */
+  readonly position: number;
+  readonly name: string;
+  /** Shared, so it must not be changed. */
+  readonly value: unknown;
+  /** When handlers are to run, ms since the epoch by the mesh's wall clock. */
+  readonly atMs: number | undefined;
+}
+
+/** Receives the events of one subscription. Its methods must not throw. */
+export interface EventListener {
+  /** May be called before `listen` resolves. */
+  onEvent(event: AgentEvent): void;
+  /** Events up to this position may have been missed. Later ones follow. */
+  onGap(position: number): void;
+  /** The subscription has ended, because the agent refused to resume it. */
+  onError(error: Error): void;
+}
+
+/** Opens a subscription, or resumes it on any node. */
+export interface ListenRequest {
+  /** Unique, and not guessable by others; at most 96 characters. `onSubscribe` runs only if the agent does not have it. */
+  readonly id: string;
+  readonly user?: unknown;
+  /** To resume: the last position that the subscriber has seen. */
+  readonly after?: number | undefined;
+}
+
+/** The mesh's end of a subscription. */
+export interface Listening {
+  /** The listener gets the events after this position. */
+  readonly position: number;
+  /** Stops the listener, and runs `onUnsubscribe` unless the subscription was resumed elsewhere. Never rejects. */
+  close(): Promise<void>;
+  /** Stops the listener, and closes the subscription unless it is resumed within `graceMs`. */
+  detach(graceMs: number): void;
+}
+
+/** Calls and subscriptions on behalf of clients. Errors are those of the mesh's own methods. */
+export interface ClientPort {
+  /** Returns what the method of a handle does: a promise, or for a generator action a stream. */
+  call(
+    kind: string,
+    key: string,
+    action: string,
+    args: readonly unknown[],
+    options: CallOptions | OneWayOptions | undefined,
+    origin: CallOrigin,
+  ): unknown;
+  /** As a call through `mesh.all`. */
+  all(
+    kind: string,
+    action: string,
+    args: readonly unknown[],
+    options: object | undefined,
+    origin: CallOrigin,
+  ): Promise<unknown>;
+  listen(
+    kind: string,
+    key: string,
+    request: ListenRequest,
+    listener: EventListener,
+  ): Promise<Listening>;
+}

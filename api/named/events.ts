@@ -1,0 +1,57 @@
+import type { KindAt, KindName, UntypedKinds } from "./handle.ts";
+
+/** An event of a kind, made by {@link event}. */
+export interface EventType<Value = unknown> {
+  readonly isEvent: true;
+  /** Carries the type, and is never set. */
+  readonly value?: Value;
+}
+
+/**
+ * Declares an event that a kind's actions can emit.
+ *
+ * @example
+ * events: { line: event<{ user: string; text: string }>() }
+ */
+export function event<Value = void>(): EventType<Value> {
+  return { isEvent: true };
+}
+
+/** The value that an event carries. */
+export type EventValue<Type> = Type extends EventType<infer Value> ? Value : never;
+
+/** A function for each event of the kind `Of` that the subscriber wants. */
+export type EventHandlers<Of> = Of extends { readonly events?: infer Events }
+  ? unknown extends Events
+    ? // biome-ignore lint/suspicious/noExplicitAny: subscribers without types must be able to use values
+      Readonly<Record<string, (value: any) => unknown>>
+    : { readonly [Name in keyof Events]?: (value: EventValue<Events[Name]>) => unknown }
+  : never;
+
+/** Options of `subscribe`. */
+export interface SubscribeOptions {
+  /** Called when events were missed. The subscription continues, so read the agent's state again here. */
+  readonly onGap?: () => unknown;
+  /** Called when the subscription has ended without `close`, because the agent refused to resume it. */
+  readonly onError?: (error: Error) => unknown;
+}
+
+/** An open subscription to the events of one agent. */
+export interface Subscription {
+  /** No handler runs after this call. Resolves when `onUnsubscribe` has run, or the agent proved unreachable. */
+  close(): Promise<void>;
+}
+
+/** Access to the events of named agents. */
+export interface EventAccess<Kinds = UntypedKinds> {
+  /**
+   * Runs the kind's `onSubscribe`, and from then on calls `handlers` with the agent's events, in order. Rejects with
+   * what `onSubscribe` threw, MESH_UNKNOWN_KIND, MESH_UNKNOWN_EVENT or MESH_SUBSCRIBER_LIMIT.
+   */
+  subscribe<Name extends KindName<Kinds>>(
+    kind: Name,
+    key: string,
+    handlers: EventHandlers<KindAt<Kinds, Name>>,
+    options?: SubscribeOptions,
+  ): Promise<Subscription>;
+}
