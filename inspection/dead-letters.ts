@@ -15,7 +15,14 @@ import {
   frameFlags,
   framePriority,
 } from "../mailbox/frame.ts";
-import { type AddressView, addressIn, isSelected, recipientOf } from "../thread/addresses.ts";
+import {
+  type AddressView,
+  addressIn,
+  isName,
+  isSelected,
+  recipientOf,
+} from "../thread/addresses.ts";
+import { HEADER_VERB } from "../thread/names.ts";
 import { type ReplayCounts, type ReplayFilter, replayAll } from "./replay-all.ts";
 import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
 
@@ -64,6 +71,8 @@ export class DeadLetterStore implements DeadLetters {
   readonly #replaying = new Set<number>();
   /** The ref of each letter's target child, whose address may since have been reused. */
   readonly #childRefs = new WeakMap<DeadLetter, number>();
+  /** Calls are listed without their header, and replayed with it. */
+  readonly #wholeCalls = new WeakMap<DeadLetter, unknown>();
   #total: Counts = noCounts();
   #window: Counts = noCounts();
   #windowSinceMs: number;
@@ -135,18 +144,23 @@ export class DeadLetterStore implements DeadLetters {
     isStored: boolean,
   ): DeadLetter {
     const host = this.#host;
-    return {
+    const recipient = recipientOf(host, target, message);
+    const hasHeader =
+      isName(host, recipient) && Array.isArray(message) && message[1] === HEADER_VERB;
+    const letter: DeadLetter = {
       id: this.#nextId++,
       atMs,
       reason,
-      target: recipientOf(host, target, message),
+      target: recipient,
       sender:
         sender < 0 || sender === host.topology.orchestrator ? undefined : addressIn(host, sender),
       sequence,
       priority,
-      message,
+      message: hasHeader ? message.toSpliced(1, 2) : message,
       ...(isStored && { durable: true }),
     };
+    if (hasHeader && !isStored) this.#wholeCalls.set(letter, message);
+    return letter;
   }
 
   /** Oldest first. */
@@ -216,8 +230,16 @@ export class DeadLetterStore implements DeadLetters {
     this.#replaying.add(id);
     try {
       // Decoded again: a listener may have changed the message that is listed.
-      const fresh = stored && { ...letter, message: this.#host.decode(stored.record) };
-      if (!(await this.#host.resend(fresh ?? letter, stored?.record, this.#childRefs.get(letter))))
+      const message = stored
+        ? this.#host.decode(stored.record)
+        : (this.#wholeCalls.get(letter) ?? letter.message);
+      if (
+        !(await this.#host.resend(
+          { ...letter, message },
+          stored?.record,
+          this.#childRefs.get(letter),
+        ))
+      )
         return false;
     } finally {
       this.#replaying.delete(id);

@@ -12,6 +12,7 @@ import type { NameTable } from "../thread/name-table.ts";
 import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
 import { ActionDeadline } from "./action-deadline.ts";
 import type { Activation } from "./activation.ts";
+import { type CallHeader, withoutHeader } from "./call-header.ts";
 import { type Call, errorReply, isCall, resultReply } from "./calls.ts";
 import type { KindEntry } from "./catalog.ts";
 import { CommitQueue } from "./commit-queue.ts";
@@ -137,12 +138,14 @@ export class ActionRunner implements Steps {
     // The store has not said whether it exists, and a later call to all of its kind must not create it.
     if (activation.snapshot === undefined) this.#setListed(activation, false);
     if (++this.#failedLoads <= LOGGED_LOADS)
-      this.#log(activation, call, error, "a named agent could not be loaded");
+      this.#log(activation, withoutHeader(call), error, "a named agent could not be loaded");
     return this.#errorOutcome(cell, error);
   }
 
-  #run(activation: Activation, kind: KindEntry, call: Call, cell: AgentCell): unknown {
+  #run(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): unknown {
     const transaction = new Transaction(activation, kind, cell);
+    const call = withoutHeader(message);
+    if (call !== message) transaction.header = message[2] as CallHeader;
     if (this.#frameKind(cell) === FrameKind.OPERATION && call.length > 1)
       return this.#operations.run(this, transaction, call);
     if (call.length === 1) return this.#runScheduled(transaction);

@@ -1,4 +1,6 @@
 import { MeshError } from "../api/actor/errors.ts";
+import type { CallOrigin, ClientPort } from "../api/named/client-port.ts";
+import { NOT_ACTIONS } from "../api/named/handle-display.ts";
 import type {
   KindCounts,
   KindOutline,
@@ -11,7 +13,7 @@ import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
 import { NameTable } from "../thread/name-table.ts";
 import { keyOfName, kindOfName } from "../thread/names.ts";
 import { CALL_TIMEOUT_MS } from "./calls.ts";
-import { groupHandle } from "./group-calls.ts";
+import { type GroupCall, groupHandle } from "./group-calls.ts";
 import { type GroupRequest, GroupServer } from "./group-rpc.ts";
 import { GroupRunner } from "./group-runner.ts";
 import { KindSelections } from "./kind-selections.ts";
@@ -40,6 +42,19 @@ export class NamedClient implements NamedAgents {
   readonly table: NameTable;
   readonly store: AgentStore;
   readonly selections: KindSelections;
+  readonly port: ClientPort = {
+    call: (kind, key, action, args, options, origin) =>
+      this.#invoke(kind, this.#handle(kind, key, options, origin), action, args),
+    all: async (kind, action, args, options, origin) => {
+      const run = (call: GroupCall): unknown => this.#groups.run({ ...call, origin });
+      return this.#invoke(
+        kind,
+        groupHandle("all", this.#outlineOf(kind), options, run),
+        action,
+        args,
+      );
+    },
+  } as ClientPort;
   readonly #main: NamedMain;
   readonly #caller: Caller;
   readonly #groups: Pick<GroupRunner, "run">;
@@ -79,8 +94,24 @@ export class NamedClient implements NamedAgents {
   }
 
   get(kind: string, key: string, options?: GetOptions): never {
+    return this.#handle(kind, key, options, undefined) as never;
+  }
+
+  #handle(kind: string, key: string, options?: GetOptions, origin?: CallOrigin): object {
     this.#stubs ??= new Stubs(this.kinds, this.#main.thread.view.topology);
-    return this.#stubs.get(this.#caller, kind, key, options) as never;
+    return this.#stubs.get(this.#caller, kind, key, options, origin);
+  }
+
+  /** Calls a method whose name comes from outside, so that only an action can be meant. */
+  #invoke(kind: string, handle: object, action: string, args: readonly unknown[]): unknown {
+    const outline = this.#outlineOf(kind);
+    const isAction =
+      typeof action === "string" &&
+      (outline.remote === true
+        ? !NOT_ACTIONS.includes(action)
+        : Object.hasOwn(outline.actions, action));
+    if (!isAction || action === "constructor") throw unknownAction(outline, action);
+    return Reflect.apply(Reflect.get(handle, action), handle, args);
   }
 
   all(kind: string, options?: object): never {
@@ -117,18 +148,13 @@ export class NamedClient implements NamedAgents {
         name.includes(":") ? kindOfName(name) : `${name}:`,
         this.kinds.map((kind) => kind.name),
       );
-    if (outline.remote !== true) {
-      if (!Object.hasOwn(outline.actions, action)) throw unknownAction(outline, action);
-      if (outline.actions[action].stream) throw streamNeedsReader(outline.name, action);
-    }
-    const handle: Record<string, (...args: unknown[]) => unknown> = this.get(
+    if (outline.actions[action]?.stream) throw streamNeedsReader(outline.name, action);
+    return this.#invoke(
       outline.name,
-      keyOfName(name),
-      options,
+      this.get(outline.name, keyOfName(name), options),
+      action,
+      args,
     );
-    if (action === "constructor" || typeof handle[action] !== "function")
-      throw unknownAction(outline, action);
-    return handle[action](...args);
   }
 
   rowOf(name: string): number {

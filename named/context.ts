@@ -11,6 +11,7 @@ import { isKind } from "../api/named/kind.ts";
 import type { KindContext, Schedule } from "../api/named/kind-context.ts";
 import type { Llm } from "../api/named/llm.ts";
 import { indexOfAddress } from "../coordination/address.ts";
+import { fieldsOf } from "./call-header.ts";
 import type { Call } from "./calls.ts";
 import type { Catalog, KindEntry } from "./catalog.ts";
 import { type GroupCall, groupHandle, type TaskCall } from "./group-calls.ts";
@@ -84,10 +85,17 @@ export class ActionContext implements KindContext {
     return actionLlm(this, this.#transaction, this.#parts.model);
   }
 
+  get caller(): { user: unknown; address: string | undefined } {
+    const { user, address } = fieldsOf(this.#transaction.header);
+    return { user, address };
+  }
+
   get envelope(): Envelope {
     this.#transaction.checkOpen();
-    const { cell, scheduled } = this.#transaction;
+    const { cell, scheduled, header } = this.#transaction;
     const { envelope } = cell;
+    const { address } = fieldsOf(header);
+    if (address !== undefined) return Object.assign(envelope, { senderName: address });
     if (scheduled === undefined) return envelope;
     // The turn's message is only a wake, of which one call may get many.
     return {
@@ -126,7 +134,13 @@ export class ActionContext implements KindContext {
 
   get(kind: unknown, key: string, options?: GetOptions): never {
     const caller = new ActionCaller(this, this.#parts, this.#transaction);
-    return this.#parts.stubs.get(caller, this.#entryOf(kind).name, key, options) as never;
+    return this.#parts.stubs.get(
+      caller,
+      this.#entryOf(kind).name,
+      key,
+      options,
+      this.address,
+    ) as never;
   }
 
   all(kind: unknown, options?: object): never {

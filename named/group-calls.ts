@@ -1,5 +1,7 @@
 /** The handles of `all`, `every` and `delegate`, and the requests that their calls become. Only main can carry those out. */
+
 import { InvalidOptionError } from "../api/actor/errors.ts";
+import type { CallOrigin } from "../api/named/client-port.ts";
 import { AnonymousHandle, displayAs } from "../api/named/handle-display.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import { streamNeedsReader } from "./stream-reader.ts";
@@ -36,6 +38,8 @@ export interface GroupCall {
   readonly options: { readonly signal?: AbortSignal };
   /** The calling agent. It is left out, because it cannot take a turn while it waits. */
   readonly caller?: string;
+  /** The client or device that calls. */
+  readonly origin?: CallOrigin;
   readonly tick?: TickCall;
 }
 

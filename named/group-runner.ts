@@ -13,6 +13,7 @@ import {
 import { RowSelection } from "../operations/orchestrator/selection.ts";
 import { hashOf, keyOfName, kindOfName, sectorOfHash } from "../thread/names.ts";
 import { allResult, type Outcomes, RowOutcomes } from "./all-result.ts";
+import { callOf } from "./call-header.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf } from "./calls.ts";
 import type { GroupCall, TaskCall, TickCall } from "./group-calls.ts";
 import type { KindSelections } from "./kind-selections.ts";
@@ -137,7 +138,7 @@ export class GroupRunner {
   }
 
   async #scatter(
-    { kind, action, args, options, tick }: GroupCall,
+    { kind, action, args, options, tick, caller, origin }: GroupCall,
     roster: Roster,
     outcomes: Outcomes,
     startedMs: number,
@@ -154,7 +155,9 @@ export class GroupRunner {
         rows = new RowOutcomes(roster, ended, skips);
       },
     };
-    const payload: Call = [kind, Verb.LISTED, roster.listedMs, action, ...args];
+    const header = origin ?? caller;
+    const listed = header === undefined ? roster.listedMs : [...roster.listedMs, header];
+    const payload: Call = [kind, Verb.LISTED, listed, action, ...args];
     const result =
       roster.size === 0
         ? undefined
@@ -193,7 +196,8 @@ export class GroupRunner {
       const text = `delegate: ${kind} has no active agent besides the caller; call some first, and give the kind a long idleMs`;
       throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
     }
-    const { agent, answer } = await this.#main.ingress.delegate([kind, action, ...args], {
+    const task = callOf(kind, this.#selections.isRemote(kind) ? undefined : caller, action, args);
+    const { agent, answer } = await this.#main.ingress.delegate(task, {
       timeoutMs: CALL_TIMEOUT_MS,
       ...options,
       to: selectionOf(roster),

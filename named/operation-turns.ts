@@ -4,6 +4,7 @@ import { OperationFlag } from "../mailbox/operation-frame.ts";
 import type { DeferredEnd } from "../operations/sector/act-batch.ts";
 import type { SectorOperation } from "../operations/sector/sector-operation.ts";
 import type { Activation } from "./activation.ts";
+import type { CallHeader } from "./call-header.ts";
 import type { Call } from "./calls.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import { DESTROYED, UNLOADED, Verb } from "./protocol.ts";
@@ -21,6 +22,7 @@ interface SharedCall {
   readonly payload: Call;
   /** By sector: when its agents were listed, ms; undefined if they were not. */
   readonly listedMs: readonly number[] | undefined;
+  readonly header: CallHeader | undefined;
   /** The payload as a plain call. Its name may be just the kind. */
   readonly call: Call;
   readonly action: string;
@@ -80,6 +82,7 @@ export class OperationTurns {
     const { sectorCoordinator } = this.#parts.thread;
     const part = sectorCoordinator.partIn(cell.slot) as SectorOperation;
     const shared = this.#shared(message);
+    transaction.header = shared.header;
     if (isNewerThanList(activation, shared, part))
       return refuse(UNLOADED, "the agent was unloaded after it was selected");
     if (activation.isDestroyed) return refuse(DESTROYED, `${activation.name} does not exist`);
@@ -206,7 +209,9 @@ function sharedCall(payload: Call): SharedCall {
   const isListed = payload[1] === Verb.LISTED;
   const [action, ...args] = payload.slice(isListed ? 3 : 1) as [string, ...unknown[]];
   const listedMs = isListed ? [...(payload[2] as number[])] : undefined;
-  return { payload, listedMs, call: [payload[0], action, ...args], action, args };
+  const header =
+    typeof listedMs?.at(-1) === "number" ? undefined : (listedMs?.pop() as unknown as CallHeader);
+  return { payload, listedMs, header, call: [payload[0], action, ...args], action, args };
 }
 
 /** Decodes the state now, so that the action need not at T. */

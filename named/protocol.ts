@@ -1,4 +1,5 @@
 /** Calls that the runtime makes of a named agent. They have a number where a user's call has the action's name. */
+import { HEADER_VERB } from "../thread/names.ts";
 
 /** The second element of such a call, with the elements that follow it. */
 export const Verb = {
@@ -12,10 +13,15 @@ export const Verb = {
   EXPIRE: 4,
   /** Loads the agent without creating it, and replies whether it exists. */
   LOAD: 5,
-  /** `listedMs, action, ...args`: an operation for the agents that had their rows at `listedMs[sector]`. */
+  /**
+   * `listedMs, action, ...args`: an operation for the agents that had their rows at `listedMs[sector]`. Its `CallHeader`
+   * follows the last sector's time, where nodes of earlier releases ignore it.
+   */
   LISTED: 6,
   /** `message`: a message for a joined agent that is no call of an action. */
   MESSAGE: 7,
+  /** `header, action or verb, ...args`: a call with a `CallHeader`. */
+  HEADER: HEADER_VERB as typeof HEADER_VERB,
 } as const;
 
 /** How one step of a generator ended. */

@@ -1,7 +1,9 @@
 /** The caller's end of a stream. */
+
 import type { AskOptions } from "../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
 import type { Clock, Random } from "../api/actor/ports.ts";
+import { type CallHeader, callOf, fieldsOf } from "./call-header.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
 import { Step, type StreamReply, Verb } from "./protocol.ts";
 import type { Caller } from "./stubs.ts";
@@ -35,11 +37,15 @@ export async function* readStream(
   caller: Caller,
   target: number,
   call: Call,
-  id: string,
+  header: CallHeader | undefined,
   { streamIdleMs = IDLE_MS, ...given }: StreamOptions,
 ): AsyncGenerator<unknown, unknown, void> {
   if (typeof streamIdleMs !== "number" || !(streamIdleMs >= 1 && streamIdleMs <= MAX_IDLE_MS))
     throw new InvalidOptionError("streamIdleMs", streamIdleMs, `ms from 1 to ${MAX_IDLE_MS}`);
+  const { idempotencyKey } = fieldsOf(header);
+  if (idempotencyKey !== undefined)
+    throw new InvalidOptionError("idempotencyKey", idempotencyKey, "none for a stream");
+  const id = caller.newId();
   const [name, action, ...args] = call;
   const { priority = 1 } = given;
   const signal = given.signal ?? caller.signal;
@@ -55,7 +61,7 @@ export async function* readStream(
   signal?.throwIfAborted();
   signal?.addEventListener("abort", abandon, { once: true });
   try {
-    let request: Call = [name, Verb.OPEN, id, streamIdleMs, action, ...args];
+    let request = callOf(name, header, Verb.OPEN, [id, streamIdleMs, action, ...args]);
     for (; ; request = [name, Verb.NEXT, id]) {
       const answer = await caller.ask(target, request, options);
       const [step, value] = resultOf(answer, call) as StreamReply;

@@ -14,6 +14,7 @@ import type { KindOutline } from "../api/named/named-agents.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { declareTuple } from "../mailbox/small-writer.ts";
 import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../thread/names.ts";
+import { type CallHeader, callOf, withKey, withoutHeader } from "./call-header.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
 import { readStream, type StreamOptions, streamNeedsReader } from "./stream-reader.ts";
 
@@ -32,7 +33,14 @@ export interface Caller {
   readonly signal?: AbortSignal | undefined;
 }
 
-const OPTIONS: readonly string[] = ["timeoutMs", "signal", "priority", "oneWay", "streamIdleMs"];
+const OPTIONS: readonly string[] = [
+  "timeoutMs",
+  "signal",
+  "priority",
+  "oneWay",
+  "streamIdleMs",
+  "idempotencyKey",
+];
 
 type StubOptions = StreamOptions & { readonly oneWay?: boolean };
 
@@ -41,8 +49,16 @@ class Stub {
   readonly #name: string;
   readonly #target: number;
   readonly #options: StubOptions;
+  readonly #header: CallHeader | undefined;
 
-  constructor(caller: Caller, name: string, target: number, options: StubOptions) {
+  constructor(
+    caller: Caller,
+    name: string,
+    target: number,
+    options: StubOptions,
+    header: CallHeader | undefined,
+  ) {
+    this.#header = header;
     this.#caller = caller;
     this.#name = name;
     this.#target = target;
@@ -61,13 +77,12 @@ class Stub {
     }
     for (const action of Object.keys(actions)) {
       function value(this: Stub, ...args: unknown[]): unknown {
-        const name = this.#name;
-        return this.#send(callOf(name, action, args));
+        return this.#send(callOf(this.#name, this.#header, action, args));
       }
       function stream(this: Stub, ...args: unknown[]): unknown {
         if (this.#options.oneWay === true) throw streamNeedsReader(name, action);
         const call: Call = [this.#name, action, ...args];
-        return readStream(this.#caller, this.#target, call, this.#caller.newId(), this.#options);
+        return readStream(this.#caller, this.#target, call, this.#header, this.#options);
       }
       const method = actions[action].stream ? stream : value;
       Object.defineProperty(AgentHandle.prototype, action, { value: method, configurable: true });
@@ -89,7 +104,7 @@ class Stub {
     if (this.#options.oneWay === true)
       return this.#caller.oneWay(this.#target, call, this.#options);
     return this.#caller.ask(this.#target, call, this.#options).then(
-      (answer) => resultOf(answer, call),
+      (answer) => resultOf(answer, withoutHeader(call)),
       (error) => {
         const isCutOff =
           error instanceof UndeliverableError && this.#caller.isStopping?.() === true;
@@ -97,13 +112,6 @@ class Stub {
       },
     );
   }
-}
-
-/** A spread grows its array item by item, so the usual lengths are written out. */
-function callOf(name: string, action: string, args: readonly unknown[]): Call {
-  if (args.length === 0) return [name, action];
-  if (args.length === 1) return [name, action, args[0]];
-  return args.length === 2 ? [name, action, args[0], args[1]] : [name, action, ...args];
 }
 
 /** An object with a method for any action: only a device knows its own. */
@@ -137,6 +145,7 @@ function withDefaults(options: GetOptions | undefined, defaults: StubOptions): S
 interface StubKind {
   readonly Handle: typeof Stub;
   readonly defaults: StubOptions;
+  readonly isRemote: boolean;
   readonly prefix: string;
   readonly prefixHash: number;
 }
@@ -153,6 +162,7 @@ export class Stubs {
       this.#kinds.set(kind.name, {
         Handle: Stub.classFor(kind),
         defaults: defaultsOf(kind),
+        isRemote: kind.remote === true,
         prefix,
         prefixHash: hashPrefix(prefix),
       });
@@ -160,18 +170,24 @@ export class Stubs {
   }
 
   /** A handle of `kind:key`. Throws MESH_UNKNOWN_KIND, and InvalidOptionError for a key or option. */
-  get(caller: Caller, kind: string, key: string, options?: GetOptions): object {
+  get(
+    caller: Caller,
+    kind: string,
+    key: string,
+    options?: GetOptions,
+    origin?: CallHeader,
+  ): object {
     const found = this.#kinds.get(kind);
     if (found === undefined) throw unknownKind(kind, this.#kinds.keys());
     checkKey(key);
     const { coordinatorBase, sectors } = this.#topology;
     const target = coordinatorBase + sectorOfHash(hashOf(key, found.prefixHash), sectors);
-    return new found.Handle(
-      caller,
-      found.prefix + key,
-      target,
-      withDefaults(options, found.defaults),
-    );
+    const settings = withDefaults(options, found.defaults);
+    const once = options?.idempotencyKey;
+    if (once !== undefined && found.isRemote)
+      throw new InvalidOptionError("idempotencyKey", once, "none: a device stores no results");
+    const header = once === undefined ? origin : withKey(origin, once);
+    return new found.Handle(caller, found.prefix + key, target, settings, header);
   }
 }
 

@@ -2,6 +2,7 @@ import type { AgentCell } from "../actors/cell.ts";
 import type { PendingSend } from "../actors/commit.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Activation } from "./activation.ts";
+import type { CallHeader } from "./call-header.ts";
 import type { Call } from "./calls.ts";
 import type { KindEntry } from "./catalog.ts";
 import { stateAt } from "./record.ts";
@@ -28,6 +29,7 @@ export class Transaction {
   readonly activation: Activation;
   readonly kind: KindEntry;
   readonly cell: AgentCell;
+  header: CallHeader | undefined = undefined;
   /** The action has had access to the state, and so may have changed it. */
   hasState = false;
   isDestroying = false;

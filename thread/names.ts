@@ -68,3 +68,6 @@ export function sectorOfHash(hash: number, sectors: number): number {
 export function hashRange(sector: number, sectors: number, count = 1): [from: number, to: number] {
   return [Math.ceil((sector * HASHES) / sectors), Math.ceil(((sector + count) * HASHES) / sectors)];
 }
+
+/** The verb of a call that says who made it: `[name, HEADER_VERB, header, action, ...args]`. */
+export const HEADER_VERB = 8;

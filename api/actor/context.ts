@@ -98,6 +98,8 @@ export interface Timers<Message> {
 export interface Envelope {
   /** The sender; undefined when the message came from outside the mesh. */
   readonly sender: ActorRef | undefined;
+  /** In an action: `kind:key` of the named agent or device that called it. */
+  readonly senderName?: string;
   /** The sender's sequence number. Together with `sender` it identifies the message. */
   readonly sequence: number;
   readonly priority: Priority;

@@ -17,12 +17,19 @@ export interface CallOptions {
   readonly priority?: Priority;
   /** A stream that is not read for this long is cancelled, ms, up to an hour. Default 60,000; with `llm`, as `timeoutMs`. */
   readonly streamIdleMs?: number;
+  /**
+   * Text of up to 512 bytes. For at least 24 hours, a call of the same agent and action with the same key returns the
+   * first result, and runs nothing. A call that threw is not remembered. Other arguments give MESH_KEY_REUSED.
+   */
+  readonly idempotencyKey?: string;
   readonly oneWay?: false;
 }
 
 /** Options of `get` for calls that do not wait for their action. An error of the action makes a dead letter. */
 export interface OneWayOptions {
   readonly oneWay: true;
+  /** As for other calls: a repeated call runs nothing. */
+  readonly idempotencyKey?: string;
   /** Until the call is accepted: rejects it with the signal's reason, and its action does not run. */
   readonly signal?: AbortSignal;
   /** Default 1. */

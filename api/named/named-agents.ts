@@ -1,3 +1,4 @@
+import type { ClientPort } from "./client-port.ts";
 import type { CallOptions, NamedAccess, OneWayOptions } from "./handle.ts";
 
 /** What a thread that does not load the kinds' module knows of an action. */
@@ -15,6 +16,8 @@ export interface KindOutline {
   readonly name: string;
   readonly version: number;
   readonly actions: Readonly<Record<string, ActionOutline>>;
+  /** The names of its events, if it can be subscribed to. */
+  readonly events?: readonly string[];
   /** The default timeout of calls, ms, if it is longer than usual because actions may wait for a language model. */
   readonly timeoutMs?: number;
   /** Its agents join from outside. They take any action, so `actions` is empty. */
@@ -63,6 +66,8 @@ export interface StoredQuery {
 /** The named agents of a mesh, for tools that do not know the kinds' types. A name is `kind:key`. */
 export interface NamedAgents extends NamedAccess {
   readonly kinds: readonly KindOutline[];
+  /** For servers that call on behalf of clients, such as `attachMesh`. */
+  readonly port: ClientPort;
   /** Calls an action as a handle does. Also rejects with MESH_UNKNOWN_KIND and MESH_UNKNOWN_ACTION. */
   call(
     name: string,
