@@ -30,6 +30,8 @@ export class BudgetShares {
   /** Key of these budgets among those of all agent modules. */
   readonly #name: string;
   readonly #log: Log;
+  /** Spending still counts after all nodes have stopped. */
+  readonly #isLasting: boolean;
   /** The purses that have a limit. */
   readonly #purses: readonly number[];
   /** By purse: total reserved from the ledger, minus what was returned. */
@@ -48,7 +50,8 @@ export class BudgetShares {
   #isApart = false;
   readonly #timer: NodeJS.Timeout;
 
-  constructor(budget: BudgetTree, nodes: LedgerNodes, name: string, log: Log) {
+  constructor(budget: BudgetTree, nodes: LedgerNodes, name: string, log: Log, isLasting = false) {
+    this.#isLasting = isLasting;
     this.#budget = budget;
     this.#nodes = nodes;
     this.#name = name;
@@ -164,7 +167,7 @@ export class BudgetShares {
   #livingIn(ledger: BudgetLedger, living: ReadonlySet<string>): BudgetLedger {
     const left = withoutGone(ledger, living);
     const isNew = this.#reported === undefined && Object.keys(left.nodes).length === 0;
-    return isNew ? NEW_LEDGER : left;
+    return isNew && !this.#isLasting ? NEW_LEDGER : left;
   }
 
   #allWrittenOff(): Float64Array {
@@ -180,14 +183,17 @@ export function shareBudget(
   nodes: LedgerNodes | undefined,
   name: string,
   log: Log,
+  isLasting = false,
 ): AdapterService {
   const purses = limitedPurses(budget);
-  if (nodes !== undefined && purses.length > 0) return new BudgetShares(budget, nodes, name, log);
+  if (nodes !== undefined && purses.length > 0)
+    return new BudgetShares(budget, nodes, name, log, isLasting);
   for (const purse of purses) budget.put(purse, budget.limitOf(purse) ?? 0);
   return {};
 }
 
-function limitedPurses(budget: BudgetTree): readonly number[] {
+/** The purses that have a limit. */
+export function limitedPurses(budget: BudgetTree): readonly number[] {
   const purses = Array.from({ length: budget.purses }, (_, purse) => purse);
   return purses.filter((purse) => budget.limitOf(purse) !== undefined);
 }

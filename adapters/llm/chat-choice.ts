@@ -16,6 +16,8 @@ const PIECEWISE =
   /^(?:text|refusal|reasoning|reasoning_content|thinking|summary|transcript|arguments|input)$/;
 /** Types of list items that the next item of the same type continues. */
 const CONTINUED = /^(?:text|refusal|thinking|reasoning\.text|reasoning\.summary)$/;
+/** Fields that DeepSeek and OpenRouter want back with a tool call, even if the model did not reason. */
+const KEPT_EMPTY = ["reasoning_content", "reasoning_details"];
 /** Finish reasons of an answer that was withheld. */
 const FILTERED: ReadonlySet<string> = new Set(["content_filter", "refusal"]);
 
@@ -45,6 +47,8 @@ export class ChatChoice {
     this.hasWholeMessage ||= isWhole;
     const { content, tool_calls: calls, ...rest } = fieldsOf(choice.delta ?? choice.message);
     merge(this.#message, rest);
+    for (const name of KEPT_EMPTY)
+      if (Object(rest[name]).length === 0) this.#message[name] ??= rest[name];
     merge(this.#logprobs, fieldsOf(choice.logprobs));
     const audio = textOf(fieldsOf(rest.audio).data);
     if (audio !== "") this.#audio.push(Buffer.from(audio, "base64"));

@@ -1,7 +1,7 @@
 /** Builds chat completion requests and bounds their cost. */
 import type { LlmChatMessage, LlmMessage } from "../../api/mesh/llm-api.ts";
 import { withCollections } from "../shared/message-body.ts";
-import { type Fields, isFields } from "./json-fields.ts";
+import { type Fields, isFields, listOf } from "./json-fields.ts";
 import type { Amount } from "./llm-budget.ts";
 
 /** The two names of the limit on completion tokens. */
@@ -68,6 +68,7 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
     maxTokens: ownLimit,
     max_tokens: oldLimit,
     max_completion_tokens: newLimit,
+    max_output_tokens: outputLimit,
     expectedTokens,
     ...own
   } = asLlmMessage(message);
@@ -76,7 +77,7 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
   const { model = defaults.model, stream = true, stream_options: streaming, ...fields } = all;
   if (typeof model !== "string") throw new TypeError(`model: expected text, got ${typeof model}`);
   const conversation = conversationOf(system, prompt, messages);
-  const limit = ownLimit ?? newLimit ?? oldLimit ?? defaults.maxTokens;
+  const limit = ownLimit ?? newLimit ?? oldLimit ?? outputLimit ?? defaults.maxTokens;
   const maxTokens = limit === undefined ? undefined : count("maxTokens", limit, MAX_TOKENS);
   const limitField = newLimit ? "max_completion_tokens" : defaults.maxTokensField;
   const expected = Math.min(
@@ -94,7 +95,7 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
       const name = [limitField, ...LIMIT_FIELDS].find((each) => !omitted.has(each));
       const body = {
         model,
-        messages: conversation,
+        messages: conversation.map((each) => withoutFields(each, omitted)),
         ...fields,
         ...(isStreamed && {
           stream,
@@ -111,6 +112,21 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
     wantsJson: /^json_/.test(Object(fields.response_format).type),
     weight: (TOKENS_TO_BEGIN + reading + expected) / TOKENS_PER_WEIGHT,
   };
+}
+
+/** The fields of assistant messages that an endpoint may send but not take back, as `messages.NAME`. */
+export function optionalMessageFields(messages: unknown): string[] {
+  return listOf(messages)
+    .flatMap((message) => (message.role === "assistant" ? Object.keys(message) : []))
+    .filter((name) => !/^(role|content|tool_calls|function_call|name)$/.test(name))
+    .map((name) => `messages.${name}`);
+}
+
+function withoutFields(message: LlmChatMessage, omitted: ReadonlySet<string>): object {
+  if (omitted.size === 0 || message.role !== "assistant") return message;
+  return Object.fromEntries(
+    Object.entries(message).filter(([name]) => !omitted.has(`messages.${name}`)),
+  );
 }
 
 /** The cost of these token counts. */

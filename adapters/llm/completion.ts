@@ -10,13 +10,20 @@ import { untilAborted } from "../../platform/until-aborted.ts";
 import { originOf } from "../shared/http-pool.ts";
 import { isRetryableError, isTooLong, TOO_LONG, wasNeverSent } from "../shared/http-retry.ts";
 import type { ModelChoice } from "./chat-choice.ts";
-import { amountOf, type ChatRequest, DEFAULT_MAX_TOKENS, LIMIT_FIELDS } from "./chat-request.ts";
+import {
+  amountOf,
+  type ChatRequest,
+  DEFAULT_MAX_TOKENS,
+  LIMIT_FIELDS,
+  optionalMessageFields,
+} from "./chat-request.ts";
 import { ChatResponse } from "./chat-response.ts";
 import { EndpointError } from "./endpoint-error.ts";
 import type { Fields } from "./json-fields.ts";
 import type { Amount, BudgetTree, Refusal } from "./llm-budget.ts";
 import { HOUR_MS, type ModelSettings, NANO_USD } from "./model-settings.ts";
 import { CallerError, type ChatTransport, NOT_A_COMPLETION } from "./openai-transport.ts";
+import type { OutputFormat, OutputRequest } from "./output-formats.ts";
 import type { SharedBackoff } from "./shared-backoff.ts";
 
 /** What a client uses for all its calls. */
@@ -25,6 +32,8 @@ export interface ModelPorts {
   readonly clock: Clock;
   /** Absent for unlimited spending. */
   readonly budget?: BudgetTree;
+  /** Resolves when what has been spent and reserved would survive a crash. */
+  readonly saveSpending?: (() => Promise<unknown>) | undefined;
   /** Absent if a rate limit concerns only the call that meets it, and counts as one of its attempts. */
   readonly pause?: {
     readonly shared: SharedBackoff;
@@ -46,6 +55,10 @@ export interface ModelCall {
   readonly onDelta?: ((delta: LlmDelta) => void) | undefined;
   /** Whether the caller can discard output after a `restart` delta. Otherwise a stream that breaks is not retried. */
   readonly canRestart?: boolean;
+  /** `onDelta` gets no pieces of tool calls, so these alone do not prevent another attempt. */
+  readonly omitsToolDeltas?: boolean;
+  /** Asks for JSON, in a form that the endpoint accepts. */
+  readonly output?: OutputRequest | undefined;
   /** Told what the call waits for. */
   readonly waitsFor?: (what: string) => void;
   /** Default: a real timer. */
@@ -58,8 +71,10 @@ export interface ModelCall {
 export interface ModelTraits {
   /** Request fields that it refuses. */
   readonly omitted: Set<string>;
-  /** It has used up the default limit by reasoning. */
-  needsRoomToReason: boolean;
+  /** It has used up the default limit by reasoning, or in a tool call or JSON. */
+  needsHigherLimit: boolean;
+  /** By schema, the format in which it has last accepted that. */
+  readonly outputFormats: Map<string, OutputFormat>;
   /** The most by which it has exceeded a limit. xAI's limit does not cover reasoning. */
   overrunTokens: number;
 }
@@ -91,8 +106,8 @@ interface Failed {
   readonly body: Fields;
 }
 
-/** The default limit for a model that has used up {@link DEFAULT_MAX_TOKENS} by reasoning. */
-const REASONING_TOKENS = 16_384;
+/** The default limit for a model that has used up {@link DEFAULT_MAX_TOKENS} without a usable answer. */
+const HIGHER_LIMIT = 16_384;
 /** The default limits of a request grow with `maxTokens`, so that every answer within it arrives. */
 const LEAST_TIMEOUT_MS = 120_000;
 const TIMEOUT_MS_PER_TOKEN = 100;
@@ -145,18 +160,21 @@ export class Completion {
     this.#origin = originOf(settings.endpoint.url);
   }
 
-  /** Makes the call. Without a limit from the user, a model that runs out of tokens while reasoning gets more. */
+  /** Makes the call. Without a limit from the user, an answer that is cut off and therefore useless gets more tokens. */
   async run(): Promise<Answered> {
     const { maxTokens } = this.#request;
     if (maxTokens !== undefined) return this.#retry(maxTokens);
-    if (this.#traits.needsRoomToReason) return this.#withRoomToReason(DEFAULT_MAX_TOKENS);
+    if (this.#traits.needsHigherLimit) return this.#withHigherLimit(DEFAULT_MAX_TOKENS);
     const first = this.#retry(DEFAULT_MAX_TOKENS);
-    const ranOut = await first.then(ranOutReasoning, (error) => error?.cause?.isOutOfTokens);
+    const isUseless = (answer: Answered): boolean =>
+      ranOutReasoning(answer) ||
+      (answer.finish === "length" && Boolean(answer.toolCalls ?? this.#call.output));
+    const ranOut = await first.then(isUseless, (error) => error?.cause?.isOutOfTokens);
     const hasLimit = LIMIT_FIELDS.some((field) => !this.#traits.omitted.has(field));
     if (!ranOut || !hasLimit || this.#isCommitted) return first;
     try {
-      const answer = await this.#withRoomToReason(2 * DEFAULT_MAX_TOKENS);
-      this.#traits.needsRoomToReason = true;
+      const answer = await this.#withHigherLimit(2 * DEFAULT_MAX_TOKENS);
+      this.#traits.needsHigherLimit = true;
       return answer;
     } catch (error) {
       const isTooMuch =
@@ -166,9 +184,9 @@ export class Completion {
     }
   }
 
-  /** Asks for {@link REASONING_TOKENS}, or for half of what the budget has left, but for at least `least`. */
-  async #withRoomToReason(least: number): Promise<Answered> {
-    for (let maxTokens = REASONING_TOKENS; ; ) {
+  /** Asks for {@link HIGHER_LIMIT}, or for half of what the budget has left, but for at least `least`. */
+  async #withHigherLimit(least: number): Promise<Answered> {
+    for (let maxTokens = HIGHER_LIMIT; ; ) {
       try {
         return await this.#retry(maxTokens);
       } catch (error) {
@@ -224,13 +242,17 @@ export class Completion {
       "stream",
       ...(this.#settings.optional ?? []),
     ];
-    const refused = optional.find((field) => field in body && error.refuses(field));
+    const sent = [
+      ...optional.filter((field) => field in body),
+      ...optionalMessageFields(body.messages),
+    ];
+    const refused = sent.find((field) => error.refuses(field));
     if (refused !== undefined) this.#omitted.add(refused);
     return refused !== undefined;
   }
 
   async #attempt(maxTokens: number): Promise<Answered | Failed> {
-    const { transport, budget } = this.#ports;
+    const { transport, budget, saveSpending } = this.#ports;
     this.#call.signal.throwIfAborted();
     // Wait for a connection first, so that queued calls reserve no budget.
     const leave = await transport.enter(this.#call.signal);
@@ -240,9 +262,12 @@ export class Completion {
       await this.#waitOutPause();
       const most = this.#mostOf(maxTokens);
       slot = budget && (await this.#reserve(budget, most));
+      if (saveSpending) await untilAborted(saveSpending(), [this.#call.signal]);
       return await this.#send(maxTokens, most, bill);
     } finally {
       if (slot !== undefined) budget?.settle(slot, bill.cost);
+      // Until the refund is saved, a crash only counts too much.
+      if (slot !== undefined) saveSpending?.().catch(() => {});
       leave();
     }
   }
@@ -291,7 +316,7 @@ export class Completion {
     if (error instanceof CallerError) throw error.cause;
     signal.throwIfAborted();
     // A complete answer has been billed, so it is used even if the stream failed afterwards.
-    if (isWhole) return this.#answered(response, bill.cost, sentMs);
+    if (isWhole) return this.#answered(response, bill.cost, sentMs, maxTokens);
     return { error: error ?? new Error("the stream ended prematurely"), body };
   }
 
@@ -303,7 +328,7 @@ export class Completion {
     return omitted;
   }
 
-  #answered(response: ChatResponse, cost: Amount, sentMs: number): Answered {
+  #answered(response: ChatResponse, cost: Amount, sentMs: number, maxTokens: number): Answered {
     const { usage, firstMs, estimatedTokens } = response;
     const nowMs = this.#ports.clock.nowMs();
     const omitted = this.#fieldsToOmit();
@@ -312,8 +337,13 @@ export class Completion {
     this.#ports.pause?.shared.clear();
     this.#restartBefore(response);
     const [first, ...alternatives] = response.results(this.#request.wantsJson);
+    // Some servers report `tool_calls` even for a call that the limit has cut off.
+    const isCutOff =
+      (usage?.completionTokens ?? 0) >= maxTokens &&
+      first.toolCalls?.some(({ input }) => input === undefined);
     return {
       ...first,
+      ...(isCutOff && { finish: "length" }),
       ...(alternatives.length > 0 && { alternatives }),
       promptTokens: usage?.promptTokens ?? this.#request.mostPromptTokens,
       completionTokens: usage?.completionTokens ?? estimatedTokens,
@@ -325,8 +355,8 @@ export class Completion {
   }
 
   #show(delta: LlmDelta, response: ChatResponse): void {
-    const { onDelta, canRestart } = this.#call;
-    if (onDelta === undefined) return;
+    const { onDelta, canRestart, omitsToolDeltas } = this.#call;
+    if (onDelta === undefined || (omitsToolDeltas && delta.type === "tool-call")) return;
     try {
       this.#restartBefore(response);
       this.#shown = response;

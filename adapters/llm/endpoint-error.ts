@@ -38,7 +38,7 @@ const STATUS_BY_NAME: readonly (readonly [RegExp, number])[] = [
 ];
 /** How endpoints say that they do not know a field, as opposed to disliking its value. */
 const UNKNOWN_FIELD =
-  /unsupported|not support|unrecognized|unknown|unexpected|extra|not (?:permitted|allowed)|be verified/i;
+  /unsupported|not support|unrecognized|unknown|unexpected|extra|not (?:permitted|allowed)|be verified|please remove/i;
 /** Gemini and OpenAI name the wait in the message. */
 const WAIT_IN_TEXT = /(?:retry|try again) in (\d+(?:\.\d+)?)(m?s)\b/i;
 
@@ -100,7 +100,7 @@ export class EndpointError extends Error {
 
   /** Whether the endpoint says that it does not accept this request field. */
   refuses(field: string): boolean {
-    if (!new RegExp(`\\b${field}\\b`).test(this.text)) return false;
+    if (!this.text.split(/\W+/).includes(field.replace(/^messages\./, ""))) return false;
     // Its value cannot be wrong, so any complaint is about the field.
     return field === "stream_options" || UNKNOWN_FIELD.test(this.text);
   }

@@ -24,9 +24,7 @@ export function sharedBytes(_options: unknown, topology: Topology, threads: numb
 
 /** Creates the LLM behavior. Throws InvalidOptionError for a bad option. */
 export function createAgent(options: LlmAgentOptions, host: AgentHost): Behavior {
-  // Main notifies the other nodes. The call fails only when the mesh is shutting down.
-  const onPause = (): void => void host.call("paused").catch(() => {});
-  const client = openModel(FIELD, options, { ...host, onPause });
+  const client = openModel(FIELD, options, host);
   const { maxPayloadBytes = Number.POSITIVE_INFINITY } = host;
   return defineAgent<null, unknown, unknown>({
     capabilities: client.settings.capabilities,

@@ -1,4 +1,5 @@
 /** Connects a model client to the budgets and the rate-limit pause that all threads and nodes of a mesh share. */
+import { join } from "node:path";
 import type { AdapterService, AgentHost } from "../../api/mesh/agent-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Topology } from "../../coordination/topology.ts";
@@ -9,12 +10,21 @@ import { ModelClient } from "./model-client.ts";
 import { readModelSettings } from "./model-settings.ts";
 import { type ChatTransport, OpenAiTransport } from "./openai-transport.ts";
 import { PAUSE_BYTES, SharedBackoff } from "./shared-backoff.ts";
+import { SpendingFile } from "./spending-file.ts";
+
+/** What a worker asks of main: to tell the other nodes of a pause, and to store the spending. */
+const [PAUSED, SPENT] = ["paused", "spent"];
+
+/** Whether a worker's request is for the service of {@link attendModel}. */
+export function isModelRequest(request: unknown): boolean {
+  return request === PAUSED || request === SPENT;
+}
 
 /** The thread that a client is opened on. */
 export interface ModelHost
   extends Pick<AgentHost, "thread" | "topology" | "shared" | "clock" | "log"> {
-  /** Called when a pause begins. It should have main run `call` of {@link attendModel}'s service. */
-  onPause(): void;
+  /** Has main run `call` of {@link attendModel}'s service. */
+  call(request: string): Promise<unknown>;
   /** Where the model's memory begins in `shared`, bytes; a multiple of 8. Default 0. */
   readonly offset?: number;
   /** Replaces the network, for tests. */
@@ -36,31 +46,45 @@ export function modelBytes(topology: Topology, threads: number): number {
 export function openModel(field: string, options: unknown, host: ModelHost): ModelClient {
   const { thread, topology, shared, offset = 0, clock, log } = host;
   const settings = readModelSettings(field, options);
+  const isLimited = Object.values(settings.limits).some(Boolean);
+  // The call fails only when the mesh is shutting down.
+  const onBegin = (): void => void host.call(PAUSED).catch(() => {});
   return new ModelClient(settings, {
     transport: host.transport ?? new OpenAiTransport(settings.endpoint),
     clock,
     budget: new BudgetTree(shared, offset + PAUSE_BYTES, topology, settings.limits, thread),
-    pause: { shared: new SharedBackoff(shared, offset), log, onBegin: () => host.onPause() },
+    pause: { shared: new SharedBackoff(shared, offset), log, onBegin },
+    saveSpending: isLimited ? () => host.call(SPENT) : undefined,
   });
 }
 
 /** The main-thread side: funds this node's budgets and shares the pause with the other nodes. */
 export function attendModel(
   field: string,
-  { topology, nodes }: Pick<Mesh, "topology" | "nodes">,
+  { topology, nodes, dataDir }: Pick<Mesh, "topology" | "nodes" | "dataDir">,
   options: unknown,
   { shared, offset = 0, name, log, clock }: ModelServiceHost,
 ): AdapterService {
-  const { limits } = readModelSettings(field, options);
+  const { limits, period = "" } = readModelSettings(field, options);
   const budget = new BudgetTree(shared, offset + PAUSE_BYTES, topology, limits, 0);
-  const shares = shareBudget(budget, nodes, name, log);
+  const isLasting = dataDir !== undefined && Object.values(limits).some(Boolean);
+  // Next to the journal, so that `fresh` sets it aside too.
+  const file =
+    isLasting && nodes === undefined
+      ? new SpendingFile(join(dataDir, "journal", `llm-spending-${name}.json`), period, budget)
+      : undefined;
+  const ledger = period === "" ? name : `${name} ${period}`;
+  const shares = file ? {} : shareBudget(budget, nodes, ledger, log, isLasting);
   const pause = new SharedBackoff(shared, offset);
   const broadcast = nodes && new BackoffBroadcast({ pause, nodes, name, clock });
   return {
-    call: async () => broadcast?.tell(),
-    close: () => {
+    call: async (request) => (request === SPENT ? file?.save() : broadcast?.tell()),
+    close: async () => {
       broadcast?.close();
-      return shares.close?.();
+      await shares.close?.();
+      await file
+        ?.save()
+        .catch(({ message }) => log.warn({ error: message }, "refunds of the budget are lost"));
     },
   };
 }

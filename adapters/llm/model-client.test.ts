@@ -53,7 +53,8 @@ async function endpoint(replies, { path = "/v1", ...more } = {}) {
   const shared = new SharedArrayBuffer(modelBytes(topology, 2));
   const ports = { shared, clock: systemClock, log };
   const onPause = vi.fn();
-  const client = openModel("llm", options, { ...ports, thread: 1, topology, onPause });
+  const call = async (request) => request === "paused" && onPause();
+  const client = openModel("llm", options, { ...ports, thread: 1, topology, call });
   attendModel("llm", { topology, nodes: undefined }, options, { ...ports, name: "llm" });
   const ask = (message = "hello", call = {}) => client.complete(message, { ...NEVER, ...call });
   const spent = () => new BudgetTree(shared, PAUSE_BYTES, topology, {}, 0).spentFrom(1);
@@ -433,7 +434,10 @@ describe("the budget", () => {
   });
 
   test("in dollars refuses a model whose price is unknown", async () => {
-    const { ask } = await endpoint([OK], { budget: { mesh: { usd: 1 } } });
+    const { ask } = await endpoint([OK], {
+      price: { input: 1, output: 1 },
+      budget: { mesh: { usd: 1 } },
+    });
     await expect(ask({ prompt: "hi", model: "dear" })).rejects.toThrow(/^model: expected m,/);
   });
 

@@ -1,9 +1,11 @@
 /** The client for language models that agents and the console share. It needs no agent context. */
 import type { LlmAnswer, LlmChatMessage, LlmDelta } from "../../api/mesh/llm-api.ts";
 import { setNewest } from "../../coordination/bounded-map.ts";
-import { chatRequest } from "./chat-request.ts";
+import { type ChatRequest, chatRequest } from "./chat-request.ts";
 import { Completion, type ModelCall, type ModelPorts, type ModelTraits } from "./completion.ts";
+import { fieldsOf } from "./json-fields.ts";
 import type { ModelSettings } from "./model-settings.ts";
+import { OUTPUT_FORMATS, type OutputFormat, refusesFormat, withOutput } from "./output-formats.ts";
 
 export type { ModelCall, ModelPorts } from "./completion.ts";
 
@@ -12,6 +14,8 @@ export type ModelAnswer = LlmAnswer & { readonly message: LlmChatMessage };
 
 /** Models whose traits are remembered. A message can name any model. */
 const MAX_MODELS = 64;
+/** Schemas whose format is remembered for each model. */
+const MAX_SCHEMAS = 64;
 
 /** One thread's client for one endpoint. */
 export class ModelClient {
@@ -43,11 +47,29 @@ export class ModelClient {
       );
     const traits = this.#traits.get(model) ?? {
       omitted: new Set(omitted),
-      needsRoomToReason: false,
+      needsHigherLimit: false,
+      outputFormats: new Map(),
       overrunTokens: 0,
     };
     setNewest(this.#traits, model, traits, MAX_MODELS);
-    return new Completion(this.settings, this.#ports, traits, request, call).run();
+    const run = (asked: ChatRequest): Promise<ModelAnswer> =>
+      new Completion(this.settings, this.#ports, traits, asked, call).run();
+    const { output } = call;
+    if (output === undefined) return run(request);
+    const runAs = (format: OutputFormat): Promise<ModelAnswer> =>
+      run(chatRequest(withOutput(fieldsOf(message), output, format, chat.system), chat));
+    if (!output.isEnforced) return runAs("prompt");
+    // A refusal may be about this schema alone, or about a format together with tools.
+    const key = JSON.stringify([output.schema, "tools" in fieldsOf(message)]);
+    for (let i = OUTPUT_FORMATS.indexOf(traits.outputFormats.get(key) ?? "json_schema"); ; i++) {
+      try {
+        const answer = await runAs(OUTPUT_FORMATS[i]);
+        if (i > 0) setNewest(traits.outputFormats, key, OUTPUT_FORMATS[i], MAX_SCHEMAS);
+        return answer;
+      } catch (error) {
+        if (i === OUTPUT_FORMATS.length - 1 || !refusesFormat(error)) throw error;
+      }
+    }
   }
 
   /**

@@ -5,15 +5,18 @@ import type { BackOff } from "../../platform/back-off.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { splitLogin } from "../shared/http-headers.ts";
 import { type ChatDefaults, chatRequest, LIMIT_FIELDS, MAX_TOKENS } from "./chat-request.ts";
-import { type Fields, isFields } from "./json-fields.ts";
+import { type Fields, fieldsOf, isFields } from "./json-fields.ts";
 import type { Limits } from "./llm-budget.ts";
 import type { Endpoint } from "./openai-transport.ts";
+import { RESPONSES_DEFAULTS } from "./responses-api.ts";
 
 /** The validated options of a model. */
 export interface ModelSettings {
   readonly endpoint: Endpoint;
   readonly chat: ChatDefaults;
   readonly limits: Limits;
+  /** Stored spending counts only if it has this label. */
+  readonly period?: string | undefined;
   /** Undefined for a limit that grows with `maxTokens`. */
   readonly timeoutMs: number | undefined;
   readonly maxResponseBytes: number | undefined;
@@ -35,6 +38,7 @@ const NANO_USD_PER_TOKEN = 1000;
 
 const MEMBERS: readonly (keyof LlmAgentOptions)[] = [
   "url",
+  "api",
   "model",
   "apiKey",
   "headers",
@@ -60,10 +64,13 @@ const NOT_IN_REQUEST = ["model", "messages", "prompt", "system", "maxTokens", ..
 /** Reads {@link LlmAgentOptions}. Throws InvalidOptionError, which names the option as a member of `field`. */
 export function readModelSettings(field: string, options: unknown): ModelSettings {
   const read = new KindOptions(field, options, MEMBERS);
+  const endpoint = readEndpoint(field, read);
+  const defaults = endpoint.api === "responses" ? RESPONSES_DEFAULTS : {};
   return {
-    endpoint: readEndpoint(field, read),
-    chat: readChat(field, read),
-    limits: readLimits(read),
+    endpoint,
+    chat: readChat(field, read, defaults),
+    ...readBudget(field, read),
+    ...("include" in defaults && { optional: ["include"] }),
     timeoutMs: optionalNumber(read, "timeoutMs", 1, HOUR_MS),
     maxResponseBytes: optionalNumber(read, "maxResponseBytes", 1, 67_108_864),
     attempts: read.number("attempts", 10, 1, 1000),
@@ -86,10 +93,12 @@ function readEndpoint(field: string, read: KindOptions): Endpoint {
   const own = read.headers("headers");
   read.oneLogin("url", key !== undefined || "authorization" in own);
   const { url, headers: login } = splitLogin(given);
+  const isResponses = /\/responses\/*$/.test(new URL(url).pathname);
   // Azure takes a key in a header of its own, and an Entra token, which is a JWT, as a bearer token.
   const isAzureKey = new URL(url).searchParams.has("api-version") && !key?.startsWith("eyJ");
   return {
     url,
+    api: read.oneOf("api", isResponses ? ["responses"] : ["chat", "responses"]),
     headers: {
       "content-type": "application/json",
       accept: "text/event-stream, application/json",
@@ -102,7 +111,7 @@ function readEndpoint(field: string, read: KindOptions): Endpoint {
   };
 }
 
-function readChat(field: string, read: KindOptions): ChatDefaults {
+function readChat(field: string, read: KindOptions, defaults: Fields): ChatDefaults {
   const model = read.text("model");
   if (model === undefined) throw new InvalidOptionError(`${field}.model`, model, "a model");
   const price = read.within("price", ["input", "output"]);
@@ -112,7 +121,11 @@ function readChat(field: string, read: KindOptions): ChatDefaults {
   const chat = {
     model,
     system: read.text("system"),
-    fields: { ...readRequest(field, read), ...(temperature !== undefined && { temperature }) },
+    fields: {
+      ...defaults,
+      ...readRequest(field, read),
+      ...(temperature !== undefined && { temperature }),
+    },
     maxTokens: optionalNumber(read, "maxTokens", 1, MAX_TOKENS),
     maxTokensField: read.oneOf("maxTokensField", LIMIT_FIELDS),
     inputNanoUsd: dollars("input"),
@@ -137,18 +150,24 @@ function readRequest(field: string, read: KindOptions): Fields {
   throw new InvalidOptionError(`${field}.request`, taken, expected);
 }
 
-function readLimits(read: KindOptions): Limits {
-  const budget = read.within("budget", ["mesh", "sector", "cluster"]);
+function readBudget(field: string, read: KindOptions): Pick<ModelSettings, "limits" | "period"> {
+  const { input, output } = fieldsOf(read.raw("price"));
+  const budget = read.within("budget", ["mesh", "sector", "cluster", "period"]);
   const limitOf = (tier: string): Limits["mesh"] => {
     const limit = budget?.within(tier, ["usd", "tokens"]);
     if (limit === undefined) return undefined;
     const usd = optionalNumber(limit, "usd", 0, 1e9, true);
+    if (usd !== undefined && (input ?? output) === undefined) {
+      const expected = `{ input, output } in dollars per million tokens, which budget.${tier}.usd needs`;
+      throw new InvalidOptionError(`${field}.price`, undefined, expected);
+    }
     return {
       nanoUsd: usd === undefined ? undefined : usd * NANO_USD,
       tokens: optionalNumber(limit, "tokens", 0, 1e15),
     };
   };
-  return { mesh: limitOf("mesh"), sector: limitOf("sector"), cluster: limitOf("cluster") };
+  const limits = { mesh: limitOf("mesh"), sector: limitOf("sector"), cluster: limitOf("cluster") };
+  return { limits, period: budget?.text("period") };
 }
 
 function optionalNumber(

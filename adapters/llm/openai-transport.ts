@@ -5,6 +5,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { HttpPool } from "../shared/http-pool.ts";
 import { EndpointError } from "./endpoint-error.ts";
 import { type Fields, fieldsOf, parsed } from "./json-fields.ts";
+import { ResponsesReader, responsesBody } from "./responses-api.ts";
 
 /** The limits and callbacks of one request. */
 export interface ChatExchange {
@@ -41,6 +42,8 @@ export interface Endpoint {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly connections: number;
+  /** Default "chat". */
+  readonly api?: "chat" | "responses";
 }
 
 /** Error code for a successful response that is not a chat completion, such as a web page. */
@@ -91,10 +94,15 @@ export class OpenAiTransport implements ChatTransport {
       },
     };
     try {
-      const response = await sdk.client.chat.completions
-        .create(body as never, { fetchOptions: fetchOptions as never })
-        .asResponse();
-      return await readResponse(response, sdk, exchange);
+      const options = { fetchOptions: fetchOptions as never };
+      if (this.#endpoint.api !== "responses") {
+        const sent = sdk.client.chat.completions.create(body as never, options);
+        return await readResponse(await sent.asResponse(), sdk, exchange, "choices");
+      }
+      const sent = sdk.client.responses.create(responsesBody(body) as never, options);
+      const reader = new ResponsesReader(exchange.onChunk);
+      const onChunk = (event: unknown): void => reader.add(event);
+      return await readResponse(await sent.asResponse(), sdk, { ...exchange, onChunk }, "output");
     } catch (error) {
       if (failure !== undefined) throw failure;
       if (!(error instanceof sdk.APIError)) throw error;
@@ -115,7 +123,7 @@ export class OpenAiTransport implements ChatTransport {
     const { origin, pathname, search } = new URL(this.#endpoint.url);
     const client = new OpenAI({
       // Azure's portal shows the URL with its last part.
-      baseURL: origin + pathname.replace(/(?:\/chat\/completions)?\/*$/, ""),
+      baseURL: origin + pathname.replace(/(?:\/chat\/completions|\/responses)?\/*$/, ""),
       apiKey: "unused",
       maxRetries: 0,
       timeout: NEVER_MS,
@@ -145,6 +153,7 @@ async function readResponse(
   response: Response,
   { Stream, client }: Sdk,
   { signal, onChunk }: ChatExchange,
+  listField: "choices" | "output",
 ): Promise<boolean> {
   const reader = response.body?.getReader();
   const decoder = new TextDecoder();
@@ -162,7 +171,7 @@ async function readResponse(
       const completion = parsed(text);
       if (completion === undefined) throw notACompletion();
       onChunk(completion);
-      if (!Array.isArray(fieldsOf(completion).choices)) throw notACompletion();
+      if (!Array.isArray(fieldsOf(completion)[listField])) throw notACompletion();
       return true;
     }
     let tail = "\n";

@@ -6,7 +6,7 @@ export type { LlmChatMessage, LlmPart };
 
 /** A spending limit. An absent field is unlimited. */
 export interface LlmLimit {
-  /** US dollars, computed from `price`. */
+  /** US dollars, computed from `price`, which is then required. */
   readonly usd?: number;
   /** Prompt, completion and reasoning tokens together. */
   readonly tokens?: number;
@@ -20,8 +20,10 @@ export interface LlmLimit {
  * token, in hundreds of tokens. Twice the weight is assumed to take twice as long until measurements differ.
  */
 export interface LlmAgentOptions {
-  /** Base of the API, such as `http://127.0.0.1:11434/v1`. `/chat/completions` is called, and a query is kept. */
+  /** Base of the API, such as `http://127.0.0.1:11434/v1`. A query is kept. */
   readonly url: string;
+  /** Calls `/chat/completions` or `/responses`. Default "chat", unless the URL ends in `/responses`. */
+  readonly api?: "chat" | "responses";
   readonly model: string;
   /** Sent as a bearer token, and to a URL with `api-version` (Azure) also as `api-key`. No variable is read unasked. */
   readonly apiKey?: Secret;
@@ -33,7 +35,7 @@ export interface LlmAgentOptions {
   readonly request?: Readonly<Record<string, unknown>>;
   /**
    * Maximum completion tokens, unless the message overrides it, 1 to 1,000,000. Default 512, or 16,384 once the model
-   * has used up the 512 by reasoning.
+   * has used up the 512 by reasoning, or in a tool call or structured output.
    */
   readonly maxTokens?: number;
   /** The name that is tried first for that parameter. Default `max_tokens`. */
@@ -41,11 +43,12 @@ export interface LlmAgentOptions {
   /** US dollars per million prompt (`input`) and completion (`output`) tokens. Default 0. */
   readonly price?: { readonly input: number; readonly output: number };
   /**
-   * Budgets for one run of the mesh: for all agents together, per sector and per cluster. A call first reserves its
+   * Budgets for all agents together, per sector and per cluster. A call first reserves its
    * maximum from all three, and the unused part is returned. A call waits up to `timeoutMs` for reservations of others;
    * when the budget is spent it is CONFLICT (DATA_CONTRADICTION).
    *
-   * Nodes share the budgets for as long as any of them runs. Each takes what its calls need, or a sixteenth of the rest
+   * With a `dataDir`, spending survives restarts; without one it counts for as long as any node runs.
+   * Each node takes what its calls need, or a sixteenth of the rest
    * if that is more, and returns unused parts within 2 s. Without NATS a node has only what it took, and a lost node's
    * share counts as spent.
    */
@@ -53,6 +56,8 @@ export interface LlmAgentOptions {
     readonly mesh?: LlmLimit;
     readonly sector?: LlmLimit;
     readonly cluster?: LlmLimit;
+    /** Any label, such as "2030-01". A start with a new one counts from zero. */
+    readonly period?: string;
   };
   /** Time per prompt token relative to a completion token, 0 to 1. Default 0.05. */
   readonly promptCost?: number;

@@ -57,13 +57,15 @@ export const planner = defineKind({
   state: () => ({ messages: [] }),
   actions: {
     async *plan(ctx, question) {
+      const earlier = ctx.state.messages.length;
       const { messages, steps, usd } = yield* ctx.llm.stream({
         system: "You plan trips. Research each city, then recommend one in two sentences.",
         messages: ctx.state.messages,
         prompt: question,
         tools: { research },
       });
-      ctx.state.messages = messages;
+      // Another question may have been answered meanwhile.
+      ctx.state.messages.push(...messages.slice(earlier));
       yield { type: "done", steps, usd };
     },
   },

@@ -1,6 +1,7 @@
 /** Connects the module of named agents to the mesh's language model. */
 import {
   attendModel,
+  isModelRequest,
   type ModelHost,
   modelBytes,
   openModel,
@@ -37,9 +38,6 @@ export interface ThreadModel extends Pick<ModelPorts, "sleep"> {
   readonly callTimeoutMs: number;
 }
 
-/** A worker's request that main tell the other nodes of a pause. */
-const PAUSED = "paused";
-
 const FIELD = "llm";
 /** A call may take this long by default, or as long as this many requests that each use all their time. */
 const LEAST_CALL_MS = 600_000;
@@ -70,8 +68,6 @@ export function openThreadModel(plan: ModelPlan, host: AgentHost & ModelPorts): 
   const client = openModel(FIELD, options, {
     ...owner,
     offset: owner === host ? offsetOf(plan, host.shared, topology) : 0,
-    // The call fails only when the mesh is shutting down.
-    onPause: () => void owner.call(PAUSED).catch(() => {}),
     ...(transport && { transport }),
   });
   const neededMs = REQUESTS_PER_CALL * (options.timeoutMs ?? 0);
@@ -93,7 +89,7 @@ export function attendWithModel(
     const name = String(module);
     const model = attendModel(FIELD, mesh, plan.options, { shared, offset, name, clock, log });
     return {
-      call: async (request) => (request === PAUSED ? model.call?.(request) : serve(request)),
+      call: async (request) => (isModelRequest(request) ? model.call?.(request) : serve(request)),
       close: () => model.close?.(),
     };
   };

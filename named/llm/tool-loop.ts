@@ -40,17 +40,29 @@ export async function* runToolLoop(
   const toolbox = new Toolbox(ctx, tools);
   const { declarations } = toolbox;
   if (declarations.length > 0) fields.tools = declarations;
-  const schema = output === undefined ? undefined : askForOutput(output, fields);
+  const format = fields.response_format as Record<string, unknown> | undefined;
+  const schema =
+    output === undefined ? undefined : new ModelSchema("output", output, format, "response_format");
+  let misfits = 0;
+  let hasUsedTools = false;
   const spent = { promptTokens: 0, completionTokens: 0, usd: 0 };
   for (let steps = 1; ; steps++) {
-    const answer = yield* askModel(parts, { ...fields, messages: [...messages] });
+    const message: Record<string, unknown> = { ...fields, messages: [...messages] };
+    // A format would keep the model from calling tools, so it waits until the model has had its chance.
+    const isEnforced = declarations.length === 0 || misfits > (hasUsedTools ? 0 : 1);
+    const wanted = schema && askForOutput(message, schema, isEnforced, misfits > 0);
+    const modelCall = { ...call, output: wanted, omitsToolDeltas: true };
+    const answer = yield* askModel({ ...parts, call: modelCall }, message);
     const { text, finish, refusal, toolCalls = [] } = answer;
     spent.promptTokens += answer.promptTokens;
     spent.completionTokens += answer.completionTokens;
     spent.usd += answer.usd;
-    messages.push(answer.message);
+    messages.push(withValidCalls(answer));
     if (toolCalls.length > 0) {
-      if (steps === maxSteps) throw stepLimit(maxSteps, toolCalls, finish);
+      if (finish === "length" && toolCalls.some(({ input }) => input === undefined))
+        throw cutOff(toolCalls);
+      if (steps === maxSteps) throw stepLimit(maxSteps, toolCalls);
+      hasUsedTools = true;
       for (const { id, name, input } of toolCalls) yield { type: "tool-call", id, name, input };
       call.signal.throwIfAborted();
       ctx.waitsFor(`tools: ${namesOf(toolCalls)}`);
@@ -72,6 +84,7 @@ export async function* runToolLoop(
     if (problem === undefined) return { ...result, output: checked.value, messages, steps };
     if (steps === maxSteps || finish === "length") throw invalidOutput(problem, answer, steps);
     messages.push({ role: "user", content: `${problem}. Answer again, with only the JSON.` });
+    misfits++;
     yield { type: "invalid-output", problem };
   }
 }
@@ -103,16 +116,30 @@ function firstMessages(prompt: unknown, earlier: unknown = []): LlmChatMessage[]
   throw new InvalidOptionError("prompt", prompt, "text, or else `messages`");
 }
 
-/** Sets `response_format` in `fields`, unless the request has its own. */
-function askForOutput(output: unknown, fields: Record<string, unknown>): ModelSchema {
-  const given = fields.response_format as Record<string, unknown> | undefined;
-  const schema = new ModelSchema("output", output, given, "response_format");
-  // Not `strict`: that rejects every schema with an optional field.
-  fields.response_format ??= {
-    type: "json_schema",
-    json_schema: { name: "output", schema: schema.json },
-  };
-  return schema;
+/** Prepares `message`, and returns what the client is to add. The request's own `response_format` is never replaced. */
+function askForOutput(
+  message: Record<string, unknown>,
+  { json }: ModelSchema,
+  isEnforced: boolean,
+  isDescribed: boolean,
+): ModelCall["output"] {
+  const own = message.response_format;
+  if (isEnforced && message.tools) message.tool_choice = "none";
+  if (own === undefined) return { schema: json, isEnforced, isDescribed };
+  if (isEnforced) return undefined;
+  delete message.response_format;
+  return { schema: Object(own).json_schema?.schema ?? { type: "object" }, isEnforced, isDescribed };
+}
+
+/** Endpoints refuse a history with arguments that are not JSON. The tool's result tells the model of its mistake. */
+function withValidCalls({ message, toolCalls = [] }: Answer): LlmChatMessage {
+  if (!Array.isArray(message.tool_calls)) return message;
+  const calls = message.tool_calls.map((call, i) =>
+    toolCalls[i].input === undefined
+      ? { ...call, function: { ...call.function, arguments: "{}" } }
+      : call,
+  );
+  return { ...message, tool_calls: calls };
 }
 
 /** Endpoints that ignore `response_format` often put JSON into a Markdown code block. */
@@ -124,9 +151,13 @@ function namesOf(calls: readonly ToolCall[]): string {
   return JSON.stringify([...new Set(calls.map(({ name }) => name))]).slice(0, 200);
 }
 
-function stepLimit(steps: number, calls: readonly ToolCall[], finish: unknown): MeshError {
-  const fix = finish === "length" ? "maxTokens, which cut the call off" : "maxSteps";
-  const text = `the model still calls ${namesOf(calls)} after ${steps} steps; raise ${fix}`;
+function cutOff(calls: readonly ToolCall[]): MeshError {
+  const text = `the model's call of ${namesOf(calls.slice(-1))} was cut off; raise maxTokens`;
+  return new MeshError("MESH_LLM_CUT_OFF", text);
+}
+
+function stepLimit(steps: number, calls: readonly ToolCall[]): MeshError {
+  const text = `the model still calls ${namesOf(calls)} after ${steps} steps; raise maxSteps`;
   return new MeshError("MESH_LLM_STEP_LIMIT", text);
 }
 
