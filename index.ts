@@ -121,6 +121,7 @@ export type {
 } from "./api/named/all.ts";
 export type * from "./api/named/device-access.ts";
 export type * from "./api/named/devices.ts";
+export * from "./api/named/events.ts";
 export type * from "./api/named/every.ts";
 export type {
   AgentHandle,
@@ -138,11 +139,15 @@ export {
   type ValidatedAction,
 } from "./api/named/kind.ts";
 export type {
+  CallOrigin,
   CronOptions,
+  Declarations,
+  EmitOptions,
   KindContext,
   Register,
   Schedule,
   ScheduledCall,
+  User,
 } from "./api/named/kind-context.ts";
 export type { Llm, LlmEvent, LlmRequest, LlmResult, LlmStream, LlmTools } from "./api/named/llm.ts";
 export {
@@ -161,6 +166,7 @@ export type {
   NamedAgents,
 } from "./api/named/named-agents.ts";
 export type { StandardSchema } from "./api/named/standard-schema.ts";
+export * from "./api/named/tables.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/serve-mesh.ts";
 export type { ArrivalTime } from "./coordination/arrival-time.ts";
 export type { Kpi } from "./coordination/kpi.ts";

@@ -45,9 +45,32 @@ CREATE TABLE mesh_30k_agents.counts (
 );
 INSERT INTO mesh_30k_agents.migrations (version) VALUES (1);
 
+ALTER TABLE mesh_30k_agents.agents ADD COLUMN fields BYTEA;
+CREATE TABLE mesh_30k_agents.table_rows (
+  space INTEGER NOT NULL REFERENCES mesh_30k_agents.spaces ON DELETE CASCADE,
+  name BYTEA NOT NULL,
+  key BYTEA NOT NULL,
+  value BYTEA NOT NULL,
+  PRIMARY KEY (space, name, key)
+);
+CREATE TABLE mesh_30k_agents.index_entries (
+  space INTEGER NOT NULL REFERENCES mesh_30k_agents.spaces ON DELETE CASCADE,
+  entry BYTEA NOT NULL,
+  name BYTEA NOT NULL,
+  PRIMARY KEY (space, entry)
+);
+CREATE INDEX index_entries_name ON mesh_30k_agents.index_entries (name, space);
+DO $$ BEGIN
+  IF has_table_privilege(to_regrole('mesh_writer'), 'mesh_30k_agents.agents', 'INSERT') THEN
+    GRANT SELECT, INSERT, UPDATE, DELETE ON mesh_30k_agents.table_rows, mesh_30k_agents.index_entries TO mesh_writer;
+  END IF;
+END $$;
+INSERT INTO mesh_30k_agents.migrations (version) VALUES (2);
+
 DO $$ BEGIN CREATE ROLE mesh_writer; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
 GRANT USAGE ON SCHEMA mesh_30k_agents TO mesh_writer;
 GRANT SELECT ON mesh_30k_agents.migrations TO mesh_writer;
 GRANT SELECT, INSERT, UPDATE ON mesh_30k_agents.spaces, mesh_30k_agents.fences, mesh_30k_agents.counts TO mesh_writer;
 GRANT SELECT, INSERT, UPDATE, DELETE ON mesh_30k_agents.agents, mesh_30k_agents.bodies TO mesh_writer;
+GRANT SELECT, INSERT, UPDATE, DELETE ON mesh_30k_agents.table_rows, mesh_30k_agents.index_entries TO mesh_writer;
 COMMIT;

@@ -2,7 +2,7 @@ import { isThenable } from "../actors/awaiting-turns.ts";
 import type { AgentCell } from "../actors/cell.ts";
 import { TurnEnd } from "../actors/turn-end.ts";
 import { describeError, summaryOf } from "../api/actor/error-details.ts";
-import { MeshError, PayloadTooLargeError } from "../api/actor/errors.ts";
+import { PayloadTooLargeError } from "../api/actor/errors.ts";
 import { isRefusal, refuse } from "../api/actor/refusal.ts";
 import { ready } from "../api/actor/result.ts";
 import { FRAME_TYPE, FrameKind, frameKind } from "../mailbox/frame.ts";
@@ -33,9 +33,10 @@ import {
 } from "./schedule-table.ts";
 import { deadLetterScheduled, fitsDeadLetter } from "./scheduled-letters.ts";
 import { StateResets } from "./state-resets.ts";
+import { fromStore } from "./store-outages.ts";
 import type { StreamHost } from "./stream-host.ts";
 import { unknownAction } from "./stubs.ts";
-import { type NamedThread, pause, retryDelayMs } from "./thread.ts";
+import type { NamedThread } from "./thread.ts";
 import { type Steps, Transaction } from "./transaction.ts";
 import type { Wakeups } from "./wakeups.ts";
 
@@ -102,7 +103,7 @@ export class ActionRunner implements Steps {
   #loadAndRun(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnEnd {
     return this.#after(
       cell,
-      this.#fromStore(cell, () => this.#parts.loader.load(activation, kind)),
+      fromStore(this.#thread, cell, () => this.#parts.loader.load(activation, kind)),
       () => {
         // The store's time is not the agent's, and must not be learned as its processing time.
         this.#thread.view.registry.currentSinceMs[activation.row] =
@@ -320,7 +321,7 @@ export class ActionRunner implements Steps {
       return true;
     };
     const save = (next: PendingCommit): void => {
-      this.#fromStore(cell, () => committer.saveBody(next))
+      fromStore(this.#thread, cell, () => committer.saveBody(next))
         .then(() => this.#commits.add(() => attempt(next)))
         .catch(fail);
     };
@@ -380,20 +381,6 @@ export class ActionRunner implements Steps {
       return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
     const { code, name, message } = describeError(error);
     return refuse(String(code || name || "Error").slice(0, 100), message);
-  }
-
-  /** A caller gets the store's error. A one-way call has no caller, and waits until the store is back. */
-  async #fromStore(cell: AgentCell, work: () => Promise<void>): Promise<void> {
-    for (let failures = 0; ; failures++) {
-      try {
-        return await work();
-      } catch (error) {
-        const isOutage = error instanceof MeshError && error.code === "MESH_STORE";
-        if (!isOutage || !cell.alive || this.#frameKind(cell) !== FrameKind.TELL) throw error;
-        cell.waitsFor(error.message);
-        await pause(this.#thread, retryDelayMs(failures));
-      }
-    }
   }
 
   /** Continues the turn when `promise` settles. */

@@ -1,9 +1,10 @@
 import { hashOf, keyOfName } from "../thread/names.ts";
 import type { TimerId } from "../thread/timer-wheel.ts";
 import type { KindEntry } from "./catalog.ts";
-import { bodyAt, stateAt } from "./record.ts";
+import { scheduleIn, stateAt } from "./record.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
+import type { PendingRows } from "./tables/pending-rows.ts";
 
 /** Marks a state that has not been decoded from the record. A state may be any value, undefined included. */
 const UNDECODED = Symbol("undecoded");
@@ -28,6 +29,8 @@ export class Activation {
   /** What the row's snapshot is or would be: `record`, or its header if the body is in the store. */
   snapshot: Buffer | undefined = undefined;
   revision = 0;
+  /** Undefined if it has never had a row in any table. */
+  rows: PendingRows | undefined = undefined;
   /** When its earliest scheduled call is due, ms since the epoch. */
   dueMs: number = Number.POSITIVE_INFINITY;
   /** `record` was migrated, or has a first state that could not be made again: the next action commits it. */
@@ -128,8 +131,7 @@ export class Activation {
 
   /** The encoding of {@link schedule}. */
   get scheduleBytes(): Uint8Array {
-    const record = this.record as Buffer;
-    return record.subarray(bodyAt(record), stateAt(record));
+    return scheduleIn(this.record as Buffer);
   }
 
   /** Keeps what must outlive a restart of the agent, until its record is loaded again. */

@@ -4,7 +4,6 @@ import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
 import { isKindName, MAX_KIND_BYTES } from "../thread/names.ts";
-import { ActionContext } from "./context.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { issuesText } from "./schema-issues.ts";
 import type { StateCodec } from "./state-codec.ts";
@@ -12,6 +11,9 @@ import { streamNeedsReader } from "./stream-reader.ts";
 
 const DEFAULT_IDLE_MS = 60_000;
 const DEFAULT_DEADLINE_MS = 300_000;
+
+/** The property of a context that says whether its action has changed and sent nothing so far. */
+export const IS_UNCHANGED: unique symbol = Symbol("isUnchanged");
 
 /** An action as the runtime calls it. */
 export type ActionFunction = (ctx: KindContext, ...args: unknown[]) => unknown;
@@ -36,6 +38,7 @@ export interface KindEntry {
   readonly streams: ReadonlyMap<string, ActionFunction>;
   readonly phases: ReadonlyMap<string, Phases>;
   readonly outline: KindOutline;
+  readonly remote?: RemoteKindSettings;
   /** The encoded result of an earlier `state()`. A new state that equals it can be made again, and needs no write. */
   readonly usualState: Uint8Array | undefined;
 }
@@ -134,13 +137,10 @@ function entryOf(
 }
 
 /** A remote kind has no state or actions here. */
-function remoteEntryOf(
-  { name, idleMs }: RemoteKindSettings,
-  index: number,
-  codec: StateCodec,
-): KindEntry {
+function remoteEntryOf(remote: RemoteKindSettings, index: number, codec: StateCodec): KindEntry {
+  const { name, idleMs } = remote;
   const entry = entryOf(name, index, { state: () => null, actions: {}, idleMs }, codec);
-  return { ...entry, outline: { ...entry.outline, remote: true } };
+  return { ...entry, remote, outline: { ...entry.outline, remote: true } };
 }
 
 /** An action that is not a plain function, as `defineKind` has checked it. */
@@ -156,7 +156,7 @@ function phasesOf(label: string, prepare: ActionFunction, act: ActionFunction): 
     act,
     async prepare(ctx, ...args) {
       const prepared = await prepare(ctx, ...args);
-      if (ActionContext.isUnchanged(ctx)) return prepared;
+      if (Reflect.get(ctx, IS_UNCHANGED)) return prepared;
       const text = `${label}: prepare may be repeated or never followed by act, so it must not change the state or schedule, or send one-way calls; return the data, and do that in act`;
       throw new MeshError("MESH_READ_ONLY", text);
     },

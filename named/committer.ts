@@ -6,6 +6,7 @@ import type { Activation } from "./activation.ts";
 import {
   bodyAt,
   createRecord,
+  hasRows,
   MAX_STATE_BYTES,
   resized,
   setRevision,
@@ -15,6 +16,7 @@ import {
 import { dueOf } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
 import type { StoreAccess } from "./store.ts";
+import { adoptWrites, nextRows } from "./tables/row-commits.ts";
 import type { NamedThread } from "./thread.ts";
 import type { Transaction } from "./transaction.ts";
 import type { Wakeups } from "./wakeups.ts";
@@ -105,14 +107,19 @@ export class Committer implements SnapshotListener {
     const { activation, hasState, newSchedule, isDestroying } = transaction;
     if (transaction.sends !== undefined) this.#checkOverflow(activation, transaction.sends);
     const before = activation.record as Buffer;
-    const isRewritten = isDestroying || newSchedule !== undefined || activation.mustCommit;
+    const isRewritten =
+      isDestroying ||
+      newSchedule !== undefined ||
+      activation.mustCommit ||
+      transaction.rowWrites !== undefined;
     let isChanged = isRewritten;
     if (hasState && !isRewritten) {
       const at = stateAt(before);
       const length = this.#codec.encode(activation.state, "state");
       isChanged = !this.#codec.equals(length, before, at);
       // The usual change keeps the rest of the record as it is.
-      if (isChanged && length <= MAX_STATE_BYTES && this.#fits(transaction, at + length)) {
+      const keepsRest = length <= MAX_STATE_BYTES && activation.rows?.isTrimmed !== true;
+      if (isChanged && keepsRest && this.#fits(transaction, at + length)) {
         const record = at + length === before.length ? before : resized(before, at + length);
         this.#codec.copyTo(length, record, at);
         setRevision(record, activation.revision + 1);
@@ -167,6 +174,7 @@ export class Committer implements SnapshotListener {
       head,
       schedule,
       length === undefined ? length : this.#codec.view(length),
+      nextRows(transaction),
     );
     if (this.#fits(transaction, record.length)) return this.#apply(transaction, record, record);
     const snapshot = this.#fitsCustody(record.length) ? record : withoutBody(record);
@@ -239,6 +247,7 @@ export class Committer implements SnapshotListener {
     activation.revision++;
     activation.mustCommit = false;
     activation.isUnsaved = false;
+    if (hasRows(record) && adoptWrites(transaction, record)) writeBehind.save(activation);
     if (isDestroying || newSchedule !== undefined) {
       activation.dueMs = isDestroying
         ? Number.POSITIVE_INFINITY

@@ -13,7 +13,7 @@ import type { Llm } from "../api/named/llm.ts";
 import { indexOfAddress } from "../coordination/address.ts";
 import { fieldsOf } from "./call-header.ts";
 import type { Call } from "./calls.ts";
-import type { Catalog, KindEntry } from "./catalog.ts";
+import { type Catalog, IS_UNCHANGED, type KindEntry } from "./catalog.ts";
 import { type GroupCall, groupHandle, type TaskCall } from "./group-calls.ts";
 import { callMain, type GroupRequest } from "./group-rpc.ts";
 import { actionLlm } from "./llm/action-llm.ts";
@@ -21,7 +21,10 @@ import type { ThreadModel } from "./llm/thread-model.ts";
 import { originIdOf } from "./schedule-table.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { StateCodec } from "./state-codec.ts";
+import type { StoreAccess } from "./store.ts";
 import { type Caller, type GetOptions, type Stubs, unknownKind } from "./stubs.ts";
+import { ActionScope } from "./tables/action-scope.ts";
+import { openTables } from "./tables/agent-table.ts";
 import type { NamedThread } from "./thread.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -31,6 +34,7 @@ export interface ContextParts {
   readonly catalog: Catalog;
   readonly stubs: Stubs;
   readonly codec: StateCodec;
+  readonly store: StoreAccess;
   /** See `NamedHostOptions.callMain`. */
   readonly callMain: (request: GroupRequest) => Promise<unknown>;
   readonly newId: () => string;
@@ -39,6 +43,7 @@ export interface ContextParts {
 
 /** The `ctx` of one run of an action. */
 export class ActionContext implements KindContext {
+  declare readonly emit: KindContext["emit"];
   readonly #parts: ContextParts;
   readonly #transaction: Transaction;
 
@@ -47,12 +52,10 @@ export class ActionContext implements KindContext {
     this.#transaction = transaction;
   }
 
-  /** Whether the action of `ctx` has changed and sent nothing so far. */
-  static isUnchanged(ctx: KindContext): boolean {
-    const own = ctx as ActionContext;
-    const { isDestroying, newSchedule, sends } = own.#transaction;
-    if (isDestroying || newSchedule !== undefined || sends !== undefined) return false;
-    return !own.#transaction.hasChangedState(own.#parts.codec);
+  get [IS_UNCHANGED](): boolean {
+    const { isDestroying, newSchedule, sends, rowWrites } = this.#transaction;
+    if (isDestroying || (newSchedule ?? sends ?? rowWrites) !== undefined) return false;
+    return !this.#transaction.hasChangedState(this.#parts.codec);
   }
 
   get kind(): string {
@@ -79,6 +82,11 @@ export class ActionContext implements KindContext {
 
   get schedule(): Schedule {
     return new Scheduler(this.#transaction, this.#parts.codec);
+  }
+
+  get tables(): object {
+    const scope = new ActionScope(this.#parts.thread, this.#transaction);
+    return openTables(this.#parts, scope, this.#transaction.kind.definition.tables);
   }
 
   get llm(): Llm {

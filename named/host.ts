@@ -111,7 +111,16 @@ export class NamedHost implements NamedRouter {
     const writeBehind = new WriteBehind({ thread, store, directory, profiles, onSaved });
     const committer = new Committer({ thread, codec, store, writeBehind, wakeups });
     const stubs = new Stubs(outline, topology);
-    const shared = { thread, catalog, stubs, codec, callMain, model, newId: callIds(thread.ports) };
+    const shared = {
+      thread,
+      catalog,
+      stubs,
+      codec,
+      store,
+      callMain,
+      model,
+      newId: callIds(thread.ports),
+    };
     const streams = new StreamHost(shared);
     const leases = new KindLeases(thread, table);
     // An operation addresses rows, so an agent that changed its row meanwhile could run it twice.

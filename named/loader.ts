@@ -3,10 +3,19 @@ import { MeshError } from "../api/actor/errors.ts";
 import type { Activation } from "./activation.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { Profiles } from "./profiles.ts";
-import { createRecord, ownCopy, type RecordHead, readHead, withBody } from "./record.ts";
+import {
+  createRecord,
+  ownCopy,
+  type RecordHead,
+  readHead,
+  rowsIn,
+  scheduleIn,
+  withBody,
+} from "./record.ts";
 import type { StateCodec } from "./state-codec.ts";
 import type { StoreAccess, StoredAgent } from "./store.ts";
 import { NameFilter } from "./stores/name-filter.ts";
+import { PendingRows } from "./tables/pending-rows.ts";
 
 /** Loads that find nothing before the store is asked for its filter, which costs it a scan of all names. */
 const MISSES_FOR_FILTER = 256;
@@ -62,7 +71,8 @@ export class Loader {
       const text = `${name} could not be loaded from the store: ${thrownMessage(cause, 500)}`;
       throw new MeshError("MESH_STORE", text, { cause });
     };
-    if (activation.snapshot === undefined) {
+    const isStored = activation.snapshot === undefined;
+    if (isStored) {
       const stored = await this.#fetch(name).catch(failed);
       activation.dueMs = Number.POSITIVE_INFINITY;
       if (stored === undefined && ++this.#misses === MISSES_FOR_FILTER) void this.#getFilter();
@@ -88,6 +98,7 @@ export class Loader {
           head.isBodyInStore ? withBody(snapshot, body) : snapshot,
         );
       });
+      if (isStored) activation.rows?.trim(head.revision);
     }
     activation.isLoaded = true;
   }
@@ -110,11 +121,13 @@ export class Loader {
     activation.snapshot = ownCopy(snapshot);
     activation.revision = head.revision;
     activation.dueMs = head.dueMs;
+    if (!head.isBodyInStore) adoptRows(activation, activation.snapshot);
     return head;
   }
 
   #open(activation: Activation, kind: KindEntry, head: RecordHead, record: Buffer): void {
     const { version, definition } = kind;
+    if (head.isBodyInStore) adoptRows(activation, record);
     let state = this.#codec.decode(record.subarray(head.stateAt));
     if (head.version === version) {
       activation.setRecord(record);
@@ -127,8 +140,9 @@ export class Loader {
     state = definition.migrate(state, head.version);
     if (state === undefined) throw new Error("migrate returned nothing; return the new state");
     const bytes = this.#codec.view(this.#codec.encode(state, "state"));
-    const schedule = record.subarray(head.bodyAt, head.stateAt);
-    activation.setRecord(createRecord({ ...head, version }, schedule, bytes));
+    activation.setRecord(
+      createRecord({ ...head, version }, scheduleIn(record), bytes, rowsIn(record)),
+    );
     activation.rollBack();
     activation.mustCommit = true;
   }
@@ -167,6 +181,11 @@ export class Loader {
       );
     }
   }
+}
+
+function adoptRows(activation: Activation, record: Buffer): void {
+  const rows = rowsIn(record);
+  activation.rows = rows && new PendingRows(rows, activation.revision);
 }
 
 function readable(name: string, read: () => void): void {

@@ -1,13 +1,26 @@
 import { MeshError } from "../api/actor/errors.ts";
 import { kindOfName } from "../thread/names.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
-import { type Dump, DumpWriter } from "./stores/dump.ts";
-import { agentOfSwap, matchSwaps } from "./stores/rows.ts";
+import { type Dump, DumpWriter, FIRST_ROWS } from "./stores/dump.ts";
+import { changedEntries, type IndexHit } from "./stores/index-entries.ts";
+import { type ByteString, blobOf, byteStringOf, type KeyRange } from "./stores/ordered-keys.ts";
+import {
+  appendWrites,
+  KEEP_ROWS,
+  pageLength,
+  readWrites,
+  replacesRows,
+} from "./stores/row-writes.ts";
+import { agentOfSwap, hasSameRecord, matchSwaps, bytesOf as ownBytes } from "./stores/rows.ts";
+import { firstAfter, SortedMap } from "./stores/sorted-map.ts";
 
 /** Default capacity, bytes. */
 const MAX_BYTES = 1024 ** 3;
 /** Heap that an agent takes besides its bytes. */
 const AGENT_BYTES = 400;
+/** The same for a row, and the heap of index entries for each character of their fields. */
+const ROW_BYTES = 100;
+const INDEX_BYTES_PER_CHARACTER = 10;
 
 /** Records up to this size are kept as strings, bytes. A typed array takes about 400 more. */
 const SMALL_BYTES = 256;
@@ -45,6 +58,10 @@ export class MemoryStore implements AgentStore {
   readonly #scheduled = new Map<string, StoredAgent>();
   /** By name and revision. */
   readonly #bodies = new Map<string, Map<number, Uint8Array>>();
+  /** By name. */
+  readonly #rows = new Map<string, SortedMap<ByteString>>();
+  /** The name of each entry. */
+  readonly #index = new SortedMap<string>();
   /** Sorted views, dropped when they change. */
   #dueOrder: StoredAgent[] | undefined;
   readonly #nameOrder = new Map<string, string[]>();
@@ -71,7 +88,10 @@ export class MemoryStore implements AgentStore {
       ({ name, revision }) => revision >= (this.#get(name)?.revision ?? 0),
     );
     this.#reserve(
-      newer.reduce((sum, each) => sum + bytesOf(each) - bytesOf(this.#get(each.name)), 0),
+      newer.reduce(
+        (sum, each) => sum + bytesOf(each) - bytesOf(this.#get(each.name)) + this.#rowGrowth(each),
+        0,
+      ),
     );
     for (const agent of newer) this.#put(agent);
     return [];
@@ -92,6 +112,39 @@ export class MemoryStore implements AgentStore {
 
   async loadBody(name: string, revision: number): Promise<Uint8Array | undefined> {
     return this.#bodies.get(name)?.get(revision);
+  }
+
+  async rows(name: string, range: KeyRange): Promise<Uint8Array> {
+    return this.#page(name, range);
+  }
+
+  #page(name: string, range: KeyRange): Uint8Array {
+    const rows = this.#rows.get(name);
+    if (rows === undefined) return KEEP_ROWS;
+    const keys = rows.keysIn(range);
+    const values = keys.map((key) => rows.get(key) as ByteString);
+    keys.length = pageLength(values.map(({ length }) => length));
+    return ownBytes(
+      appendWrites(
+        KEEP_ROWS,
+        keys.map((key, i) => [key, blobOf(values[i])]),
+      ),
+    );
+  }
+
+  async reindex(agents: readonly StoredAgent[]): Promise<void> {
+    await this.save(agents.filter((agent) => hasSameRecord(agent, this.#get(agent.name))));
+  }
+
+  async countIndex(range: KeyRange): Promise<number> {
+    return this.#index.keysIn(range).length;
+  }
+
+  async scanIndex(range: KeyRange): Promise<readonly IndexHit[]> {
+    return this.#index.keysIn(range).map((entry) => {
+      const name = this.#index.get(entry) as string;
+      return [entry, name, this.#get(name)?.fields as string];
+    });
   }
 
   async due({ fromHash, toHash, after, limit }: DueQuery): Promise<readonly DueAgent[]> {
@@ -120,7 +173,11 @@ export class MemoryStore implements AgentStore {
   async dump(): Promise<Dump> {
     const writer = new DumpWriter();
     for (const agents of this.#kinds.values())
-      for (const agent of agents.values()) writer.addAgent(agent);
+      for (const agent of agents.values()) {
+        writer.addAgent(agent);
+        let range = this.#rows.has(agent.name) ? FIRST_ROWS : undefined;
+        while (range !== undefined) range = writer.addRows(this.#page(agent.name, range));
+      }
     for (const [name, bodies] of this.#bodies)
       for (const [revision, body] of bodies) writer.addBody({ name, revision, body });
     return writer.finish();
@@ -132,16 +189,51 @@ export class MemoryStore implements AgentStore {
     return this.#kinds.get(kindOfName(name))?.get(name);
   }
 
+  /** The bytes that an agent's row writes add. */
+  #rowGrowth({ name, record, rows: writes }: StoredAgent): number {
+    let rows = this.#rows.get(name);
+    let bytes = 0;
+    if (record === undefined || replacesRows(writes)) {
+      for (const [key, value] of rows ?? []) bytes -= bytesOfRow(key, value);
+      rows = undefined;
+    }
+    if (writes === undefined) return bytes;
+    for (const [key, value] of readWrites(writes))
+      bytes += bytesOfRow(key, value) - bytesOfRow(key, rows?.get(key));
+    return bytes;
+  }
+
+  #putContents({ name, record, rows: writes, fields }: StoredAgent): void {
+    const { removed, added } = changedEntries(name, this.#get(name)?.fields, fields);
+    for (const entry of removed) this.#index.delete(entry);
+    for (const entry of added) this.#index.set(entry, name);
+    if (record === undefined || replacesRows(writes)) this.#rows.delete(name);
+    if (writes === undefined) return;
+    const rows = this.#rows.get(name) ?? new SortedMap<ByteString>();
+    for (const [key, value] of readWrites(writes)) {
+      if (value === undefined) rows.delete(key);
+      else rows.set(key, byteStringOf(value));
+    }
+    if (rows.size === 0) this.#rows.delete(name);
+    else this.#rows.set(name, rows);
+  }
+
   #put(given: StoredAgent): void {
     const { name, dueMs, profile } = given;
+    this.#putContents(given);
     // They may be views of a whole batch.
     const record = given.record && new Uint8Array(given.record);
-    const agent = { ...given, record, profile: profile && new Uint8Array(profile) };
+    const agent = {
+      ...given,
+      record,
+      rows: undefined,
+      profile: profile && new Uint8Array(profile),
+    };
     const kind = kindOfName(name);
     const agents = this.#kinds.get(kind) ?? new Map<string, StoredAgent>();
     if (agents.has(name) === (record === undefined)) this.#nameOrder.delete(kind);
     if (record === undefined) agents.delete(name);
-    else if (record.length > SMALL_BYTES || (dueMs ?? agent.profile) !== undefined)
+    else if (record.length > SMALL_BYTES || (dueMs ?? agent.profile ?? agent.fields) !== undefined)
       agents.set(name, agent);
     else agents.set(name, new SmallAgent(agent, record));
     if (agents.size === 0) this.#kinds.delete(kind);
@@ -172,20 +264,14 @@ export class MemoryStore implements AgentStore {
 
 function bytesOf(agent: StoredAgent | undefined): number {
   if (agent?.record === undefined) return 0;
-  return AGENT_BYTES + agent.record.length + (agent.profile?.length ?? 0);
+  const indexBytes = (agent.fields?.length ?? 0) * INDEX_BYTES_PER_CHARACTER;
+  return AGENT_BYTES + agent.record.length + (agent.profile?.length ?? 0) + indexBytes;
+}
+
+function bytesOfRow(key: ByteString, value: ByteString | Uint8Array | undefined): number {
+  return value === undefined ? 0 : ROW_BYTES + key.length + value.length;
 }
 
 function compareDue(a: Pick<StoredAgent, "name" | "dueMs">, b: typeof a): number {
   return (a.dueMs as number) - (b.dueMs as number) || (a.name < b.name ? -1 : +(a.name > b.name));
-}
-
-/** Binary search for the first item that `isAfter` accepts. */
-function firstAfter<T>(sorted: readonly T[], isAfter: (item: T) => boolean): number {
-  let [low, high] = [0, sorted.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isAfter(sorted[middle])) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }

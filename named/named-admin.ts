@@ -7,6 +7,7 @@ import type { Inspection } from "../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import type { RestartOptions, RestartResult } from "../api/mesh/restart-api.ts";
 import type { Why } from "../api/mesh/why-api.ts";
+import type { DeviceClock } from "../api/named/devices.ts";
 import type { StoredFacts } from "../api/named/named-agents.ts";
 import { addressOf, sectorAddress } from "../coordination/address.ts";
 import { impedanceClassName } from "../coordination/impedance-class.ts";
@@ -21,7 +22,6 @@ import { NOT_LOADED } from "./activation.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf } from "./calls.ts";
 import type { NamedClient } from "./client.ts";
 import { readHead, withBody } from "./record.ts";
-import type { LocalDevices } from "./remote/hub.ts";
 import { StateCodec } from "./state-codec.ts";
 import { MAX_RESETS, RESET, UNDO_RESET } from "./state-resets.ts";
 import { unknownKind } from "./stubs.ts";
@@ -34,7 +34,7 @@ export interface NamedAdminParts {
   readonly view: ThreadView;
   readonly client: NamedClient;
   /** Only in a mesh with remote kinds. */
-  readonly devices?: Pick<LocalDevices, "kinds" | "clockOf"> | undefined;
+  readonly devices?: { clockOf(name: string): DeviceClock | undefined } | undefined;
   /** The same actions by the addresses of rows. */
   readonly rows: ActorAccess;
   readonly status: StatusReader;
@@ -249,7 +249,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
   }
 
   #isRemote(name: string): boolean {
-    return this.#parts.devices?.kinds.has(kindOfName(name)) === true;
+    return this.#parts.client.kinds.some((kind) => kind.remote && kind.name === kindOfName(name));
   }
 
   #sectorOf(name: string): number {

@@ -8,8 +8,13 @@
  *
  * `version` is the kind's. `due` is the time of the earliest scheduled call, Infinity if there is none. The schedule
  * (absent if empty) and the state are MessagePack with inline keys and exact values.
+ *
+ * An agent that has had rows in a table has format 2. Its body begins with a u32 length and the writes that the store
+ * may lack (`stores/row-writes.ts`), and `schedule bytes` includes both.
  */
 const FORMAT = 1;
+const FORMAT_WITH_ROWS = 2;
+const ROWS_LENGTH_BYTES = 4;
 const FLAGS_AT = 1;
 const NAME_BYTES_AT = 2;
 const VERSION_AT = 4;
@@ -48,8 +53,10 @@ export interface RecordHead {
 /** Reads a header. Throws if the bytes are not a record of this format. */
 export function readHead(bytes: Uint8Array): RecordHead {
   const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (record[0] !== FORMAT)
-    throw new Error(`the record has format ${record[0]}, and this release reads ${FORMAT}`);
+  if (record[0] !== FORMAT && !hasRows(record))
+    throw new Error(
+      `the record has format ${record[0]}, and this release reads up to ${FORMAT_WITH_ROWS}`,
+    );
   const bodyAt = HEADER_BYTES + record.readUInt16LE(NAME_BYTES_AT);
   return {
     name: record.toString("utf8", HEADER_BYTES, bodyAt),
@@ -68,20 +75,24 @@ export function createRecord(
   { name, version, revision, dueMs }: Pick<RecordHead, "name" | "version" | "revision" | "dueMs">,
   schedule: Uint8Array,
   state: Uint8Array | undefined,
+  rows?: Uint8Array,
 ): Buffer {
   const nameBytes = Buffer.byteLength(name);
-  const stateAt = HEADER_BYTES + nameBytes + schedule.length;
+  const rowsBytes = rows === undefined ? 0 : ROWS_LENGTH_BYTES + rows.length;
+  const stateAt = HEADER_BYTES + nameBytes + rowsBytes + schedule.length;
   // Not from the pool: a record that lives long would keep a whole slab alive.
   const record = Buffer.allocUnsafeSlow(stateAt + (state?.length ?? 0));
-  record[0] = FORMAT;
+  record[0] = rows === undefined ? FORMAT : FORMAT_WITH_ROWS;
   record[FLAGS_AT] = state === undefined ? DESTROYED : 0;
   record.writeUInt16LE(nameBytes, NAME_BYTES_AT);
   record.writeUInt32LE(version, VERSION_AT);
   setRevision(record, revision);
   record.writeDoubleLE(dueMs, DUE_AT);
-  record.writeUInt32LE(schedule.length, SCHEDULE_BYTES_AT);
+  record.writeUInt32LE(rowsBytes + schedule.length, SCHEDULE_BYTES_AT);
   record.write(name, HEADER_BYTES);
-  record.set(schedule, HEADER_BYTES + nameBytes);
+  if (rows !== undefined)
+    record.set(rows, record.writeUInt32LE(rows.length, HEADER_BYTES + nameBytes));
+  record.set(schedule, stateAt - schedule.length);
   if (state !== undefined) record.set(state, stateAt);
   return record;
 }
@@ -119,6 +130,32 @@ export function stateAt(record: Buffer): number {
     bodyAt(record) +
     (record[at] | (record[at + 1] << 8) | (record[at + 2] << 16) | (record[at + 3] << 24))
   );
+}
+
+/** Whether the agent of a record has ever had rows. */
+export function hasRows(record: Uint8Array): boolean {
+  return record[0] === FORMAT_WITH_ROWS;
+}
+
+/** A view of the row writes in a whole record; undefined unless it {@link hasRows}. */
+export function rowsIn(record: Buffer): Buffer | undefined {
+  if (!hasRows(record)) return undefined;
+  return record.subarray(bodyAt(record) + ROWS_LENGTH_BYTES, scheduleAt(record));
+}
+
+/** A view of the schedule in a whole record. */
+export function scheduleIn(record: Buffer): Buffer {
+  return record.subarray(scheduleAt(record), stateAt(record));
+}
+
+function scheduleAt(record: Buffer): number {
+  const at = bodyAt(record);
+  return hasRows(record) ? at + ROWS_LENGTH_BYTES + record.readUInt32LE(at) : at;
+}
+
+/** A copy of a whole record with other row writes. */
+export function withRows(record: Buffer, rows: Uint8Array): Buffer {
+  return createRecord(readHead(record), scheduleIn(record), record.subarray(stateAt(record)), rows);
 }
 
 /** The record that stands for a whole one whose body is in the store. */

@@ -1,6 +1,6 @@
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { ActionFunction } from "./catalog.ts";
-import { bodyAt, ownCopy, stateAt } from "./record.ts";
+import { ownCopy, scheduleIn, stateAt } from "./record.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
 import type { Transaction } from "./transaction.ts";
@@ -52,7 +52,7 @@ export class StateResets {
   #undo(ctx: KindContext, id: unknown, transaction: Transaction): boolean {
     const record = this.#copies.get(id)?.get(transaction.activation.name);
     if (record === undefined) return false;
-    const schedule = record.subarray(bodyAt(record), stateAt(record));
+    const schedule = scheduleIn(record);
     ctx.state = this.#codec.decode(ownCopy(record.subarray(stateAt(record))));
     transaction.schedule =
       schedule.length === 0 ? NO_SCHEDULE : (this.#codec.decode(schedule) as ScheduleTable);

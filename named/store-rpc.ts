@@ -16,6 +16,11 @@ export function remoteStore(call: (request: unknown) => Promise<unknown>): Store
     save: (agents) => method("save")(packAgents(agents)),
     saveBody: method("saveBody"),
     loadBody: method("loadBody"),
+    rows: method("rows"),
+    reindex: method("reindex"),
+    countIndex: method("countIndex"),
+    names: method("names"),
+    counts: method("counts"),
     due: method("due"),
     nameFilter: method("nameFilter"),
   };

@@ -1,4 +1,6 @@
 import type { Dump } from "./stores/dump.ts";
+import type { IndexHit } from "./stores/index-entries.ts";
+import type { KeyRange } from "./stores/ordered-keys.ts";
 
 /** A named agent as a store keeps it. `record` and `profile` are opaque to the store. */
 export interface StoredAgent {
@@ -14,6 +16,10 @@ export interface StoredAgent {
   readonly record: Uint8Array | undefined;
   /** Its learned timing: see `profiles.ts`. */
   readonly profile: Uint8Array | undefined;
+  /** Its index fields, as a JSON object of scalars. */
+  readonly fields?: string | undefined;
+  /** Only in `save`: writes to its tables. See `stores/row-writes.ts`. */
+  readonly rows?: Uint8Array | undefined;
 }
 
 /** No kind begins with this. Such names are the mesh's own records, such as the keys of devices. */
@@ -47,12 +53,22 @@ export interface StoreAccess {
   load(names: readonly string[]): Promise<readonly (StoredAgent | undefined)[]>;
   /**
    * Writes or deletes agents in one durable transaction, skipping any whose stored revision is higher. Deletes each
-   * agent's bodies of lower revisions. Resolves to the names that a fence refused.
+   * agent's bodies of lower revisions, and a deleted agent's rows. Resolves to the names that a fence refused.
    */
   save(agents: readonly StoredAgent[]): Promise<readonly string[]>;
   /** Durably writes or replaces the body of a record that is too large for the journal. Rejects if fenced. */
   saveBody(name: string, hash: number, revision: number, body: Uint8Array): Promise<void>;
   loadBody(name: string, revision: number): Promise<Uint8Array | undefined>;
+  /** A range of an agent's rows, encoded as writes. It ends early once it has `PAGE_BYTES`. */
+  rows(name: string, range: KeyRange): Promise<Uint8Array>;
+  /** Replaces the `fields` of those agents that still have the same record. */
+  reindex(agents: readonly StoredAgent[]): Promise<void>;
+  /** The number of index entries in a range, up to its limit. */
+  countIndex(range: KeyRange): Promise<number>;
+  /** Up to `limit` names of a kind that follow `after`, in the store's order of names. */
+  names(kind: string, after: string | undefined, limit: number): Promise<readonly string[]>;
+  /** Stored agents by kind, without a scan. */
+  counts(): Promise<Record<string, number>>;
   /** Agents with scheduled calls, by `dueMs` and then by name. */
   due(query: DueQuery): Promise<readonly DueAgent[]>;
   /**
@@ -67,16 +83,14 @@ export interface StoreAccess {
  * never has a change that the journal lacks, except for a body that no record refers to yet.
  */
 export interface AgentStore extends StoreAccess {
-  /** Up to `limit` names of a kind that follow `after`, in the store's order of names. */
-  names(kind: string, after: string | undefined, limit: number): Promise<readonly string[]>;
+  /** A range of the index: see `stores/index-entries.ts`. */
+  scanIndex(range: KeyRange): Promise<readonly IndexHit[]>;
   /**
    * Durably replaces each record that is as expected, and resolves to which were. Any node may, without a fence. Of
    * several swaps of one name, at most the first takes effect.
    */
   swap(swaps: readonly Swap[]): Promise<readonly boolean[]>;
-  /** Stored agents by kind, without a scan. */
-  counts(): Promise<Record<string, number>>;
-  /** All agents and bodies as of this call. Rejects with MESH_STORE_TOO_LARGE above `MAX_DUMP_BYTES`. */
+  /** All agents, rows and bodies as of this call. Rejects with MESH_STORE_TOO_LARGE above `MAX_DUMP_BYTES`. */
   dump(): Promise<Dump>;
   close(): Promise<void>;
 }

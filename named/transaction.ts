@@ -8,11 +8,16 @@ import type { KindEntry } from "./catalog.ts";
 import { stateAt } from "./record.ts";
 import { onClock, type ScheduleEntry, type ScheduleTable } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
+import type { ByteString } from "./stores/ordered-keys.ts";
+import { sizeOfWrite } from "./stores/row-writes.ts";
+import type { RowWrites } from "./tables/pending-rows.ts";
 import { scheduleClock } from "./thread.ts";
 
 /** Limits on the one-way calls and tells of one action, which must fit into the journal's ring together. */
 const MAX_SENDS = 10_000;
 const MAX_SEND_BYTES = 1024 * 1024;
+/** Limit on the rows that one action writes, bytes. */
+const MAX_ROW_BYTES = 16 * 1024 * 1024;
 
 /** Ways to end the turn of a call. Each returns the turn's outcome, or a promise of it. */
 export interface Steps {
@@ -36,6 +41,9 @@ export class Transaction {
   /** Undefined while it is the committed one. */
   newSchedule: ScheduleTable | undefined = undefined;
   sends: PendingSend[] | undefined = undefined;
+  rowWrites: RowWrites | undefined = undefined;
+  /** The key that the caller gave the call, which identifies it when it is repeated. */
+  idempotencyKey: string | undefined = undefined;
   /** What the turn answers if the transaction commits. */
   answer: unknown = undefined;
   /** The action has returned or thrown. */
@@ -56,6 +64,7 @@ export class Transaction {
   openWaits = 0;
   waitsUntilMs = 0;
   #sendBytes = 0;
+  #rowBytes = 0;
   /** Made only for an action that asks for {@link ended}; null once it has ended. */
   #ending: AbortController | null | undefined = undefined;
 
@@ -103,6 +112,8 @@ export class Transaction {
     this.newSchedule = undefined;
     this.sends = undefined;
     this.#sendBytes = 0;
+    this.rowWrites = undefined;
+    this.#rowBytes = 0;
   }
 
   /** Notes the end of a wait that was counted in `openWaits`. */
@@ -133,6 +144,19 @@ export class Transaction {
     this.#sendBytes += send.bytes;
     if (this.sends === undefined) this.sends = [send];
     else this.sends.push(send);
+  }
+
+  /** Sets or deletes a row, until the commit. Throws MESH_TABLE_LIMIT beyond 16 MiB. */
+  writeRow(key: ByteString, value: Uint8Array | undefined): void {
+    const writes = this.rowWrites ?? new Map();
+    const replaced = writes.has(key) ? sizeOfWrite(key, writes.get(key)) : 0;
+    const bytes = this.#rowBytes - replaced + sizeOfWrite(key, value);
+    if (bytes > MAX_ROW_BYTES) {
+      const text = `an action of ${this.activation.name} may write ${MAX_ROW_BYTES} bytes to its tables; continue in a scheduled call`;
+      throw new MeshError("MESH_TABLE_LIMIT", text);
+    }
+    this.#rowBytes = bytes;
+    this.rowWrites = writes.set(key, value);
   }
 
   /** Throws MESH_ACTION_ENDED once the action has ended: a later change would belong to no transaction. */

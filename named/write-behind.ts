@@ -2,8 +2,9 @@ import { thrownMessage } from "../api/actor/error-details.ts";
 import type { Activation } from "./activation.ts";
 import type { Directory } from "./directory.ts";
 import type { Profiles } from "./profiles.ts";
-import { readHead } from "./record.ts";
+import { hasRows, ownCopy, readHead, rowsIn, withBody, withRows } from "./record.ts";
 import type { StoreAccess, StoredAgent } from "./store.ts";
+import { KEEP_ROWS } from "./stores/row-writes.ts";
 import { type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
 
 /** Limits of one transaction of the store. */
@@ -127,10 +128,13 @@ export class WriteBehind {
       if (directory.at(activation.row) !== activation || !this.isBehind(activation)) continue;
       const stored = this.#storedOf(activation);
       batch.set(activation, stored);
-      bytes += stored.record?.length ?? 0;
+      bytes += Math.max(stored.record?.length ?? 0, activation.record?.length ?? 0);
     }
     if (batch.size > 0) {
       await this.#committed();
+      for (const [activation, stored] of batch)
+        if (stored.record !== undefined && hasRows(stored.record))
+          batch.set(activation, await this.#withContents(stored, stored.record));
       await thawed(this.#thread);
       // Their sector has left meanwhile, and its next holder may not have these changes.
       for (const activation of batch.keys())
@@ -164,6 +168,17 @@ export class WriteBehind {
     };
   }
 
+  /** Adds what the store keeps apart from a record. */
+  async #withContents(stored: StoredAgent, bytes: Uint8Array): Promise<StoredAgent> {
+    const { isBodyInStore, name, revision } = readHead(bytes);
+    const body = isBodyInStore ? await this.#parts.store.loadBody(name, revision) : undefined;
+    // The agent's next load reports the missing body.
+    if (isBodyInStore && body === undefined) return stored;
+    const whole = body === undefined ? ownCopy(bytes) : withBody(bytes, body);
+    const rows = rowsIn(whole);
+    return { ...stored, rows, record: rows && !isBodyInStore ? withRows(whole, KEEP_ROWS) : bytes };
+  }
+
   /** Resolves when nothing that this thread has done so far can be undone by a crash. */
   #committed(): Promise<void> {
     const thread = this.#thread;
@@ -183,6 +198,7 @@ export class WriteBehind {
     for (const [activation, { revision, record, profile }] of batch) {
       if (this.#parts.directory.at(activation.row) !== activation) continue;
       activation.profile = profile;
+      activation.rows?.trim(revision);
       if (activation.revision !== revision) continue;
       activation.snapshot ??= record && activation.record;
       activation.isUnsaved = false;

@@ -6,7 +6,7 @@
  * `Own`, whose constraint mentions the actions, and is used when the action's body is checked.
  */
 import type { ArgumentsOf } from "./handle.ts";
-import type { CronOptions, KindContext, Schedule } from "./kind-context.ts";
+import type { CronOptions, Declarations, KindContext, Schedule } from "./kind-context.ts";
 
 /** Any arguments, if the action's own are unknown. */
 type ArgumentsAt<Actions, Name> = Name extends keyof Actions
@@ -44,8 +44,8 @@ type Checked = keyof CheckedMethods<never, never>;
  * The {@link KindContext} of an action inside `defineKind`. If the constraint of `Own` was needed too early, the
  * compiler takes `Actions` as unknown.
  */
-export interface CheckedContext<State, Name, Own>
-  extends Omit<KindContext<State, Name>, "schedule"> {
+export interface CheckedContext<State, Name, Own, Declared extends Declarations>
+  extends Omit<KindContext<State, Name, Declared>, "schedule"> {
   readonly schedule: Omit<Schedule<Name>, Checked> & {
     readonly [Method in Checked]: Own extends infer Actions
       ? CheckedMethods<Name, Actions>[Method]
@@ -54,10 +54,14 @@ export interface CheckedContext<State, Name, Own>
 }
 
 /** A function of an action, with the parameters `Args` after its context. */
-export type CheckedFunction<State, Name, Actions, Args extends unknown[] = never[]> = <
-  Own extends Actions,
->(
-  ctx: CheckedContext<State, Name, Own>,
+export type CheckedFunction<
+  State,
+  Name,
+  Actions,
+  Declared extends Declarations,
+  Args extends unknown[] = never[],
+> = <Own extends Actions>(
+  ctx: CheckedContext<State, Name, Own, Declared>,
   ...args: Args
 ) => unknown;
 
@@ -66,7 +70,7 @@ export type PlainAction<Action> = Action extends (
   ctx: infer Ctx,
   ...args: infer Args
 ) => infer Result
-  ? Ctx extends CheckedContext<infer State, infer Name, infer _>
-    ? (ctx: KindContext<State, Name>, ...args: Args) => Result
+  ? Ctx extends CheckedContext<infer State, infer Name, infer _, infer Declared>
+    ? (ctx: KindContext<State, Name, Declared>, ...args: Args) => Result
     : Action
   : { [Part in keyof Action]: Part extends "input" ? Action[Part] : PlainAction<Action[Part]> };

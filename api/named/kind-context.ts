@@ -1,3 +1,4 @@
+import type { ArrivalTime } from "../../coordination/arrival-time.ts";
 import type { ActorContext, TellOptions } from "../actor/context.ts";
 import type { Target } from "../actor/ref.ts";
 import type { DelegateOptions, DelegationResult } from "../operation/delegation.ts";
@@ -13,6 +14,7 @@ import type {
 } from "./handle.ts";
 import type { Kind } from "./kind.ts";
 import type { Llm } from "./llm.ts";
+import type { TablesOf } from "./tables.ts";
 
 /**
  * Declare `kinds` here to pass a kind's name to `ctx.get` in TypeScript.
@@ -26,6 +28,50 @@ import type { Llm } from "./llm.ts";
 export interface Register {}
 
 type Registered = Register extends { kinds: infer Kinds } ? Kinds : Record<never, never>;
+
+/** What `authenticate` returns for a client. Declare `user` in {@link Register} to give it a type. */
+// biome-ignore lint/suspicious/noExplicitAny: actions without that declaration must be able to use it
+export type User = Register extends { user: infer Declared } ? Declared : any;
+
+/** The origin of a call. */
+export interface CallOrigin {
+  /** Only for a client. */
+  readonly user: User;
+  /** Only for an agent or a device. */
+  readonly address?: string | undefined;
+  /** The subscriber's id, in `onSubscribe` and `onUnsubscribe`. */
+  readonly subscription?: string | undefined;
+}
+
+/** Options of `ctx.emit`. */
+export interface EmitOptions {
+  /** The subscribers that get the event: by id, or by a predicate. Default: all. */
+  readonly to?:
+    | string
+    | readonly string[]
+    | ((subscriber: { readonly id: string; readonly user: User }) => boolean);
+  /** T, the moment at which the subscribers' handlers run. */
+  readonly at?: ArrivalTime;
+}
+
+/** The arguments of `ctx.emit` for the `events` of a kind. */
+export type EmitArguments<Events> = unknown extends Events
+  ? [name: string, value?: unknown, options?: EmitOptions]
+  : {
+      [Name in keyof Events & string]: Required<Events[Name]> extends {
+        readonly value: infer Value;
+      }
+        ? undefined extends Value
+          ? [name: Name, value?: Value, options?: EmitOptions]
+          : [name: Name, value: Value, options?: EmitOptions]
+        : never;
+    }[keyof Events & string];
+
+/** The types of what a kind declares besides its state and actions. */
+export interface Declarations<Tables = unknown, Events = unknown> {
+  readonly tables: Tables;
+  readonly events: Events;
+}
 
 /** A call that an agent has scheduled for itself. */
 export interface ScheduledCall {
@@ -75,12 +121,15 @@ export interface Schedule<Name = string> {
 }
 
 /**
- * What an action gets. An action is a transaction: its changes to `state` and `schedule`, `destroy`, its one-way calls
+ * What an action gets. An action is a transaction: its changes to `state`, `tables` and `schedule`, `destroy`, its one-way calls
  * and its tells all take effect when it returns, and none does if it throws. Using those after the action has ended
  * throws MESH_ACTION_ENDED.
  */
-export interface KindContext<State = unknown, Name = string>
-  extends Pick<
+export interface KindContext<
+  State = unknown,
+  Name = string,
+  Declared extends Declarations = Declarations,
+> extends Pick<
     ActorContext,
     "envelope" | "signal" | "clock" | "random" | "log" | "ask" | "waitsFor" | "measured"
   > {
@@ -94,6 +143,10 @@ export interface KindContext<State = unknown, Name = string>
    */
   state: State;
   readonly schedule: Schedule<Name>;
+  readonly tables: TablesOf<Declared["tables"]>;
+  readonly caller: CallOrigin;
+  /** Sends an event to the agent's subscribers after the commit. */
+  emit(...event: EmitArguments<Declared["events"]>): void;
   /** The mesh's language model. Throws MESH_NO_LLM if it has none. Model calls are not rolled back. */
   readonly llm: Llm;
   /** A handle whose calls belong to this action's transaction: each is delivered once, or not at all if it throws. */
@@ -133,6 +186,6 @@ export interface KindContext<State = unknown, Name = string>
   tell<M>(target: Target<M>, message: M, options?: TellOptions): void;
   /** Resolves after `delayMs`; rejects at the call's deadline. Other calls to this agent wait meanwhile. */
   sleep(delayMs: number): Promise<void>;
-  /** Deletes the state and the schedule when the action returns. The next call creates the agent again. */
+  /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */
   destroy(): void;
 }

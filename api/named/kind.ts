@@ -1,10 +1,13 @@
 import { InvalidOptionError } from "../actor/errors.ts";
 import type { CheckedFunction, PlainAction } from "./action-types.ts";
-import type { KindContext } from "./kind-context.ts";
+import type { Declarations, KindContext } from "./kind-context.ts";
 import type { SchemaOutput } from "./standard-schema.ts";
 
 /** Identifies a kind even when its module has imported another copy of this package. */
 const BRAND = Symbol.for("mesh-30k.kind");
+const HOOKS = ["onSubscribe", "onUnsubscribe"] as const;
+/** The name of a table or an event. The runtime's own begin with `#`. */
+const DECLARED_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
 const FIELDS: readonly string[] = [
   "state",
   "actions",
@@ -12,16 +15,27 @@ const FIELDS: readonly string[] = [
   "deadlineMs",
   "version",
   "migrate",
+  "tables",
+  "events",
+  ...HOOKS,
 ];
 /** A handle with a `then` method would be awaited as a promise. */
 const RESERVED_ACTIONS: readonly string[] = ["then", "constructor", "__proto__"];
 const MAX_VERSION = 2 ** 32 - 1;
 
 /** A kind of named agent, made by {@link defineKind}. Its name is the name under which its module exports it. */
-export interface Kind<State = unknown, Actions = unknown> {
+export interface Kind<State = unknown, Actions = unknown, Tables = unknown, Events = unknown> {
   /** Creates the state of a new agent. */
   readonly state: (key: string) => State;
   readonly actions: Actions;
+  /** The ordered maps that each agent has, by name; each made by `table()`. */
+  readonly tables?: Tables;
+  /** The events that its actions emit, by name; each made by `event()`. */
+  readonly events?: Events;
+  /** A transaction that runs for each new subscriber. If it throws, the subscription is refused. */
+  onSubscribe?(ctx: NoInfer<KindContext<State, string, Declarations<Tables, Events>>>): unknown;
+  /** A transaction that runs once for each `onSubscribe`, when that subscription has ended. */
+  onUnsubscribe?(ctx: NoInfer<KindContext<State, string, Declarations<Tables, Events>>>): unknown;
   /** An agent without calls for this long is saved and unloaded, ms. Default 60,000; Infinity for never. */
   readonly idleMs?: number;
   /**
@@ -71,14 +85,14 @@ export type MatchingPhases<Actions> = {
 };
 
 /** Gives each action the types of its `ctx` and input. `Schemas` is inferred: by action, its `input`. */
-export type ActionsOf<State, Schemas, Name, Actions> = {
+export type ActionsOf<State, Schemas, Name, Actions, Declared extends Declarations> = {
   [Each in keyof Schemas]:
-    | CheckedFunction<State, Name, Actions>
+    | CheckedFunction<State, Name, Actions, Declared>
     | {
         readonly input: Schemas[Each];
-        run: CheckedFunction<State, Name, Actions, [input: SchemaOutput<Schemas[Each]>]>;
+        run: CheckedFunction<State, Name, Actions, Declared, [input: SchemaOutput<Schemas[Each]>]>;
       }
-    | Record<"prepare" | "act", CheckedFunction<State, Name, Actions>>;
+    | Record<"prepare" | "act", CheckedFunction<State, Name, Actions, Declared>>;
 };
 
 /**
@@ -97,6 +111,8 @@ export function defineKind<
   Actions,
   Name extends PropertyKey = keyof Actions,
   Scheduled = unknown,
+  Tables = unknown,
+  Events = unknown,
 >(
   // `Scheduled` is `Actions` again. An action whose result comes from `ctx.schedule` fixes it too early, as unknown.
   definition: { readonly actions: Scheduled } & Kind<
@@ -104,10 +120,18 @@ export function defineKind<
     Actions &
       Record<Name, unknown> &
       // With `keyof Schemas`, the first `ctx` fixes `Schemas`. Fixing it later would fix `Scheduled` too.
-      ActionsOf<State, Schemas, NoInfer<Name> | keyof Schemas, Scheduled> &
-      NoInfer<MatchingPhases<Actions>>
+      ActionsOf<
+        State,
+        Schemas,
+        NoInfer<Name> | keyof Schemas,
+        Scheduled,
+        Declarations<NoInfer<Tables>, NoInfer<Events>>
+      > &
+      NoInfer<MatchingPhases<Actions>>,
+    Tables,
+    Events
   >,
-): Kind<State, { [Each in keyof Actions]: PlainAction<Actions[Each]> }>;
+): Kind<State, { [Each in keyof Actions]: PlainAction<Actions[Each]> }, Tables, Events>;
 export function defineKind(definition: Kind): Kind {
   if (typeof definition !== "object" || definition === null)
     throw invalid("definition", definition, "an object with `state` and `actions`");
@@ -127,6 +151,13 @@ export function defineKind(definition: Kind): Kind {
   if (typeof actions !== "object" || actions === null)
     throw invalid("actions", actions, "an object of functions");
   for (const [name, action] of Object.entries(actions)) checkAction(name, action);
+  checkDeclared("tables", definition.tables, "isTable", "table()");
+  checkDeclared("events", definition.events, "isEvent", "event()");
+  for (const hook of HOOKS) {
+    const value = definition[hook];
+    if (value !== undefined && (typeof value !== "function" || isGenerator(value)))
+      throw invalid(hook, value, "a function that is no generator");
+  }
   return Object.defineProperty({ ...definition }, BRAND, { value: true });
 }
 
@@ -138,6 +169,21 @@ export function isKind(value: unknown): value is Kind {
 /** Whether an action's function is a generator, synchronous or not. */
 export function isGenerator(run: unknown): boolean {
   return Object.prototype.toString.call(run).includes("Generator");
+}
+
+function checkDeclared(field: string, declared: unknown, mark: string, maker: string): void {
+  if (declared === undefined) return;
+  if (typeof declared !== "object" || declared === null || Array.isArray(declared))
+    throw invalid(field, declared, `an object, such as { lines: ${maker} }`);
+  for (const [name, value] of Object.entries(declared)) {
+    if (!DECLARED_NAME.test(name))
+      throw invalid(
+        field,
+        name,
+        "a name of 1 to 64 printable characters that does not begin with #",
+      );
+    if (value?.[mark] !== true) throw invalid(`${field}.${name}`, value, `the result of ${maker}`);
+  }
 }
 
 function checkAction(name: string, action: unknown): void {

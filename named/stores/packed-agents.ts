@@ -7,21 +7,23 @@ const REVISION = 1;
 const DUE_MS = 2;
 const RECORD_BYTES = 3;
 const PROFILE_BYTES = 4;
-const NUMBERS = 5;
+const ROWS_BYTES = 5;
+const NUMBERS = 6;
 
 /** What {@link packAgents} makes. It is never stored. */
 export interface PackedAgents {
   readonly names: readonly string[];
+  readonly fields: readonly (string | undefined)[];
   readonly numbers: Float64Array;
-  /** The record and then the profile of each agent. */
+  /** The record, the profile and the row writes of each agent. */
   readonly bytes: Uint8Array;
 }
 
 /** Copies a batch. */
 export function packAgents(agents: readonly StoredAgent[]): PackedAgents {
   let length = 0;
-  for (const { record, profile } of agents)
-    length += (record?.length ?? 0) + (profile?.length ?? 0);
+  for (const { record, profile, rows } of agents)
+    length += (record?.length ?? 0) + (profile?.length ?? 0) + (rows?.length ?? 0);
   const numbers = new Float64Array(agents.length * NUMBERS);
   const bytes = new Uint8Array(length);
   let end = 0;
@@ -31,20 +33,21 @@ export function packAgents(agents: readonly StoredAgent[]): PackedAgents {
     end += part.length;
     return part.length;
   };
-  const names = agents.map(({ name, hash, revision, dueMs, record, profile }, i) => {
+  const names = agents.map(({ name, hash, revision, dueMs, record, profile, rows }, i) => {
     const at = i * NUMBERS;
     numbers[at + HASH] = hash;
     numbers[at + REVISION] = revision;
     numbers[at + DUE_MS] = dueMs ?? Number.NaN;
     numbers[at + RECORD_BYTES] = put(record);
     numbers[at + PROFILE_BYTES] = put(profile);
+    numbers[at + ROWS_BYTES] = put(rows);
     return name;
   });
-  return { names, numbers, bytes };
+  return { names, fields: agents.map(({ fields }) => fields), numbers, bytes };
 }
 
 /** The agents of a batch. Their records and profiles are views of its memory. */
-export function unpackAgents({ names, numbers, bytes }: PackedAgents): StoredAgent[] {
+export function unpackAgents({ names, fields, numbers, bytes }: PackedAgents): StoredAgent[] {
   const { buffer } = bytes;
   let end = bytes.byteOffset;
   const take = (length: number): Uint8Array | undefined => {
@@ -61,6 +64,8 @@ export function unpackAgents({ names, numbers, bytes }: PackedAgents): StoredAge
       dueMs: Number.isNaN(numbers[at + DUE_MS]) ? undefined : numbers[at + DUE_MS],
       record: take(numbers[at + RECORD_BYTES]),
       profile: take(numbers[at + PROFILE_BYTES]),
+      rows: take(numbers[at + ROWS_BYTES]),
+      fields: fields[i],
     };
   });
 }

@@ -1,12 +1,16 @@
 /** The statements of the PostgreSQL store. In each, `$1` is the mesh's name. */
+
 import type { PgValue } from "../../platform/postgres.ts";
 import { kindOfName, sectorOfHash } from "../../thread/names.ts";
 import type { StoredAgent } from "../store.ts";
+import { entriesOf } from "./index-entries.ts";
+import { blobOf } from "./ordered-keys.ts";
 import { AGENTS } from "./postgres-schema.ts";
+import { PAGE_BYTES, readWrites, replacesRows } from "./row-writes.ts";
 
 const CURRENT = "mesh = $1 AND set_aside_at IS NULL";
 const SPACE = `(SELECT id FROM ${AGENTS}.spaces WHERE ${CURRENT})`;
-const COLUMNS = "name, hash, revision, due_ms, profile, record";
+const COLUMNS = "name, hash, revision, due_ms, profile, record, fields";
 
 /** Those of the sectors `$2` that still have the tokens `$3`. Their fences cannot change until the commit. */
 const OWNED = `
@@ -14,7 +18,37 @@ const OWNED = `
   WHERE space = ${SPACE} AND (sector, token) IN (SELECT * FROM unnest($2::int[], $3::text[]))
   ORDER BY sector FOR UPDATE`;
 
+/** Those of the agents from `$4` on that are in owned sectors. */
+const GIVEN = `
+  SELECT ${SPACE} AS space, g.*
+  FROM unnest($4::int[], $5::bytea[], $6::bytea[], $7::bigint[], $8::bigint[], $9::float8[], $10::bytea[],
+    $11::bytea[], $12::bytea[]) AS g (sector, kind, ${COLUMNS})
+  WHERE sector IN (SELECT sector FROM owned)`;
+
+/** Gives the agents in `changed` the index entries in two parameters, from {@link entryColumnsOf}. */
+const replaceEntries = (names: string, entries: string): string => `
+  entries AS (SELECT * FROM unnest(${names}::bytea[], ${entries}::bytea[]) AS e (name, entry) JOIN changed USING (name)),
+  unindexed AS (
+    DELETE FROM ${AGENTS}.index_entries
+    WHERE space = ${SPACE} AND name = ANY(ARRAY(SELECT name FROM changed))
+      AND entry NOT IN (SELECT unnest(${entries}::bytea[]))),
+  indexed AS (INSERT INTO ${AGENTS}.index_entries SELECT ${SPACE}, entry, name FROM entries ON CONFLICT DO NOTHING)`;
+
+const selectRows = (order: string): string => `
+  SELECT key, value FROM (
+    SELECT key, value, sum(length(value)) OVER (ORDER BY key ${order}) - length(value) AS preceding
+    FROM (
+      SELECT key, value FROM ${AGENTS}.table_rows WHERE space = ${SPACE} AND name = $2 AND key >= $3 AND key < $4
+      ORDER BY key ${order} LIMIT $5) page) sized
+  WHERE preceding < ${PAGE_BYTES} ORDER BY key ${order}`;
+
+const ENTRIES = `${AGENTS}.index_entries e WHERE space = ${SPACE} AND entry >= $2 AND entry < $3`;
+const selectEntries = (order: string): string => `
+  SELECT entry, name, (SELECT fields FROM ${AGENTS}.agents a WHERE (a.space, a.name) = (e.space, e.name))
+  FROM ${ENTRIES} ORDER BY entry ${order} LIMIT $4`;
+
 type Statement =
+  | ("rows" | "rowsReversed" | "scanIndex" | "scanIndexReversed" | "countIndex" | "reindex")
   | ("load" | "loadBody" | "due" | "names" | "counts" | "save" | "swap" | "saveBody")
   | ("fence" | "moveFence" | "lockSpace" | "space" | "newSpace" | "setAside" | "leaveCut")
   | ("dumpAgents" | "dumpBody");
@@ -23,6 +57,20 @@ type Statement =
 export const SQL: Readonly<Record<Statement, string>> = {
   load: `SELECT ${COLUMNS} FROM ${AGENTS}.agents WHERE space = ${SPACE} AND name = ANY($2::bytea[])`,
   loadBody: `SELECT body FROM ${AGENTS}.bodies WHERE space = ${SPACE} AND name = $2 AND revision = $3`,
+  rows: selectRows("ASC"),
+  rowsReversed: selectRows("DESC"),
+  scanIndex: selectEntries("ASC"),
+  scanIndexReversed: selectEntries("DESC"),
+  countIndex: `SELECT count(*) AS n FROM (SELECT 1 FROM ${ENTRIES} ORDER BY entry LIMIT $4) found`,
+  /** From `$4` on, {@link columnsOf} and {@link entryColumnsOf} the agents. */
+  reindex: `
+    WITH owned AS (${OWNED}),
+    given AS (${GIVEN}),
+    changed AS (
+      UPDATE ${AGENTS}.agents a SET fields = g.fields FROM given g
+      WHERE (a.space, a.name, a.record) = (g.space, g.name, g.record) RETURNING a.name),
+    ${replaceEntries("$13", "$14")}
+    SELECT sector FROM owned`,
   due: `
     SELECT name, due_ms FROM ${AGENTS}.agents
     WHERE space = ${SPACE} AND due_ms IS NOT NULL AND (due_ms, name) > ($2, $3) AND hash >= $4 AND hash < $5
@@ -32,25 +80,39 @@ export const SQL: Readonly<Record<Statement, string>> = {
   counts: `
     SELECT kind, sum(agents) AS agents FROM ${AGENTS}.counts WHERE space = ${SPACE}
     GROUP BY kind HAVING sum(agents) > 0`,
-  /** From `$4` on, the parameters are {@link columnsOf} the agents. `xmax` is 0 in a row that was inserted. */
+  /** From `$4` on, the parameters are {@link saveColumnsOf} the agents. `xmax` is 0 in a row that was inserted. */
   save: `
     WITH owned AS (${OWNED}),
-    given AS (
-      SELECT ${SPACE} AS space, g.*
-      FROM unnest($4::int[], $5::bytea[], $6::bytea[], $7::bigint[], $8::bigint[], $9::float8[], $10::bytea[],
-        $11::bytea[]) AS g (sector, kind, ${COLUMNS})
-      WHERE sector IN (SELECT sector FROM owned)),
+    given AS (${GIVEN}),
     written AS (
       INSERT INTO ${AGENTS}.agents AS a (space, ${COLUMNS})
       SELECT space, ${COLUMNS} FROM given WHERE record IS NOT NULL
       ON CONFLICT (space, name) DO UPDATE
-      SET revision = excluded.revision, due_ms = excluded.due_ms, profile = excluded.profile, record = excluded.record
+      SET revision = excluded.revision, due_ms = excluded.due_ms, profile = excluded.profile, record = excluded.record,
+        fields = excluded.fields
       WHERE excluded.revision >= a.revision
       RETURNING name, (xmax = 0)::int AS change),
     deleted AS (
       DELETE FROM ${AGENTS}.agents a USING given g
       WHERE g.record IS NULL AND (a.space, a.name) = (g.space, g.name) AND a.revision <= g.revision
       RETURNING a.name, -1 AS change),
+    changed AS (SELECT name FROM written UNION ALL SELECT name FROM deleted),
+    ${replaceEntries("$13", "$14")},
+    writes AS (
+      SELECT * FROM unnest($15::bytea[], $16::bytea[], $17::bytea[]) AS w (name, key, value) JOIN changed USING (name)),
+    obsolete AS (
+      SELECT name, key FROM writes WHERE value IS NULL
+      UNION ALL (
+        SELECT name, key FROM ${AGENTS}.table_rows
+        WHERE space = ${SPACE} AND name = ANY(ARRAY(SELECT name FROM changed INTERSECT SELECT unnest($18::bytea[])))
+        EXCEPT SELECT name, key FROM writes)),
+    rows_deleted AS (
+      DELETE FROM ${AGENTS}.table_rows WHERE ctid = ANY(ARRAY(
+        SELECT (SELECT ctid FROM ${AGENTS}.table_rows r WHERE (r.space, r.name, r.key) = (${SPACE}, o.name, o.key))
+        FROM obsolete o))),
+    rows_written AS (
+      INSERT INTO ${AGENTS}.table_rows SELECT ${SPACE}, name, key, value FROM writes WHERE value IS NOT NULL
+      ON CONFLICT (space, name, key) DO UPDATE SET value = excluded.value),
     superseded AS (
       DELETE FROM ${AGENTS}.bodies b USING given g
       WHERE (b.space, b.name) = (g.space, g.name) AND b.revision < g.revision),
@@ -66,7 +128,7 @@ export const SQL: Readonly<Record<Statement, string>> = {
     WITH given AS (
       SELECT ${SPACE} AS space, g.*
       FROM unnest($2::int[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bigint[], $7::float8[], $8::bytea[],
-        $9::bytea[], $10::bytea[]) AS g (sector, kind, ${COLUMNS}, expected)),
+        $9::bytea[], $10::bytea[], $11::bytea[]) AS g (sector, kind, ${COLUMNS}, expected)),
     inserted AS (
       INSERT INTO ${AGENTS}.agents (space, ${COLUMNS})
       SELECT space, ${COLUMNS} FROM given WHERE expected IS NULL AND record IS NOT NULL ORDER BY name
@@ -114,7 +176,7 @@ export const SQL: Readonly<Record<Statement, string>> = {
     ORDER BY name, revision LIMIT 1`,
 };
 
-/** The agents as one array for each column of `SQL.save`. */
+/** The agents as one array for each column of `agents`, after their sectors and kinds. */
 export function columnsOf(agents: readonly StoredAgent[], sectors: number): PgValue[] {
   return [
     agents.map(({ hash }) => sectorOfHash(hash, sectors)),
@@ -125,5 +187,30 @@ export function columnsOf(agents: readonly StoredAgent[], sectors: number): PgVa
     agents.map(({ dueMs }) => dueMs ?? null),
     agents.map(({ profile }) => profile ?? null),
     agents.map(({ record }) => record ?? null),
+    agents.map(({ fields }) => (fields === undefined ? null : Buffer.from(fields))),
+  ];
+}
+
+/** The names and the index entries of the agents. */
+export function entryColumnsOf(agents: readonly StoredAgent[]): PgValue[] {
+  const all = agents.flatMap(({ name, fields }) =>
+    entriesOf(name, fields).map((entry) => ({ name, entry })),
+  );
+  return [all.map(({ name }) => Buffer.from(name)), all.map(({ entry }) => blobOf(entry))];
+}
+
+/** The parameters of `SQL.save`: the agents, their index entries, their row writes, and those that lose all earlier rows. */
+export function saveColumnsOf(agents: readonly StoredAgent[], sectors: number): PgValue[] {
+  const writes = agents.flatMap(({ name, rows }) =>
+    [...readWrites(rows)].map(([key, value]) => ({ name, key, value })),
+  );
+  const cleared = agents.filter(({ record, rows }) => record === undefined || replacesRows(rows));
+  return [
+    ...columnsOf(agents, sectors),
+    ...entryColumnsOf(agents),
+    writes.map(({ name }) => Buffer.from(name)),
+    writes.map(({ key }) => blobOf(key)),
+    writes.map(({ value }) => value ?? null),
+    cleared.map(({ name }) => Buffer.from(name)),
   ];
 }

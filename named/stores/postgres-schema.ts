@@ -6,7 +6,7 @@
  * - `fences`: the token under which each sector is written.
  * - `counts`: by sector too, so that nodes never wait for each other's rows.
  */
-import type { Schema } from "../../conflicts/store/postgres-schema.ts";
+import { type Schema, WRITER_ROLE } from "../../conflicts/store/postgres-schema.ts";
 
 /** The schema's name. */
 export const AGENTS = "mesh_30k_agents";
@@ -52,12 +52,37 @@ const FIRST = `
   );
 `;
 
+/** The grant is for a database that already has the writer role. */
+const TABLES = `
+  ALTER TABLE ${AGENTS}.agents ADD COLUMN fields BYTEA;
+  CREATE TABLE ${AGENTS}.table_rows (
+    space INTEGER NOT NULL REFERENCES ${AGENTS}.spaces ON DELETE CASCADE,
+    name BYTEA NOT NULL,
+    key BYTEA NOT NULL,
+    value BYTEA NOT NULL,
+    PRIMARY KEY (space, name, key)
+  );
+  CREATE TABLE ${AGENTS}.index_entries (
+    space INTEGER NOT NULL REFERENCES ${AGENTS}.spaces ON DELETE CASCADE,
+    entry BYTEA NOT NULL,
+    name BYTEA NOT NULL,
+    PRIMARY KEY (space, entry)
+  );
+  CREATE INDEX index_entries_name ON ${AGENTS}.index_entries (name, space);
+  DO $$ BEGIN
+    IF has_table_privilege(to_regrole('${WRITER_ROLE}'), '${AGENTS}.agents', 'INSERT') THEN
+      GRANT SELECT, INSERT, UPDATE, DELETE ON ${AGENTS}.table_rows, ${AGENTS}.index_entries TO ${WRITER_ROLE};
+    END IF;
+  END $$;
+`;
+
 /** The migrations and grants. */
 export const AGENTS_SCHEMA: Schema = {
   name: AGENTS,
-  migrations: [FIRST],
+  migrations: [FIRST, TABLES],
   grants: [
     `SELECT, INSERT, UPDATE ON ${AGENTS}.spaces, ${AGENTS}.fences, ${AGENTS}.counts`,
     `SELECT, INSERT, UPDATE, DELETE ON ${AGENTS}.agents, ${AGENTS}.bodies`,
+    `SELECT, INSERT, UPDATE, DELETE ON ${AGENTS}.table_rows, ${AGENTS}.index_entries`,
   ],
 };

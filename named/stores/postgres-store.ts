@@ -6,11 +6,22 @@ import type { StorePlan } from "../../conflicts/store/store-plan.ts";
 import type { PgClient, PgRow, PgValue } from "../../platform/postgres.ts";
 import { PgPool } from "../../platform/postgres-pool.ts";
 import { hashOf, sectorOfHash } from "../../thread/names.ts";
+import { hasRows } from "../record.ts";
 import type { AgentStore, DueAgent, DueQuery, SharedStore, StoredAgent, Swap } from "../store.ts";
-import { type Dump, DumpWriter, readDump } from "./dump.ts";
-import { columnsOf, SQL } from "./postgres-queries.ts";
+import { type Dump, DumpWriter, FIRST_ROWS, readDump } from "./dump.ts";
+import type { IndexHit } from "./index-entries.ts";
+import { blobOf, type KeyRange } from "./ordered-keys.ts";
+import { columnsOf, entryColumnsOf, SQL, saveColumnsOf } from "./postgres-queries.ts";
 import { AGENTS_SCHEMA } from "./postgres-schema.ts";
-import { agentOfRow, agentOfSwap, bytesOf, kindRange, textOf } from "./rows.ts";
+import {
+  agentOfRow,
+  agentOfSwap,
+  bytesOf,
+  hitOfRow,
+  kindRange,
+  pageOfRows,
+  textOf,
+} from "./rows.ts";
 
 /** Timeout of a statement, and the longest wait for the connections to close, ms. */
 const STATEMENT_MS = 60_000;
@@ -79,7 +90,7 @@ export class PostgresStore implements AgentStore, SharedStore {
     if (!this.isCopied())
       throw new MeshError("MESH_STORE", "the NATS server does not have this node's journal yet");
     const { sectors } = this.#options;
-    const columns = columnsOf(agents, sectors);
+    const columns = saveColumnsOf(agents, sectors);
     const owned = await this.#write(SQL.save, columns[0] as number[], columns);
     return agents.flatMap(({ name, hash }) => (owned.has(sectorOfHash(hash, sectors)) ? [] : name));
   }
@@ -111,6 +122,28 @@ export class PostgresStore implements AgentStore, SharedStore {
     return row && bytesOf(row.body);
   }
 
+  async rows(name: string, range: KeyRange): Promise<Uint8Array> {
+    const text = range.reverse ? SQL.rowsReversed : SQL.rows;
+    return pageOfRows(await this.#read(text, Buffer.from(name), ...valuesOf(range)));
+  }
+
+  async reindex(agents: readonly StoredAgent[]): Promise<void> {
+    const columns = [...columnsOf(agents, this.#options.sectors), ...entryColumnsOf(agents)];
+    const sectors = columns[0] as number[];
+    const owned = await this.#write(SQL.reindex, sectors, columns);
+    if (!sectors.every((sector) => owned.has(sector)))
+      throw new MeshError("MESH_STORE_FENCED", "another node has some of these agents");
+  }
+
+  async countIndex(range: KeyRange): Promise<number> {
+    return Number((await this.#read(SQL.countIndex, ...valuesOf(range)))[0].n);
+  }
+
+  async scanIndex(range: KeyRange): Promise<readonly IndexHit[]> {
+    const text = range.reverse ? SQL.scanIndexReversed : SQL.scanIndex;
+    return (await this.#read(text, ...valuesOf(range))).map(hitOfRow);
+  }
+
   async due({ fromHash, toHash, after, limit }: DueQuery): Promise<readonly DueAgent[]> {
     const { dueMs, name } = after ?? { dueMs: -Number.MAX_VALUE, name: "" };
     const rows = await this.#read(SQL.due, dueMs, Buffer.from(name), fromHash, toHash, limit);
@@ -132,7 +165,14 @@ export class PostgresStore implements AgentStore, SharedStore {
     return this.#transaction("ISOLATION LEVEL REPEATABLE READ READ ONLY", async (query) => {
       for (let after: PgValue = Buffer.alloc(0), found = PAGE; found === PAGE; ) {
         const rows = await query(SQL.dumpAgents, after, PAGE);
-        for (const row of rows) writer.addAgent(agentOfRow(textOf(row.name), row));
+        for (const row of rows) {
+          writer.addAgent(agentOfRow(textOf(row.name), row));
+          let range = hasRows(row.record as Buffer) ? FIRST_ROWS : undefined;
+          while (range !== undefined)
+            range = writer.addRows(
+              pageOfRows(await query(SQL.rows, row.name as Buffer, ...valuesOf(range))),
+            );
+        }
         [after, found] = [rows.at(-1)?.name as Buffer, rows.length];
       }
       for (let [row] = await query(SQL.dumpBody, Buffer.alloc(0), 0); row !== undefined; ) {
@@ -163,8 +203,9 @@ export class PostgresStore implements AgentStore, SharedStore {
     const all = Array.from({ length: sectors }, (_, sector) => sector);
     const tokens = all.map(() => randomUUID());
     for (const sector of all) await query(SQL.moveFence, sector, tokens[sector], null);
-    for (const { agents, bodies } of readDump(dump)) {
-      await query(SQL.save, all, tokens, ...columnsOf(agents, sectors));
+    for (const { agents, bodies, pages } of readDump(dump)) {
+      for (const batch of [agents, pages])
+        await query(SQL.save, all, tokens, ...saveColumnsOf(batch, sectors));
       for (const { name, revision, body } of bodies) {
         const sector = sectorOfHash(hashOf(name), sectors);
         await query(SQL.saveBody, [sector], [tokens[sector]], Buffer.from(name), revision, body);
@@ -238,4 +279,8 @@ export class PostgresStore implements AgentStore, SharedStore {
       throw storeError(plan, error);
     }
   }
+}
+
+function valuesOf({ from, to, limit }: KeyRange): PgValue[] {
+  return [blobOf(from), blobOf(to), limit];
 }

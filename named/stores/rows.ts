@@ -1,6 +1,10 @@
 /** Conversions that the stores share. The SQL drivers differ in the types of blobs and large integers. */
+
 import { hashOf } from "../../thread/names.ts";
 import type { StoredAgent, Swap } from "../store.ts";
+import type { IndexHit } from "./index-entries.ts";
+import { byteStringOf } from "./ordered-keys.ts";
+import { appendWrites, KEEP_ROWS } from "./row-writes.ts";
 
 /** A blob in memory of its own, so that posting it to a thread does not copy a whole pool. */
 export function bytesOf(blob: unknown): Uint8Array {
@@ -22,7 +26,23 @@ export function agentOfRow(name: string, row: Readonly<Record<string, unknown>>)
     dueMs: row.due_ms === null ? undefined : Number(row.due_ms),
     record: bytesOf(row.record),
     profile: row.profile === null ? undefined : bytesOf(row.profile),
+    fields: row.fields ? textOf(row.fields) : undefined,
   };
+}
+
+/** Rows of `table_rows`, encoded as writes. */
+export function pageOfRows(rows: readonly Readonly<Record<string, unknown>>[]): Uint8Array {
+  return bytesOf(
+    appendWrites(
+      KEEP_ROWS,
+      rows.map(({ key, value }) => [byteStringOf(key), bytesOf(value)]),
+    ),
+  );
+}
+
+/** A row of `index_entries` that is joined with its agent. */
+export function hitOfRow({ entry, name, fields }: Readonly<Record<string, unknown>>): IndexHit {
+  return [byteStringOf(entry), textOf(name), textOf(fields)];
 }
 
 /** Whether each swap is the first of its name, and expects the record in `found`. */
@@ -37,6 +57,15 @@ export function matchSwaps(
     seen.add(name);
     return record && expected ? Buffer.compare(record, expected) === 0 : record === expected;
   });
+}
+
+/** Whether an agent is stored, with this record. */
+export function hasSameRecord({ record }: StoredAgent, found: StoredAgent | undefined): boolean {
+  return (
+    record !== undefined &&
+    found?.record !== undefined &&
+    Buffer.compare(record, found.record) === 0
+  );
 }
 
 /** What a swap stores. */

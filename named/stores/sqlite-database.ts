@@ -2,13 +2,29 @@ import { closeSync, openSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncFolder } from "../../platform/atomic-write.ts";
 import { openSqlite, type SqliteDatabase, type SqliteStatement } from "../../platform/sqlite.ts";
+import { hasRows } from "../record.ts";
 import type { DueAgent, DueQuery, StoredAgent, Swap } from "../store.ts";
-import { type Dump, DumpWriter } from "./dump.ts";
+import { type Dump, DumpWriter, FIRST_ROWS } from "./dump.ts";
+import { changedEntries, type IndexHit } from "./index-entries.ts";
+import { blobOf, type KeyRange } from "./ordered-keys.ts";
 import { type PackedAgents, unpackAgents } from "./packed-agents.ts";
-import { agentOfRow, agentOfSwap, bytesOf, kindRange, matchSwaps, textOf } from "./rows.ts";
+import { KEEP_ROWS, pageLength, readWrites, replacesRows } from "./row-writes.ts";
+import {
+  agentOfRow,
+  agentOfSwap,
+  bytesOf,
+  hasSameRecord,
+  hitOfRow,
+  kindRange,
+  matchSwaps,
+  pageOfRows,
+  textOf,
+} from "./rows.ts";
 
 /** The file's format, in `PRAGMA user_version`. */
 const FORMAT = 1;
+/** Its format from the first row or index field on. Until then, earlier releases can read it. */
+const FORMAT_WITH_TABLES = 2;
 /** SQLite's page cache, KiB. It does not grow with the file. */
 const CACHE_KIB = 8 * 1024;
 /** The write-ahead log shrinks to this size after a large transaction, bytes. */
@@ -48,6 +64,13 @@ const SCHEMA = `
   PRAGMA user_version = ${FORMAT};
 `;
 
+const TABLES_SCHEMA = `
+  ALTER TABLE agents ADD COLUMN fields BLOB;
+  CREATE TABLE table_rows (name BLOB NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL, UNIQUE (name, key));
+  CREATE TABLE index_entries (entry BLOB PRIMARY KEY, name BLOB NOT NULL) WITHOUT ROWID;
+  PRAGMA user_version = ${FORMAT_WITH_TABLES};
+`;
+
 const UPSERT = `
   INSERT INTO agents (name, hash, revision, due_ms, profile, record) VALUES (?, ?, ?, ?, ?, ?)
   ON CONFLICT (name) DO UPDATE
@@ -70,6 +93,7 @@ export const NO_STORE = "it is missing or empty";
 export class SqliteAgents {
   readonly #db: SqliteDatabase;
   readonly #statements = new Map<string, SqliteStatement>();
+  #hasTables: boolean;
 
   /** Opens the file, or creates it. Throws if it is damaged, of a later format, or lost. */
   constructor({ path, mayCreate }: SqliteFile) {
@@ -82,8 +106,11 @@ export class SqliteAgents {
     this.#db.exec("PRAGMA locking_mode = EXCLUSIVE");
     const format = this.#pragma("user_version");
     if (format === 0 && !mayCreate) throw new Error(NO_STORE);
-    if (format !== 0 && format !== FORMAT)
-      throw new Error(`it has format ${format}, and this release reads ${FORMAT}`);
+    this.#hasTables = format === FORMAT_WITH_TABLES;
+    if (format !== 0 && format !== FORMAT && !this.#hasTables)
+      throw new Error(
+        `it has format ${format}, and this release reads up to ${FORMAT_WITH_TABLES}`,
+      );
     if (format === 0) this.#db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}`);
     this.#sql("PRAGMA journal_mode = WAL").get();
     this.#sql(`PRAGMA journal_size_limit = ${WAL_BYTES}`).get();
@@ -96,7 +123,7 @@ export class SqliteAgents {
   load(names: readonly string[]): (StoredAgent | undefined)[] {
     // libsql takes a lone buffer for an object of named parameters, hence the limit.
     const select = this.#sql(
-      "SELECT hash, revision, due_ms, profile, record FROM agents WHERE name = ? LIMIT ?",
+      `SELECT hash, revision, due_ms, profile, record${this.#hasTables ? ", fields" : ""} FROM agents WHERE name = ? LIMIT ?`,
     );
     return names.map((name) => {
       const row = select.get(Buffer.from(name), 1);
@@ -110,9 +137,17 @@ export class SqliteAgents {
   }
 
   #save(agents: readonly StoredAgent[]): void {
+    if (!this.#hasTables && agents.some(({ rows, fields }) => (rows ?? fields) !== undefined)) {
+      this.#transaction(() => this.#db.exec(TABLES_SCHEMA));
+      this.#statements.clear();
+      this.#hasTables = true;
+    }
     this.#transaction(() => {
       const hasBodies = this.#sql("SELECT 1 FROM bodies LIMIT 1").get() !== undefined;
-      for (const agent of agents) this.#put(agent, hasBodies);
+      for (const agent of agents) {
+        if (this.#hasTables) this.#putWithContents(agent, hasBodies);
+        else this.#put(agent, hasBodies);
+      }
     });
     this.#shrink(SPARE_BYTES);
   }
@@ -130,6 +165,78 @@ export class SqliteAgents {
     else this.#sql(UPSERT).run(key, hash, revision, dueMs ?? null, profile ?? null, record);
     if (hasBodies)
       this.#sql("DELETE FROM bodies WHERE name = ? AND revision < ?").run(key, revision);
+  }
+
+  #putWithContents(agent: StoredAgent, hasBodies: boolean): void {
+    const { record, rows, fields } = agent;
+    const name = Buffer.from(agent.name);
+    const old = this.#sql("SELECT revision, fields FROM agents WHERE name = ? LIMIT ?").get(
+      name,
+      1,
+    );
+    this.#put(agent, hasBodies);
+    if (old !== undefined && Number(old.revision) > agent.revision) return;
+    if (old !== undefined && (record === undefined || replacesRows(rows)))
+      this.#sql("DELETE FROM table_rows WHERE name = ? AND ?").run(name, 1);
+    for (const [key, value] of readWrites(rows)) {
+      if (value === undefined)
+        this.#sql("DELETE FROM table_rows WHERE name = ? AND key = ?").run(name, blobOf(key));
+      else
+        this.#sql("INSERT OR REPLACE INTO table_rows VALUES (?, ?, ?)").run(
+          name,
+          blobOf(key),
+          value,
+        );
+    }
+    const before = old?.fields ? textOf(old.fields) : undefined;
+    if (before === fields) return;
+    const { removed, added } = changedEntries(agent.name, before, fields);
+    this.#sql("UPDATE agents SET fields = ? WHERE name = ?").run(
+      fields ? Buffer.from(fields) : null,
+      name,
+    );
+    for (const entry of removed)
+      this.#sql("DELETE FROM index_entries WHERE entry = ? AND name = ?").run(blobOf(entry), name);
+    for (const entry of added)
+      this.#sql("INSERT INTO index_entries VALUES (?, ?)").run(blobOf(entry), name);
+  }
+
+  rows(name: string, { from, to, reverse, limit }: KeyRange): Uint8Array {
+    if (!this.#hasTables) return KEEP_ROWS;
+    const select = (columns: string, most: number): Record<string, unknown>[] =>
+      this.#sql(`
+        SELECT ${columns} FROM table_rows WHERE name = ? AND key >= ? AND key < ?
+        ORDER BY key ${reverse ? "DESC" : ""} LIMIT ?`).all(
+        Buffer.from(name),
+        blobOf(from),
+        blobOf(to),
+        most,
+      );
+    // SQLite knows the length of a blob without reading it.
+    const sizes = (): number[] =>
+      select("length(value) AS size", limit).map(({ size }) => Number(size));
+    return pageOfRows(select("key, value", limit === 1 ? 1 : pageLength(sizes())));
+  }
+
+  reindex(agents: readonly StoredAgent[]): void {
+    const found = this.load(agents.map(({ name }) => name));
+    this.#save(agents.filter((agent, i) => hasSameRecord(agent, found[i])));
+  }
+
+  countIndex({ from, to, limit }: KeyRange): number {
+    if (!this.#hasTables) return 0;
+    const select = this.#sql(
+      "SELECT count(*) AS n FROM (SELECT 1 FROM index_entries WHERE entry >= ? AND entry < ? LIMIT ?)",
+    );
+    return Number(select.get(blobOf(from), blobOf(to), limit)?.n);
+  }
+
+  scanIndex({ from, to, reverse, limit }: KeyRange): IndexHit[] {
+    if (!this.#hasTables) return [];
+    const select = this.#sql(`
+      SELECT entry, name, fields FROM index_entries CROSS JOIN agents USING (name)
+      WHERE entry >= ? AND entry < ? ORDER BY entry ${reverse ? "DESC" : ""} LIMIT ?`);
+    return select.all(blobOf(from), blobOf(to), limit).map(hitOfRow);
   }
 
   saveBody(name: string, _hash: number, revision: number, body: Uint8Array): void {
@@ -170,8 +277,12 @@ export class SqliteAgents {
 
   dump(): Dump {
     const writer = new DumpWriter();
-    for (const row of this.#rowsOf("agents", PAGE))
-      writer.addAgent(agentOfRow(textOf(row.name), row));
+    for (const row of this.#rowsOf("agents", PAGE)) {
+      const agent = agentOfRow(textOf(row.name), row);
+      writer.addAgent(agent);
+      let range = hasRows(agent.record as Uint8Array) ? FIRST_ROWS : undefined;
+      while (range !== undefined) range = writer.addRows(this.rows(agent.name, range));
+    }
     for (const { name, revision, body } of this.#rowsOf("bodies", 1))
       writer.addBody({ name: textOf(name), revision: Number(revision), body: bytesOf(body) });
     return writer.finish();

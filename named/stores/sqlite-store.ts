@@ -5,7 +5,9 @@ import { PendingRequests } from "../../platform/pending-requests.ts";
 import { hashOf } from "../../thread/names.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "../store.ts";
 import type { Dump } from "./dump.ts";
+import type { IndexHit } from "./index-entries.ts";
 import { MAX_FILTERED_NAMES, NameFilter } from "./name-filter.ts";
+import type { KeyRange } from "./ordered-keys.ts";
 import { packAgents } from "./packed-agents.ts";
 import { NO_STORE, type SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
 
@@ -109,6 +111,22 @@ export class SqliteStore implements AgentStore {
 
   loadBody(name: string, revision: number): Promise<Uint8Array | undefined> {
     return this.#call("loadBody", name, revision);
+  }
+
+  rows(name: string, range: KeyRange): Promise<Uint8Array> {
+    return this.#call("rows", name, range);
+  }
+
+  reindex(agents: readonly StoredAgent[]): Promise<void> {
+    return this.#call("reindex", agents);
+  }
+
+  countIndex(range: KeyRange): Promise<number> {
+    return this.#call("countIndex", range);
+  }
+
+  scanIndex(range: KeyRange): Promise<readonly IndexHit[]> {
+    return this.#call("scanIndex", range);
   }
 
   due(query: DueQuery): Promise<readonly DueAgent[]> {

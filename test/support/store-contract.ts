@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
-import { readDump } from "../../named/stores/dump.ts";
+import { MemoryStore } from "../../named/memory-store.ts";
+import { readDump, restoreDump } from "../../named/stores/dump.ts";
+import { fieldPrefix } from "../../named/stores/index-entries.ts";
+import { appendWrites, CLEAR_ROWS, KEEP_ROWS, readWrites } from "../../named/stores/row-writes.ts";
 import { hashOf } from "../../thread/names.ts";
 
 const bytes = (text) => new Uint8Array(Buffer.from(text));
@@ -14,6 +17,30 @@ export function stored(name, revision, record, more = {}) {
 /** The records of these agents, as text. */
 export async function recordsOf(store, ...names) {
   return (await store.load(names)).map((agent) => text(agent?.record));
+}
+
+const ALL = { from: "\0", to: "\xff", reverse: false, limit: 100 };
+
+/** An agent with row writes. Its record begins as one of format 2 does. */
+function withRows(name, revision, writes, first = KEEP_ROWS) {
+  const rows = appendWrites(
+    first,
+    Object.entries(writes).map(([key, value]) => [key, value && bytes(value)]),
+  );
+  return stored(name, revision, "\x02", { rows });
+}
+
+async function rowsOf(store, name, range = {}) {
+  return [...readWrites(await store.rows(name, { ...ALL, ...range }))].map(
+    ([key, value]) => key + text(value),
+  );
+}
+
+async function indexed(store, range = {}) {
+  const from = fieldPrefix("a", "n");
+  return (await store.scanIndex({ ...ALL, from, to: `${from}\xff`, ...range })).map(
+    ([, name]) => name,
+  );
 }
 
 /** Declares the tests that every `AgentStore` passes. `open` resolves to an empty store. */
@@ -38,6 +65,56 @@ export function storeContract(open, declare = test) {
       const { record, profile, ...rest } = found[i];
       expect(rest).toEqual({ name, hash: hashOf(name), revision: 2 ** 40 + i, dueMs: more.dueMs });
       expect([text(record), text(profile)]).toEqual([`r${i}`, "learned"]);
+    }
+  });
+
+  withStore("writes rows with their agent, and deletes them with it", async (store) => {
+    await store.save([
+      withRows("a:1", 1, { c: "1", a: "1", b: "1" }),
+      withRows("a:2", 1, { z: "1" }),
+    ]);
+    await store.save([withRows("a:1", 3, { a: undefined, b: "3", d: "3" })]);
+    await store.save([withRows("a:1", 2, { b: "stale" }, CLEAR_ROWS)]);
+    expect(await rowsOf(store, "a:1")).toEqual(["b3", "c1", "d3"]);
+    expect(await rowsOf(store, "a:1", { from: "c", to: "d" })).toEqual(["c1"]);
+    expect(await rowsOf(store, "a:1", { reverse: true, limit: 2 })).toEqual(["d3", "c1"]);
+    await store.save([withRows("a:1", 4, { c: "4", d: undefined }, CLEAR_ROWS)]);
+    expect(await rowsOf(store, "a:1")).toEqual(["c4"]);
+    await store.save([stored("a:1", 5, undefined)]);
+    expect([await rowsOf(store, "a:1"), await rowsOf(store, "a:2")]).toEqual([[], ["z1"]]);
+  });
+
+  withStore("keeps the index in step with the agents", async (store) => {
+    const agent = (key, revision, n) =>
+      stored(`a:${key}`, revision, `r${revision}`, { fields: JSON.stringify({ n }) });
+    await store.save([agent("x", 1, 10), agent("y", 1, -2), agent("z", 1, 9)]);
+    expect(await indexed(store)).toEqual(["a:y", "a:z", "a:x"]);
+    await store.save([agent("y", 2, 11), stored("a:z", 2, undefined), agent("x", 0, 99)]);
+    expect(await indexed(store, { reverse: true })).toEqual(["a:y", "a:x"]);
+    await store.reindex([agent("x", 1, 12), agent("y", 1, 13), agent("z", 1, 0)]);
+    expect(await indexed(store)).toEqual(["a:y", "a:x"]);
+    expect([await store.countIndex(ALL), await store.countIndex({ ...ALL, limit: 1 })]).toEqual([
+      2, 1,
+    ]);
+    await store.save([stored("a:x", 2, "without fields")]);
+    expect(await indexed(store)).toEqual(["a:y"]);
+  });
+
+  withStore("dumps index fields, and rows of several pages", async (store) => {
+    const large = "x".repeat(2.5e6);
+    await store.save([
+      { ...withRows("a:1", 1, { a: large, b: large, c: "3" }), fields: '{"n":1}' },
+      withRows("a:2", 1, { z: "1" }),
+    ]);
+    const copy = new MemoryStore();
+    await restoreDump(await store.dump(), copy);
+    for (const each of [store, copy]) {
+      expect((await rowsOf(each, "a:1")).map((row) => row[0])).toEqual(["a", "b"]);
+      expect([await rowsOf(each, "a:1", { from: "c" }), await rowsOf(each, "a:2")]).toEqual([
+        ["c3"],
+        ["z1"],
+      ]);
+      expect(await indexed(each)).toEqual(["a:1"]);
     }
   });
 

@@ -1,0 +1,122 @@
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { Table, TableKey, TableListOptions } from "../../api/named/tables.ts";
+import type { Activation } from "../activation.ts";
+import type { StateCodec } from "../state-codec.ts";
+import type { StoreAccess } from "../store.ts";
+import { type ByteString, decodeKey, encodeScalar, HIGHEST } from "../stores/ordered-keys.ts";
+import type { RowWrites } from "./pending-rows.ts";
+import { readRows, storedRows } from "./row-reader.ts";
+
+const MAX_KEY_BYTES = 1024;
+const LIST_OPTIONS: readonly string[] = ["from", "to", "reverse", "limit"];
+
+/** What all tables of a thread share. */
+export interface TableParts {
+  readonly store: StoreAccess;
+  readonly codec: StateCodec;
+}
+
+/** What a table needs of a transaction. Without `writeRow`, it only reads. */
+export interface TableScope {
+  readonly activation: Pick<Activation, "name" | "rows">;
+  readonly rowWrites?: RowWrites | undefined;
+  writeRow?(key: ByteString, value: Uint8Array | undefined): void;
+  /** Runs a read of the store, and decides whether to repeat one that fails. */
+  readStore?<T>(read: () => Promise<T>): Promise<T>;
+}
+
+/** One table of a loaded agent. The runtime's own have names that begin with `#`, and need no declaration. */
+export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
+  implements Table<Key, Value>
+{
+  readonly #parts: TableParts;
+  readonly #scope: TableScope;
+  readonly #name: string;
+  readonly #prefix: ByteString;
+
+  constructor(parts: TableParts, scope: TableScope, name: string) {
+    this.#parts = parts;
+    this.#scope = scope;
+    this.#name = name;
+    this.#prefix = encodeScalar(name);
+  }
+
+  set(key: Key, value: Value): void {
+    this.#write(key, this.#parts.codec.copyOf(value, `tables.${this.#name}`));
+  }
+
+  delete(key: Key): void {
+    this.#write(key, undefined);
+  }
+
+  async get(key: Key): Promise<Value | undefined> {
+    const from = this.#rowKey("key", key);
+    const { activation, rowWrites } = this.#scope;
+    const { name, rows } = activation;
+    const writes = rowWrites?.has(from) ? rowWrites : rows?.writes;
+    let value = writes?.get(from);
+    if (rows?.isComplete === false && !writes?.has(from)) {
+      const range = { from, to: `${from}\0`, reverse: false, limit: 1 };
+      value = (await this.#read(() => storedRows(this.#parts.store, name, range)))[0]?.[1];
+    }
+    return value && (this.#parts.codec.decode(value) as Value);
+  }
+
+  async list(options: TableListOptions<Key> = {}): Promise<[Key, Value][]> {
+    if (typeof options !== "object" || options === null)
+      throw this.#invalid("options", options, "an object, such as { limit: 20 }");
+    const { from, to, reverse = false, limit = Number.POSITIVE_INFINITY } = options;
+    const unknown = Object.keys(options).find((option) => !LIST_OPTIONS.includes(option));
+    if (unknown !== undefined)
+      throw this.#invalid("option", unknown, `one of ${LIST_OPTIONS.join(", ")}`);
+    if (typeof reverse !== "boolean") throw this.#invalid("reverse", reverse, "true or false");
+    if (typeof limit !== "number" || limit < 0 || Math.floor(limit) !== limit)
+      throw this.#invalid("limit", limit, "a whole number from 0 up");
+    const range = {
+      from: from === undefined ? this.#prefix : this.#rowKey("from", from),
+      to: to === undefined ? this.#prefix + HIGHEST : this.#rowKey("to", to),
+      reverse,
+      limit,
+    };
+    const { store, codec } = this.#parts;
+    const { activation, rowWrites } = this.#scope;
+    const rows = await this.#read(() => readRows(store, activation, range, rowWrites));
+    return rows.map(([key, value]) => [
+      decodeKey(key.slice(this.#prefix.length)) as Key,
+      codec.decode(value) as Value,
+    ]);
+  }
+
+  #read<T>(read: () => Promise<T>): Promise<T> {
+    return this.#scope.readStore?.(read) ?? read();
+  }
+
+  #write(key: Key, value: Uint8Array | undefined): void {
+    if (this.#scope.writeRow === undefined) throw new Error(`${this.#name} was opened for reading`);
+    this.#scope.writeRow(this.#rowKey("key", key), value);
+  }
+
+  #rowKey(field: string, key: TableKey): ByteString {
+    const isValid =
+      typeof key === "string"
+        ? key.isWellFormed() && Buffer.byteLength(key) <= MAX_KEY_BYTES
+        : typeof key === "number" && !Number.isNaN(key);
+    if (isValid) return this.#prefix + encodeScalar(key);
+    throw this.#invalid(field, key, `a number, or Unicode text of at most ${MAX_KEY_BYTES} bytes`);
+  }
+
+  #invalid(field: string, value: unknown, expected: string): InvalidOptionError {
+    return new InvalidOptionError(`tables.${this.#name}: ${field}`, value, expected);
+  }
+}
+
+/** `ctx.tables` for the `tables` of a kind. */
+export function openTables(
+  parts: TableParts,
+  scope: TableScope,
+  declared: unknown,
+): Record<string, Table> {
+  const tables: Record<string, Table> = {};
+  for (const name in declared as object) tables[name] = new AgentTable(parts, scope, name);
+  return tables;
+}

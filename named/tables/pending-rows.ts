@@ -1,0 +1,71 @@
+import type { ByteString } from "../stores/ordered-keys.ts";
+import {
+  appendWrites,
+  CLEAR_ROWS,
+  KEEP_ROWS,
+  type RowWrite,
+  readWrites,
+  replacesRows,
+} from "../stores/row-writes.ts";
+
+/** The latest write of each key. Undefined deletes the row. */
+export type RowWrites = Map<ByteString, Uint8Array | undefined>;
+
+/**
+ * The committed writes to an agent's tables that the store may lack. Its record carries them, so they commit with the
+ * state and go wherever the record goes.
+ */
+export class PendingRows {
+  readonly writes: RowWrites = new Map();
+  /** The record still carries writes that the store has taken. */
+  isTrimmed = false;
+  /** The same for the latest result of {@link encodeWith}, whose commit may have had to wait. */
+  #isNextTrimmed = false;
+  /** By key, the revision that wrote it. */
+  readonly #revisions = new Map<ByteString, number>();
+  /** The revision that deleted all earlier rows, until the store has it. */
+  #replacedIn: number | undefined;
+
+  /** `encoded` are the writes in the record of this revision. */
+  constructor(encoded: Uint8Array, revision: number) {
+    this.#replacedIn = replacesRows(encoded) ? revision : undefined;
+    this.add(readWrites(encoded), revision);
+  }
+
+  /** Whether these are all of the agent's rows, so that the store need not be read. */
+  get isComplete(): boolean {
+    return this.#replacedIn !== undefined;
+  }
+
+  /** The writes for the next record. `encoded` are those in the present one. */
+  encodeWith(encoded: Uint8Array | undefined, next: RowWrites | undefined): Uint8Array {
+    this.#isNextTrimmed = false;
+    const all: RowWrite[] = [...(next ?? [])];
+    if (encoded !== undefined && !this.isTrimmed && !all.some(([key]) => this.writes.has(key)))
+      return appendWrites(encoded, all);
+    for (const write of this.writes) if (next?.has(write[0]) !== true) all.push(write);
+    return appendWrites(this.isComplete ? CLEAR_ROWS : KEEP_ROWS, all);
+  }
+
+  /** Takes the writes of a commit. */
+  add(writes: Iterable<RowWrite>, revision: number): void {
+    this.isTrimmed = this.#isNextTrimmed;
+    for (const [key, value] of writes) {
+      this.writes.set(key, value);
+      this.#revisions.set(key, revision);
+    }
+  }
+
+  /** Forgets the writes up to a revision that the store has. */
+  trim(revision: number): void {
+    if (this.#replacedIn !== undefined && this.#replacedIn <= revision)
+      this.#replacedIn = undefined;
+    for (const [key, writtenIn] of this.#revisions) {
+      if (writtenIn > revision) continue;
+      this.writes.delete(key);
+      this.#revisions.delete(key);
+    }
+    this.isTrimmed = true;
+    this.#isNextTrimmed = true;
+  }
+}

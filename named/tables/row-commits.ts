@@ -1,0 +1,38 @@
+/** The tables' part of a commit. */
+import { MeshError } from "../../api/actor/errors.ts";
+import { rowsIn } from "../record.ts";
+import { appendWrites, CLEAR_ROWS } from "../stores/row-writes.ts";
+import type { Transaction } from "../transaction.ts";
+import { PendingRows } from "./pending-rows.ts";
+
+/** Pending writes move to the store above this size, because every commit copies them, bytes. */
+const SAVE_BYTES = 2048;
+/** Limit on them while the store takes none, bytes. */
+const MAX_PENDING_BYTES = 64 * 1024 * 1024;
+
+/** The row writes in a transaction's record; undefined if the agent has never had rows. Throws MESH_STORE. */
+export function nextRows({
+  activation,
+  rowWrites,
+  isDestroying,
+}: Transaction): Uint8Array | undefined {
+  const { name, rows, record } = activation;
+  if (isDestroying) return rows && CLEAR_ROWS;
+  if (rows === undefined) return rowWrites && appendWrites(CLEAR_ROWS, [...rowWrites]);
+  const encoded = rows.encodeWith(rowsIn(record as Buffer), rowWrites);
+  if (encoded.length <= MAX_PENDING_BYTES) return encoded;
+  const text = `${name} was rolled back, because the store has not taken ${encoded.length} bytes of its rows yet`;
+  throw new MeshError("MESH_STORE", text);
+}
+
+/** Makes the writes of a committed transaction pending. Returns whether it is time to save the agent. */
+export function adoptWrites(
+  { activation, rowWrites, isDestroying }: Transaction,
+  record: Buffer,
+): boolean {
+  if (isDestroying || activation.rows === undefined)
+    activation.rows = new PendingRows(CLEAR_ROWS, activation.revision);
+  if (isDestroying) return true;
+  activation.rows.add(rowWrites ?? [], activation.revision);
+  return rowWrites !== undefined && (rowsIn(record) as Buffer).length > SAVE_BYTES;
+}
