@@ -12,12 +12,16 @@ import type { NameTable } from "../thread/name-table.ts";
 import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
 import { ActionDeadline } from "./action-deadline.ts";
 import type { Activation } from "./activation.ts";
-import { type CallHeader, withoutHeader } from "./call-header.ts";
+import { type CallHeader, type HeaderFields, withoutHeader } from "./call-header.ts";
 import { type Call, errorReply, isCall, resultReply } from "./calls.ts";
-import type { KindEntry } from "./catalog.ts";
+import type { ActionFunction, KindEntry } from "./catalog.ts";
 import { CommitQueue } from "./commit-queue.ts";
 import { type Committer, PendingCommit } from "./committer.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
+import { UNSUBSCRIBE } from "./events/notices.ts";
+import { SubscriptionActions } from "./events/subscription-actions.ts";
+import { onceByKey } from "./idempotency/keyed-calls.ts";
+import { onceByTicket } from "./idempotency/ticketed-calls.ts";
 import type { Loader } from "./loader.ts";
 import { OperationTurns } from "./operation-turns.ts";
 import { DESTROYED, Verb } from "./protocol.ts";
@@ -69,6 +73,7 @@ export class ActionRunner implements Steps {
   readonly #parts: RunnerParts;
   readonly #thread: NamedThread;
   readonly #resets: StateResets;
+  readonly #subscriptions: SubscriptionActions;
   readonly #operations: OperationTurns;
   readonly #commits: CommitQueue;
   #failedLoads = 0;
@@ -77,6 +82,7 @@ export class ActionRunner implements Steps {
     this.#parts = parts;
     this.#thread = parts.thread;
     this.#resets = new StateResets(parts.codec);
+    this.#subscriptions = new SubscriptionActions(parts, parts.events);
     this.#operations = new OperationTurns(parts);
     this.#commits = new CommitQueue(parts.thread);
   }
@@ -103,7 +109,11 @@ export class ActionRunner implements Steps {
   #loadAndRun(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnEnd {
     return this.#after(
       cell,
-      fromStore(this.#thread, cell, () => this.#parts.loader.load(activation, kind)),
+      fromStore(this.#thread, cell, () =>
+        activation.isLoaded
+          ? this.#parts.events.load(activation)
+          : this.#parts.loader.load(activation, kind),
+      ),
       () => {
         // The store's time is not the agent's, and must not be learned as its processing time.
         this.#thread.view.registry.currentSinceMs[activation.row] =
@@ -144,6 +154,8 @@ export class ActionRunner implements Steps {
   }
 
   #run(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): unknown {
+    if (activation.rows !== undefined && this.#parts.events.needsLoad(activation))
+      return this.#loadAndRun(activation, kind, message, cell);
     const transaction = new Transaction(activation, kind, cell);
     const call = withoutHeader(message);
     if (call !== message) transaction.header = message[2] as CallHeader;
@@ -155,6 +167,10 @@ export class ActionRunner implements Steps {
       if (!exists) this.#setListed(activation, false);
       if (call[1] === Verb.LOAD) return this.#read(activation, cell, ready(exists));
       return this.#parts.streams.run(this, transaction, call);
+    }
+    if (activation.record === undefined && call[1] === UNSUBSCRIBE) {
+      this.#setListed(activation, false);
+      return ready(0);
     }
     // Only a call by name creates an agent.
     if (activation.isDestroyed && call[0] === kind.name)
@@ -227,8 +243,9 @@ export class ActionRunner implements Steps {
     const { activation, kind } = transaction;
     let result: unknown;
     try {
-      const action = kind.actions.get(call[1] as string) ?? this.#resets.find(call[1], transaction);
-      if (action === undefined) throw unknownAction(kind.outline, call[1]);
+      let action = kind.actions.get(call[1] as string) ?? this.#builtIn(transaction, call[1]);
+      if (typeof transaction.header === "object")
+        action = this.#once(transaction, transaction.header, action);
       if (activation.record === undefined) this.#create(activation, kind);
       transaction.action = call[1] as string;
       const ctx = new ActionContext(this.#parts, transaction);
@@ -240,6 +257,27 @@ export class ActionRunner implements Steps {
       return this.#fail(transaction, message, error);
     }
     return this.#finish(transaction, message, result);
+  }
+
+  #builtIn(transaction: Transaction, name: unknown): ActionFunction {
+    const action =
+      this.#resets.find(name, transaction) ?? this.#subscriptions.find(name, transaction);
+    if (action === undefined) throw unknownAction(transaction.kind.outline, name);
+    return action;
+  }
+
+  /** Makes an action take effect once, if its call may be repeated. */
+  #once(
+    transaction: Transaction,
+    { idempotencyKey, ticket }: HeaderFields,
+    action: ActionFunction,
+  ): ActionFunction {
+    if (idempotencyKey !== undefined)
+      return onceByKey(this.#parts, transaction, idempotencyKey, action);
+    const isOneWay = this.#frameKind(transaction.cell) === FrameKind.TELL;
+    return ticket === undefined
+      ? action
+      : onceByTicket(this.#parts, transaction, ticket, isOneWay, action);
   }
 
   #create(activation: Activation, kind: KindEntry): void {
@@ -277,12 +315,12 @@ export class ActionRunner implements Steps {
   }
 
   #commit(transaction: Transaction, message: Call, result: unknown): unknown {
-    const { activation, cell } = transaction;
+    const { activation } = transaction;
     transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
     try {
       if (isRefusal(result)) throw result;
-      transaction.answer = this.#resultOutcome(cell, result);
+      transaction.answer = this.#resultOutcome(transaction, result);
       const commit = this.#parts.committer.commit(transaction);
       const pending = commit instanceof PendingCommit ? commit : undefined;
       if (activation.record === undefined) this.#setListed(activation, false);
@@ -335,6 +373,11 @@ export class ActionRunner implements Steps {
     transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
     if (hasState) this.#parts.streams.rollBack(transaction);
+    const { fallback, kind } = transaction;
+    if (fallback !== undefined) {
+      this.#log(activation, message, error, "a hook failed, and was rolled back");
+      return this.runAction(new Transaction(activation, kind, cell), fallback);
+    }
     if (message.length > 1) {
       if (this.#frameKind(cell) === FrameKind.TELL)
         this.#log(activation, message, error, "a one-way call failed, and is a dead letter");
@@ -365,12 +408,15 @@ export class ActionRunner implements Steps {
   }
 
   /** Throws if the caller could not be sent the result, which must be known before the commit. */
-  #resultOutcome(cell: AgentCell, result: unknown): unknown {
+  #resultOutcome({ cell, events }: Transaction, result: unknown): unknown {
     const kind = this.#frameKind(cell);
-    if (result === undefined || kind === FrameKind.TELL) return undefined;
-    if (typeof result === "number" || typeof result === "boolean") return ready(result);
+    const position = kind === FrameKind.ASK ? events?.events.at(-1)?.position : undefined;
+    if (position === undefined) {
+      if (result === undefined || kind === FrameKind.TELL) return undefined;
+      if (typeof result === "number" || typeof result === "boolean") return ready(result);
+    }
     const { codec, plan } = this.#thread;
-    const reply = kind === FrameKind.ASK ? resultReply(result) : result;
+    const reply = kind === FrameKind.ASK ? resultReply(result, position) : result;
     const bytes = codec.encode(reply, "answer");
     if (bytes > plan.maxPayloadBytes) throw new PayloadTooLargeError(bytes, plan.maxPayloadBytes);
     return ready(reply);

@@ -1,6 +1,8 @@
 import { hashOf, keyOfName } from "../thread/names.ts";
 import type { TimerId } from "../thread/timer-wheel.ts";
 import type { KindEntry } from "./catalog.ts";
+import type { Subscribers } from "./events/subscribers.ts";
+import type { TicketBook } from "./idempotency/ticket-book.ts";
 import { scheduleIn, stateAt } from "./record.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
@@ -31,6 +33,9 @@ export class Activation {
   revision = 0;
   /** Undefined if it has never had a row in any table. */
   rows: PendingRows | undefined = undefined;
+  /** What two of the runtime's tables hold, once it has been needed. */
+  subscribers: Subscribers | undefined = undefined;
+  tickets: TicketBook | undefined = undefined;
   /** When its earliest scheduled call is due, ms since the epoch. */
   dueMs: number = Number.POSITIVE_INFINITY;
   /** `record` was migrated, or has a first state that could not be made again: the next action commits it. */
@@ -143,7 +148,9 @@ export class Activation {
   setRecord(record: Buffer | undefined): void {
     this.record = record;
     this.#schedule = undefined;
-    if (record === undefined) this.rollBack();
+    if (record !== undefined) return;
+    this.tickets = undefined;
+    this.rollBack();
   }
 
   /** Drops the live state; it is decoded from the record when it is next needed. */

@@ -80,8 +80,12 @@ export function isNameAt(name: string, bytes: Uint8Array, word: number): boolean
   return true;
 }
 
-/** The reply for a result. Objects are wrapped, so that no result can be taken for an error. */
-export function resultReply(result: unknown): unknown {
+/**
+ * The reply for a result. Objects are wrapped, so that no result can be taken for an error. `position` is that of the
+ * action's last event.
+ */
+export function resultReply(result: unknown, position?: number): unknown {
+  if (position !== undefined) return { result, position };
   return typeof result === "object" && result !== null ? { result } : result;
 }
 

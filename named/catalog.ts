@@ -12,9 +12,6 @@ import { streamNeedsReader } from "./stream-reader.ts";
 const DEFAULT_IDLE_MS = 60_000;
 const DEFAULT_DEADLINE_MS = 300_000;
 
-/** The property of a context that says whether its action has changed and sent nothing so far. */
-export const IS_UNCHANGED: unique symbol = Symbol("isUnchanged");
-
 /** An action as the runtime calls it. */
 export type ActionFunction = (ctx: KindContext, ...args: unknown[]) => unknown;
 
@@ -96,7 +93,13 @@ function entryOf(
   const actions = new Map<string, ActionFunction>();
   const streams = new Map<string, ActionFunction>();
   const phases = new Map<string, Phases>();
-  const outline = { name, version, actions: {} as Record<string, KindOutline["actions"][string]> };
+  const events = Object.keys(definition.events ?? {});
+  const outline = {
+    name,
+    version,
+    ...(events.length > 0 && { events }),
+    actions: {} as Record<string, KindOutline["actions"][string]>,
+  };
   for (const [action, value] of Object.entries(given)) {
     const label = `${name}.${action}`;
     const isPlain = typeof value === "function";
@@ -156,7 +159,7 @@ function phasesOf(label: string, prepare: ActionFunction, act: ActionFunction): 
     act,
     async prepare(ctx, ...args) {
       const prepared = await prepare(ctx, ...args);
-      if (Reflect.get(ctx, IS_UNCHANGED)) return prepared;
+      if (Reflect.get(ctx, "isUnchanged")) return prepared;
       const text = `${label}: prepare may be repeated or never followed by act, so it must not change the state or schedule, or send one-way calls; return the data, and do that in act`;
       throw new MeshError("MESH_READ_ONLY", text);
     },

@@ -1,5 +1,6 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { CallOrigin, ClientPort } from "../api/named/client-port.ts";
+import type { SubscribeOptions, Subscription } from "../api/named/events.ts";
 import { NOT_ACTIONS } from "../api/named/handle-display.ts";
 import type {
   KindCounts,
@@ -13,6 +14,8 @@ import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
 import { NameTable } from "../thread/name-table.ts";
 import { keyOfName, kindOfName } from "../thread/names.ts";
 import { CALL_TIMEOUT_MS } from "./calls.ts";
+import { type MainEvents, openEvents } from "./events/main-events.ts";
+import type { EventRequest } from "./events/notices.ts";
 import { type GroupCall, groupHandle } from "./group-calls.ts";
 import { type GroupRequest, GroupServer } from "./group-rpc.ts";
 import { GroupRunner } from "./group-runner.ts";
@@ -54,7 +57,10 @@ export class NamedClient implements NamedAgents {
         args,
       );
     },
-  } as ClientPort;
+    listen: (...args) => this.events.listen(...args),
+  };
+  readonly events: MainEvents;
+  readonly #confirm: NonNullable<NamedClientOptions["confirm"]>;
   readonly #main: NamedMain;
   readonly #caller: Caller;
   readonly #groups: Pick<GroupRunner, "run">;
@@ -77,6 +83,7 @@ export class NamedClient implements NamedAgents {
     const oneWay = new OneWayCalls(main);
     this.#caller = {
       newId,
+      caughtUp: (agent, position) => this.events.hub.caughtUp(agent, position),
       isStopping: () => !main.isRunning,
       ask: (target, call, options) =>
         confirm(
@@ -86,6 +93,8 @@ export class NamedClient implements NamedAgents {
       oneWay: (target, call, options) =>
         confirm(oneWay.send(target, call, options), CALL_TIMEOUT_MS),
     };
+    this.#confirm = confirm;
+    this.events = openEvents(main, this.#caller, (kind) => this.#outlineOf(kind));
   }
 
   get kinds(): readonly KindOutline[] {
@@ -131,9 +140,26 @@ export class NamedClient implements NamedAgents {
     );
   }
 
-  /** Carries out a worker's `ctx.all` or `ctx.delegate`. */
-  serve(request: GroupRequest): Promise<unknown> {
-    return this.#server.serve(request);
+  async subscribe(
+    kind: string,
+    key: string,
+    handlers: never,
+    options?: SubscribeOptions,
+  ): Promise<Subscription> {
+    return this.events.local.subscribe(this.#outlineOf(kind), key, handlers, options);
+  }
+
+  /** Carries out a worker's `ctx.all` or `ctx.delegate`, or passes on its events. */
+  async serve(request: GroupRequest | EventRequest): Promise<unknown> {
+    if (!("notices" in request || "hubs" in request)) return this.#server.serve(request);
+    await this.#confirm(Promise.resolve(), CALL_TIMEOUT_MS);
+    return this.events.relay.serve(request);
+  }
+
+  /** Ends this process's subscriptions. Call it while the mesh still takes calls. */
+  beginStop(): void {
+    this.events.local.closeAll();
+    this.events.hub.close();
   }
 
   async call(

@@ -3,6 +3,7 @@ import { thrownMessage } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { hashOf } from "../thread/names.ts";
 import type { Activation } from "./activation.ts";
+import type { EventHost } from "./events/event-host.ts";
 import {
   bodyAt,
   createRecord,
@@ -49,6 +50,7 @@ export interface CommitterParts {
   readonly store: StoreAccess;
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
+  readonly events: EventHost;
 }
 
 /**
@@ -83,7 +85,9 @@ export class Committer implements SnapshotListener {
   }
 
   onSnapshot(state: unknown): void {
-    this.watchDisk(state as Activation);
+    const activation = state as Activation;
+    this.watchDisk(activation);
+    if (activation.subscribers !== undefined) this.#parts.events.publish(activation.subscribers);
   }
 
   /** Notes that the journal may not have the agent's snapshot on disk yet. */
@@ -234,6 +238,7 @@ export class Committer implements SnapshotListener {
     const { activation, sends, answer } = transaction;
     if (record !== undefined) this.#adopt(transaction, record, snapshot);
     if (activation.snapshot === undefined) activation.isUnsaved = true;
+    if (activation.subscribers !== undefined) this.#parts.events.apply(transaction);
     transaction.onCommit?.();
     if (record === undefined && sends === undefined) return this.read(activation, answer);
     return new Commit(answer, snapshot, sends, this.#isDurable, this);

@@ -8,12 +8,14 @@ import type { Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
 import type { OneWayOptions } from "../api/named/handle.ts";
 import { isKind } from "../api/named/kind.ts";
-import type { KindContext, Schedule } from "../api/named/kind-context.ts";
+import type { EmitOptions, KindContext, Schedule } from "../api/named/kind-context.ts";
 import type { Llm } from "../api/named/llm.ts";
 import { indexOfAddress } from "../coordination/address.ts";
 import { fieldsOf } from "./call-header.ts";
 import type { Call } from "./calls.ts";
-import { type Catalog, IS_UNCHANGED, type KindEntry } from "./catalog.ts";
+import type { Catalog, KindEntry } from "./catalog.ts";
+import type { EventHost } from "./events/event-host.ts";
+import type { EventRequest } from "./events/notices.ts";
 import { type GroupCall, groupHandle, type TaskCall } from "./group-calls.ts";
 import { callMain, type GroupRequest } from "./group-rpc.ts";
 import { actionLlm } from "./llm/action-llm.ts";
@@ -35,15 +37,15 @@ export interface ContextParts {
   readonly stubs: Stubs;
   readonly codec: StateCodec;
   readonly store: StoreAccess;
+  readonly events: EventHost;
   /** See `NamedHostOptions.callMain`. */
-  readonly callMain: (request: GroupRequest) => Promise<unknown>;
+  readonly callMain: (request: GroupRequest | EventRequest) => Promise<unknown>;
   readonly newId: () => string;
   readonly model: ThreadModel | undefined;
 }
 
 /** The `ctx` of one run of an action. */
 export class ActionContext implements KindContext {
-  declare readonly emit: KindContext["emit"];
   readonly #parts: ContextParts;
   readonly #transaction: Transaction;
 
@@ -52,10 +54,8 @@ export class ActionContext implements KindContext {
     this.#transaction = transaction;
   }
 
-  get [IS_UNCHANGED](): boolean {
-    const { isDestroying, newSchedule, sends, rowWrites } = this.#transaction;
-    if (isDestroying || (newSchedule ?? sends ?? rowWrites) !== undefined) return false;
-    return !this.#transaction.hasChangedState(this.#parts.codec);
+  get isUnchanged(): boolean {
+    return this.#transaction.isUnchanged(this.#parts.codec);
   }
 
   get kind(): string {
@@ -93,9 +93,19 @@ export class ActionContext implements KindContext {
     return actionLlm(this, this.#transaction, this.#parts.model);
   }
 
-  get caller(): { user: unknown; address: string | undefined } {
-    const { user, address } = fieldsOf(this.#transaction.header);
-    return { user, address };
+  get caller(): KindContext["caller"] {
+    const { header, events } = this.#transaction;
+    const { user, address } = fieldsOf(header);
+    const subscription = (events?.joining ?? events?.leaving)?.id;
+    return {
+      user,
+      ...(address !== undefined && { address }),
+      ...(subscription !== undefined && { subscription }),
+    };
+  }
+
+  emit(name: string, value?: unknown, options?: EmitOptions): void {
+    this.#parts.events.emit(this.#transaction, name, value, options);
   }
 
   get envelope(): Envelope {

@@ -11,6 +11,8 @@ import type { Activation } from "./activation.ts";
 import { Catalog } from "./catalog.ts";
 import { Committer } from "./committer.ts";
 import { Directory } from "./directory.ts";
+import { EventHost } from "./events/event-host.ts";
+import type { EventRequest } from "./events/notices.ts";
 import type { GroupRequest } from "./group-rpc.ts";
 import { KindLeases } from "./listing.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
@@ -41,7 +43,9 @@ export interface NamedHostOptions {
   /** The mesh's `NameTable`: `nameTableBytes` long, zeroed at first, and the same for all threads. */
   readonly table: SharedArrayBuffer;
   /** Reaches `NamedClient.serve`, for `ctx.all` and `ctx.delegate`. Without it they reject. */
-  readonly callMain?: (request: GroupRequest | DeviceRequest | ClassWarning) => Promise<unknown>;
+  readonly callMain?: (
+    request: GroupRequest | EventRequest | DeviceRequest | ClassWarning,
+  ) => Promise<unknown>;
   readonly inspectState?: StateInspector | undefined;
 }
 
@@ -109,7 +113,8 @@ export class NamedHost implements NamedRouter {
     const loader = new Loader(store, codec, profiles);
     const wakeups = new Wakeups({ thread, store, catalog, directory });
     const writeBehind = new WriteBehind({ thread, store, directory, profiles, onSaved });
-    const committer = new Committer({ thread, codec, store, writeBehind, wakeups });
+    const events = new EventHost({ thread, codec, store, callMain });
+    const committer = new Committer({ thread, codec, store, writeBehind, wakeups, events });
     const stubs = new Stubs(outline, topology);
     const shared = {
       thread,
@@ -117,6 +122,7 @@ export class NamedHost implements NamedRouter {
       stubs,
       codec,
       store,
+      events,
       callMain,
       model,
       newId: callIds(thread.ports),

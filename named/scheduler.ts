@@ -67,7 +67,7 @@ export class Scheduler implements Schedule {
   cancel(idOrAction: number | string): number {
     const table = this.#transaction.schedule;
     const calls = table.calls.filter(
-      ({ id, action }) => id !== idOrAction && action !== idOrAction,
+      ({ id, action }) => id < 0 || (id !== idOrAction && action !== idOrAction),
     );
     const cancelled = table.calls.length - calls.length;
     if (cancelled > 0) this.#transaction.schedule = { ...table, calls };
@@ -77,7 +77,9 @@ export class Scheduler implements Schedule {
   }
 
   list(): ScheduledCall[] {
-    return this.#transaction.schedule.calls.map(({ id, action, args, dueMs, everyMs, cron }) => ({
+    // The runtime's own calls have negative ids.
+    const calls = this.#transaction.schedule.calls.filter(({ id }) => id > 0);
+    return calls.map(({ id, action, args, dueMs, everyMs, cron }) => ({
       id,
       action,
       args: this.#codec.decode(args) as unknown[],

@@ -16,6 +16,7 @@ import { declareTuple } from "../mailbox/small-writer.ts";
 import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../thread/names.ts";
 import { type CallHeader, callOf, withKey, withoutHeader } from "./call-header.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
+import { Verb } from "./protocol.ts";
 import { readStream, type StreamOptions, streamNeedsReader } from "./stream-reader.ts";
 
 /** The options of either form of `get`. */
@@ -27,6 +28,8 @@ export interface Caller {
   oneWay(target: number, call: Call, options: Omit<OneWayOptions, "oneWay">): unknown;
   /** Whether the caller's own mesh has begun to stop. */
   isStopping?(): boolean;
+  /** Resolves when the subscribers in the caller's process have the agent's events up to `position`. */
+  caughtUp?(agent: string, position: number): Promise<void> | undefined;
   /** An id that no other stream has. */
   newId(): string;
   /** Cancels the streams that have no signal of their own. */
@@ -41,6 +44,9 @@ const OPTIONS: readonly string[] = [
   "streamIdleMs",
   "idempotencyKey",
 ];
+
+/** Losses of a node that one repeatable call outlasts. */
+const UNCERTAIN_RETRIES = 3;
 
 type StubOptions = StreamOptions & { readonly oneWay?: boolean };
 
@@ -100,11 +106,38 @@ class Stub {
   }
 
   #send(call: Call): unknown {
+    const header = call[1] === Verb.HEADER ? this.#header : undefined;
+    const mayRepeat =
+      typeof header === "object" && (header.idempotencyKey ?? header.ticket) !== undefined;
+    return mayRepeat ? this.#sendUntilCertain(call, UNCERTAIN_RETRIES) : this.#sendOnce(call);
+  }
+
+  /** The agent's next node knows whether the call has run. */
+  #sendUntilCertain(call: Call, retries: number): unknown {
+    const sent = this.#sendOnce(call);
+    if (retries === 0 || !(sent instanceof Promise)) return sent;
+    return sent.catch((error) => {
+      if (error?.code !== "MESH_CALL_UNCERTAIN") throw error;
+      return this.#sendUntilCertain(call, retries - 1);
+    });
+  }
+
+  #resultOf(answer: Answer, call: Call): unknown {
+    const reply = answer.state === 1 ? answer.value : null;
+    if (typeof reply !== "object") return reply;
+    const result = resultOf(answer, withoutHeader(call));
+    const position = (reply as { position?: number } | null)?.position;
+    return position === undefined
+      ? result
+      : (this.#caller.caughtUp?.(this.#name, position)?.then(() => result) ?? result);
+  }
+
+  #sendOnce(call: Call): unknown {
     declareTuple(call);
     if (this.#options.oneWay === true)
       return this.#caller.oneWay(this.#target, call, this.#options);
     return this.#caller.ask(this.#target, call, this.#options).then(
-      (answer) => resultOf(answer, withoutHeader(call)),
+      (answer) => this.#resultOf(answer, call),
       (error) => {
         const isCutOff =
           error instanceof UndeliverableError && this.#caller.isStopping?.() === true;
@@ -202,4 +235,10 @@ export function unknownKind(kind: unknown, known: Iterable<string>): MeshError {
 export function unknownAction({ name, actions }: KindOutline, action: unknown): MeshError {
   const text = `action: expected one of ${name} (${Object.keys(actions).join(", ")}), got ${JSON.stringify(action)}`;
   return new MeshError("MESH_UNKNOWN_ACTION", text);
+}
+
+/** The error for an event that a kind does not declare. */
+export function unknownEvent({ name, events = [] }: KindOutline, event: unknown): MeshError {
+  const text = `event: expected one in the \`events\` of ${name} (${events.join(", ")}), got ${JSON.stringify(event)}`;
+  return new MeshError("MESH_UNKNOWN_EVENT", text);
 }

@@ -88,3 +88,13 @@ export function thawed(thread: NamedThread): Promise<void> {
 export function retryDelayMs(failures: number): number {
   return backOffMs({ firstMs: 50, mostMs: 5000 }, failures + 1);
 }
+
+/** Resolves when nothing that this thread has done so far can be undone by a crash. Call it between cycles. */
+export function committed(thread: NamedThread): Promise<void> {
+  return new Promise((resolve, reject) => {
+    if (thread.journal === undefined) resolve();
+    else thread.journal.onDisk(resolve, reject);
+    thread.cycle.commitBetweenCycles();
+    thread.context.nudge();
+  });
+}

@@ -5,6 +5,7 @@ import type { Activation } from "./activation.ts";
 import type { CallHeader } from "./call-header.ts";
 import type { Call } from "./calls.ts";
 import type { KindEntry } from "./catalog.ts";
+import type { EventChanges } from "./events/subscribers.ts";
 import { stateAt } from "./record.ts";
 import { onClock, type ScheduleEntry, type ScheduleTable } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
@@ -44,6 +45,9 @@ export class Transaction {
   rowWrites: RowWrites | undefined = undefined;
   /** The key that the caller gave the call, which identifies it when it is repeated. */
   idempotencyKey: string | undefined = undefined;
+  events: EventChanges | undefined = undefined;
+  /** Runs in a new transaction if this one fails. */
+  fallback: Call | undefined = undefined;
   /** What the turn answers if the transaction commits. */
   answer: unknown = undefined;
   /** The action has returned or thrown. */
@@ -111,6 +115,7 @@ export class Transaction {
     this.isDestroying = false;
     this.newSchedule = undefined;
     this.sends = undefined;
+    this.events = undefined;
     this.#sendBytes = 0;
     this.rowWrites = undefined;
     this.#rowBytes = 0;
@@ -120,6 +125,12 @@ export class Transaction {
   endWait(): void {
     this.openWaits--;
     this.waitsUntilMs = Math.max(this.waitsUntilMs, this.cell.host.thread.nowMs);
+  }
+
+  /** Whether the action has changed, sent and emitted nothing so far. */
+  isUnchanged(codec: StateCodec): boolean {
+    const change = this.newSchedule ?? this.sends ?? this.rowWrites ?? this.events;
+    return !this.isDestroying && change === undefined && !this.hasChangedState(codec);
   }
 
   /** Whether the live state differs from the committed one. */

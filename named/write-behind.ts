@@ -5,7 +5,7 @@ import type { Profiles } from "./profiles.ts";
 import { hasRows, ownCopy, readHead, rowsIn, withBody, withRows } from "./record.ts";
 import type { StoreAccess, StoredAgent } from "./store.ts";
 import { KEEP_ROWS } from "./stores/row-writes.ts";
-import { type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
+import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
 
 /** Limits of one transaction of the store. */
 const BATCH_AGENTS = 2048;
@@ -131,7 +131,7 @@ export class WriteBehind {
       bytes += Math.max(stored.record?.length ?? 0, activation.record?.length ?? 0);
     }
     if (batch.size > 0) {
-      await this.#committed();
+      await committed(this.#thread);
       for (const [activation, stored] of batch)
         if (stored.record !== undefined && hasRows(stored.record))
           batch.set(activation, await this.#withContents(stored, stored.record));
@@ -177,17 +177,6 @@ export class WriteBehind {
     const whole = body === undefined ? ownCopy(bytes) : withBody(bytes, body);
     const rows = rowsIn(whole);
     return { ...stored, rows, record: rows && !isBodyInStore ? withRows(whole, KEEP_ROWS) : bytes };
-  }
-
-  /** Resolves when nothing that this thread has done so far can be undone by a crash. */
-  #committed(): Promise<void> {
-    const thread = this.#thread;
-    return new Promise((resolve, reject) => {
-      if (thread.journal === undefined) resolve();
-      else thread.journal.onDisk(resolve, reject);
-      thread.cycle.commitBetweenCycles();
-      thread.context.nudge();
-    });
   }
 
   /** The journal must record each drop in the same cycle, or it would keep a record that the store has overtaken. */

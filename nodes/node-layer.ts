@@ -1,7 +1,9 @@
 /** The entry to the multi-node code. The runtime imports it on demand, so a single-node mesh loads none of it. */
+
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../api/mesh/node-api.ts";
+import type { EventRelay } from "../named/events/relay.ts";
 import type { LocalDevices } from "../named/remote/hub.ts";
 import { isolatedIn } from "../persistence/freeze/isolated-parts.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
@@ -36,6 +38,8 @@ export interface NodeLayerPorts {
   readonly local: LocalServices;
   /** Only with remote kinds. */
   readonly devices?: LocalDevices | undefined;
+  /** Only with named agents. */
+  readonly events?: EventRelay | undefined;
   readonly peers: DistributedPeers;
   readonly endpoint: NodeEndpoint;
   readonly journal: MeshJournal | undefined;
@@ -72,6 +76,11 @@ export class NodeLayer implements Nodes {
     this.devices =
       local &&
       new DistributedDevices({ local, endpoint, nodes: this.#nodes, clock, later: systemLater });
+    this.#nodes.handle({ "named.events": (notices) => ports.events?.deliver(notices) });
+    ports.events?.join({
+      hubs: () => this.keys,
+      send: (hub, notices) => endpoint.rpc.ask(hub, "named.events", [notices]),
+    });
     ports.peers.bind(this.services);
   }
 

@@ -141,6 +141,11 @@ export abstract class MeshFacade {
     throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.every");
   }
 
+  async subscribe(kind: string, key: string, handlers: never, options?: object): Promise<unknown> {
+    if (this.named !== undefined) return this.named.subscribe(kind, key, handlers, options);
+    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.subscribe");
+  }
+
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
     return this.#services.actors.tell(target, message, options);
   }

@@ -192,6 +192,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         options: options.nodes,
         local,
         devices,
+        events: client?.events.relay,
         peers: seam.peers,
         endpoint,
         journal,
@@ -317,6 +318,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   }
 
   async #stop(deadlineMs: number): Promise<void> {
+    this.named?.beginStop();
     this.#mainServices.become("stopping");
     this.#mainServices.guards.close();
     this.#localDevices?.beginStop();

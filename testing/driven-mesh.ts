@@ -44,6 +44,9 @@ function memberOf(current: () => object, key: PropertyKey, ports: DrivenPorts): 
     const result: unknown = call();
     ports.wake();
     if (isHandle(key, result)) return forward(call, ports);
+    // Its `close` has to wait for virtual time too.
+    if (key === "subscribe" && result instanceof Promise)
+      return ports.calls.watch(result.then((subscription) => forward(() => subscription, ports)));
     if (result instanceof Promise) return ports.calls.watch(result);
     if (isStream(result) || isTicker(result)) return forward(() => result, ports);
     return isThenable(result) ? watchedReceipt(result, ports.calls) : result;

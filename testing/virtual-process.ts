@@ -345,6 +345,7 @@ export class VirtualProcess
 
   /** Refuses new work. */
   beginStop(): void {
+    this.named?.beginStop();
     this.main.become("stopping");
     this.main.guards.close();
   }

@@ -12,6 +12,7 @@ import type { ActorRef, Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
 import type { Devices } from "../named/device-access.ts";
 import type { RemoteKindOptions } from "../named/devices.ts";
+import type { EventAccess } from "../named/events.ts";
 import type { TickAccess } from "../named/every.ts";
 import type { NamedAccess, UntypedKinds } from "../named/handle.ts";
 import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
@@ -642,6 +643,7 @@ export interface MeshOptions {
 export interface MeshWithKinds<Kinds = UntypedKinds>
   extends Mesh,
     NamedAccess<Kinds>,
+    EventAccess<Kinds>,
     TickAccess<Kinds> {
   readonly named: NamedAgents;
 }

@@ -32,13 +32,15 @@ export type EventHandlers<Of> = Of extends { readonly events?: infer Events }
 export interface SubscribeOptions {
   /** Called when events were missed. The subscription continues, so read the agent's state again here. */
   readonly onGap?: () => unknown;
-  /** Called when the subscription has ended without `close`, because the agent refused to resume it. */
+  /** Called when the subscription has ended without `close`, because the agent was destroyed or refused to resume it. */
   readonly onError?: (error: Error) => unknown;
+  /** Only in the mesh's own process: becomes `ctx.caller.user`. */
+  readonly user?: unknown;
 }
 
 /** An open subscription to the events of one agent. */
 export interface Subscription {
-  /** No handler runs after this call. Resolves when `onUnsubscribe` has run, or the agent proved unreachable. */
+  /** Resolves when `onUnsubscribe` has run, or the agent proved unreachable. Handlers get the events up to then. */
   close(): Promise<void>;
 }
 

@@ -16,7 +16,7 @@ export interface KindOutline {
   readonly name: string;
   readonly version: number;
   readonly actions: Readonly<Record<string, ActionOutline>>;
-  /** The names of its events, if it can be subscribed to. */
+  /** The names of its events, if it has any. */
   readonly events?: readonly string[];
   /** The default timeout of calls, ms, if it is longer than usual because actions may wait for a language model. */
   readonly timeoutMs?: number;

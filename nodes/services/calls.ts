@@ -20,6 +20,7 @@ import type {
   ShrinkResult,
 } from "../../api/mesh/scale-api.ts";
 import type { Hop, RecordedOperation, Trace } from "../../api/mesh/trace-api.ts";
+import type { Posted } from "../../named/events/notices.ts";
 import type { KnownOperation } from "../gateway/operation-records.ts";
 import type { FromDevice, ToDevice } from "../transport/device-relay.ts";
 
@@ -112,6 +113,8 @@ export interface Calls {
   "inbox.close"(itemId: string, decision: Decision): InboxItem;
   "inbox.comment": Mesh["inbox"]["comment"];
   "inbox.endings"(itemIds: readonly string[]): readonly InboxEnding[];
+
+  "named.events"(notices: readonly Posted[]): void;
 
   /** The numbers of the operations that the node with this link key started. */
   "operations.of"(key: string): readonly number[];

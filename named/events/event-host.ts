@@ -1,0 +1,198 @@
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { Clock } from "../../api/actor/ports.ts";
+import type { EmitOptions } from "../../api/named/kind-context.ts";
+import { readArrivalTime } from "../../coordination/arrival-time.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import type { Activation } from "../activation.ts";
+import { unknownEvent } from "../stubs.ts";
+import { AgentTable, type TableParts } from "../tables/agent-table.ts";
+import { committed, type NamedThread } from "../thread.ts";
+import type { Transaction } from "../transaction.ts";
+import { NoticeQueue } from "./notice-queue.ts";
+import { type EventRequest, type Notice, SWEEP, sizeOf } from "./notices.ts";
+import { RecentEvents } from "./recent-events.ts";
+import { type EventChanges, type Subscriber, Subscribers } from "./subscribers.ts";
+
+/** Has the subscribers by id, and under {@link POSITION} the position of the latest event. */
+const TABLE = "#subscribers";
+const POSITION = 0;
+/** Limits on one event with its recipients, which must fit a message between nodes, and on those of one action, bytes. */
+const MAX_EVENT_BYTES = 256 * 1024;
+const MAX_ACTION_BYTES = 16 * 1024 * 1024;
+const BATCH_BYTES = 4 * 1024 * 1024;
+/** Recipients in one notice. */
+const MAX_RECIPIENTS = 1000;
+
+/** The dependencies of {@link EventHost}. */
+export interface EventParts extends TableParts {
+  readonly thread: NamedThread;
+  readonly callMain: (request: EventRequest) => Promise<unknown>;
+}
+
+/** Makes events and subscriptions part of transactions, and sends their notices once no crash can undo them. */
+export class EventHost {
+  readonly recent: RecentEvents = new RecentEvents();
+  readonly #parts: EventParts;
+  readonly #queue: NoticeQueue;
+
+  constructor(parts: EventParts) {
+    this.#parts = parts;
+    this.#queue = new NoticeQueue(BATCH_BYTES, async (notices) => {
+      await committed(parts.thread);
+      await parts.callMain({ notices });
+    });
+  }
+
+  /** Whether a loaded agent has subscribers that are not in memory yet. It has them exactly while its sweep is scheduled. */
+  needsLoad(activation: Activation): boolean {
+    if (activation.subscribers !== undefined || !Number.isFinite(activation.dueMs)) return false;
+    return activation.schedule.calls.some(({ action }) => action === SWEEP);
+  }
+
+  /** Reads the subscribers of a loaded agent. Rejects with MESH_STORE. */
+  async load(activation: Activation): Promise<void> {
+    const subscribers = new Subscribers();
+    for (const [key, value] of await new AgentTable(this.#parts, { activation }, TABLE).list()) {
+      if (key === POSITION) subscribers.position = value as number;
+      else subscribers.add(value as Subscriber);
+    }
+    activation.subscribers = subscribers;
+  }
+
+  changesOf(transaction: Transaction): EventChanges {
+    const { position } = subscribersOf(transaction);
+    transaction.events ??= { position, notices: [], events: [], eventBytes: 0 };
+    return transaction.events;
+  }
+
+  /** Adds or replaces a subscription, whose events follow `position`. */
+  join(transaction: Transaction, subscriber: Subscriber, position: number): void {
+    Object.assign(this.changesOf(transaction), { joining: subscriber, position });
+    const table = new AgentTable(this.#parts, transaction, TABLE);
+    table.set(subscriber.id, subscriber);
+    table.set(POSITION, position);
+  }
+
+  leave(transaction: Transaction, subscriber: Subscriber): void {
+    this.changesOf(transaction).leaving = subscriber;
+    new AgentTable(this.#parts, transaction, TABLE).delete(subscriber.id);
+  }
+
+  /** `ctx.emit`. Its arguments are checked even without subscribers, so that a mistake shows at once. */
+  emit(transaction: Transaction, name: string, given: unknown, options: EmitOptions = {}): void {
+    const { activation, kind, cell } = transaction;
+    transaction.checkOpen();
+    if (kind.outline.events?.includes(name) !== true) throw unknownEvent(kind.outline, name);
+    if (
+      Object(options) !== options ||
+      Object.keys(options).some((key) => key !== "to" && key !== "at")
+    )
+      throw new InvalidOptionError("emit: options", options, "an object with to, at");
+    const value = this.#parts.codec.copyOf(given, `events.${name}`);
+    if (value.length > MAX_EVENT_BYTES) {
+      const text = `the event ${name} of ${activation.name} has ${value.length} bytes, at most ${MAX_EVENT_BYTES}; emit a reference to the data`;
+      throw new MeshError("MESH_SEND_LIMIT", text);
+    }
+    const atMs = dateOf(options.at, cell.clock);
+    const changes = this.changesOf(transaction);
+    const { byId } = subscribersOf(transaction);
+    const groups = recipientsOf(options.to, byId, changes);
+    if (byId.size === 0 && changes.joining === undefined) return;
+    for (const to of groups) {
+      const event = {
+        type: "event",
+        position: changes.position + 1,
+        name,
+        value,
+        atMs,
+        to,
+      } as const;
+      changes.eventBytes += sizeOf(activation.name, event);
+      if (changes.eventBytes > MAX_ACTION_BYTES) {
+        const text = `an action of ${activation.name} may emit ${MAX_ACTION_BYTES} bytes of events; continue in a scheduled call`;
+        throw new MeshError("MESH_SEND_LIMIT", text);
+      }
+      new AgentTable(this.#parts, transaction, TABLE).set(POSITION, event.position);
+      changes.position++;
+      changes.events.push(event);
+    }
+  }
+
+  /** Applies the changes of a transaction that commits. */
+  apply({ activation, events: changes, isDestroying }: Transaction): void {
+    const subscribers = activation.subscribers as Subscribers;
+    const { name: agent } = activation;
+    const broadcast = (notice: Notice): void => {
+      for (const hub of subscribers.hubs.keys()) subscribers.unsent.push({ agent, hub, notice });
+    };
+    if (changes !== undefined) {
+      subscribers.position = changes.position;
+      if (changes.joining !== undefined) subscribers.add(changes.joining);
+      if (changes.leaving !== undefined) subscribers.remove(changes.leaving.id);
+      for (const [hub, notice] of changes.notices) subscribers.unsent.push({ agent, hub, notice });
+      for (const event of changes.events) {
+        this.recent.add(agent, event);
+        broadcast(event);
+      }
+    }
+    if (isDestroying) {
+      broadcast({ type: "destroyed" });
+      subscribers.byId.clear();
+      subscribers.hubs.clear();
+    }
+    if (subscribers.byId.size === 0) this.recent.forget(agent);
+  }
+
+  /** Queues the notices of a commit, in the cycle that has taken its snapshot. */
+  publish({ unsent }: Subscribers): void {
+    for (const posted of unsent) this.#queue.add(posted);
+    unsent.length = 0;
+  }
+}
+
+/** The committed subscribers. Stored ones are loaded before any action runs. */
+export function subscribersOf({ activation }: Transaction): Subscribers {
+  activation.subscribers ??= new Subscribers();
+  return activation.subscribers;
+}
+
+/** The ids that `to` picks, in groups for one notice each. Undefined stands for all. */
+function recipientsOf(
+  to: EmitOptions["to"],
+  byId: ReadonlyMap<string, Subscriber>,
+  { joining }: EventChanges,
+): (string[] | undefined)[] {
+  if (to === undefined) return [undefined];
+  let ids: string[];
+  if (typeof to === "function") {
+    const all = joining === undefined ? [...byId.values()] : [...byId.values(), joining];
+    ids = all.filter(({ id, user }) => to({ id, user })).map(({ id }) => id);
+  } else {
+    const given: unknown[] = Array.isArray(to) ? to : [to];
+    if (!given.every((id) => typeof id === "string"))
+      throw new InvalidOptionError(
+        "emit: to",
+        to,
+        "a function, a subscription's id, or an array of ids",
+      );
+    ids = [...new Set(given)].filter((id) => byId.has(id) || id === joining?.id);
+  }
+  const length = Math.ceil(ids.length / MAX_RECIPIENTS);
+  return Array.from({ length }, (_, i) => ids.slice(i * MAX_RECIPIENTS, (i + 1) * MAX_RECIPIENTS));
+}
+
+/** T, ms since the epoch; undefined for at once. */
+function dateOf(at: EmitOptions["at"], clock: Clock): number | undefined {
+  if (at === undefined || at === "now") return undefined;
+  try {
+    const arrival = readArrivalTime(at, wallNowMs(clock));
+    if (arrival.kind === "time") return arrival.atMs;
+  } catch {
+    // Its message offers a quorum, which events do not have.
+  }
+  throw new InvalidOptionError(
+    "emit: at",
+    at,
+    'a Date, ms since the epoch, or a delay such as "in 2s"',
+  );
+}

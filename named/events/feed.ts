@@ -1,0 +1,139 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import type { AgentEvent, EventListener } from "../../api/named/client-port.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import { DESTROYED } from "../protocol.ts";
+import type { EventNotice, Notice } from "./notices.ts";
+
+/** How long a caller waits for the notices of its call, which may be lost, ms. */
+const NOTICE_WAIT_MS = 1000;
+
+/** One subscription at its hub. */
+export interface Member {
+  readonly id: string;
+  readonly user: unknown;
+  /** Undefined while it is detached, and once it has ended. */
+  listener: EventListener | undefined;
+  /** The last position that it has passed. */
+  position: number | undefined;
+  /** It takes events only while it is `live` or `closing`. */
+  state: "joining" | "live" | "behind" | "closing";
+  /** The hub's id when it last joined. */
+  hub: string;
+}
+
+/** The dependencies of a {@link Feed}. */
+export interface FeedPorts {
+  readonly later: Scheduler;
+  decode(value: Uint8Array): unknown;
+  /** Called when a member has missed a notice. */
+  onBehind(feed: Feed, member: Member): void;
+}
+
+/** Gives the notices of one agent to its subscriptions at this hub, and finds those that have missed one. */
+export class Feed {
+  readonly agent: string;
+  readonly members: Map<string, Member> = new Map();
+  /** The highest position that any notice had. */
+  position = 0;
+  /** Checks since the last notice. */
+  silentChecks = 0;
+  readonly #ports: FeedPorts;
+  readonly #waiting = new Set<{ isDone(): boolean; resolve(): void }>();
+
+  constructor(agent: string, ports: FeedPorts) {
+    this.agent = agent;
+    this.#ports = ports;
+  }
+
+  take(notice: Notice): void {
+    this.silentChecks = 0;
+    if (notice.type === "destroyed") {
+      const error = new MeshError(DESTROYED, `${this.agent} was destroyed`);
+      // One that is still joining belongs to the agent's next life.
+      for (const member of this.members.values())
+        if (member.state !== "joining") this.end(member, error);
+      return;
+    }
+    this.position = Math.max(this.position, notice.position);
+    if (notice.type === "event") this.#takeEvent(notice);
+    else if (notice.type === "joined") this.#takeJoined(notice.id, notice.position, notice.hasGap);
+    else {
+      const live = [...this.members.values()].filter(
+        ({ state, listener }) => state === "live" && listener,
+      );
+      for (const member of live)
+        if (member.position !== notice.position || notice.subscribers < live.length)
+          this.markBehind(member);
+    }
+  }
+
+  #takeJoined(id: string, position: number, hasGap: boolean): void {
+    const member = this.members.get(id);
+    if (member?.state !== "joining" && member?.state !== "behind") return;
+    member.state = "live";
+    // It may answer an earlier request for the same id.
+    const skips = hasGap || position > (member.position ?? position);
+    if (skips || member.position === undefined) member.position = position;
+    if (skips) member.listener?.onGap(position);
+  }
+
+  #takeEvent({ position, name, value, atMs, to, replayFor }: EventNotice): void {
+    const event: AgentEvent = {
+      agent: this.agent,
+      position,
+      name,
+      atMs,
+      value: this.#ports.decode(value),
+    };
+    const recipients = to && new Set(to);
+    for (const member of replayFor === undefined
+      ? this.members.values()
+      : [this.members.get(replayFor)]) {
+      if (member?.state !== "live" && member?.state !== "closing") continue;
+      const next = (member.position as number) + 1;
+      if (position > next) this.markBehind(member);
+      if (position !== next) continue;
+      member.position = position;
+      if (recipients?.has(member.id) !== false) member.listener?.onEvent(event);
+    }
+  }
+
+  markBehind(member: Member): void {
+    if (member.state !== "live" || member.listener === undefined) return;
+    member.state = "behind";
+    this.#ports.onBehind(this, member);
+  }
+
+  /** Whether the member has neither ended nor been resumed as another. */
+  has(member: Member): boolean {
+    return this.members.get(member.id) === member;
+  }
+
+  /** Removes a member, and reports `error` unless it was closing. */
+  end(member: Member, error?: Error): void {
+    const { listener, state } = member;
+    if (this.has(member)) this.members.delete(member.id);
+    member.listener = undefined;
+    if (error !== undefined && state !== "closing") listener?.onError(error);
+  }
+
+  /** Resolves once `isDone`, or after a second. */
+  async until(isDone: () => boolean): Promise<void> {
+    if (isDone()) return;
+    await new Promise<void>((done) => {
+      const resolve = (): void => {
+        cancel();
+        this.#waiting.delete(waiter);
+        done();
+      };
+      const waiter = { isDone, resolve };
+      const cancel = this.#ports.later(NOTICE_WAIT_MS, resolve);
+      this.#waiting.add(waiter);
+    });
+  }
+
+  /** Ends the waits that are over, or with `isFinal` all. Call it after a batch of notices. */
+  settle(isFinal: boolean): void {
+    for (const waiter of this.#waiting) if (isFinal || waiter.isDone()) waiter.resolve();
+  }
+}

@@ -1,0 +1,166 @@
+import { MeshStoppedError } from "../../api/actor/errors.ts";
+import type { EventListener, Listening, ListenRequest } from "../../api/named/client-port.ts";
+import { backOffMs } from "../../platform/back-off.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import { Feed, type FeedPorts, type Member } from "./feed.ts";
+import { type JoinRequest, type Posted, SUBSCRIBE, SWEEP_MS, UNSUBSCRIBE } from "./notices.ts";
+
+/** Heartbeats that an agent may miss before its subscriptions are renewed. */
+const MISSED_HEARTBEATS = 4;
+const RETRY = { firstMs: 100, mostMs: SWEEP_MS };
+/** Errors that say nothing of whether the agent has run a call. */
+const TRANSIENT: readonly unknown[] = [
+  "MESH_TIMEOUT",
+  "MESH_UNDELIVERABLE",
+  "MESH_CALL_UNCERTAIN",
+  "MESH_MODE",
+  "MESH_STORE",
+  "MESH_FROZEN",
+];
+
+/** The dependencies of {@link EventHub}. */
+export interface HubPorts extends Pick<FeedPorts, "decode"> {
+  readonly later: Scheduler;
+  /** The id by which agents know this hub. */
+  id(): string;
+  /** Calls a built-in action on behalf of a user. */
+  call(agent: string, user: unknown, action: string, args: readonly unknown[]): Promise<unknown>;
+}
+
+/** The subscriptions that listen on this node. A subscription that has missed something is repaired by resuming it. */
+export class EventHub {
+  readonly #ports: HubPorts;
+  readonly #feedPorts: FeedPorts;
+  readonly #feeds = new Map<string, Feed>();
+  #isChecking = false;
+  #isClosed = false;
+
+  constructor(ports: HubPorts) {
+    this.#ports = ports;
+    this.#feedPorts = { ...ports, onBehind: (feed, member) => void this.#repair(feed, member, 0) };
+  }
+
+  /** See `ClientPort.listen`. */
+  async listen(
+    agent: string,
+    { id, user, after }: ListenRequest,
+    listener: EventListener,
+  ): Promise<Listening> {
+    if (this.#isClosed) throw new MeshStoppedError();
+    const feed = this.#feeds.get(agent) ?? new Feed(agent, this.#feedPorts);
+    const member: Member = { id, user, listener, position: after, state: "joining", hub: "" };
+    this.#feeds.set(agent, feed);
+    feed.members.set(id, member);
+    if (!this.#isChecking) this.#check();
+    let position: number;
+    try {
+      position = await this.#join(feed, member, false);
+    } catch (error) {
+      // It may have joined all the same, and its subscriber may try again.
+      if (isTransient(error)) this.#detach(feed, member, SWEEP_MS);
+      else feed.end(member);
+      throw error;
+    }
+    if (member.state === "joining") {
+      member.state = "behind";
+      void this.#repair(feed, member, 0);
+    }
+    return {
+      position,
+      close: () => this.#leave(feed, member, 0),
+      detach: (graceMs) => this.#detach(feed, member, graceMs),
+    };
+  }
+
+  deliver(notices: readonly Posted[]): void {
+    const touched = new Set<Feed | undefined>();
+    for (const { agent, notice } of notices) {
+      const feed = this.#feeds.get(agent);
+      feed?.take(notice);
+      touched.add(feed);
+    }
+    for (const feed of touched) feed?.settle(false);
+  }
+
+  /** Resolves when the agent's events up to `position` have been delivered here; undefined if there is nothing to wait for. */
+  caughtUp(agent: string, position: number): Promise<void> | undefined {
+    const feed = this.#feeds.get(agent);
+    if (feed === undefined || feed.position >= position || this.#isClosed) return undefined;
+    for (const { state, listener } of feed.members.values())
+      if (state === "live" && listener !== undefined)
+        return feed.until(() => feed.position >= position);
+    return undefined;
+  }
+
+  /** Ends all waits and retries, because the mesh stops. Agents keep the subscriptions, for clients that resume. */
+  close(): void {
+    this.#isClosed = true;
+    for (const feed of this.#feeds.values()) feed.settle(true);
+  }
+
+  async #join(feed: Feed, member: Member, isRepair: boolean): Promise<number> {
+    const { id, user, position: after, hub: before } = member;
+    const hub = this.#ports.id();
+    // A node that rejoins has a new id, and takes over its own subscriptions.
+    const request: JoinRequest = { id, hub, after, isRepair: isRepair && hub === before };
+    if (!isRepair) member.hub = hub;
+    const position = (await this.#ports.call(feed.agent, user, SUBSCRIBE, [request])) as number;
+    member.hub = hub;
+    await feed.until(() => member.state === "live" || this.#isClosed);
+    return position;
+  }
+
+  async #repair(feed: Feed, member: Member, failures: number): Promise<void> {
+    if (this.#isClosed || !feed.has(member) || member.state !== "behind" || !member.listener)
+      return;
+    try {
+      await this.#join(feed, member, true);
+    } catch (error) {
+      if (!isTransient(error) && !this.#isClosed) feed.end(member, error as Error);
+    }
+    if (member.state === "behind")
+      this.#ports.later(backOffMs(RETRY, failures + 1), () =>
+        this.#repair(feed, member, failures + 1),
+      );
+  }
+
+  #detach(feed: Feed, member: Member, graceMs: number): void {
+    member.listener = undefined;
+    this.#ports.later(graceMs, () => this.#leave(feed, member, 0));
+  }
+
+  async #leave(feed: Feed, member: Member, failures: number): Promise<void> {
+    if (this.#isClosed || !feed.has(member)) return feed.end(member);
+    if (member.state === "joining" || member.state === "behind") member.listener = undefined;
+    member.state = "closing";
+    try {
+      const last = (await this.#ports.call(feed.agent, undefined, UNSUBSCRIBE, [
+        member.id,
+        member.hub,
+      ])) as number;
+      await feed.until(() => !member.listener || feed.position >= last || this.#isClosed);
+      feed.end(member);
+    } catch {
+      member.listener = undefined;
+      this.#ports.later(backOffMs(RETRY, failures + 1), () =>
+        this.#leave(feed, member, failures + 1),
+      );
+    }
+  }
+
+  #check(): void {
+    for (const feed of this.#feeds.values()) {
+      if (feed.members.size === 0) {
+        feed.settle(true);
+        this.#feeds.delete(feed.agent);
+      } else if (++feed.silentChecks > MISSED_HEARTBEATS)
+        for (const member of feed.members.values()) feed.markBehind(member);
+    }
+    this.#isChecking = this.#feeds.size > 0 && !this.#isClosed;
+    if (this.#isChecking) this.#ports.later(SWEEP_MS, () => this.#check());
+  }
+}
+
+function isTransient(error: unknown): boolean {
+  return TRANSIENT.includes(Object(error).code);
+}

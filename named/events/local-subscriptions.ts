@@ -1,0 +1,105 @@
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { AgentEvent, ClientPort } from "../../api/named/client-port.ts";
+import type { SubscribeOptions, Subscription } from "../../api/named/events.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import { unknownEvent } from "../stubs.ts";
+
+/** A wait for T reads the wall clock this often, because it may step, ms. */
+const CLOCK_CHECK_MS = 1000;
+
+type Handlers = Readonly<Record<string, ((value: unknown) => unknown) | undefined>>;
+
+/** The dependencies of {@link LocalSubscriptions}. */
+export interface LocalPorts extends Pick<ClientPort, "listen"> {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly later: Scheduler;
+  newId(): string;
+  copy(value: unknown): unknown;
+}
+
+/** `mesh.subscribe`: subscriptions whose handlers run in this process. */
+export class LocalSubscriptions {
+  readonly #ports: LocalPorts;
+  readonly #open = new Set<Subscription>();
+
+  constructor(ports: LocalPorts) {
+    this.#ports = ports;
+  }
+
+  async subscribe(
+    kind: KindOutline,
+    key: string,
+    handlers: Handlers,
+    options: SubscribeOptions = {},
+  ): Promise<Subscription> {
+    check(kind, handlers, options);
+    const { clock, log, later, listen, newId, copy } = this.#ports;
+    const timers = new Set<() => void>();
+    const run = async (handler: () => unknown): Promise<void> => {
+      try {
+        await handler();
+      } catch (error) {
+        log.warn(
+          { actor: `${kind.name}:${key}`, error: thrownMessage(error, 500) },
+          "a subscriber's handler threw",
+        );
+      }
+    };
+    const onEvent = (event: AgentEvent): void => {
+      if (!Object.hasOwn(handlers, event.name)) return;
+      const leftMs = event.atMs === undefined ? 0 : event.atMs - wallNowMs(clock);
+      if (leftMs <= 0) return void run(() => handlers[event.name]?.(copy(event.value)));
+      const cancel = later(Math.min(leftMs, CLOCK_CHECK_MS), () => {
+        timers.delete(cancel);
+        onEvent(event);
+      });
+      timers.add(cancel);
+    };
+    let closed: Promise<void> | undefined;
+    const close = async (): Promise<void> => {
+      this.#open.delete(subscription);
+      await listening.close();
+      for (const cancel of timers) cancel();
+    };
+    const subscription: Subscription = { close: () => (closed ??= close()) };
+    const onError = (error: Error): void => {
+      this.#open.delete(subscription);
+      void run(() => options.onError?.(error));
+    };
+    const onGap = (): unknown => run(() => options.onGap?.());
+    const listening = await listen(
+      kind.name,
+      key,
+      { id: newId(), user: options.user },
+      { onEvent, onGap, onError },
+    );
+    this.#open.add(subscription);
+    return subscription;
+  }
+
+  /** Sends the end of every subscription, while the mesh still takes calls. No later run could resume them. */
+  closeAll(): void {
+    for (const subscription of this.#open) void subscription.close();
+  }
+}
+
+function check(kind: KindOutline, handlers: Handlers, options: SubscribeOptions): void {
+  if (typeof handlers !== "object" || handlers === null)
+    throw new InvalidOptionError("handlers", handlers, "an object with a function for each event");
+  if (typeof options !== "object" || options === null)
+    throw new InvalidOptionError("options", options, "an object with onGap, onError, user");
+  const { user: _, ...callbacks } = options;
+  for (const name in handlers)
+    if (kind.events?.includes(name) !== true) throw unknownEvent(kind, name);
+  for (const name in callbacks)
+    if (name !== "onGap" && name !== "onError")
+      throw new InvalidOptionError("options", name, "one of onGap, onError, user");
+  for (const [name, value] of [...Object.entries(handlers), ...Object.entries(callbacks)])
+    if (value !== undefined && typeof value !== "function")
+      throw new InvalidOptionError(name, value, "a function");
+}

@@ -1,0 +1,67 @@
+/**
+ * What agents and hubs say to each other. A hub is the main thread of one run of one node, where subscribers listen.
+ * Hubs call agents; agents send notices after their commit. Notices keep their order but may be lost, which a hub sees
+ * from the positions of events.
+ */
+
+/** Built-in action: takes a {@link JoinRequest}, and returns the position after which the subscriber gets events. */
+export const SUBSCRIBE = "\0subscribe";
+/** Built-in action: takes a subscription's id and hub. */
+export const UNSUBSCRIBE = "\0unsubscribe";
+/** Built-in scheduled action: ends the subscriptions of hubs that are gone, and sends the others a heartbeat. */
+export const SWEEP = "\0sweep";
+/** The period of {@link SWEEP}, ms. */
+export const SWEEP_MS = 10_000;
+
+/** Opens or resumes a subscription. */
+export interface JoinRequest {
+  readonly id: string;
+  readonly hub: string;
+  readonly after: number | undefined;
+  /** The hub asks, not the subscriber, so it must not take the subscription from another hub. */
+  readonly isRepair: boolean;
+}
+
+/** An event. Those of one agent have consecutive positions. */
+export interface EventNotice {
+  readonly type: "event";
+  readonly position: number;
+  readonly name: string;
+  readonly value: Uint8Array;
+  readonly atMs: number | undefined;
+  /** The subscriptions that get it; undefined for all. */
+  readonly to: readonly string[] | undefined;
+  /** It is sent again, for this subscription. */
+  readonly replayFor?: string;
+}
+
+/** One message of an agent to a hub. */
+export type Notice =
+  | EventNotice
+  | {
+      readonly type: "joined";
+      readonly id: string;
+      readonly position: number;
+      readonly hasGap: boolean;
+    }
+  | { readonly type: "heartbeat"; readonly position: number; readonly subscribers: number }
+  | { readonly type: "destroyed" };
+
+/** A notice with its sender and receiver. */
+export interface Posted {
+  readonly agent: string;
+  readonly hub: string;
+  readonly notice: Notice;
+}
+
+/** What a worker asks of main: to deliver notices, or which of these hubs are gone. */
+export type EventRequest =
+  | { readonly notices: readonly Posted[] }
+  | { readonly hubs: readonly string[] };
+
+/** An upper estimate of a notice's encoded size, bytes. */
+export function sizeOf(agent: string, notice: Notice): number {
+  const own = 256 + 3 * agent.length;
+  if (notice.type !== "event") return own;
+  return own + notice.value.length + (notice.to?.reduce((sum, id) => sum + id.length + 2, 0) ?? 0);
+}

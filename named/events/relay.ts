@@ -1,0 +1,79 @@
+import type { Clock } from "../../api/actor/ports.ts";
+import { NoticeQueue } from "./notice-queue.ts";
+import type { EventRequest, Posted } from "./notices.ts";
+
+/** How long the subscribers of a hub that has ended get to resume elsewhere, ms. */
+const GRACE_MS = 8000;
+/** Fits one message between nodes, bytes. */
+const BATCH_BYTES = 256 * 1024;
+/** Hubs that have ended and are remembered. */
+const MAX_ENDED = 1000;
+
+/** The hubs of a mesh. */
+export interface HubNetwork {
+  /** The ids of those that run, this node's first. */
+  hubs(): readonly string[];
+  /** Reaches {@link EventRelay.deliver} on another node. */
+  send(hub: string, notices: readonly Posted[]): Promise<unknown>;
+}
+
+/** Passes the notices of this node's agents to their hubs. */
+export class EventRelay {
+  /** Takes notices for this node's hub. */
+  readonly deliver: (notices: readonly Posted[]) => void;
+  readonly #clock: Clock;
+  readonly #startedMs: number;
+  readonly #queues = new Map<string, NoticeQueue>();
+  /** When a hub was first missed, ms. */
+  readonly #missedMs = new Map<string, number>();
+  #network: HubNetwork;
+  #isAlone = true;
+
+  /** `id` names this run of the mesh, unless it joins other nodes. */
+  constructor(id: string, clock: Clock, deliver: (notices: readonly Posted[]) => void) {
+    this.deliver = deliver;
+    this.#clock = clock;
+    this.#startedMs = clock.nowMs();
+    this.#network = { hubs: () => [id], send: async () => {} };
+  }
+
+  /** The id of this node's hub. */
+  get id(): string {
+    return this.#network.hubs()[0];
+  }
+
+  /** Makes this one of several nodes. */
+  join(network: HubNetwork): void {
+    this.#network = network;
+    this.#isAlone = false;
+  }
+
+  /** Answers a worker. */
+  serve(request: EventRequest): readonly string[] | undefined {
+    const live = this.#network.hubs();
+    for (const hub of this.#queues.keys()) if (!live.includes(hub)) this.#queues.delete(hub);
+    for (const hub of live) this.#missedMs.delete(hub);
+    if ("hubs" in request)
+      return request.hubs.filter((hub) => !live.includes(hub) && this.#isOverdue(hub));
+    for (const posted of request.notices)
+      if (live.indexOf(posted.hub) > 0) this.#queueOf(posted.hub).add(posted);
+    this.deliver(request.notices.filter(({ hub }) => hub === live[0]));
+    return undefined;
+  }
+
+  #isOverdue(hub: string): boolean {
+    const nowMs = this.#clock.nowMs();
+    const sinceMs = this.#missedMs.get(hub) ?? (this.#isAlone ? this.#startedMs : nowMs);
+    if (this.#missedMs.size >= MAX_ENDED) this.#missedMs.clear();
+    this.#missedMs.set(hub, sinceMs);
+    return nowMs - sinceMs >= GRACE_MS;
+  }
+
+  #queueOf(hub: string): NoticeQueue {
+    const queue =
+      this.#queues.get(hub) ??
+      new NoticeQueue(BATCH_BYTES, (batch) => this.#network.send(hub, batch));
+    this.#queues.set(hub, queue);
+    return queue;
+  }
+}

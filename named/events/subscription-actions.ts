@@ -1,0 +1,121 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import type { KindContext } from "../../api/named/kind-context.ts";
+import { coordinatorOf, sectorOf } from "../../coordination/topology.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import { fieldsOf } from "../call-header.ts";
+import type { ActionFunction } from "../catalog.ts";
+import { withCall } from "../schedule-table.ts";
+import type { Transaction } from "../transaction.ts";
+import { type EventHost, type EventParts, subscribersOf } from "./event-host.ts";
+import { type JoinRequest, SUBSCRIBE, SWEEP, SWEEP_MS, UNSUBSCRIBE } from "./notices.ts";
+
+/** Subscriptions of one agent, and the size of a subscriber's user, bytes. */
+const MAX_SUBSCRIBERS = 100_000;
+const MAX_USER_BYTES = 8192;
+/** Subscriptions that one sweep ends, within the limit on an action's sends. */
+const SWEPT_AT_ONCE = 1000;
+/** The id of the scheduled sweep. Those of the user's calls begin at 1. */
+const SWEEP_ID = -1;
+
+/** The built-in actions that begin and end subscriptions. Each runs the kind's hook in its own transaction. */
+export class SubscriptionActions {
+  readonly #parts: EventParts;
+  readonly #events: EventHost;
+
+  constructor(parts: EventParts, events: EventHost) {
+    this.#parts = parts;
+    this.#events = events;
+  }
+
+  /** The built-in action of this name for one transaction; undefined if there is none. */
+  find(action: unknown, transaction: Transaction): ActionFunction | undefined {
+    if (action === SUBSCRIBE)
+      return (ctx, request) => this.#subscribe(ctx, transaction, request as JoinRequest);
+    if (action === UNSUBSCRIBE) return (ctx, ...args) => this.#unsubscribe(ctx, transaction, args);
+    return action === SWEEP ? (ctx) => this.#sweep(ctx, transaction) : undefined;
+  }
+
+  async #subscribe(
+    ctx: KindContext,
+    transaction: Transaction,
+    request: JoinRequest,
+  ): Promise<number> {
+    const { activation, kind, header } = transaction;
+    const { id, hub, after, isRepair } = request;
+    const { byId, position } = subscribersOf(transaction);
+    const known = byId.get(id);
+    if (known !== undefined && known.hub !== hub && isRepair)
+      throw new MeshError(
+        "MESH_SUBSCRIPTION_MOVED",
+        "the subscription was resumed on another node",
+      );
+    const { notices } = this.#events.changesOf(transaction);
+    if (known !== undefined) {
+      const seen = Math.max(after ?? 0, known.since);
+      const missed = this.#events.recent.between(activation.name, seen, position);
+      const from = missed === undefined ? position : seen;
+      this.#events.join(transaction, { ...known, hub }, position);
+      notices.push([hub, { type: "joined", id, position: from, hasGap: from !== (after ?? seen) }]);
+      for (const event of missed ?? []) notices.push([hub, { ...event, replayFor: id }]);
+      return from;
+    }
+    const user = this.#parts.codec.copyOf(fieldsOf(header).user, "user");
+    if (byId.size >= MAX_SUBSCRIBERS || user.length > MAX_USER_BYTES) {
+      const text = `${activation.name} takes ${MAX_SUBSCRIBERS} subscribers, with users of ${MAX_USER_BYTES} bytes; it has ${byId.size}, and this user has ${user.length}`;
+      throw new MeshError("MESH_SUBSCRIBER_LIMIT", text);
+    }
+    // From the clock, so that positions also grow across a destruction, or a restart without a data directory.
+    const since =
+      byId.size > 0 ? position : Math.max(position, Math.floor(wallNowMs(ctx.clock) * 1000));
+    if (byId.size === 0) this.#scheduleSweep(transaction, SWEEP_MS);
+    this.#events.join(transaction, { id, hub, since, user: this.#parts.codec.decode(user) }, since);
+    notices.push([hub, { type: "joined", id, position: since, hasGap: after !== undefined }]);
+    await kind.definition.onSubscribe?.(ctx as never);
+    return since;
+  }
+
+  /** Returns the position of the subscriber's last event. */
+  async #unsubscribe(
+    ctx: KindContext,
+    transaction: Transaction,
+    [id, hub, skipsHook]: unknown[],
+  ): Promise<number> {
+    const { byId, position } = subscribersOf(transaction);
+    const known = byId.get(id as string);
+    if (known === undefined || known.hub !== hub) return 0;
+    this.#events.leave(transaction, known);
+    if (byId.size === 1) this.#scheduleSweep(transaction, undefined);
+    if (skipsHook === true) return position;
+    transaction.header = { user: known.user };
+    // A hook that throws must not keep the subscription for ever.
+    transaction.fallback = [ctx.address, UNSUBSCRIBE, id, hub, true];
+    await transaction.kind.definition.onUnsubscribe?.(ctx as never);
+    return position;
+  }
+
+  async #sweep(ctx: KindContext, transaction: Transaction): Promise<void> {
+    const { byId, hubs, position } = subscribersOf(transaction);
+    if (byId.size === 0) return this.#scheduleSweep(transaction, undefined);
+    const gone = (await this.#parts.callMain({ hubs: [...hubs.keys()] })) as readonly string[];
+    const { notices } = this.#events.changesOf(transaction);
+    for (const [hub, subscribers] of hubs)
+      notices.push([hub, { type: "heartbeat", position, subscribers }]);
+    if (gone.length === 0) return;
+    const { topology } = this.#parts.thread.view;
+    const coordinator = coordinatorOf(topology, sectorOf(topology, transaction.activation.row));
+    const orphans = [...byId.values()].filter(({ hub }) => gone.includes(hub));
+    for (const { id, hub } of orphans.slice(0, SWEPT_AT_ONCE))
+      ctx.tell(coordinator, [ctx.address, UNSUBSCRIBE, id, hub]);
+    if (orphans.length > SWEPT_AT_ONCE) this.#scheduleSweep(transaction, 0);
+  }
+
+  /** Undefined cancels the sweep. */
+  #scheduleSweep(transaction: Transaction, delayMs: number | undefined): void {
+    const { schedule, cell } = transaction;
+    const rest = { ...schedule, calls: schedule.calls.filter(({ id }) => id !== SWEEP_ID) };
+    const args = this.#parts.codec.copyOf([], "arguments");
+    const dueMs = wallNowMs(cell.clock) + (delayMs ?? 0);
+    const call = { id: SWEEP_ID, action: SWEEP, args, dueMs, everyMs: SWEEP_MS, failures: 0 };
+    transaction.schedule = delayMs === undefined ? rest : withCall(rest, call);
+  }
+}

@@ -1,0 +1,71 @@
+/** Calls that a client may send again after a reconnect. Their results are rows of the agent until the client has them. */
+import { isThenable } from "../../actors/awaiting-turns.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { isRefusal } from "../../api/actor/refusal.ts";
+import type { CallTicket } from "../../api/named/client-port.ts";
+import type { KindContext } from "../../api/named/kind-context.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import type { ActionFunction } from "../catalog.ts";
+import { ActionScope } from "../tables/action-scope.ts";
+import { AgentTable, type TableParts } from "../tables/agent-table.ts";
+import type { NamedThread } from "../thread.ts";
+import type { Transaction } from "../transaction.ts";
+import { TicketBook } from "./ticket-book.ts";
+
+interface TicketRow extends CallTicket {
+  readonly atMs: number;
+  readonly result: unknown;
+}
+
+/** An action that returns the stored result of `ticket`, or else runs and stores its own. */
+export function onceByTicket(
+  parts: TableParts & { readonly thread: NamedThread },
+  transaction: Transaction,
+  ticket: CallTicket,
+  isOneWay: boolean,
+  action: ActionFunction,
+): ActionFunction {
+  const { activation } = transaction;
+  const table = new AgentTable<number, TicketRow>(
+    parts,
+    new ActionScope(parts.thread, transaction),
+    "#tickets",
+  );
+
+  const run = (book: TicketBook, ctx: KindContext, args: unknown[]): unknown => {
+    activation.tickets = book;
+    const known = book.rowOf(ticket);
+    if (known !== undefined) return table.get(known).then((row) => row?.result);
+    // A late copy, whose row may be gone. A one-way call is settled when it is accepted, before it has run.
+    if (!isOneWay && book.isSettled(ticket))
+      throw new MeshError("MESH_TIMEOUT", "the client no longer waits for this call");
+    const { session, number, settled } = ticket;
+    const store = (result: unknown): unknown => {
+      if (isRefusal(result)) return result;
+      const atMs = wallNowMs(ctx.clock);
+      const { row, expired, confirm } = book.book(ticket, atMs);
+      for (const old of expired) table.delete(old);
+      table.set(row, { session, number, settled, atMs, result: isOneWay ? undefined : result });
+      if (!transaction.isDestroying) transaction.onCommit = confirm;
+      return result;
+    };
+    transaction.idempotencyKey = `${session} ${number}`;
+    const result = action(ctx, ...args);
+    if (isThenable(result)) return result.then(store);
+    // A call that has only read may run again, and needs no write.
+    return transaction.openWaits === 0 && transaction.isUnchanged(parts.codec)
+      ? result
+      : store(result);
+  };
+
+  return (ctx, ...args) => {
+    if (activation.tickets !== undefined || activation.rows === undefined)
+      return run(activation.tickets ?? new TicketBook(), ctx, args);
+    return table.list().then((rows) => {
+      const book = new TicketBook();
+      for (const [row, stored] of rows.sort((a, b) => a[1].atMs - b[1].atMs))
+        book.add(row, stored, stored.atMs);
+      return run(book, ctx, args);
+    });
+  };
+}

@@ -1,0 +1,126 @@
+import fc from "fast-check";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { defineKind } from "../../dist/index.js";
+import { testMesh } from "../../dist/testing/index.js";
+
+const DAY_MS = 86_400_000;
+
+const account = defineKind({
+  state: () => ({ sum: 0, isLocked: false, callers: [] }),
+  actions: {
+    add(ctx, amount) {
+      if (ctx.state.isLocked) throw new Error("locked");
+      ctx.state.sum += amount;
+      ctx.state.callers = [ctx.caller];
+      return { sum: ctx.state.sum };
+    },
+    lock: (ctx, isLocked) => void Object.assign(ctx.state, { isLocked }),
+    pay: (ctx, options) => ctx.get(account, "a", options).add(1),
+    payAll: (ctx) =>
+      ctx
+        .all(account)
+        .add(1)
+        .then(() => {}),
+    read: (ctx) => ctx.state,
+  },
+});
+
+async function start(options) {
+  const mesh = await testMesh({ kinds: { account }, log: "silent", ...options });
+  onTestFinished(() => mesh.stop());
+  const keyed = (idempotencyKey, more) => mesh.get("account", "a", { idempotencyKey, ...more });
+  async function ticketed(number, settled, session = "tab") {
+    const call = mesh.named.port.call("account", "a", "add", [1], undefined, {
+      ticket: { session, number, settled },
+    });
+    return (
+      await Promise.all([
+        call.then(
+          ({ sum }) => sum,
+          ({ code }) => code,
+        ),
+        mesh.advance(200),
+      ])
+    )[0];
+  }
+  return { mesh, plain: mesh.get("account", "a"), keyed, ticketed };
+}
+
+describe("an idempotency key", () => {
+  test("gives the first result for a day, through a crash and an unloading", async () => {
+    const { mesh, keyed } = await start();
+    expect(await Promise.all([keyed("k").add(5), keyed("k").add(5)])).toEqual([
+      { sum: 5 },
+      { sum: 5 },
+    ]);
+    await keyed("k", { oneWay: true }).add(5);
+    await mesh.crash();
+    await mesh.advance(120_000);
+    mesh.stepWallClock(DAY_MS - 200_000);
+    expect([await keyed("other").add(5), await keyed("k").add(5)]).toEqual([
+      { sum: 10 },
+      { sum: 5 },
+    ]);
+    mesh.stepWallClock(2 * DAY_MS);
+    expect(await keyed("k").add(5)).toEqual({ sum: 15 });
+  });
+
+  test("forgets a failure, and refuses other arguments", async () => {
+    const { plain, keyed } = await start();
+    await plain.lock(true);
+    await expect(keyed("k").add(1)).rejects.toThrow("locked");
+    await keyed("k").lock(false);
+    expect(await keyed("k").add(1)).toEqual({ sum: 1 });
+    await expect(keyed("k").add(2)).rejects.toMatchObject({ code: "MESH_KEY_REUSED" });
+    for (const key of ["", 7, "x".repeat(513)]) expect(() => keyed(key)).toThrow(/idempotencyKey/);
+  });
+
+  test("makes retries take effect once in a storm of crashes", async () => {
+    const property = fc.asyncProperty(fc.nat(), async (seed) => {
+      const { mesh, plain, keyed } = await start({ seed, faults: "storm" });
+      for (let sum = 1; sum <= 60; sum++) {
+        let result: unknown;
+        for (let answers = 0; answers < 2; answers += Number(result !== undefined)) {
+          result = await keyed(`k${sum}`)
+            .add(1)
+            .catch(() => mesh.advance(100));
+        }
+        expect(result).toEqual({ sum });
+      }
+      await mesh.endFaults();
+      expect((await plain.read()).sum).toBe(60);
+    });
+    await fc.assert(property, { numRuns: 5, endOnFailure: true });
+  });
+});
+
+test("a client's resent call returns its first result, and a late copy runs nothing", async () => {
+  const { mesh, ticketed } = await start();
+  expect([await ticketed(1, 0), await ticketed(2, 0), await ticketed(1, 0, "other")]).toEqual([
+    1, 2, 3,
+  ]);
+  await mesh.crash();
+  expect([await ticketed(1, 0), await ticketed(3, 1), await ticketed(2, 1)]).toEqual([1, 4, 2]);
+  expect(await ticketed(1, 0)).toBe("MESH_TIMEOUT");
+  await mesh.advance(310_000);
+  expect([await ticketed(4, 3), await ticketed(1, 0, "other")]).toEqual([5, 6]);
+});
+
+test("an action knows the agent that called it, also when its dead letter is replayed", async () => {
+  const { mesh, plain } = await start();
+  const caller = async () => (await plain.read()).callers[0].address;
+  await mesh.get("account", "b").pay();
+  expect(await caller()).toBe("account:b");
+  await mesh.get("account", "c").payAll();
+  expect(await caller()).toBe("account:c");
+  await plain.add(1);
+  expect(await caller()).toBeUndefined();
+  await plain.lock(true);
+  await mesh.get("account", "d").pay({ oneWay: true });
+  await mesh.advance(100);
+  const [letter] = mesh.deadLetters.list();
+  expect(letter.message).toEqual(["account:a", "add", 1]);
+  await plain.lock(false);
+  await mesh.deadLetters.replay(letter.id);
+  expect(await caller()).toBe("account:d");
+});
