@@ -1,0 +1,70 @@
+// A bundler plugin that lets V8 treat the fields of the message path's classes as constants.
+//
+// A declared field is first set to undefined, so V8 takes it for mutable and of any type: it reloads the field after
+// every call, and checks what it finds. A private field must be declared. So this drops the declarations of the fields
+// that a constructor assigns, and gives private members plain names. Users never get an instance of these classes.
+import { relative } from "node:path";
+
+const INCLUDED =
+  /^(mailbox|thread|actors|runtime\/dispatch|operations\/sector)\/|^named\/(action-runner|committer|directory|host|operation-turns|state-codec|transaction)\.ts|^persistence\/journal\/(thread-journal|batch-builder)\.ts/;
+/** Classes that users see, or that keep the others out of the inspection of what they see. */
+const EXCLUDED =
+  /^actors\/(cell|child-context|envelope|actor-host|context-integrity)|^mailbox\/(authorized-message|tagged-values|actor-resource)/;
+
+function* nodesIn(node) {
+  yield node;
+  for (const child of Object.values(node).flat())
+    if (typeof child?.type === "string") yield* nodesIn(child);
+}
+
+const nameOf = (key) => `${key?.type} ${key?.name}`;
+
+/** The fields that the constructor assigns unconditionally. */
+function assignedIn(members) {
+  const statements = members.find(({ kind }) => kind === "constructor")?.value.body.body ?? [];
+  const targets = statements.map(
+    ({ expression }) => expression?.operator === "=" && expression.left,
+  );
+  return targets
+    .filter((left) => left.object?.type === "ThisExpression")
+    .map(({ property }) => nameOf(property));
+}
+
+/** `[start, end, text]` for each change to one class. */
+function* editsOf({ id, body }) {
+  const assigned = assignedIn(body.body);
+  for (const member of body.body) {
+    const isBare = member.type === "PropertyDefinition" && !member.static && member.value === null;
+    if (isBare && assigned.includes(nameOf(member.key))) {
+      yield [member.start, member.end, ""];
+      continue;
+    }
+    for (const node of nodesIn(member)) {
+      if (node.type === "ClassBody" || node.left?.type === "PrivateIdentifier")
+        throw new Error(`${id.name} has an inner class or a brand check: add its file to EXCLUDED`);
+      // With the class's name, so that a subclass cannot override it.
+      if (node.type === "PrivateIdentifier")
+        yield [node.start, node.end, `${node.name}$${id.name}`];
+    }
+  }
+}
+
+export function constantFields(root) {
+  return {
+    name: "constant-fields",
+    transform(code, path) {
+      const file = relative(root, path).replaceAll("\\", "/");
+      if (!INCLUDED.test(file) || EXCLUDED.test(file)) return undefined;
+      const declared = this.parse(code, { lang: "ts" }).body.map(
+        (node) => node.declaration ?? node,
+      );
+      const edits = declared.flatMap((node) =>
+        node.type === "ClassDeclaration" ? [...editsOf(node)] : [],
+      );
+      let changed = code;
+      for (const [start, end, text] of edits.sort(([a], [b]) => b - a))
+        changed = changed.slice(0, start) + text + changed.slice(end);
+      return { code: changed, map: null };
+    },
+  };
+}
