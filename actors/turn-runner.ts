@@ -62,6 +62,8 @@ const FEWEST_SUSPENSIONS = 4;
 const SHORT_GAP_MS = 20;
 /** Time budget for a cycle's turns while releases are pending, ms: those must be punctual to well under 1 ms. */
 const CYCLE_WITH_RELEASES_MS = 0.25;
+/** A deadline further away than this is not compared with the exact time: twice the default limit of a turn, ms. */
+const DISTANT_DEADLINE_MS = 4000;
 
 const { FROZEN } = RouteMark;
 const READY = ready();
@@ -336,14 +338,20 @@ export class TurnRunner implements TurnHooks {
   /** The turn of any message. */
   #turn(cell: AgentCell, slot: number): void {
     const type = this.#custody.words[slot + SLOT_FRAME + FRAME_TYPE];
-    // Its deadline is compared with the exact time.
-    this.times.catchUp();
+    const deadlineMs = this.#custody.doubles[((slot + SLOT_FRAME) >> 1) + FRAME_DEADLINE_F64];
+    const isDistant = deadlineMs === 0 || deadlineMs - this.#thread.nowMs > DISTANT_DEADLINE_MS;
+    const mayShareClock =
+      this.#mayShareClock &&
+      isDistant &&
+      frameKind(type) !== FrameKind.OPERATION &&
+      !isTraced(type);
+    if (!mayShareClock) this.times.catchUp();
     if (this.#skips(cell, slot)) return;
     if (frameKind(type) === FrameKind.OPERATION && this.#hooks.operations.isKnown(slot, cell.self))
       return;
     const message = this.#decode(cell, slot);
     if (message === UNDECODABLE) return;
-    this.#enter(cell, slot, false);
+    this.#enter(cell, slot, mayShareClock);
     let result: unknown;
     try {
       result = isTraced(type)

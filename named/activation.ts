@@ -2,6 +2,7 @@ import { hashOf, keyOfName } from "../thread/names.ts";
 import type { TimerId } from "../thread/timer-wheel.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { Subscribers } from "./events/subscribers.ts";
+import { copyFlat } from "./flat-states.ts";
 import type { TicketBook } from "./idempotency/ticket-book.ts";
 import { scheduleIn, stateAt } from "./record.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "./schedule-table.ts";
@@ -119,7 +120,8 @@ export class Activation {
   detachState(next: Buffer | undefined): void {
     const state = this.#state;
     if (typeof state !== "object" || state === null) return;
-    if (isFlat(state)) this.#state = { ...state };
+    const copy = copyFlat(state);
+    if (copy !== undefined) this.#state = copy;
     else if (next === undefined) this.#state = UNDECODED;
     else this.#state = this.#codec.decode(next.subarray(stateAt(next)));
   }
@@ -157,16 +159,6 @@ export class Activation {
   rollBack(): void {
     this.#state = UNDECODED;
   }
-}
-
-/** A plain object of primitives, which most states are, is copied much faster than it is decoded. */
-function isFlat(state: object): boolean {
-  if (state.constructor !== Object) return false;
-  for (const key in state) {
-    const value: unknown = state[key as keyof object];
-    if (typeof value === "object" && value !== null) return false;
-  }
-  return true;
 }
 
 // `inspect` shows the user's state.

@@ -148,8 +148,9 @@ export class MeshModes implements Modes {
     options: O | undefined,
     usualMs: number,
   ): O {
+    if (this.mode === "FULL" || options?.timeoutMs !== undefined) return options as O;
     const { patience } = this.limits;
-    if (patience === 1 || options?.timeoutMs !== undefined) return options as O;
+    if (patience === 1) return options as O;
     return { ...options, timeoutMs: usualMs * patience } as O;
   }
 
