@@ -27,11 +27,13 @@ import { tellCross } from "./tell-cross.ts";
 import { trust } from "./trust.ts";
 import { watched } from "./watched.ts";
 import { workerKill } from "./worker-kill.ts";
+import { guarantees } from "./workloads/guarantees.ts";
 import { WORKLOADS } from "./workloads/index.ts";
 
 /** All benchmarks, in the order in which they run. */
 export const BENCHES: readonly Bench[] = [
   ...WORKLOADS,
+  guarantees,
   ...NAMED,
   ...DEVICES,
   ring,
