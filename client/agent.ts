@@ -10,17 +10,23 @@ import {
 import type { HeartbeatRecord } from "../protocol/heartbeat.ts";
 import type { AgentOptions, Link, LinkStatus } from "./api.ts";
 import { Calls } from "./calls.ts";
-import { type AgentFrame, type Connection, retryDelayMs } from "./connection.ts";
+import type { AgentFrame, Connection } from "./connection.ts";
 import { refusalError } from "./errors.ts";
-import { Identity, randomHex } from "./identity.ts";
+import type { HandlerScope } from "./handler-scope.ts";
+import { Identity } from "./identity.ts";
 import { Inbox, type Outlet } from "./inbox.ts";
 import type { KeyStore } from "./key-store.ts";
+import { retryDelayMs } from "./reconnector.ts";
 import type { Cancel } from "./timers.ts";
+
+/** Microtasks within which the caller of `joinMesh` has its link, also through an async function of its own. */
+const RESOLVE_TICKS = 2;
 
 /** What the agents of one gateway share. */
 export interface AgentHost {
   readonly connection: Connection;
   readonly keyStore: KeyStore;
+  readonly scope: HandlerScope;
   readonly joinToken: string | undefined;
   /** Runs work on keys, a few at a time, and in order for one agent. */
   enqueue(agent: number, work: () => Promise<void>): Promise<void>;
@@ -48,6 +54,8 @@ export class Agent {
   #ticket: string | undefined;
   /** The connection on which it has begun to join. */
   #joiningOn: WelcomeFrame | undefined;
+  /** Frames that came with the first `joined`. Their handlers may use the link, which its caller does not have yet. */
+  #early: AgentFrame[] | undefined;
   #hasSwitchedKey = false;
   #attempt = 0;
   #cancelRetry: Cancel | undefined;
@@ -62,11 +70,12 @@ export class Agent {
     const outlet: Outlet = {
       ...connection.timing,
       sleeps: connection.sleeps,
+      scope: host.scope,
       encode: (frame) => connection.encode(frame),
       send: (text) => this.status === "online" && connection.send(text),
     };
     this.#inbox = new Inbox(options, outlet);
-    this.#calls = new Calls(number, `${randomHex(6)}-`, outlet);
+    this.#calls = new Calls(number, options, outlet, this.#inbox);
     this.joined = new Promise((resolve, reject) => {
       this.#first = { resolve, reject };
     });
@@ -74,6 +83,7 @@ export class Agent {
     // The key comes first: its first use takes long enough to disturb the clock's measurement.
     this.#withKey(async () => {
       await this.#identity.load();
+      if (options.queue?.store) await this.#calls.queue.load();
       if (this.status === "closed") return;
       connection.start();
       this.join();
@@ -100,7 +110,8 @@ export class Agent {
   }
 
   onFrame(frame: AgentFrame): void {
-    if (frame.type === "message") this.#inbox.deliver(frame);
+    if (this.#early) this.#early.push(frame);
+    else if (frame.type === "message") this.#inbox.deliver(frame);
     else if (frame.type === "cancel") this.#inbox.cancel(frame.id);
     else if (frame.type === "result") this.#calls.settle(frame);
     else if (frame.type === "joined") this.#onJoined(frame);
@@ -138,12 +149,19 @@ export class Agent {
     this.#cancelRetry?.();
     this.#report("closed", failure);
     this.#inbox.close();
-    this.#calls.close(failure ?? closed);
+    const stored = this.#calls.close(failure ?? closed);
     const removed = this.#host.remove(this);
     if (this.#first) this.#first.reject(error ?? closed);
     else if (failure && !this.#options.onStatus) console.error(`mesh-30k: ${failure.message}`);
     this.#onClosed?.(failure);
-    await removed;
+    await Promise.all([removed, stored]);
+  }
+
+  /** Closes at the device's wish, after the one-way calls that can still be sent. */
+  async leave(): Promise<void> {
+    const drained = this.status === "online" && this.#calls.drain();
+    if (drained) await drained;
+    await this.close();
   }
 
   #onJoined({ capabilities, ticket, resumed }: JoinedFrame): void {
@@ -153,9 +171,18 @@ export class Agent {
     if (this.#hasSwitchedKey) this.#inBackground(() => this.#identity.commit());
     this.#hasSwitchedKey = false;
     this.#first?.resolve(this.#link());
+    if (this.#first) queueMicrotask(() => this.#releaseEarly());
+    this.#early = this.#first && [];
     this.#first = undefined;
     this.#report("online");
     this.#calls.online(resumed);
+  }
+
+  async #releaseEarly(): Promise<void> {
+    for (let tick = 0; tick < RESOLVE_TICKS; tick++) await undefined;
+    const frames = this.#early ?? [];
+    this.#early = undefined;
+    for (const frame of frames) if (this.status !== "closed") this.onFrame(frame);
   }
 
   #onRefused(frame: RefusedFrame): void {
@@ -207,6 +234,8 @@ export class Agent {
   }
 
   #report(status: LinkStatus, error?: Error): void {
+    this.#host.connection.pacer.agents +=
+      Number(status === "online") - Number(this.status === "online");
     this.status = status;
     // Later, so that a listener which throws or closes the link finds it consistent.
     queueMicrotask(() => this.#options.onStatus?.(status, error));
@@ -214,7 +243,7 @@ export class Agent {
 
   #link(): Link {
     const agent = this;
-    const close = (): Promise<void> => this.close();
+    const close = (): Promise<void> => this.leave();
     return {
       address: this.address,
       get publicKey() {
@@ -229,7 +258,8 @@ export class Agent {
       closed: new Promise((resolve) => {
         this.#onClosed = resolve;
       }),
-      get: (kind, key, options) => this.#calls.handle(kind, key, options) as never,
+      get: (kind: string, key: string, options?: object) =>
+        this.#calls.handle(kind, key, options) as never,
       close,
       [Symbol.asyncDispose]: close,
     };

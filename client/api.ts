@@ -2,7 +2,14 @@
 // Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { Clock } from "../api/actor/ports.ts";
-import type { GroupHandle, KindAt, KindName, UntypedKinds } from "../api/named/handle.ts";
+import type {
+  GroupHandle,
+  KindAt,
+  KindName,
+  OneWayHandle,
+  UntypedKinds,
+} from "../api/named/handle.ts";
+import type { Kind } from "../api/named/kind.ts";
 import type { KeyStore } from "./key-store.ts";
 import type { Transport } from "./transport.ts";
 
@@ -18,7 +25,7 @@ export interface DeviceContext {
   readonly atMs: number | undefined;
   /** In `act`: what `receive` returned. */
   readonly prepared: unknown;
-  /** Aborts when the mesh cancels the message or the link closes. */
+  /** Aborts when the caller aborts or times out, or the link closes. */
   readonly signal: AbortSignal;
 }
 
@@ -29,6 +36,36 @@ export type DeviceAction =
       prepare(ctx: DeviceContext, ...args: never[]): unknown;
       act(ctx: DeviceContext, prepared: never): unknown;
     };
+
+/**
+ * The handlers of a `DeviceKind`.
+ *
+ * @example
+ * const actions: DeviceActions<Lamp> = { flash: (ctx, color) => color.length };
+ */
+export type DeviceActions<Device extends Pick<Kind<unknown, unknown>, "actions">> = {
+  readonly [Name in keyof Device["actions"]]: Device["actions"][Name] extends (
+    ctx: never,
+    ...args: infer Args
+  ) => infer Result
+    ?
+        | ((ctx: DeviceContext, ...args: Args) => Awaited<Result> | Promise<Awaited<Result>>)
+        | {
+            prepare(ctx: DeviceContext, ...args: Args): unknown;
+            act(ctx: DeviceContext, prepared: never): Awaited<Result> | Promise<Awaited<Result>>;
+          }
+    : never;
+};
+
+/** The queue of an agent's one-way calls. */
+export interface QueueOptions {
+  /** Beyond this many waiting calls, or 16 MiB of them, a call rejects with MESH_QUEUE_FULL. Default 10,000. */
+  readonly maxCalls?: number | undefined;
+  /** Keeps the calls over a restart, such as `fileKeyStore(directory)`. By default they are in memory. */
+  readonly store?: KeyStore | undefined;
+  /** Called for a call that the mesh has refused permanently, and when the store fails. Default `console.error`. */
+  onError?(error: Error): void;
+}
 
 /** `offline`: the client is reconnecting. `closed`: it never will again. */
 export type LinkStatus = "online" | "offline" | "closed";
@@ -57,7 +94,7 @@ export interface GatewayOptions {
   readonly clock?: Clock | undefined;
 }
 
-/** One agent. Arguments and results of its handlers are JSON, and a handler that throws fails only its message. */
+/** One agent. A handler that throws fails only its message. */
 export interface AgentOptions<Message = unknown> {
   /** One of the mesh's `remoteKinds`. */
   readonly kind: string;
@@ -73,6 +110,8 @@ export interface AgentOptions<Message = unknown> {
   receive?(message: Message, ctx: DeviceContext): unknown;
   /** Runs at T, or after `receive` for a call without one. Without `receive`, it also handles plain tells and asks. */
   act?(message: Message, ctx: DeviceContext): unknown;
+  /** Where one-way calls wait for the mesh. */
+  readonly queue?: QueueOptions | undefined;
   /** Work that waits in the device's own queues, for heartbeats. */
   queueDepth?(): number;
   /**
@@ -89,7 +128,10 @@ export interface JoinOptions<Message = unknown> extends GatewayOptions, AgentOpt
 
 /** Options of `link.get`. */
 export interface LinkCallOptions {
-  /** The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000. */
+  /**
+   * The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. By default it waits without
+   * limit while the link is offline, and 30,000 once it is sent.
+   */
   readonly timeoutMs?: number | undefined;
   /** Rejects the call with the signal's reason; its action may still run. */
   readonly signal?: AbortSignal | undefined;
@@ -115,7 +157,13 @@ export interface Link<Kinds = UntypedKinds> extends AsyncDisposable {
     key: string,
     options?: LinkCallOptions,
   ): GroupHandle<KindAt<Kinds, Name>, "one">;
-  /** Leaves the mesh, and drops the acts that wait for T. The agent's key stays enrolled. */
+  /** A call resolves once it is in the link's queue. Rejects with MESH_QUEUE_FULL and MESH_QUEUE_STORE. */
+  get<Name extends KindName<Kinds>>(
+    kind: Name,
+    key: string,
+    options: { readonly oneWay: true },
+  ): OneWayHandle<KindAt<Kinds, Name>, Promise<void>>;
+  /** Gives one-way calls up to 5 s, leaves the mesh, and drops the acts that wait for T. The key stays enrolled. */
   close(): Promise<void>;
 }
 

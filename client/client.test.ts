@@ -348,6 +348,43 @@ describe("calls", () => {
     expect(await unsent).toBe("noted");
   });
 
+  test("outlast an outage unless they have a timeout, and then have 30 s", async () => {
+    const { mesh, link } = await joined();
+    const codes = [];
+    const call = (options) =>
+      link
+        .get("room", "hall", options)
+        .read()
+        .catch(({ code }) => codes.push(code));
+    call();
+    mesh.isDown = true;
+    mesh.events.close("lost");
+    call();
+    call({ timeoutMs: 1000 });
+    await pass(100_000);
+    expect(codes).toEqual(["MESH_TIMEOUT"]);
+    mesh.isDown = false;
+    for (let second = 0; second < 41; second++) await pass(1000).then(() => mesh.send([]));
+    expect(codes).toEqual(Array(3).fill("MESH_TIMEOUT"));
+  });
+
+  test("one-way calls start again with the oldest after a passing failure", async () => {
+    const { mesh, link } = await joined();
+    const answer = (i, error) =>
+      mesh.send({ type: "result", agent: 0, id: mesh.sent("call")[i].id, error });
+    const room = link.get("room", "hall", { oneWay: true });
+    for (const value of [1, 2, 3]) await room.report(value);
+    await answer(0);
+    await answer(1, { code: "MESH_STOPPED", message: "" });
+    await room.report(4);
+    await pass(1000);
+    for (const i of [3, 4, 5]) await answer(i);
+    const sent = mesh
+      .sent("call")
+      .map(({ args, ticket }) => `${args} ${ticket.number} ${ticket.settled}`);
+    expect(sent).toEqual(["1 1 0", "2 2 0", "3 3 0", "2 2 1", "3 3 1", "4 4 1"]);
+  });
+
   test("end at their timeout, their signal, or the link's close", async () => {
     const { link } = await joined();
     const abort = new AbortController();

@@ -1,6 +1,5 @@
-/** Keeps one connection to the mesh open: the greeting, pings, heartbeats, batching, and reconnecting. */
+/** A device's connection to the mesh: the greeting, pings, heartbeats and pacing. */
 import type { Clock } from "../api/actor/ports.ts";
-import { type BackOff, backOffMs } from "../platform/back-off.ts";
 import {
   type DeviceFrame,
   type MeshFrame,
@@ -11,21 +10,16 @@ import { encodeHeartbeat, type HeartbeatRecord, recordsPerFrame } from "../proto
 import { JoinError, refusalError } from "./errors.ts";
 import { batches, encodeFrame } from "./frame-text.ts";
 import { randomHex } from "./identity.ts";
-import { SleepWatch } from "./sleep-watch.ts";
+import { Pacer } from "./pacer.ts";
+import { Reconnector } from "./reconnector.ts";
 import type { Cancel, Timing } from "./timers.ts";
 import type { Channel, Transport } from "./transport.ts";
 
-const RETRY: BackOff = { firstMs: 250, mostMs: 10_000, jitter: 0.75 };
-/** How long a connection may take to open and be welcomed. */
-const WELCOME_MS = 15_000;
-/** How long `stop` waits for the mesh to confirm. */
-const GOODBYE_MS = 1_000;
+/** Checks in a row that must find nothing new. They are counted, so that a blocked device does not blame its link. */
+const SILENT_CHECKS = 4;
+/** How often frames that exceed the rate are tried again, ms. */
+const PACE_MS = 20;
 const ADVICE = "check the URL, and that the mesh is running with remote kinds";
-
-/** The delay before retry number `attempt` (from 1), ms: at least what the mesh asked for, plus jitter. */
-export function retryDelayMs({ random }: Timing, attempt: number, askedMs = 0): number {
-  return askedMs + backOffMs(RETRY, attempt, random());
-}
 
 /** The frames that are about one agent. */
 export type AgentFrame = Extract<MeshFrame, { agent: number }>;
@@ -41,28 +35,24 @@ export interface ConnectionListener {
 }
 
 /** A connection that is reopened from `start` until `stop`. */
-export class Connection {
-  readonly timing: Timing;
-  readonly sleeps: SleepWatch;
+export class Connection extends Reconnector<WelcomeFrame, MeshFrame, JoinError> {
   readonly clock: Clock;
-  /** The greeting of the open connection; undefined while there is none. */
-  welcome: WelcomeFrame | undefined;
-  readonly #transport: Transport;
+  readonly pacer: Pacer = new Pacer();
   readonly #connectTimeoutMs: number;
   readonly #listener: ConnectionListener;
   readonly #instance = randomHex(16);
-  #channel: Channel | undefined;
-  /** The one timer: for the next attempt, the greeting or the next heartbeat. Undefined while stopped. */
-  #cancelTimer: Cancel | undefined;
-  #onClosed: (() => void) | undefined;
-  #giveUpMs = 0;
-  #attempt = 0;
-  #heardMs = 0;
   #pingId = 0;
   #pingArrivedMs = 0;
   #maxFrameBytes = 0;
   #lastRefusal: string | undefined;
-  #outbox: string[] = [];
+  #readsTypes = false;
+  #cancelPace: Cancel | undefined;
+  #cancelWatch: Cancel | undefined;
+  /** Doubles after each silence, which may have been a large frame on a slow link. */
+  #mostSilentChecks = SILENT_CHECKS;
+  /** Waiting frames up to the calls that a join sends again. The echo of a later ping says that those were sent. */
+  #beforeEcho = 0;
+  #heldEcho: (() => void) | undefined;
 
   constructor(
     transport: Transport,
@@ -70,170 +60,135 @@ export class Connection {
     connectTimeoutMs: number,
     listener: ConnectionListener,
   ) {
-    this.#transport = transport;
-    this.timing = timing;
+    super(transport, timing);
     this.clock = timing.clock;
-    // A new connection measures the clock again, and gets all unfinished messages again, with any release of the mesh.
-    this.sleeps = new SleepWatch(timing, () => {
-      if (this.welcome) this.#unreachable("the device has slept, or its clock was set");
-    });
     this.#connectTimeoutMs = connectTimeoutMs;
     this.#listener = listener;
   }
 
   /** Connects, unless that has begun. */
-  start(): void {
-    if (this.#cancelTimer !== undefined) return;
-    this.#giveUpMs = this.clock.nowMs() + this.#connectTimeoutMs;
-    this.#attempt = 0;
-    this.#connect();
-  }
-
-  /** Closes the connection, which takes all its agents offline. */
-  async stop(): Promise<void> {
-    const wasOpen = this.welcome !== undefined;
-    this.#flush();
-    const channel = this.#detach();
-    channel?.close(wasOpen);
-    if (!wasOpen) return;
-    await new Promise<void>((resolve) => {
-      const cancel = this.timing.after(GOODBYE_MS, () => {
-        channel?.close(false);
-        resolve();
-      });
-      this.#onClosed = () => resolve(cancel());
-    });
+  override start(): void {
+    super.start(this.#connectTimeoutMs);
   }
 
   /** Throws MESH_UNSUPPORTED_VALUE and MESH_PAYLOAD_TOO_LARGE. */
   encode(frame: DeviceFrame): string {
-    return encodeFrame(frame, this.#maxFrameBytes);
+    return encodeFrame(frame, this.#maxFrameBytes, this.#readsTypes);
   }
 
-  /** Sends a frame with the others of this moment, or drops it if there is no connection. */
-  send(text: string): void {
-    if (this.welcome === undefined) return;
-    if (this.#outbox.push(text) === 1) queueMicrotask(() => this.#flush());
+  protected override flush(): void {
+    const count = this.pacer.take(this.outbox, this.clock.nowMs());
+    this.#beforeEcho -= count;
+    super.flush(count);
+    this.#cancelPace?.();
+    if (this.outbox.length > 0) this.#cancelPace = this.timing.after(PACE_MS, () => this.flush());
+    if (this.#beforeEcho <= 0) this.#heldEcho?.();
   }
 
-  #flush(): void {
-    const texts = this.#outbox;
-    this.#outbox = [];
-    for (const batch of batches(texts, this.#maxFrameBytes)) this.#channel?.send(batch);
+  protected pack(texts: readonly string[]): Iterable<string> {
+    return batches(texts, this.#maxFrameBytes);
   }
 
-  #connect(): void {
-    this.#setTimer(WELCOME_MS, () => this.#unreachable("no mesh answered"));
+  protected greet(channel: Channel): void {
     const hello = {
       type: "hello",
       version: PROTOCOL_VERSION,
       instance: this.#instance,
       schedules: true,
+      queues: true,
+      groups: true,
+      types: true,
+      keepAlive: true,
     };
-    try {
-      const channel = this.#transport.connect({
-        open: () => channel === this.#channel && channel.send(JSON.stringify(hello)),
-        frame: (text) => channel === this.#channel && this.#onText(text),
-        close: (message, isFinal) =>
-          channel === this.#channel ? this.#unreachable(message, isFinal) : this.#onClosed?.(),
-      });
-      this.#channel = channel;
-    } catch (error) {
-      this.#unreachable((error as Error).message);
-    }
+    channel.send(JSON.stringify(hello));
   }
 
-  #onText(text: string): void {
-    this.#heardMs = this.clock.nowMs();
-    const channel = this.#channel;
-    this.sleeps.check();
-    let frames: MeshFrame[];
-    try {
-      frames = [JSON.parse(text)].flat();
-    } catch {
-      this.#unreachable("the server does not speak the join protocol");
-      return;
-    }
-    // A frame may end the connection.
-    for (const frame of frames) if (channel === this.#channel && frame) this.#onFrame(frame);
-  }
-
-  #onFrame(frame: MeshFrame): void {
+  protected onFrame(frame: MeshFrame): void {
     if (frame.type === "welcome") {
       this.welcome = frame;
       this.#maxFrameBytes = frame.maxFrameBytes;
-      this.#giveUpMs = Number.POSITIVE_INFINITY;
+      this.#readsTypes = frame.types === true;
+      this.#watchSilence(frame.silenceMs / SILENT_CHECKS);
+      this.giveUpMs = Number.POSITIVE_INFINITY;
       // A random phase, so that devices which connect together do not send heartbeats together.
-      this.#setTimer(frame.heartbeatMs * this.timing.random(), () => this.#beat(frame));
+      this.setTimer(frame.heartbeatMs * this.timing.random(), () => this.#beat(frame));
       this.#listener.welcome();
+    } else if (frame.type === "message" && frame.agents) {
+      // Each gets its own copy, because a handler may change its arguments.
+      const text = JSON.stringify({ ...frame, agents: undefined }).slice(1);
+      for (const agent of frame.agents) this.onFrame(JSON.parse(`{"agent":${agent},${text}`));
     } else if (frame.type === "ping") {
-      this.#pingId = frame.id;
-      this.#pingArrivedMs = this.#heardMs;
-      if (frame.reply) this.#sendHeartbeat([]);
+      const arrivedMs = this.heardMs;
+      this.#heldEcho = () => {
+        this.#heldEcho = undefined;
+        this.#pingId = frame.id;
+        this.#pingArrivedMs = arrivedMs;
+        if (frame.reply) this.#sendHeartbeat([]);
+      };
+      if (this.#beforeEcho <= 0) this.#heldEcho();
     } else if (frame.type === "close") {
-      this.#giveUpMs = Number.POSITIVE_INFINITY;
+      this.giveUpMs = Number.POSITIVE_INFINITY;
       // The mesh closes after refusing the last agent. That says nothing about agents whose joins were on their way.
       const isFinal = !frame.retry && frame.reason !== this.#lastRefusal;
-      this.#lose(refusalError("the connection", frame), isFinal, frame.retryAfterMs);
+      this.lose(refusalError("the connection", frame), isFinal, frame.retryAfterMs);
     } else {
-      if (frame.type === "joined") this.#attempt = 0;
+      if (frame.type === "joined") this.attempt = 0;
       if (frame.type === "refused") this.#lastRefusal = frame.reason;
+      const waiting = this.outbox.length;
+      this.pacer.credit();
       this.#listener.frame(frame);
+      if (frame.type === "joined" && this.outbox.length > waiting)
+        this.#beforeEcho = this.outbox.length;
     }
+  }
+
+  /** Replaces a connection on which nothing arrives any more. */
+  #watchSilence(intervalMs: number): void {
+    const progress = (): number => this.heardMs + (this.channel?.receivedBytes ?? 0);
+    let [last, silent, checks] = [progress(), 0, 0];
+    const check = (): void => {
+      this.#cancelWatch = this.timing.after(intervalMs, check);
+      silent = progress() === last ? silent + 1 : 0;
+      last = progress();
+      if (++checks > 2 && silent === 0) this.#mostSilentChecks = SILENT_CHECKS;
+      if (silent < this.#mostSilentChecks) return;
+      this.#mostSilentChecks = Math.min(2 * silent, 16 * SILENT_CHECKS);
+      this.unreachable(`nothing arrived for ${silent * intervalMs} ms`);
+    };
+    this.#cancelWatch?.();
+    this.#cancelWatch = this.timing.after(intervalMs, check);
   }
 
   #beat(welcome: WelcomeFrame): void {
     this.sleeps.check();
     if (welcome !== this.welcome) return;
-    if (this.clock.nowMs() - this.#heardMs > welcome.silenceMs) {
-      this.#unreachable(`nothing arrived for ${welcome.silenceMs} ms`);
-      return;
-    }
-    this.#setTimer(welcome.heartbeatMs, () => this.#beat(welcome));
+    this.setTimer(welcome.heartbeatMs, () => this.#beat(welcome));
     const records = this.#listener.profiles();
     const most = recordsPerFrame(welcome.maxFrameBytes);
     // A heartbeat must not overtake a frame that was sent before it.
-    this.#flush();
+    this.flush();
     do this.#sendHeartbeat(records.splice(0, most));
     while (records.length > 0);
   }
 
   #sendHeartbeat(records: readonly HeartbeatRecord[]): void {
     const stamps = { pingId: this.#pingId, pingArrivedMs: this.#pingArrivedMs };
-    this.#channel?.send(encodeHeartbeat({ ...stamps, sentMs: this.clock.nowMs() }, records));
+    this.channel?.send(encodeHeartbeat({ ...stamps, sentMs: this.clock.nowMs() }, records));
   }
 
-  #unreachable(cause: string, isFinal = false): void {
-    const { name } = this.#transport;
-    const text = this.welcome
-      ? `lost the connection to ${name}: ${cause}`
-      : `cannot reach a mesh at ${name}: ${cause}; ${ADVICE}`;
-    // A proxy may answer anything while its mesh restarts.
-    const isPatient = this.#giveUpMs === Number.POSITIVE_INFINITY && !this.welcome;
-    const givesUp = !isPatient && (isFinal || this.clock.nowMs() >= this.#giveUpMs);
-    this.#lose(new JoinError("unreachable", text), givesUp);
+  protected unreachableError(text: string): JoinError {
+    return new JoinError("unreachable", this.welcome ? text : `${text}; ${ADVICE}`);
   }
 
-  #lose(error: JoinError, isFinal: boolean, retryAfterMs?: number): void {
-    this.#detach()?.close(false);
-    if (!isFinal) {
-      const delayMs = retryDelayMs(this.timing, ++this.#attempt, retryAfterMs);
-      this.#setTimer(Math.min(delayMs, this.#giveUpMs - this.clock.nowMs()), () => this.#connect());
-    }
+  protected onLost(error: JoinError, isFinal: boolean): void {
     this.#listener.lost(error, isFinal);
   }
 
-  #detach(): Channel | undefined {
-    const channel = this.#channel;
-    this.#cancelTimer?.();
-    this.#cancelTimer = this.#channel = this.welcome = this.#lastRefusal = undefined;
-    this.#pingId = 0;
-    this.#outbox = [];
-    return channel;
-  }
-
-  #setTimer(delayMs: number, run: () => void): void {
-    this.#cancelTimer?.();
-    this.#cancelTimer = this.timing.after(Math.max(0, delayMs), run);
+  protected override detach(): Channel | undefined {
+    this.#cancelPace?.();
+    this.#cancelWatch?.();
+    this.#heldEcho = this.#lastRefusal = undefined;
+    this.#pingId = this.#beforeEcho = 0;
+    return super.detach();
   }
 }

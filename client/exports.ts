@@ -1,5 +1,6 @@
 /** What both entry points of `mesh-30k/client` export unchanged. */
 export { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
+export type { DeviceKind } from "../api/named/devices.ts";
 export type { Kind } from "../api/named/kind.ts";
 export type * from "./api.ts";
 export { JoinError } from "./errors.ts";

@@ -1,15 +1,15 @@
 /** Encodes JSON frames within the mesh's size limit. */
 import { MeshError } from "../api/actor/errors.ts";
-import { type DeviceFrame, MAX_DEPTH } from "../protocol/frames.ts";
+import type { DeviceFrame } from "../protocol/frames.ts";
+import { tagValues } from "../protocol/typed-json.ts";
 
-/** Encodes a frame. Throws MESH_UNSUPPORTED_VALUE for a value that JSON would lose, and MESH_PAYLOAD_TOO_LARGE. */
-export function encodeFrame(frame: DeviceFrame, maxBytes: number): string {
+/** Encodes a frame. Throws MESH_UNSUPPORTED_VALUE and MESH_PAYLOAD_TOO_LARGE. */
+export function encodeFrame(frame: DeviceFrame, maxBytes: number, readsTypes = false): string {
   let text: string;
   try {
-    text = JSON.stringify(frame, checker());
+    text = JSON.stringify(tagValues(frame, readsTypes));
   } catch (cause) {
-    const reason = `a device can send only JSON: ${(cause as Error).message}`;
-    throw new MeshError("MESH_UNSUPPORTED_VALUE", reason, { cause });
+    throw new MeshError("MESH_UNSUPPORTED_VALUE", (cause as Error).message, { cause });
   }
   const bytes = bytesOf(text);
   if (bytes <= maxBytes) return text;
@@ -29,22 +29,7 @@ export function* batches(texts: readonly string[], maxBytes: number): Generator<
   }
 }
 
-/** A replacer that throws for what JSON would lose, and for nesting that would make the mesh close the connection. */
-function checker(): (this: object, field: string, value: unknown) => unknown {
-  const depths = new Map<unknown, number>();
-  return function (field, value) {
-    if (typeof value !== "object" || value === null) return value;
-    if (value instanceof Map || value instanceof Set || value instanceof ArrayBuffer)
-      throw new TypeError(`"${field}" is a ${value.constructor.name}; convert it to an array`);
-    // A batch is the first level.
-    const depth = (depths.get(this) ?? 1) + 1;
-    if (depth > MAX_DEPTH)
-      throw new RangeError(`"${field}" is nested over ${MAX_DEPTH} levels deep`);
-    depths.set(value, depth);
-    return value;
-  };
-}
-
-function bytesOf(text: string): number {
+/** The length of a text in UTF-8. */
+export function bytesOf(text: string): number {
   return /[^ -~]/.test(text) ? new TextEncoder().encode(text).length : text.length;
 }

@@ -4,8 +4,9 @@ import { MAX_AGENTS_PER_CONNECTION } from "../protocol/frames.ts";
 import { Agent, type AgentHost } from "./agent.ts";
 import type { AgentOptions, Gateway, GatewayOptions, JoinOptions, Link } from "./api.ts";
 import { type AgentFrame, Connection } from "./connection.ts";
+import { type HandlerScope, synchronousScope } from "./handler-scope.ts";
 import type { KeyStore } from "./key-store.ts";
-import { AGENT_RULES, checkOptions, GATEWAY_RULES } from "./options.ts";
+import { AGENT_RULES, checkOptions, GATEWAY_RULES, QUEUE_RULES } from "./options.ts";
 import { after, deviceClock, type Timing } from "./timers.ts";
 import { type Socket, webSocketTransport } from "./websocket-transport.ts";
 
@@ -19,6 +20,7 @@ export interface Runtime {
   check?(options: GatewayOptions): void;
   openSocket(url: string, options: GatewayOptions): Socket;
   defaultKeyStore(): KeyStore;
+  readonly handlerScope?: HandlerScope;
   /** By default real timers and `Math.random`. */
   readonly timing?: Omit<Timing, "clock">;
 }
@@ -66,6 +68,7 @@ class SharedConnection implements Gateway {
     });
     this.#host = {
       connection,
+      scope: runtime.handlerScope ?? synchronousScope,
       joinToken,
       keyStore: options.keyStore ?? runtime.defaultKeyStore(),
       enqueue: (agent, work) => {
@@ -90,6 +93,7 @@ class SharedConnection implements Gateway {
   /** Joins an agent whose options have been checked. */
   add(options: AgentOptions): Promise<Link> {
     options.signal?.throwIfAborted();
+    checkOptions(options.queue ?? {}, QUEUE_RULES);
     if (this.#addresses.has(`${options.kind}:${options.key}`))
       throw new InvalidOptionError("key", options.key, "one that this gateway has not joined");
     if (this.#agents.size === MAX_AGENTS_PER_CONNECTION) {
@@ -107,7 +111,7 @@ class SharedConnection implements Gateway {
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#agents.values()].map((agent) => agent.close()));
+    await Promise.all([...this.#agents.values()].map((agent) => agent.leave()));
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -3,8 +3,10 @@ import { MeshError } from "../api/actor/errors.ts";
 import { evictOldest } from "../coordination/bounded-map.ts";
 import type { ActedFrame, DeviceFrame, MessageFrame } from "../protocol/frames.ts";
 import type { HeartbeatRecord } from "../protocol/heartbeat.ts";
+import { reviveValues } from "../protocol/typed-json.ts";
 import type { AgentOptions, DeviceContext } from "./api.ts";
 import { toWire } from "./errors.ts";
+import type { HandlerScope } from "./handler-scope.ts";
 import { type Steps, stepsOf } from "./handlers.ts";
 import type { SleepWatch } from "./sleep-watch.ts";
 import { at, type Timing } from "./timers.ts";
@@ -21,6 +23,7 @@ const REPORT_DELAY_MS = 20;
 /** An agent's end of the connection. */
 export interface Outlet extends Timing {
   readonly sleeps: SleepWatch;
+  readonly scope: HandlerScope;
   /** Throws if the frame cannot be encoded. */
   encode(frame: DeviceFrame): string;
   /** Drops the frame while the agent is offline. */
@@ -34,7 +37,9 @@ interface OpenMessage {
   /** A handler has been called. */
   hasBegun: boolean;
   readonly answers: string[];
-  readonly abort: AbortController;
+  isCancelled: boolean;
+  /** Made when a handler reads its signal, because that takes longer than most handlers. */
+  abort?: AbortController;
   /** Set while the message waits for the time of a step. Ends the wait. */
   wake?: (() => void) | undefined;
   /** Set while the report of its act waits. Sends it at once. */
@@ -48,6 +53,8 @@ export class Inbox {
   readonly #open = new Map<string, OpenMessage>();
   readonly #finished = new Map<string, readonly string[]>();
   readonly #durationsMs: number[] = [];
+  /** The open messages that run one at a time, in order. */
+  #queue: OpenMessage[] = [];
   #preparing = 0;
 
   constructor(agent: AgentOptions, outlet: Outlet) {
@@ -74,10 +81,21 @@ export class Inbox {
     const open = this.#open.get(id);
     if (open === undefined) return;
     // A retry of its operation has the same id.
-    if (open.hasBegun) this.#finish(open);
-    else this.#open.delete(id);
-    open.abort.abort();
+    this.#finish(open, open.hasBegun);
+    open.isCancelled = true;
+    open.abort?.abort();
     open.wake?.();
+  }
+
+  /** Whether the message is unfinished. */
+  has(id: string): boolean {
+    return this.#open.has(id);
+  }
+
+  /** The id of the unfinished message whose handler is the caller, if any. */
+  callingId(): string | undefined {
+    const open = this.#outlet.scope.getStore() as OpenMessage | undefined;
+    return open && this.#open.get(open.frame.id) === open ? open.frame.id : undefined;
   }
 
   /** Sends the reports that wait. */
@@ -102,41 +120,69 @@ export class Inbox {
 
   async #handle(frame: MessageFrame): Promise<void> {
     const { agent, id } = frame;
-    const { clock, sleeps } = this.#outlet;
+    const { clock, sleeps, scope } = this.#outlet;
     const open: OpenMessage = {
       frame,
       sleptMs: sleeps.check(),
       hasBegun: false,
       answers: [],
-      abort: new AbortController(),
+      isCancelled: false,
     };
-    const { signal } = open.abort;
     const { kind, key } = this.#agent;
-    const context = (prepared?: unknown): DeviceContext => {
-      return { kind, key, id, from: frame.from, atMs: open.frame.at, prepared, signal };
+    const run = (step: Steps["act"], prepared?: unknown): unknown => {
+      const ctx: DeviceContext = {
+        kind,
+        key,
+        id,
+        from: frame.from,
+        atMs: open.frame.at,
+        prepared,
+        get signal() {
+          open.abort ??= new AbortController();
+          if (open.isCancelled) open.abort.abort();
+          return open.abort.signal;
+        },
+      };
+      return scope.run(open, () => step?.(ctx));
     };
     this.#open.set(id, open);
+    if (frame.queued) this.#queue.push(open);
+    else if (frame.at === undefined && !frame.urgent) this.#restartQueue(open);
     try {
       if (this.#open.size > MAX_OPEN)
         throw new MeshError("MESH_DEVICE_BUSY", `the device has ${MAX_OPEN} unfinished messages`);
+      while (this.#queue.indexOf(open) > 0)
+        await new Promise<void>((resolve) => {
+          open.wake = resolve;
+        });
+      reviveValues(frame);
       const steps = stepsOf(this.#agent, frame);
       for (const untilMs of this.#waits(open, "prepareAt")) await this.#wait(open, untilMs);
       open.hasBegun = true;
       const fromMs = clock.nowMs();
-      const prepared = await this.#prepare(steps, context());
+      const prepared = steps.prepare && (await this.#prepare(() => run(steps.prepare)));
       const processingMs = clock.nowMs() - fromMs;
       if (this.#durationsMs.push(processingMs) > SAMPLES) this.#durationsMs.shift();
       const value = steps.isLocal ? undefined : prepared;
-      this.#answer(open, this.#outlet.encode({ type: "ready", agent, id, value, processingMs }));
+      // Without T or a preparation, the report of the act says it all.
+      if (steps.prepare || frame.at !== undefined)
+        this.#answer(open, this.#outlet.encode({ type: "ready", agent, id, value, processingMs }));
       if (!frame.act) return this.#finish(open);
       for (const untilMs of this.#waits(open, "at")) await this.#wait(open, untilMs);
       const beganMs = clock.nowMs();
-      const result = await steps.act?.(context(prepared));
-      signal.throwIfAborted();
+      const result = await run(steps.act, prepared);
+      throwIfCancelled(open);
       this.#report(open, { type: "acted", agent, id, at: beganMs, value: result });
     } catch (error) {
       this.#fail(open, error);
     }
+  }
+
+  /** The mesh waits for no earlier message, so a handler that hangs must not hold up the later ones. */
+  #restartQueue(first: OpenMessage): void {
+    // Those that wait are kept in order, because a mesh that has restarted may send them again.
+    this.#queue = [...this.#queue.filter(({ hasBegun }) => !hasBegun), first];
+    this.#queue[0].wake?.();
   }
 
   #report(open: OpenMessage, frame: ActedFrame): void {
@@ -158,16 +204,16 @@ export class Inbox {
   }
 
   #fail(open: OpenMessage, error: unknown): void {
-    if (open.abort.signal.aborted) return;
+    if (open.isCancelled) return;
     const { agent, id } = open.frame;
     this.#answer(open, this.#outlet.encode({ type: "failed", agent, id, error: toWire(error) }));
     this.#finish(open);
   }
 
-  async #prepare(steps: Steps, ctx: DeviceContext): Promise<unknown> {
+  async #prepare(run: () => unknown): Promise<unknown> {
     this.#preparing++;
     try {
-      return await steps.prepare?.(ctx);
+      return await run();
     } finally {
       this.#preparing--;
     }
@@ -179,7 +225,7 @@ export class Inbox {
    */
   *#waits(open: OpenMessage, step: "prepareAt" | "at"): Iterable<number> {
     for (;;) {
-      open.abort.signal.throwIfAborted();
+      throwIfCancelled(open);
       const sleptMs = this.#outlet.sleeps.check() - open.sleptMs;
       const nowMs = this.#outlet.clock.nowMs();
       const dueMs = open.frame[step] ?? nowMs;
@@ -211,14 +257,21 @@ export class Inbox {
   }
 
   #answer(open: OpenMessage, text: string): void {
-    open.abort.signal.throwIfAborted();
+    throwIfCancelled(open);
     open.answers.push(text);
     this.#outlet.send(text);
   }
 
-  #finish({ frame, answers }: OpenMessage): void {
-    this.#open.delete(frame.id);
-    this.#finished.set(frame.id, answers);
-    evictOldest(this.#finished, REMEMBERED);
+  #finish(open: OpenMessage, isRemembered = true): void {
+    const { id } = open.frame;
+    this.#open.delete(id);
+    if (isRemembered) evictOldest(this.#finished.set(id, open.answers), REMEMBERED);
+    const place = this.#queue.indexOf(open);
+    if (place >= 0) this.#queue.splice(place, 1);
+    if (place === 0) this.#queue[0]?.wake?.();
   }
+}
+
+function throwIfCancelled({ isCancelled }: OpenMessage): void {
+  if (isCancelled) throw new Error("the message was cancelled");
 }

@@ -1,4 +1,5 @@
 /** `mesh-30k/client` for Node: keys are kept in files, and the WebSocket is that of `ws`, because Node 20 has none. */
+import { AsyncLocalStorage } from "node:async_hooks";
 import type { UntypedKinds } from "../api/named/handle.ts";
 import { WebSocket } from "../platform/websocket.ts";
 import type { Gateway, GatewayOptions, JoinOptions, Link } from "./api.ts";
@@ -12,6 +13,7 @@ const RUNTIME: Runtime = {
   openSocket: (url, { ca }) =>
     new WebSocket(url, { perMessageDeflate: false, ...(ca && { ca: Buffer.from(ca) }) }),
   defaultKeyStore: () => fileKeyStore(),
+  handlerScope: new AsyncLocalStorage(),
 };
 
 /**

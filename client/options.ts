@@ -1,7 +1,7 @@
 /** Checks options, so that the mesh never closes a gateway's connection for one agent's mistake. */
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import { MAX_CAPABILITIES, MAX_ID_LENGTH, MAX_TEXT_LENGTH } from "../protocol/frames.ts";
-import type { AgentOptions, GatewayOptions, LinkCallOptions } from "./api.ts";
+import type { AgentOptions, GatewayOptions, LinkCallOptions, QueueOptions } from "./api.ts";
 
 type Rule = readonly [expected: string, isValid: (value: unknown) => boolean];
 type Rules<Options> = { readonly [Field in keyof Options]-?: Rule };
@@ -53,9 +53,22 @@ export const AGENT_RULES: Rules<AgentOptions> = {
   ],
   receive: FUNCTION,
   act: FUNCTION,
+  queue: ["an object", (value) => typeof value === "object" && value !== null],
   queueDepth: FUNCTION,
   onStatus: FUNCTION,
   signal: SIGNAL,
+};
+
+/** The option `queue`. */
+export const QUEUE_RULES: Rules<QueueOptions> = {
+  maxCalls: ["a whole number from 1 up", (value) => Number.isInteger(value) && Number(value) >= 1],
+  store: GATEWAY_RULES.keyStore,
+  onError: FUNCTION,
+};
+
+/** A one-way call has no timeout or signal. */
+export const ONE_WAY_RULES: Rules<{ oneWay: boolean }> = {
+  oneWay: ["true or false", (value) => typeof value === "boolean"],
 };
 
 /** The names in a call. */

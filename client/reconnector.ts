@@ -32,7 +32,7 @@ export abstract class Reconnector<Welcome, Frame, Failure extends Error = Error>
   /** The one timer: for the next attempt, the greeting or the next heartbeat. Undefined while stopped. */
   #cancelTimer: Cancel | undefined;
   #onClosed: (() => void) | undefined;
-  #outbox: string[] = [];
+  protected outbox: string[] = [];
 
   constructor(transport: Transport, timing: Timing) {
     this.#transport = transport;
@@ -64,7 +64,7 @@ export abstract class Reconnector<Welcome, Frame, Failure extends Error = Error>
   async stop(): Promise<void> {
     const wasOpen = this.welcome !== undefined;
     this.flush();
-    const channel = this.#detach();
+    const channel = this.detach();
     channel?.close(wasOpen);
     if (!wasOpen) return;
     await new Promise<void>((resolve) => {
@@ -79,12 +79,12 @@ export abstract class Reconnector<Welcome, Frame, Failure extends Error = Error>
   /** Sends a frame with the others of this moment, or drops it if there is no connection. */
   send(text: string): void {
     if (this.welcome === undefined) return;
-    if (this.#outbox.push(text) === 1) queueMicrotask(() => this.flush());
+    if (this.outbox.push(text) === 1) queueMicrotask(() => this.flush());
   }
 
-  protected flush(): void {
-    const texts = this.#outbox;
-    this.#outbox = [];
+  /** Sends the first `count` waiting frames. */
+  protected flush(count: number = this.outbox.length): void {
+    const texts = this.outbox.splice(0, count);
     if (this.welcome) for (const batch of this.pack(texts, this.welcome)) this.channel?.send(batch);
   }
 
@@ -97,7 +97,7 @@ export abstract class Reconnector<Welcome, Frame, Failure extends Error = Error>
   }
 
   protected lose(error: Failure, isFinal: boolean, retryAfterMs?: number): void {
-    this.#detach()?.close(false);
+    this.detach()?.close(false);
     if (!isFinal) {
       const delayMs = retryDelayMs(this.timing, ++this.attempt, retryAfterMs);
       const leftMs = this.giveUpMs - this.timing.clock.nowMs();
@@ -142,11 +142,12 @@ export abstract class Reconnector<Welcome, Frame, Failure extends Error = Error>
     for (const frame of frames) if (channel === this.channel && frame) this.onFrame(frame);
   }
 
-  #detach(): Channel | undefined {
+  /** Forgets the connection, and returns its channel to close. */
+  protected detach(): Channel | undefined {
     const { channel } = this;
     this.#cancelTimer?.();
     this.#cancelTimer = this.channel = this.welcome = undefined;
-    this.#outbox = [];
+    this.outbox = [];
     return channel;
   }
 }

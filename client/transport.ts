@@ -13,6 +13,8 @@ export interface Channel {
   send(frame: string | Uint8Array<ArrayBuffer>): void;
   /** `isLeaving`: the device leaves the mesh, instead of giving up on a broken connection. */
   close(isLeaving: boolean): void;
+  /** All bytes so far, if that is known. With it, a frame that takes long to arrive is not taken for silence. */
+  readonly receivedBytes?: number | undefined;
 }
 
 /** What a connection reports. Events after its end are ignored. */

@@ -12,6 +12,7 @@ export interface Socket {
   send(data: string | Uint8Array<ArrayBuffer>): void;
   close(code?: number): void;
   terminate?(): void;
+  once?(type: "upgrade", listener: (response: { socket: { bytesRead: number } }) => void): void;
   addEventListener(type: "open", listener: () => void): void;
   addEventListener(type: "message", listener: (event: { data: unknown }) => void): void;
   addEventListener(type: "error", listener: (event: object) => void): void;
@@ -43,7 +44,14 @@ export function webSocketTransport(address: unknown, open: (url: string) => Sock
       socket.addEventListener("close", ({ code, reason }) =>
         events.close(`closed with code ${code} ${reason}`.trim(), !shouldRetry(code)),
       );
+      let stream: { bytesRead: number } | undefined;
+      socket.once?.("upgrade", (response) => {
+        stream = response.socket;
+      });
       return {
+        get receivedBytes() {
+          return stream?.bytesRead;
+        },
         send: (frame) => socket.send(frame),
         close(isLeaving) {
           if (isLeaving) socket.close(NORMAL_CLOSURE);

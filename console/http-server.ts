@@ -9,6 +9,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
+import type { TLSSocket } from "node:tls";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { systemClock } from "../platform/clock.ts";
 import { JOIN_PATH } from "../protocol/frames.ts";
@@ -38,7 +39,12 @@ import { isLoginPath, LoginRoutes } from "./http/login-routes.ts";
 import { openapiOf } from "./http/openapi.ts";
 import { BACKGROUND_HEADER } from "./http/principal.ts";
 import { RequestAuth } from "./http/request-auth.ts";
-import { RENEWAL_LOOK_MS, TLS_VERSIONS, type TlsFiles } from "./http/tls-files.ts";
+import {
+  DEVICE_TLS_VERSIONS,
+  RENEWAL_LOOK_MS,
+  TLS_VERSIONS,
+  type TlsFiles,
+} from "./http/tls-files.ts";
 import { McpHttp } from "./mcp/mcp-http.ts";
 import { Authorizer } from "./operator/authorizer.ts";
 import { kindsOf } from "./reports/kind-counts.ts";
@@ -88,6 +94,7 @@ export class HttpServer {
   readonly #nowMs: () => number;
   #mesh: Mesh | undefined;
   #feed: Feed | undefined;
+  #certificate: Pick<TlsFiles, "cert" | "key"> | undefined;
   #join: JoinRoute | undefined;
   #renewals: NodeJS.Timeout | undefined;
   /** Expires sessions even when no requests arrive. */
@@ -155,6 +162,7 @@ export class HttpServer {
         if (mesh.devices === undefined) return;
         const { endpoint } = mesh.devices;
         this.#join = new JoinRoute(endpoint);
+        if (tls !== undefined) this.#useCertificate(this.#certificate ?? tls);
         this.#server.maxConnections += endpoint.status().maxConnections;
       },
       // The caller that starts the mesh reports the failure.
@@ -234,6 +242,7 @@ export class HttpServer {
 
   async #onRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
+      this.#requireTls13(request);
       const { path, query } = this.#auth.admit(request);
       const name = /^\/v1\/commands\/([^/]+)$/.exec(path)?.[1];
       const place = a2aPlaceOf(path);
@@ -325,8 +334,7 @@ export class HttpServer {
   #renew(tls: TlsFiles): NodeJS.Timeout {
     return setInterval(() => {
       const next = tls.renewed();
-      if (next !== undefined)
-        (this.#server as TlsServer).setSecureContext({ ...next, ...TLS_VERSIONS });
+      if (next !== undefined) this.#useCertificate(next);
     }, RENEWAL_LOOK_MS).unref();
   }
 
@@ -375,6 +383,17 @@ export class HttpServer {
     }));
   }
 
+  #useCertificate({ cert, key }: Pick<TlsFiles, "cert" | "key">): void {
+    const versions = this.#join === undefined ? TLS_VERSIONS : DEVICE_TLS_VERSIONS;
+    this.#certificate = { cert, key };
+    (this.#server as TlsServer).setSecureContext({ cert, key, ...versions });
+  }
+
+  #requireTls13({ socket }: IncomingMessage): void {
+    if ((socket as Partial<TLSSocket>).getProtocol?.() !== "TLSv1.2") return;
+    throw new HttpError(403, "CONSOLE_FORBIDDEN", `only ${JOIN_PATH} accepts TLS 1.2; use TLS 1.3`);
+  }
+
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     // A client that disconnects during the handshake must not crash the process.
     socket.on("error", destroySocket);
@@ -386,6 +405,7 @@ export class HttpServer {
         this.#join.accept(request, socket, head);
         return;
       }
+      this.#requireTls13(request);
       const { path, query } = this.#auth.admit(request);
       if (path !== "/v1/feed") {
         throw new HttpError(404, "CONSOLE_NOT_FOUND", `no WebSocket at ${path.slice(0, 100)}`);

@@ -7,7 +7,7 @@ import { FLAG_LATENCY_REPORTED, type Registry } from "./registry.ts";
 import { isNamedRow, type Topology } from "./topology.ts";
 
 /** Devices that a node sends to, or hears from, in a millisecond without falling behind. */
-export const DEVICES_PER_MS = 8;
+export const DEVICES_PER_MS = 40;
 /** Time that a device is given beyond its predicted lead, ms. It holds until T, so an early message costs nothing. */
 export const DEVICE_MARGIN_MS = 100;
 

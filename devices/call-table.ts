@@ -6,6 +6,7 @@ import { MAX_CALL_MS, MAX_OPEN_CALLS, MAX_RESULT_BYTES } from "./limits.ts";
 
 /** Where results go: the agent's present connection. */
 export interface ResultSink {
+  readonly readsTypes: boolean;
   /** Sends a `result` frame that lacks `agent`. Returns the id of a ping whose echo confirms it, or Infinity. */
   sendResult(text: string, isUrgent: boolean): number;
 }
@@ -23,13 +24,20 @@ interface Call {
 export class CallTable {
   sink: ResultSink | undefined;
   readonly #calls = new Map<string, Call>();
+  /** The running calls of handlers, by the id of the handler's message. */
+  readonly #ofHandlers = new Map<string, Set<Call>>();
   #length = 0;
 
   get size(): number {
     return this.#calls.size;
   }
 
-  call(link: DeviceLink, { id, kind, key, action, args = [], timeoutMs }: CallFrame): void {
+  call(link: DeviceLink, frame: CallFrame): void {
+    const { id, error } = frame;
+    if (error) {
+      this.sink?.sendResult(resultText(id, { error }), false);
+      return;
+    }
     const known = this.#calls.get(id);
     if (known !== undefined) {
       this.#send(known);
@@ -42,18 +50,35 @@ export class CallTable {
     }
     const call: Call = { result: undefined, confirmedBy: Number.POSITIVE_INFINITY };
     this.#calls.set(id, call);
-    const options = timeoutMs === undefined ? {} : { timeoutMs: Math.min(timeoutMs, MAX_CALL_MS) };
-    void (async () => {
-      try {
-        call.result = resultText(id, { value: await link.call(kind, key, action, args, options) });
-      } catch (thrown) {
-        // Without the stack, which describes the mesh's code.
-        const { name, message, code } = describeError(thrown);
-        call.result = resultText(id, { error: { name, message, code: code?.toString() } });
-      }
-      this.#length += call.result.length;
-      this.#send(call);
-    })();
+    void this.#run(link, frame, call);
+  }
+
+  async #run(link: DeviceLink, frame: CallFrame, call: Call): Promise<void> {
+    const { id, kind, key, action, args = [], timeoutMs, during = "", ticket } = frame;
+    const ofHandler = during ? (this.#ofHandlers.get(during) ?? new Set()) : undefined;
+    if (ofHandler) this.#ofHandlers.set(during, ofHandler.add(call));
+    try {
+      const value = await link.call(kind, key, action, args, {
+        timeoutMs: timeoutMs && Math.min(timeoutMs, MAX_CALL_MS),
+        oneWay: frame.oneWay === true,
+        ticket,
+        isHandlerWaiting: ofHandler && (() => ofHandler.has(call)),
+      });
+      call.result = resultText(id, { value }, this.sink?.readsTypes);
+    } catch (thrown) {
+      // Without the stack, which describes the mesh's code.
+      const { name, message, code } = describeError(thrown);
+      call.result = resultText(id, { error: { name, message, code: code?.toString() } });
+    }
+    if (ofHandler?.delete(call) && ofHandler.size === 0) this.#ofHandlers.delete(during);
+    this.#length += call.result.length;
+    this.#send(call);
+  }
+
+  /** A message's handler has returned, so it does not wait for its calls. */
+  endHandler(messageId: string): void {
+    this.#ofHandlers.get(messageId)?.clear();
+    this.#ofHandlers.delete(messageId);
   }
 
   /** The agent is on a new connection, and has sent its unanswered calls again once it echoes this ping. */
@@ -79,6 +104,10 @@ export class CallTable {
   }
 }
 
-function resultText(id: string, outcome: { value: unknown } | { error: WireError }): string {
-  return encodeFrame({ type: "result", id, ...outcome } as ResultFrame, outcome);
+function resultText(
+  id: string,
+  outcome: { value: unknown } | { error: WireError },
+  readsTypes = false,
+): string {
+  return encodeFrame({ type: "result", id, ...outcome } as ResultFrame, readsTypes);
 }

@@ -3,7 +3,6 @@ import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { Clock } from "../api/actor/ports.ts";
 import type { DeviceConnection, DeviceTransport } from "../api/named/device-access.ts";
 import type { Delivery, DeviceHub } from "../api/named/devices.ts";
-import { afterMicrotasks } from "../platform/scheduler.ts";
 import {
   CLOSE_CODES,
   type CloseReason,
@@ -23,10 +22,12 @@ import {
 } from "../protocol/heartbeat.ts";
 import { checkHeartbeat, FrameError, parseDeviceFrames } from "../protocol/parse-device-frame.ts";
 import type { ConnectionClock } from "./connection-clock.ts";
+import type { FlushQueue } from "./flush-queue.ts";
 import { encodeFrame, writeBatches } from "./frame-writer.ts";
 import type { Joiner, JoinQueue } from "./join-queue.ts";
 import { type AgentLine, JoinedAgent } from "./joined-agent.ts";
 import * as Limit from "./limits.ts";
+import { bodyOf, MessageGroup } from "./message-text.ts";
 import { RefusalError, refusalOf } from "./refusal.ts";
 import type { Admission, Roster } from "./roster.ts";
 
@@ -35,9 +36,11 @@ export interface ConnectionHost {
   readonly hub: DeviceHub;
   readonly roster: Roster;
   readonly joins: JoinQueue;
+  readonly flushes: FlushQueue;
   readonly clock: Clock;
   /** Exchanges that a new connection makes before its agents join. */
   readonly burstPings: number;
+  readonly isCrowded: boolean;
   /** The shortest time between two pings of a connection, ms. */
   readonly leastPingMs: number;
   /** How often the mesh's machine may have slept, as of the last `checkSleep`, which returns the same. */
@@ -56,6 +59,8 @@ const BURST_MS = 1000;
 const [YOUNG_PING_MS, OLD_PING_MS, AGE_PER_INTERVAL] = [500, 5000, 8];
 /** Waiting joins at which reading pauses. */
 const MAX_WAITING_JOINS = 512;
+/** Frames that a message lets its device send: two answers of the largest size. */
+const MESSAGE_CREDIT = 2 * (2 + Limit.MAX_FRAME_BYTES / Limit.JSON_BYTES_PER_FRAME);
 /** A `rekey` counts as this many frames, because it writes to the store. */
 const REKEY_COST = 10;
 /** Processing times and queue depths are cut to these, so that no device can overflow an aggregate. */
@@ -71,6 +76,8 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
   readonly clock: ConnectionClock;
   readonly openedMs: number;
   schedules = false;
+  queues = false;
+  readsTypes = false;
   readonly #host: ConnectionHost;
   readonly #transport: DeviceTransport;
   /** By slot, joined or joining. It starts with room for two, because an empty array would grow to 17. */
@@ -82,6 +89,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
   /** Empty before `hello`. */
   #challenge = "";
   #instance = "";
+  #readsGroups = false;
   #isClosed = false;
   #isPaused = false;
   /** Frames that it may still send, and when that was last raised. */
@@ -91,6 +99,13 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
   #silentSeconds = 0;
   #unechoedSeconds = 0;
   #agentlessSeconds = 0;
+  #secondsSinceSend = 0;
+  #keepAlive: typeof Limit.KEEP_ALIVE | undefined;
+  /** The transport's count at the last tick that found no new frame; 0 if a frame has come since. */
+  #receivedBytes = 0;
+  /** Characters that were sent since the last ping, and those that may be ahead of it. */
+  #lengthSincePing = 0;
+  #lengthBeforePing = 0;
   /** The host's `sleeps` when the clock was last measured from scratch, and the last ping before that. */
   #sleeps: number;
   #burstAfterPing = 0;
@@ -98,6 +113,8 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
   #checks: (() => Promise<void>)[] | undefined;
   #awaitingClock: (() => void)[] | undefined = [];
   #unsent: string[] | undefined;
+  /** The last frame, while more agents may be added to it. */
+  #group: MessageGroup | undefined;
   #callers: Set<JoinedAgent> | undefined;
   /** Agents whose messages are sent again if the estimate of the clock changes. */
   #timed: Set<JoinedAgent> | undefined;
@@ -120,7 +137,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
 
   receive(bytes: Uint8Array): void {
     if (this.#isClosed) return;
-    this.#silentSeconds = 0;
+    this.#silentSeconds = this.#receivedBytes = 0;
     const { length } = bytes;
     try {
       if (length > Limit.MAX_FRAME_BYTES) {
@@ -130,7 +147,11 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
         if (this.spend(1 + Math.floor(length / Limit.HEARTBEAT_BYTES_PER_FRAME)))
           this.#onHeartbeat(bytes);
       } else if (this.spend(1 + Math.floor(length / Limit.JSON_BYTES_PER_FRAME))) {
-        for (const frame of parseDeviceFrames(bytes)) if (!this.#isClosed) this.#onFrame(frame);
+        // Once for all frames, because reading the clocks takes longer than handling a report.
+        this.#noteSleeps(this.#host.checkSleep());
+        const nowMs = this.#host.clock.nowMs();
+        for (const frame of parseDeviceFrames(bytes))
+          if (!this.#isClosed) this.#onFrame(frame, nowMs);
       }
     } catch (error) {
       const { reason, message } = this.#refusalFor(error);
@@ -158,16 +179,39 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const agent of Object.values(this.#agents)) if (agent !== undefined) this.#drop(agent);
-    this.#checks = this.#unsent = undefined;
+    this.#checks = this.#group = this.#unsent = undefined;
     this.#releaseJoins();
     this.#host.onClosed(this);
   }
 
   /** Applies the timeouts and pings. Call it every `seconds`. */
   tick(nowMs: number, seconds: number): void {
-    const { clock } = this;
+    this.#secondsSinceSend += seconds;
     // What it has sent may be waiting behind its joins.
-    if (this.#isPaused) return;
+    if (!this.#isPaused) this.#applyTimeouts(nowMs, seconds);
+    if (this.#isClosed || this.#secondsSinceSend < (this.#keepAlive?.seconds ?? Infinity)) return;
+    this.#secondsSinceSend = 0;
+    this.#transport.send("[]");
+  }
+
+  /** While a large frame arrives on a slow link, the heartbeats and echoes behind it cannot. */
+  #notePartialFrame(nowMs: number): void {
+    const before = this.#receivedBytes;
+    this.#receivedBytes = this.#transport.receivedBytes ?? 0;
+    if (before === 0 || before === this.#receivedBytes) return;
+    this.#silentSeconds = this.#unechoedSeconds = 0;
+    for (const agent of this.#agents) {
+      if (agent?.link === undefined) continue;
+      agent.heardMs = nowMs;
+      agent.link.heartbeat(Number.NaN, Number.NaN, 0);
+    }
+  }
+
+  #applyTimeouts(nowMs: number, seconds: number): void {
+    const { clock } = this;
+    const transferSeconds = Math.floor(this.#lengthBeforePing / Limit.SLOWEST_RATE);
+    const echoSeconds = Limit.ECHO_SECONDS + Math.min(transferSeconds, Limit.MAX_TRANSFER_SECONDS);
+    if (this.#silentSeconds > 0) this.#notePartialFrame(nowMs);
     this.#noteSleeps(this.#host.sleeps);
     if (clock.awaits !== "nothing") this.#unechoedSeconds += seconds;
     // Before its first agent has joined, a gateway may be busy signing.
@@ -178,8 +222,8 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
       this.close("timeout", `expected an agent to join within ${Limit.JOIN_SECONDS} s`);
     else if (hasAgents && this.#silentSeconds > Limit.SILENCE_SECONDS)
       this.close("timeout", `expected a frame within ${Limit.SILENCE_SECONDS} s`);
-    else if (hasAgents && this.#unechoedSeconds - this.#silentSeconds > Limit.ECHO_SECONDS)
-      this.close("slow-reader", `expected the echo of a ping within ${Limit.ECHO_SECONDS} s`);
+    else if (hasAgents && this.#unechoedSeconds - this.#silentSeconds > echoSeconds)
+      this.close("slow-reader", `expected the echo of a ping within ${echoSeconds} s`);
     else if (this.#challenge !== "" && clock.awaits === "nothing") {
       const byAgeMs = Math.min(OLD_PING_MS, (nowMs - this.openedMs) / AGE_PER_INTERVAL);
       const intervalMs = Math.max(YOUNG_PING_MS, byAgeMs, this.#host.leastPingMs);
@@ -188,15 +232,39 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     }
   }
 
+  deliver(agent: JoinedAgent, delivery: Delivery): void {
+    const body = bodyOf(delivery, this.readsTypes);
+    if (this.#group?.add(agent.slot, delivery, body) === true) this.#timed?.add(agent);
+    else {
+      this.#endGroup();
+      if (!this.#convertsFor(agent, delivery) || this.#isClosed) return;
+      this.#group = new MessageGroup(agent.slot, delivery, body);
+    }
+    const { length } = this.#group.agents;
+    if (length >= this.#joined || !this.#readsGroups || !delivery.isShared) this.#endGroup();
+    else if (length === 1) this.#host.flushes.afterWorkers(this);
+  }
+
+  #endGroup(): void {
+    const group = this.#group;
+    if (group === undefined) return;
+    this.#group = undefined;
+    this.send(group.encode(this.clock), MESSAGE_CREDIT * group.agents.length);
+  }
+
   send(text: string, credit: number): void {
     if (this.#isClosed) return;
+    this.#endGroup();
+    this.#secondsSinceSend = 0;
+    this.#lengthSincePing += text.length;
     if (credit > 0) this.#budget = Math.min(this.#budget + credit, this.#mostBudget);
     if (this.#unsent?.push(text) !== undefined) return;
     this.#unsent = [text];
-    afterMicrotasks(() => this.#flush());
+    this.#host.flushes.soon(this);
   }
 
-  convertsFor(agent: JoinedAgent, delivery?: Delivery): boolean {
+  /** False if the clock is being measured again. The agent's messages are then resent, as they are if it changes. */
+  #convertsFor(agent: JoinedAgent, delivery?: Delivery): boolean {
     this.#noteSleeps(this.#host.checkSleep());
     const { isMeasured } = this.clock;
     if (isMeasured && delivery?.atMs === undefined) return true;
@@ -211,6 +279,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     if (sleeps === this.#sleeps) return;
     this.#sleeps = sleeps;
     if (this.#challenge === "") return;
+    this.#endGroup();
     this.clock.reset();
     this.#burstAfterPing = this.clock.pingId;
     this.#ping(true);
@@ -285,6 +354,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
   }
 
   #end(reason: CloseReason, message: string): void {
+    this.#endGroup();
     const last = encodeFrame({ type: "close", ...refusalOf(reason, message) });
     const unsent = [...(this.#unsent ?? []), last];
     this.closed();
@@ -293,7 +363,8 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     this.#transport.close(CLOSE_CODES[reason], reason);
   }
 
-  #flush(): void {
+  flush(): void {
+    this.#endGroup();
     const unsent = this.#unsent;
     if (unsent === undefined) return;
     this.#unsent = undefined;
@@ -304,8 +375,10 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
   }
 
   #ping(reply: boolean): void {
-    this.#flush();
+    this.flush();
     if (this.#isClosed) return;
+    this.#lengthBeforePing += this.#lengthSincePing;
+    this.#secondsSinceSend = this.#lengthSincePing = 0;
     this.#transport.send(encodeFrame(this.clock.ping(this.#host.clock.nowMs(), reply)));
   }
 
@@ -342,7 +415,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
 
   #onEcho(nowMs: number): void {
     const { pingId, exchanges } = this.clock;
-    this.#unechoedSeconds = 0;
+    this.#unechoedSeconds = this.#lengthBeforePing = 0;
     this.#budget++;
     for (const agent of this.#callers ?? []) {
       agent.calls?.confirm(pingId);
@@ -362,7 +435,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     for (const release of waiting) release();
   }
 
-  #onFrame(frame: DeviceFrame): void {
+  #onFrame(frame: DeviceFrame, nowMs: number): void {
     if ((frame.type === "hello") !== (this.#challenge === ""))
       throw new FrameError(`expected hello first and only once, got ${frame.type}`);
     if (frame.type === "hello") this.#onHello(frame);
@@ -370,14 +443,19 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     else if (this.spend(frame.type === "rekey" ? REKEY_COST : 1)) {
       // The agent may have been refused while this frame was on its way.
       const agent = this.#agents[frame.agent];
-      if (agent !== undefined) this.#onAgentFrame(agent, frame);
+      if (agent !== undefined) this.#onAgentFrame(agent, frame, nowMs);
     }
   }
 
-  #onAgentFrame(agent: JoinedAgent, frame: Exclude<DeviceFrame, HelloFrame | JoinFrame>): void {
+  #onAgentFrame(
+    agent: JoinedAgent,
+    frame: Exclude<DeviceFrame, HelloFrame | JoinFrame>,
+    nowMs: number,
+  ): void {
     const { link } = agent;
     if (frame.type === "leave") this.#drop(agent);
     if (link === undefined) return;
+    if (agent.calls && frame.type !== "call" && "id" in frame) agent.calls.endHandler(frame.id);
     switch (frame.type) {
       case "ready": {
         const { id, value, processingMs } = frame;
@@ -386,13 +464,9 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
       }
       case "acted":
         // The device repeats the report when its message is sent again.
-        if (!this.convertsFor(agent)) return;
+        if (!this.clock.isMeasured && !this.#convertsFor(agent)) return;
         // No device can have acted after its report arrived.
-        link.acted(
-          frame.id,
-          Math.min(this.clock.toMesh(frame.at), this.#host.clock.nowMs()),
-          frame.value,
-        );
+        link.acted(frame.id, Math.min(this.clock.toMesh(frame.at), nowMs), frame.value);
         return;
       case "failed": {
         const { message, name, code } = frame.error;
@@ -407,7 +481,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     }
   }
 
-  #onHello({ version, instance, schedules }: HelloFrame): void {
+  #onHello({ version, instance, schedules, queues, groups, types, keepAlive }: HelloFrame): void {
     if (version !== PROTOCOL_VERSION)
       throw new RefusalError(
         "unsupported-version",
@@ -415,13 +489,19 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
       );
     this.#instance = instance;
     this.schedules = schedules === true;
+    this.queues = queues === true;
+    this.#readsGroups = groups === true;
+    this.readsTypes = types === true;
+    if (keepAlive === true)
+      this.#keepAlive = this.#host.isCrowded ? Limit.CROWDED_KEEP_ALIVE : Limit.KEEP_ALIVE;
     this.#challenge = randomBytes(16).toString("base64url");
     const welcome = encodeFrame({
       type: "welcome",
       version,
       challenge: this.#challenge,
       heartbeatMs: this.#host.hub.heartbeatMs,
-      silenceMs: Limit.DEVICE_SILENCE_MS,
+      silenceMs: this.#keepAlive?.silenceMs ?? Limit.DEVICE_SILENCE_MS,
+      types: true,
       maxFrameBytes: Limit.MAX_FRAME_BYTES,
     });
     const ping = encodeFrame(this.clock.ping(this.#host.clock.nowMs(), true));

@@ -67,6 +67,9 @@ function createNode({ store = new MemoryStore(), maxConnections = 100 } = {}) {
     };
     device.connection = endpoint.open({
       send: (text) => later(delayMs(), () => [JSON.parse(text)].flat().forEach(onFrame)),
+      get receivedBytes() {
+        return device.receivedBytes;
+      },
       close: (_code, reason) => Object.assign(device, { reason }),
       ...{ bufferedBytes: 0, pause: ignore, resume: ignore },
     });
@@ -145,6 +148,19 @@ test("closes connections that are silent, never join or never read, but not for 
   }
   const reasons = [healthy, deaf, silent, idle].map(({ reason }) => reason);
   expect(reasons).toEqual([undefined, "slow-reader", "timeout", "timeout"]);
+});
+
+test("the bytes of a frame that arrives slowly keep its device online", async () => {
+  const { endpoint, advance, connect } = createNode();
+  const device = await connect().join("a");
+  device.isReading = false;
+  for (let second = 1; second < 90; second++) {
+    device.receivedBytes = 1500 * second;
+    await advance(1000);
+  }
+  expect([...endpoint.online()]).toHaveLength(1);
+  await advance(35_000);
+  expect(device.reason).toBe("timeout");
 });
 
 test("a large fleet has the same timeouts, to within 5 s", async () => {

@@ -13,6 +13,7 @@ import type { Scheduler } from "../platform/scheduler.ts";
 import type { CloseReason } from "../protocol/frames.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { ConnectionClock } from "./connection-clock.ts";
+import { FlushQueue } from "./flush-queue.ts";
 import { JoinQueue } from "./join-queue.ts";
 import type { KeyRegistry } from "./key-registry.ts";
 import { MAX_PING_INTERVAL_MS } from "./limits.ts";
@@ -22,6 +23,8 @@ import { Roster } from "./roster.ts";
 const SLICES = 5;
 /** A round over all connections takes a second for each this many, up to a limit. Each visit misses the CPU's cache. */
 const [VISITS_PER_SECOND, MAX_ROUND_SECONDS] = [3000, 5];
+/** A gateway's frame waits this long for the rest of its agents, and a millisecond more for each that many of the node. */
+const [HOLD_MS, HELD_AGENTS_PER_MS] = [4, 200];
 const MISSED_HEARTBEATS = 3;
 const PINGS_PER_SECOND = 200;
 /** The burst of pings is shorter once there are more than `CROWD` connections. */
@@ -51,6 +54,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   readonly clock: Clock;
   readonly roster: Roster;
   readonly joins: JoinQueue = new JoinQueue();
+  readonly flushes: FlushQueue;
   sleeps = 0;
   readonly #parts: JoinEndpointParts;
   readonly #steps: WallStepDetector;
@@ -75,11 +79,19 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
     this.clock = parts.clock;
     this.#steps = new WallStepDetector(parts.clock);
     this.roster = new Roster(parts.hub, parts.keys);
+    this.flushes = new FlushQueue(
+      parts.later,
+      () => HOLD_MS + this.roster.size / HELD_AGENTS_PER_MS,
+    );
     parts.hub.onStop(() => this.#stop());
   }
 
+  get isCrowded(): boolean {
+    return this.#size > CROWD;
+  }
+
   get burstPings(): number {
-    return this.#size > CROWD ? CROWDED_BURST_PINGS : BURST_PINGS;
+    return this.isCrowded ? CROWDED_BURST_PINGS : BURST_PINGS;
   }
 
   get leastPingMs(): number {

@@ -3,7 +3,6 @@ import type { CloseReason } from "../protocol/frames.ts";
 import { CallTable, type ResultSink } from "./call-table.ts";
 import type { ConnectionClock } from "./connection-clock.ts";
 import { encodeFrame } from "./frame-writer.ts";
-import { JSON_BYTES_PER_FRAME, MAX_FRAME_BYTES } from "./limits.ts";
 
 /** What an agent needs of its connection. */
 export interface AgentLine {
@@ -12,8 +11,11 @@ export interface AgentLine {
   readonly clock: ConnectionClock;
   /** The device obeys `prepareAt`. */
   readonly schedules: boolean;
-  /** False if the clock is being measured again. The agent's messages are then resent, as they are if it changes. */
-  convertsFor(agent: JoinedAgent, delivery?: Delivery): boolean;
+  /** It obeys `queued`. */
+  readonly queues: boolean;
+  readonly readsTypes: boolean;
+  /** Throws if the message cannot be encoded. */
+  deliver(agent: JoinedAgent, delivery: Delivery): void;
   /** Tells the agent's link when the cancellation that was just sent has arrived. */
   confirmCancel(agent: JoinedAgent, id: string): void;
   /** Sends an encoded frame, and lets the device send `credit` more frames. */
@@ -23,8 +25,6 @@ export interface AgentLine {
   refuse(agent: JoinedAgent, reason: CloseReason, message: string): void;
 }
 
-/** Frames that a message lets its device send: two answers of the largest size. */
-const MESSAGE_CREDIT = 2 * (2 + MAX_FRAME_BYTES / JSON_BYTES_PER_FRAME);
 /** A result lets it send the next call, so a device that awaits its calls is never a flood. */
 const RESULT_CREDIT = 3;
 
@@ -35,6 +35,8 @@ export class JoinedAgent implements DeviceSession, ResultSink {
   readonly address: string;
   readonly instance: string;
   readonly schedules: boolean;
+  readonly queues: boolean;
+  readonly readsTypes: boolean;
   /** Undefined once it has left. */
   line: AgentLine | undefined;
   /** Undefined until it has joined. */
@@ -54,6 +56,8 @@ export class JoinedAgent implements DeviceSession, ResultSink {
     this.address = address;
     this.instance = instance;
     this.schedules = line.schedules;
+    this.queues = line.queues;
+    this.readsTypes = line.readsTypes;
   }
 
   /** The table of calls, made on first use. */
@@ -64,32 +68,11 @@ export class JoinedAgent implements DeviceSession, ResultSink {
   }
 
   deliver(delivery: Delivery): void {
-    const { line, slot: agent } = this;
-    if (line === undefined || !line.convertsFor(this, delivery)) return;
-    const { id, action, args, payload, from, act, prepareAtMs, atMs, untilMs } = delivery;
-    const [prepareAt, at, until] = [prepareAtMs, atMs, untilMs].map((ms) =>
-      line.clock.toDevice(ms),
-    );
-    const text = encodeFrame(
-      {
-        type: "message",
-        agent,
-        id,
-        action,
-        args,
-        payload,
-        from,
-        act: act || undefined,
-        prepareAt,
-        at,
-        until,
-      },
-      args ?? payload,
-    );
-    line.send(text, MESSAGE_CREDIT);
+    this.line?.deliver(this, delivery);
   }
 
   cancel(id: string): void {
+    this.calls?.endHandler(id);
     this.line?.send(encodeFrame({ type: "cancel", agent: this.slot, id }), 0);
     this.line?.confirmCancel(this, id);
   }

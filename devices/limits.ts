@@ -4,11 +4,8 @@
 export const MAX_FRAME_BYTES: number = 256 * 1024;
 export const MAX_SENT_BYTES = 1_000_000;
 
-/** Frames a second that a connection may send, and more for each joined agent. Twice as many may come at once. */
-export const FRAMES_PER_SECOND = 2000;
-export const FRAMES_PER_AGENT = 20;
-/** This many bytes count as one more frame. */
-export const JSON_BYTES_PER_FRAME = 1024;
+export { FRAMES_PER_AGENT, FRAMES_PER_SECOND, JSON_BYTES_PER_FRAME } from "../protocol/frames.ts";
+/** This many bytes of heartbeats count as one more frame. */
 export const HEARTBEAT_BYTES_PER_FRAME = 4096;
 
 /** Unsent bytes at which a connection is closed, and more for each joined agent. */
@@ -22,6 +19,12 @@ export const ECHO_SECONDS = 20;
 /** The longest interval of pings, which a tick may add 5 s to, and the silence after which a device should reconnect, ms. */
 export const MAX_PING_INTERVAL_MS = 30_000;
 export const DEVICE_SILENCE_MS = 45_000;
+/** For a device that asks for `keepAlive`: the seconds between frames, and its silence. A large fleet gets fewer frames. */
+export const KEEP_ALIVE = { seconds: 5, silenceMs: 10_000 };
+export const CROWDED_KEEP_ALIVE = { seconds: 9, silenceMs: 15_000 };
+/** A ping may be behind other data, which gets this rate, bytes a second, for up to that many seconds. */
+export const SLOWEST_RATE = 1000;
+export const MAX_TRANSFER_SECONDS = 300;
 
 /** Joins of one connection that may be refused before one has succeeded. */
 export const MAX_REFUSED_JOINS = 256;

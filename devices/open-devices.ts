@@ -6,8 +6,10 @@ import { openFileLimit } from "../platform/open-files.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import { JoinEndpoint } from "./endpoint.ts";
 import { Enrolments } from "./enrolments.ts";
+import type { LocalDevices } from "./hub/hub.ts";
 import type { KeyStore } from "./key-records.ts";
 import { KeyRegistry } from "./key-registry.ts";
+import { MqttBridge } from "./mqtt/bridge.ts";
 
 const MAX_CONNECTIONS = 100_000;
 /** Share of the process's file descriptors that devices may take. The journal and the console need the rest. */
@@ -22,6 +24,20 @@ export interface DevicesPorts {
   readonly clock: Clock;
   readonly later: Scheduler;
   readonly log: Log;
+}
+
+/** Connects the kinds that have `mqtt` to their brokers, until the hub stops. Rejects with MESH_MQTT. */
+export async function openBridges(
+  hub: LocalDevices,
+  selections: DevicesPorts["selections"],
+  ports: Pick<DevicesPorts, "clock" | "later">,
+): Promise<void> {
+  const bridges = new Map<string, MqttBridge>();
+  for (const kind of hub.kinds.values())
+    if (kind.mqtt) bridges.set(kind.name, new MqttBridge(hub, kind, kind.mqtt, ports));
+  const byKeys = selections.enrolmentOf as NonNullable<typeof selections.enrolmentOf>;
+  selections.enrolmentOf = async (kind) => bridges.get(kind)?.enrolment ?? byKeys(kind);
+  await Promise.all(Array.from(bridges.values(), (bridge) => bridge.open()));
 }
 
 /** Adds keys and an endpoint to a hub, and the enrolled devices to selections. */

@@ -66,6 +66,8 @@ export class Roster {
         "unknown-kind",
         `kind: expected one of the mesh's remoteKinds, got ${JSON.stringify(frame.kind)}`,
       );
+    if (kind.mqtt !== undefined)
+      throw new RefusalError("unknown-kind", `kind: devices of ${kind.name} join through MQTT`);
     checkKey(frame.key);
     const { signature } = frame;
     const isProof = signature !== undefined && frame.publicKey !== undefined;

@@ -3,14 +3,13 @@
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../api/mesh/node-api.ts";
+import type { DeviceHub } from "../api/named/devices.ts";
 import type { EventRelay } from "../named/events/relay.ts";
-import type { LocalDevices } from "../named/remote/hub.ts";
 import { isolatedIn } from "../persistence/freeze/isolated-parts.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
 import { systemSeed } from "../platform/clock.ts";
 import { systemLater } from "../platform/scheduler.ts";
 import type { NodeTrust } from "../trust/authority/node-trust.ts";
-import { DistributedDevices } from "./devices/distributed-devices.ts";
 import { NodeEndpoint, type NodeEndpointPorts } from "./gateway/node-endpoint.ts";
 import { openNode } from "./join-nodes.ts";
 import type { CutStart } from "./replication/cut-start.ts";
@@ -36,10 +35,12 @@ export function createSeam(): NodeSeam {
 export interface NodeLayerPorts {
   readonly options: NodeOptions;
   readonly local: LocalServices;
-  /** Only with remote kinds. */
-  readonly devices?: LocalDevices | undefined;
   /** Only with named agents. */
   readonly events?: EventRelay | undefined;
+  /** Only with remote kinds: makes the hub that relays devices to the nodes of their sectors. */
+  readonly openRelay?:
+    | ((nodes: NodeClient, endpoint: NodeEndpoint) => NodeLayer["devices"])
+    | undefined;
   readonly peers: DistributedPeers;
   readonly endpoint: NodeEndpoint;
   readonly journal: MeshJournal | undefined;
@@ -60,7 +61,7 @@ export interface NodeLayerPorts {
 export class NodeLayer implements Nodes {
   /** The mesh-wide services, which take the place of the local ones. */
   readonly services: DistributedServices;
-  readonly devices: DistributedDevices | undefined;
+  readonly devices: (DeviceHub & { tick(): void }) | undefined;
   readonly #ports: NodeLayerPorts;
   readonly #nodes: NodeClient;
   /** Listeners for broadcasts from other nodes, by broadcast name. */
@@ -72,15 +73,12 @@ export class NodeLayer implements Nodes {
     this.services = new DistributedServices({ ...ports, origin, later: systemLater });
     this.#nodes = this.services.nodes;
     this.#nodes.handle({ hear: (name, message) => this.#listeners.get(name)?.(message) });
-    const { devices: local, endpoint, clock } = ports;
-    this.devices =
-      local &&
-      new DistributedDevices({ local, endpoint, nodes: this.#nodes, clock, later: systemLater });
     this.#nodes.handle({ "named.events": (notices) => ports.events?.deliver(notices) });
     ports.events?.join({
       hubs: () => this.keys,
-      send: (hub, notices) => endpoint.rpc.ask(hub, "named.events", [notices]),
+      send: (hub, notices) => ports.endpoint.rpc.ask(hub, "named.events", [notices]),
     });
+    this.devices = ports.openRelay?.(this.#nodes, ports.endpoint);
     ports.peers.bind(this.services);
   }
 

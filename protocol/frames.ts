@@ -17,6 +17,17 @@ export const MAX_TEXT_LENGTH = 512;
 export const MAX_DEPTH = 64;
 /** Most capabilities that one agent may ask for. */
 export const MAX_CAPABILITIES = 64;
+/** Frames a second that a connection may send, and more for each joined agent. Twice as many may come at once. */
+export const FRAMES_PER_SECOND = 2000;
+export const FRAMES_PER_AGENT = 20;
+/** This many bytes count as one more frame. */
+export const JSON_BYTES_PER_FRAME = 1024;
+
+/** A frame that carries a user's values. */
+interface WithValues {
+  /** Its values have tagged ones (`typed-json.ts`). */
+  readonly typed?: boolean | undefined;
+}
 
 /** The text that a device signs, as UTF-8, to prove its key for one name on one connection. */
 export function proofText(challenge: string, kind: string, key: string): string {
@@ -68,6 +79,14 @@ export interface HelloFrame {
   readonly instance: string;
   /** The device obeys `prepareAt`, so it can be sent a timed message at once. */
   readonly schedules?: boolean | undefined;
+  /** It obeys `queued`, so it can be sent a message before it has finished the previous one. */
+  readonly queues?: boolean | undefined;
+  /** It reads a message that has `agents`. */
+  readonly groups?: boolean | undefined;
+  /** It reads tagged values. */
+  readonly types?: boolean | undefined;
+  /** It wants a frame every few seconds, and a `silenceMs` to match. */
+  readonly keepAlive?: boolean | undefined;
 }
 
 /** Joins one agent, with either `publicKey` and `signature` (hex), or the `ticket` of its last join. */
@@ -90,7 +109,7 @@ export interface LeaveFrame {
 }
 
 /** The device has prepared a message; `value` is its READY answer. */
-export interface ReadyFrame {
+export interface ReadyFrame extends WithValues {
   readonly type: "ready";
   readonly agent: number;
   readonly id: string;
@@ -99,7 +118,7 @@ export interface ReadyFrame {
 }
 
 /** The device has acted. `at` is when it began. */
-export interface ActedFrame {
+export interface ActedFrame extends WithValues {
   readonly type: "acted";
   readonly agent: number;
   readonly id: string;
@@ -116,7 +135,7 @@ export interface FailedFrame {
 }
 
 /** Calls an action of a named agent. */
-export interface CallFrame {
+export interface CallFrame extends WithValues {
   readonly type: "call";
   readonly agent: number;
   readonly id: string;
@@ -125,6 +144,16 @@ export interface CallFrame {
   readonly action: string;
   readonly args?: readonly unknown[] | undefined;
   readonly timeoutMs?: number | undefined;
+  /** The id of the message whose handler makes the call. */
+  readonly during?: string | undefined;
+  /** The result only says that the mesh has accepted the call. */
+  readonly oneWay?: boolean | undefined;
+  /** Identifies the call across restarts of either end. No call of the session up to `settled` is sent again. */
+  readonly ticket?:
+    | { readonly session: string; readonly number: number; readonly settled: number }
+    | undefined;
+  /** Set by the parser if the arguments cannot be read. */
+  readonly error?: WireError | undefined;
 }
 
 /** Replaces the agent's key. The new key makes the signature. */
@@ -154,6 +183,8 @@ export interface WelcomeFrame {
   readonly heartbeatMs: number;
   readonly silenceMs: number;
   readonly maxFrameBytes: number;
+  /** The mesh reads tagged values. */
+  readonly types?: boolean | undefined;
 }
 
 /** The agent has joined. `resumed`: the mesh remembers the calls that this instance made for it. */
@@ -192,9 +223,11 @@ export interface PingFrame {
 }
 
 /** A message for an agent. The device prepares at `prepareAt`, with `act` acts at `at`, and begins nothing after `until`. */
-export interface MessageFrame {
+export interface MessageFrame extends WithValues {
   readonly type: "message";
   readonly agent: number;
+  /** In place of `agent`: each of these gets the message. */
+  readonly agents?: readonly number[] | undefined;
   readonly id: string;
   readonly action?: string | undefined;
   readonly args?: readonly unknown[] | undefined;
@@ -204,6 +237,9 @@ export interface MessageFrame {
   readonly prepareAt?: number | undefined;
   readonly at?: number | undefined;
   readonly until?: number | undefined;
+  /** It begins when the earlier messages have ended, except those with `at` or `urgent`. */
+  readonly queued?: boolean | undefined;
+  readonly urgent?: boolean | undefined;
 }
 
 /** The device must not act on this message. */
@@ -214,7 +250,7 @@ export interface CancelFrame {
 }
 
 /** The outcome of a call. */
-export interface ResultFrame {
+export interface ResultFrame extends WithValues {
   readonly type: "result";
   readonly agent: number;
   readonly id: string;

@@ -117,3 +117,16 @@ test("fuzz: a heartbeat is accepted only with finite stamps and all its records"
   );
   fc.assert(property, { numRuns: 1000 });
 });
+
+test("a value that cannot be read fails only its own frame", () => {
+  const ready = (value) => `{"type":"ready","agent":0,"id":"m","typed":true,"value":${value}}`;
+  const call = JSON.stringify(VALID[7]).replace("[1]", "[-Infinity]");
+  const values = ['{"celsius":NaN}', '{"$type":"Function"}', '"\\"NaN"'];
+  const error = { code: "MESH_UNSUPPORTED_VALUE" };
+  expect(parseDeviceFrames(Buffer.from(`[${values.map(ready)},${call}]`))).toMatchObject([
+    { type: "failed", error: { message: expect.stringContaining('"celsius" is NaN') } },
+    { type: "failed", error },
+    { type: "ready", value: '"NaN' },
+    { type: "call", error },
+  ]);
+});

@@ -8,6 +8,7 @@ import {
   MAX_TEXT_LENGTH,
 } from "./frames.ts";
 import { HEARTBEAT_HEADER_BYTES, HEARTBEAT_RECORD_BYTES, HeaderAt } from "./heartbeat.ts";
+import { reviveValues } from "./typed-json.ts";
 
 /** Characters of a wrong value that an error shows. */
 const SHOWN = 40;
@@ -60,6 +61,15 @@ const ERROR: Rule = {
     typeof value.message === "string" &&
     [value.name, value.code].every(optional(ID).test),
 };
+const TICKET: Rule = {
+  expected: "{ session, number, settled }, a string and two whole numbers",
+  test: (value) =>
+    isObject(value) &&
+    ID.test(value.session) &&
+    [value.number, value.settled].every(Number.isSafeInteger),
+};
+/** A string, or one of the words that Python and others write for a number that JSON lacks. */
+const NOT_A_NUMBER = /("(?:[^"\\]|\\.)*"?)|NaN|Infinity/gs;
 
 const FIELDS: Record<DeviceFrame["type"], Record<string, Rule>> = {
   hello: { version: number("a number", 0), instance: ID },
@@ -85,6 +95,8 @@ const FIELDS: Record<DeviceFrame["type"], Record<string, Rule>> = {
     action: TEXT,
     args: optional({ expected: "an array", test: Array.isArray }),
     timeoutMs: optional(number("ms from 1 up", 1)),
+    during: optional(ID),
+    ticket: optional(TICKET),
   },
   rekey: { agent: AGENT, publicKey: hex(32), signature: hex(64) },
 };
@@ -93,17 +105,46 @@ const RULES: ReadonlyMap<unknown, readonly [string, Rule][]> = new Map(
 );
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
-/** The frames of one JSON text. Unknown fields are left as they are. Throws FrameError and nothing else. */
+/**
+ * The frames of one JSON text. Unknown fields are left as they are. A frame whose values cannot be read becomes the
+ * failure of its message or call. Throws FrameError and nothing else.
+ */
 export function parseDeviceFrames(bytes: Uint8Array): DeviceFrame[] {
   if (depthOf(bytes) > MAX_DEPTH)
     throw new FrameError(`frame: expected at most ${MAX_DEPTH} levels of nesting`);
   let document: unknown;
+  let isJson = true;
   try {
-    document = JSON.parse(decoder.decode(bytes));
+    const text = decoder.decode(bytes);
+    try {
+      document = JSON.parse(text);
+    } catch {
+      isJson = false;
+      document = JSON.parse(text.replace(NOT_A_NUMBER, (_, string) => string ?? "1e999"));
+    }
   } catch {
     throw new FrameError("frame: expected JSON in UTF-8, or a heartbeat frame");
   }
-  return (Array.isArray(document) ? document : [document]).map(checked);
+  if (!Array.isArray(document)) return [withValues(checked(document), isJson)];
+  return document.map((frame) => withValues(checked(frame), isJson));
+}
+
+function withValues(frame: DeviceFrame, isJson: boolean): DeviceFrame {
+  if (frame.type !== "ready" && frame.type !== "acted" && frame.type !== "call") return frame;
+  try {
+    if (!isJson) JSON.stringify(frame, refuseInfinity);
+    reviveValues(frame);
+    return frame;
+  } catch (cause) {
+    const message = `the device sent a bad value: ${(cause as Error).message.slice(0, 200)}`;
+    const error = { code: "MESH_UNSUPPORTED_VALUE", message };
+    return frame.type === "call" ? { ...frame, error } : { ...frame, type: "failed", error };
+  }
+}
+
+function refuseInfinity(field: string, value: unknown): unknown {
+  if (typeof value !== "number" || Number.isFinite(value)) return value;
+  throw new TypeError(`${JSON.stringify(field)} is NaN or Infinity, which JSON lacks; send null`);
 }
 
 /**
@@ -131,6 +172,7 @@ export function checkHeartbeat(view: DataView, byteLength: number): number {
 
 function checked(frame: unknown): DeviceFrame {
   if (!isObject(frame)) throw wrong("frame", "an object with a type", frame);
+  if (isPlainReport(frame)) return frame as unknown as DeviceFrame;
   const rules = RULES.get(frame.type);
   if (rules === undefined)
     throw wrong("type", `one of ${[...RULES.keys()].join(", ")}`, frame.type);
@@ -148,6 +190,12 @@ function checked(frame: unknown): DeviceFrame {
   return frame as unknown as DeviceFrame;
 }
 
+/** The fast path of {@link checked}, for the frames that a whole fleet sends at once. */
+function isPlainReport({ type, agent, id, at, processingMs }: Record<string, unknown>): boolean {
+  const ms = type === "acted" ? at : type === "ready" ? processingMs : undefined;
+  return Number.isFinite(ms) && (ms as number) >= 0 && AGENT.test(agent) && ID.test(id);
+}
+
 function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
@@ -162,7 +210,8 @@ const [QUOTE, BACKSLASH] = [0x22, 0x5c];
 /** `{` and `}`. Setting bit 5 turns `[` and `]` into them. */
 const [OPEN, CLOSE, CASE_BIT] = [0x7b, 0x7d, 0x20];
 
-function depthOf(bytes: Uint8Array): number {
+/** How deeply the arrays and objects of a JSON text are nested. */
+export function depthOf(bytes: Uint8Array): number {
   let depth = 0;
   let deepest = 0;
   let isInString = false;

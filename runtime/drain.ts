@@ -6,9 +6,13 @@ const LAST_CYCLES = 10_000;
 
 /**
  * Waits until nothing is in flight or the deadline passes. The mesh must be idle twice in a row, because the threads
- * are not sampled atomically.
+ * are not sampled atomically. `deferred` counts the messages that are left for the next start.
  */
-export async function drain(mainServices: MainServices, deadlineMs: number): Promise<void> {
+export async function drain(
+  mainServices: MainServices,
+  deadlineMs: number,
+  deferred: () => number = () => 0,
+): Promise<void> {
   const { dispatcher, statusReader } = mainServices;
   const { outbox, journal } = dispatcher;
   for (let still = 0; still < 2 && systemClock.nowMs() < deadlineMs; ) {
@@ -16,7 +20,7 @@ export async function drain(mainServices: MainServices, deadlineMs: number): Pro
       !dispatcher.busy &&
       outbox.waiting === 0 &&
       journal?.isWaiting !== true &&
-      statusReader.inFlight() === 0;
+      statusReader.inFlight() === deferred();
     still = idle ? still + 1 : 0;
     await new Promise((resolveSoon) => setTimeout(resolveSoon, 2));
   }

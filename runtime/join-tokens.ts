@@ -19,8 +19,9 @@ export function withJoinTokens(
   kinds: readonly RemoteKindPlan[],
   dataDir: string | undefined,
 ): Map<string, RemoteKind> {
-  const tokenOf = ({ name, joinToken }: RemoteKindPlan): string =>
-    joinToken ?? (dataDir === undefined ? newToken() : storedToken(joinTokenFile(dataDir, name)));
+  const tokenOf = ({ name, joinToken, mqtt }: RemoteKindPlan): string =>
+    joinToken ??
+    (dataDir === undefined || mqtt ? newToken() : storedToken(joinTokenFile(dataDir, name)));
   return new Map(kinds.map((kind) => [kind.name, { ...kind, joinToken: tokenOf(kind) }]));
 }
 

@@ -10,11 +10,11 @@ import type { Devices } from "../api/named/device-access.ts";
 import { addressOf } from "../coordination/address.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import type { Topology } from "../coordination/topology.ts";
+import type { AbortReports } from "../devices/hub/abort-reports.ts";
+import type { LocalDevices } from "../devices/hub/hub.ts";
 import { countFreeNamedRows } from "../inspection/agent-counts.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
 import type { NamedClient } from "../named/client.ts";
-import type { AbortReports } from "../named/remote/abort-reports.ts";
-import type { LocalDevices } from "../named/remote/hub.ts";
 import type * as MultiNode from "../nodes/node-layer.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
@@ -76,6 +76,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   readonly devices: Devices | undefined;
   readonly #aborts: AbortReports | undefined;
   readonly #localDevices: LocalDevices | undefined;
+  readonly #connectBrokers: (() => Promise<void>) | undefined;
   readonly #listenForDevices: () => Promise<(() => Promise<void>) | undefined>;
   #stopListening: (() => Promise<void>) | undefined;
   readonly #plan: MeshPlan;
@@ -191,8 +192,8 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       this.nodes = new multiNode.NodeLayer({
         options: options.nodes,
         local,
-        devices,
         events: client?.events.relay,
+        openRelay: named?.openRelay,
         peers: seam.peers,
         endpoint,
         journal,
@@ -206,6 +207,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#services = this.nodes?.services ?? local;
     const hub = this.nodes?.devices ?? devices;
     this.devices = hub && named?.openDevices(hub, log);
+    this.#connectBrokers = named?.connectBrokers;
     this.#listenForDevices = async () => this.devices && named?.listen(this.devices, log);
     this.connect(this.#mainServices, this.#services);
     this.#watchdog = this.#newWatchdog(settings.watchdogMs);
@@ -293,6 +295,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#mainServices.become("running");
     this.#mainServices.resumePending();
     await this.nodes?.matchFrozenState();
+    await this.#connectBrokers?.();
   }
 
   status(of: "mesh" | "node" = "mesh"): MeshStatus {
@@ -319,14 +322,14 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
 
   async #stop(deadlineMs: number): Promise<void> {
     this.named?.beginStop();
+    this.#localDevices?.beginStop();
     this.#mainServices.become("stopping");
     this.#mainServices.guards.close();
-    this.#localDevices?.beginStop();
     await this.nodes?.leave(deadlineMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
     if (!this.#mainServices.freezer.isPaused) {
       const endMs = systemClock.nowMs() + deadlineMs;
-      await drain(this.#mainServices, endMs);
+      await drain(this.#mainServices, endMs, () => this.#localDevices?.deferredMessages ?? 0);
       if (this.dataDir !== undefined) await this.named?.stop(endMs - systemClock.nowMs());
       else if (this.#aborts !== undefined) {
         // No later start resumes these operations, so devices must not act on them.

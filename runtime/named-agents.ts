@@ -5,17 +5,18 @@ import type { MeshEvents, MeshOptions } from "../api/mesh/mesh-api.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
 import type { GrowingCapabilityTable } from "../coordination/capability.ts";
+import { AbortReports } from "../devices/hub/abort-reports.ts";
+import { LocalDevices } from "../devices/hub/hub.ts";
 import { NamedClient } from "../named/client.ts";
 import { countNamed } from "../named/cut-counts.ts";
 import type { GroupRequest } from "../named/group-rpc.ts";
 import { attendWithModel } from "../named/llm/thread-model.ts";
-import { AbortReports } from "../named/remote/abort-reports.ts";
-import { LocalDevices } from "../named/remote/hub.ts";
 import { isDeviceRequest } from "../named/remote/protocol.ts";
 import type { AgentStore } from "../named/store.ts";
 import { serveStore } from "../named/store-rpc.ts";
 import { withClassWarnings } from "../named/stored-classes.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
+import type { NodeLayerPorts } from "../nodes/node-layer.ts";
 import { callConfirmer } from "../nodes/replication/confirmed-calls.ts";
 import { systemClock } from "../platform/clock.ts";
 import { type Scheduler, systemLater } from "../platform/scheduler.ts";
@@ -33,9 +34,12 @@ export interface NamedParts {
   readonly modules: readonly MainModule[];
   /** `capabilities` is the table that `main` was given. */
   connect(main: MainServices, capabilities: GrowingCapabilityTable): NamedServices;
+  readonly openRelay: NodeLayerPorts["openRelay"];
   /** Adds keys and the join endpoint to the mesh's hub. Only with `remoteKinds`. */
   openDevices(hub: DeviceHub, log: Log): Devices | undefined;
-  /** On several nodes, lets devices join through NATS too. Returns the function that ends that. */
+  /** Lets MQTT devices join. Call it once the mesh runs. Rejects with MESH_MQTT. */
+  readonly connectBrokers: () => Promise<void>;
+  /** Checks the remote kinds, and on several nodes lets devices join through NATS. Returns what ends that. */
   listen(devices: Devices, log: Log): Promise<(() => Promise<void>) | undefined>;
 }
 
@@ -53,8 +57,12 @@ export async function openNamed(
   options: MeshOptions,
   modules: readonly MainModule[],
 ): Promise<NamedParts> {
-  const kinds = withJoinTokens(readRemoteKinds(options), settings.dataDir);
+  const plans = readRemoteKinds(options);
+  const kinds = withJoinTokens(plans, settings.dataDir);
   const joining = kinds.size > 0 ? await import("../devices/open-devices.ts") : undefined;
+  const relay =
+    joining && options.nodes && (await import("../devices/relay/distributed-devices.ts"));
+  const time = { clock: systemClock, later: systemLater };
   const store = await openStore(settings, options);
   const own = modules[modules.length - 1];
   let client: NamedClient;
@@ -68,12 +76,23 @@ export async function openNamed(
   return {
     store,
     modules: modules.with(-1, { ...own, module: { attend } }),
+    openRelay: (nodes, endpoint) =>
+      devices &&
+      relay &&
+      new relay.DistributedDevices({ local: devices, nodes, endpoint, ...time }),
     openDevices: (hub, log) =>
       joining?.openDevices(hub, {
         ...{ store, log, isShared: options.nodes !== undefined, selections: client.selections },
-        ...{ clock: systemClock, later: systemLater },
+        ...time,
       }),
+    connectBrokers: async () => devices && joining?.openBridges(devices, client.selections, time),
     async listen({ endpoint }, log) {
+      devices?.twins.check(kinds.values());
+      for (const { name, joinToken, mqtt } of plans) {
+        if (joinToken !== undefined || mqtt || settings.dataDir !== undefined) continue;
+        const text = `the generated join token is lost at a restart, which locks its devices out; set remoteKinds.${name}.joinToken or a dataDir`;
+        log.warn({ kind: name }, text);
+      }
       if (options.nodes === undefined) return undefined;
       const { listenOnNats } = await import("../devices/open-nats.ts");
       const listener = await listenOnNats(options.nodes, endpoint, log);

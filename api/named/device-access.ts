@@ -55,6 +55,8 @@ export interface DeviceTransport {
   close(code: number, reason: CloseReason): void;
   /** Sent, but not yet taken by the network. */
   readonly bufferedBytes: number;
+  /** All bytes so far, if a frame can arrive in parts. */
+  readonly receivedBytes?: number;
   /** Stops and resumes reading from the device. Frames that still arrive are handled. */
   pause(): void;
   resume(): void;

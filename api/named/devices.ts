@@ -1,5 +1,8 @@
 /** Joined agents: named agents whose behavior runs on a device. All times here are of the mesh clock. */
+import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { CallTicket } from "./client-port.ts";
 import type { Kind } from "./kind.ts";
+import type { MqttOptions } from "./mqtt.ts";
 
 /** A kind whose agents join from outside. */
 export interface RemoteKindOptions {
@@ -19,6 +22,20 @@ export interface RemoteKindOptions {
   readonly idleMs?: number | undefined;
   /** Devices that may enrol their keys. Default 100,000. */
   readonly maxDevices?: number | undefined;
+  /**
+   * Actions that are not sent again if the device or the mesh restarts before the device has reported. The call then
+   * fails with MESH_CALL_UNCERTAIN. Other actions are begun up to three times.
+   */
+  readonly atMostOnce?: readonly string[] | undefined;
+  /** The class by which its devices are scored and reported. Default CLASS_A_EDGE. */
+  readonly impedanceClass?: ImpedanceClass | undefined;
+  /**
+   * A kind of the `kinds` module. Its agent with the device's key gets one-way calls of `online()`, `offline()` and,
+   * from MQTT, `report(value)`, if it has those actions.
+   */
+  readonly twin?: string | undefined;
+  /** Its devices are reached through an MQTT broker, instead of the join protocol. Requires the package `mqtt`. */
+  readonly mqtt?: MqttOptions | undefined;
 }
 
 /** A remote kind with its defaults. */
@@ -29,7 +46,8 @@ export interface RemoteKind extends RemoteKindOptions {
 }
 
 /**
- * The type of a remote kind for `createMesh`, from its actions as callers see them.
+ * The type of a remote kind for `createMesh`, from its actions as callers see them. The client's `DeviceActions`
+ * gives the handlers for it.
  *
  * @example
  * await createMesh<{ lamp: DeviceKind<{ flash(color: string): number }> }>({ remoteKinds: { lamp: {} } });
@@ -60,6 +78,12 @@ export interface Delivery {
   readonly prepareAtMs?: number | undefined;
   /** The device begins nothing after this time, ms. */
   readonly untilMs?: number | undefined;
+  /** It begins when the earlier messages have ended, except timed and urgent ones. Only for a session that `queues`. */
+  readonly queued?: boolean | undefined;
+  /** It is an operation's, so other devices may be about to get it too. */
+  readonly isShared?: boolean | undefined;
+  /** It has priority 3, and begins even if the device is busy. */
+  readonly urgent?: boolean | undefined;
 }
 
 /** What a device's handler threw. */
@@ -83,6 +107,10 @@ export interface DeviceClock {
 export interface DeviceSession {
   /** The device obeys `prepareAtMs`, so it gets a timed message at once. Otherwise it gets it when it should prepare. */
   readonly schedules?: boolean | undefined;
+  /** The device obeys `queued`, so it gets one-way calls before it has finished the earlier ones. */
+  readonly queues?: boolean | undefined;
+  /** Differs once the device has restarted, and so has forgotten the ids of its messages. */
+  readonly instance?: string | undefined;
   /** Throws if the message cannot be encoded, which fails that message. */
   deliver(delivery: Delivery): void;
   /** The device must not act on this message. Call the link's `cancelled` once it is known to have got this. */
@@ -90,6 +118,16 @@ export interface DeviceSession {
   /** Another session has attached under this name, and this one's link is detached. */
   replaced(): void;
   clock(): DeviceClock | undefined;
+}
+
+/** The options of a device's call. */
+export interface DeviceCallOptions {
+  readonly timeoutMs?: number | undefined;
+  readonly oneWay?: boolean | undefined;
+  /** Its session need only be unique to the device. */
+  readonly ticket?: CallTicket | undefined;
+  /** For a call by a handler: whether that is still running. A deadlock then rejects with MESH_ASK_CYCLE. */
+  readonly isHandlerWaiting?: (() => boolean) | undefined;
 }
 
 /** The mesh's side of one joined agent. Once it is detached, it ignores reports and rejects calls. */
@@ -113,7 +151,7 @@ export interface DeviceLink {
     key: string,
     action: string,
     args: readonly unknown[],
-    options?: { readonly timeoutMs?: number | undefined },
+    options?: DeviceCallOptions,
   ): Promise<unknown>;
   /** The agent is offline from now on. */
   detach(): void;

@@ -1,5 +1,6 @@
 /** The WebSocket at `/join`, through which devices reach the mesh's join endpoint. */
 import type { IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type {
   DeviceConnection,
@@ -40,7 +41,12 @@ export function isPrivate({
 /** A socket that is its own transport, and whose listeners are shared: there may be 100,000 of them. */
 class DeviceSocket extends WebSocket implements DeviceTransport {
   connection: DeviceConnection | undefined;
+  stream: Socket | undefined;
   #discarded = 0;
+
+  get receivedBytes(): number {
+    return this.stream?.bytesRead ?? 0;
+  }
 
   get bufferedBytes(): number {
     return this.bufferedAmount;
@@ -118,6 +124,7 @@ export class JoinRoute {
   accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const isAllowed = isPrivate(request);
     this.#server.handleUpgrade(request, socket, head, (device) => {
+      device.stream = request.socket;
       device.binaryType = "fragments";
       device.on("message", onMessage).on("ping", onControlFrame).on("pong", onControlFrame);
       device.on("error", onEnd).on("close", onEnd);

@@ -19,6 +19,9 @@ export interface TlsFiles {
 /** Only TLS 1.3 is accepted. */
 export const TLS_VERSIONS = { minVersion: "TLSv1.3", maxVersion: "TLSv1.3" } as const;
 
+/** With remote kinds, because many microcontrollers have only TLS 1.2. It serves nothing but the join endpoint. */
+export const DEVICE_TLS_VERSIONS = { minVersion: "TLSv1.2", maxVersion: "TLSv1.3" } as const;
+
 /** Reads both files; ConfigError names the one that is wrong. */
 export function readTls(certPath: string, keyPath: string): TlsFiles {
   const read = (): { cert: Buffer; key: Buffer } => {

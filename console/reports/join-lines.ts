@@ -14,7 +14,8 @@ export function joinLines(
     url === undefined
       ? "cannot join by WebSocket, because HTTP is off; they join"
       : `join at ${url}`;
-  return Array.from(devices?.kinds.values() ?? [], ({ name, joinToken }) => {
+  return Array.from(devices?.kinds.values() ?? [], ({ name, joinToken, mqtt }) => {
+    if (mqtt) return `devices of ${name} join through the MQTT broker ${new URL(mqtt.url).host}`;
     const token =
       remoteKinds?.[name]?.joinToken === undefined
         ? `the join token ${joinToken} (kept in ${joinTokenFile(data, name)})`

@@ -7,7 +7,11 @@ const HASH = 1;
 const CAPABILITIES_LOW = 2;
 const CAPABILITIES_HIGH = 3;
 const SCHEDULES = 4;
-const ENTRY_WORDS = 5;
+const QUEUES = 5;
+const INSTANCE = 6;
+const ENTRY_WORDS = 7;
+/** Bytes of a thread's two counters. */
+const THREAD_BYTES = 16;
 
 /** An online device, as its row's entry describes it. */
 export interface Connection {
@@ -17,6 +21,9 @@ export interface Connection {
   readonly hash: number;
   /** See `DeviceSession.schedules`. */
   readonly schedules: boolean;
+  readonly queues: boolean;
+  /** The hash of `DeviceSession.instance`; never 0. */
+  readonly instance: number;
 }
 
 function offsetOf(topology: Topology): number {
@@ -25,7 +32,7 @@ function offsetOf(topology: Topology): number {
 
 /** Bytes of the named rows' shared memory, with a {@link ConnectionTable} after the name table. */
 export function withConnectionTableBytes(topology: Topology, threads: number): number {
-  return offsetOf(topology) + threads * 8 + topology.agents * ENTRY_WORDS * 4;
+  return offsetOf(topology) + threads * THREAD_BYTES + topology.agents * ENTRY_WORDS * 4;
 }
 
 /**
@@ -35,22 +42,31 @@ export function withConnectionTableBytes(topology: Topology, threads: number): n
 export class ConnectionTable {
   /** By thread: the heartbeats that it has applied to rows. Each worker writes its own. */
   readonly heartbeats: Float64Array;
+  /** By thread, while the mesh stops: the messages that stay in the journal because their devices are offline. */
+  readonly deferred: Float64Array;
   readonly #words: Int32Array;
 
   constructor(memory: SharedArrayBuffer, topology: Topology, threads: number) {
     const at = offsetOf(topology);
     this.heartbeats = new Float64Array(memory, at, threads);
-    this.#words = new Int32Array(memory, at + threads * 8, topology.agents * ENTRY_WORDS);
+    this.deferred = new Float64Array(memory, at + threads * 8, threads);
+    this.#words = new Int32Array(
+      memory,
+      at + threads * THREAD_BYTES,
+      topology.agents * ENTRY_WORDS,
+    );
   }
 
   set(
     row: number,
-    { connection, hash, schedules }: Connection,
+    { connection, hash, schedules, queues, instance }: Connection,
     capabilityBits: readonly number[],
   ): void {
     const at = row * ENTRY_WORDS;
     this.#words[at + HASH] = hash;
     this.#words[at + SCHEDULES] = Number(schedules);
+    this.#words[at + QUEUES] = Number(queues);
+    this.#words[at + INSTANCE] = instance;
     this.#words.set(capabilityBits, at + CAPABILITIES_LOW);
     Atomics.store(this.#words, at + CONNECTION, connection);
   }
@@ -69,6 +85,14 @@ export class ConnectionTable {
 
   schedules(row: number): boolean {
     return this.#words[row * ENTRY_WORDS + SCHEDULES] === 1;
+  }
+
+  queues(row: number): boolean {
+    return this.#words[row * ENTRY_WORDS + QUEUES] === 1;
+  }
+
+  instanceOf(row: number): number {
+    return this.#words[row * ENTRY_WORDS + INSTANCE];
   }
 
   capabilityBitsOf(row: number): readonly [low: number, high: number] {

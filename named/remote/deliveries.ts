@@ -1,10 +1,15 @@
 /** Turns the message of a turn into what its device is sent. */
 import { createHash } from "node:crypto";
-import type { AgentCell } from "../../actors/cell.ts";
+import { deadlineOf } from "../../actors/current-message.ts";
 import type { Delivery } from "../../api/named/devices.ts";
+import { FRAME_SOURCE, FRAME_TYPE, framePriority } from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import { addressIn } from "../../thread/addresses.ts";
+import type { ThreadView } from "../../thread/memory.ts";
+import { isOutside, messageIdOf } from "../../thread/message-id.ts";
 import type { Activation } from "../activation.ts";
 import { type Call, isCall } from "../calls.ts";
 import { Verb } from "../protocol.ts";
@@ -26,15 +31,24 @@ export function deliveryIdOf(originId: string): string {
   return createHash("sha256").update(originId).digest("base64url").slice(0, ID_LENGTH);
 }
 
-/** The delivery for the open turn of `cell`, which is not that of an operation. */
-export function turnDelivery(message: unknown, isCalled: boolean, cell: AgentCell): Delivery {
-  const { envelope, deadlineMs } = cell;
-  const { sender } = envelope;
+/** The delivery of the tell or ask in `slot`. */
+export function slotDelivery(
+  view: ThreadView,
+  slot: number,
+  message: unknown,
+  isCalled: boolean,
+): Delivery {
+  const { custody, topology } = view;
+  const at = slot + SLOT_FRAME;
+  const [origin, sequence, createdMs] = firstNameAt(custody, at);
+  const sender = custody.words[at + FRAME_SOURCE];
+  const deadlineMs = deadlineOf(view, slot);
   const content = contentOf(message, isCalled);
   return {
-    id: deliveryIdOf(envelope.originId),
+    id: deliveryIdOf(`${messageIdOf(topology, origin, sequence)} ${createdMs}`),
     ...content,
-    from: sender === undefined ? undefined : addressIn(cell.host.thread.view, sender),
+    from: isOutside(topology, sender) ? undefined : addressIn(view, sender),
+    urgent: framePriority(custody.words[at + FRAME_TYPE]) === 3 || undefined,
     // Like an action with `prepare` and `act`, a call runs both.
     act: content.action !== undefined,
     untilMs: Number.isFinite(deadlineMs) ? deadlineMs : undefined,
@@ -50,7 +64,8 @@ export function operationDelivery(
 ): Delivery {
   const content = contentOf(message, isCalled);
   const act = part.holds || (content.action !== undefined && !part.has(OperationFlag.LOOKS));
-  return { id, ...content, act, ...timesOf(part) };
+  const urgent = part.priority === 3 || undefined;
+  return { id, ...content, act, urgent, isShared: true, prepareAtMs: undefined, ...timesOf(part) };
 }
 
 /** The times of an operation's delivery. */

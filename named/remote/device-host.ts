@@ -1,11 +1,13 @@
 import type { AgentCell } from "../../actors/cell.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
+import { seedProfile } from "../../coordination/profile.ts";
 import type { NameTable } from "../../thread/name-table.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
 import { type NamedThread, thawed } from "../thread.ts";
 import type { Unloader } from "../unloader.ts";
+import { buffersIn, restoreBuffers } from "./buffers.ts";
 import { ConnectionTable } from "./connection-table.ts";
 import { DeviceRows } from "./device-rows.ts";
 import { DeviceTurns } from "./device-turns.ts";
@@ -46,12 +48,7 @@ export class DeviceHost {
     const { thread, directory, table, shared } = parts;
     const connections = new ConnectionTable(shared, thread.view.topology, thread.plan.threads);
     const rows = new DeviceRows(thread, table, connections);
-    const messages = new OpenMessages(
-      thread.view.topology.agents,
-      rows,
-      thread.sectorCoordinator,
-      (batch) => this.#send(batch),
-    );
+    const messages = new OpenMessages(thread, directory, rows, (batch) => this.#send(batch));
     this.#parts = parts;
     this.#rows = rows;
     this.#messages = messages;
@@ -67,6 +64,9 @@ export class DeviceHost {
     this.#turns.abandon(row);
     this.#rows.forget(row);
     if (kind?.outline.remote !== true) return;
+    const { registry } = this.#parts.thread.view;
+    const classIndex = kind.remote?.classIndex ?? registry.class[row];
+    if (classIndex !== registry.class[row]) seedProfile(registry, row, classIndex);
     // It has nothing in the store.
     activation.isLoaded = true;
     this.#rows.refresh(row);
@@ -84,7 +84,7 @@ export class DeviceHost {
 
   async #send(messages: Outgoing): Promise<void> {
     try {
-      await this.#parts.callMain({ devices: "send", messages });
+      await this.#parts.callMain({ devices: "send", messages, buffers: buffersIn(messages) });
     } catch (error) {
       // One message that cannot be copied to main must not hold up the others.
       if (messages.length === OUTGOING_ITEMS) this.#unsendable(messages, error);
@@ -125,6 +125,7 @@ export class DeviceHost {
     // The last changes may have gone to the previous worker.
     const changed = isFirst ? Array.from(directory.activations, ({ row }) => row) : updates.changed;
     const returned = changed.filter((row) => this.#refresh(row));
+    restoreBuffers(updates.buffers);
     this.#takeReports(updates.reports);
     if (this.#ring !== undefined) this.#rows.absorb(this.#ring);
     for (const row of returned) thread.sectorCoordinator.onPresent(row);
@@ -132,10 +133,10 @@ export class DeviceHost {
   }
 
   #takeReports(reports: Reports): void {
-    for (let at = 0; at < reports.length; at += REPORT_ITEMS) {
+    for (let at = 0, id = ""; at < reports.length; at += REPORT_ITEMS) {
+      if (reports[at + 3] !== 0) id = reports[at + 3] as string;
       const [type, row, ms] = [reports[at], reports[at + 1] as number, reports[at + 5] as number];
       if (this.#parts.table.hashAt(row) !== reports[at + 2]) continue;
-      const id = reports[at + 3] as string;
       if (type === ReportType.CANCELLED) {
         const name = this.#parts.directory.at(row)?.name ?? "";
         this.#messages.confirmCancel(name, id, this.#parts.thread.context.nowMs);

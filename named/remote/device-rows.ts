@@ -57,6 +57,21 @@ export class DeviceRows {
     return this.isOnline(row) && this.#connections.schedules(row);
   }
 
+  /** Whether the row's device is online, and obeys `queued`. */
+  queues(row: number): boolean {
+    return this.isOnline(row) && this.#connections.queues(row);
+  }
+
+  /** Differs after each restart of an online device; never 0. */
+  instanceOf(row: number): number {
+    return this.#connections.instanceOf(row);
+  }
+
+  /** Tells main how many messages a stop need not wait for. */
+  setDeferred(messages: number): void {
+    this.#connections.deferred[this.#thread.view.thread] = messages;
+  }
+
   /** Makes a device's row show its entry in the connection table. True if it showed another connection. */
   refresh(row: number): boolean {
     const { view, context } = this.#thread;

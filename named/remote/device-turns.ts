@@ -3,25 +3,30 @@ import { TurnEnd } from "../../actors/turn-end.ts";
 import { deadlineError } from "../../api/actor/errors.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
-import type { DeviceError } from "../../api/named/devices.ts";
+import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { FRAME_TYPE, FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { ROW_RELEASE_ERROR } from "../../mailbox/operation-frame.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
+import { keyOfName } from "../../thread/names.ts";
 import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import type { Activation } from "../activation.ts";
 import { errorReply, resultReply } from "../calls.ts";
 import { UNLOADED } from "../protocol.ts";
 import type { NamedThread } from "../thread.ts";
-import { isCallOf, isForEarlierAgent, turnDelivery } from "./deliveries.ts";
+import { isCallOf, isForEarlierAgent, slotDelivery } from "./deliveries.ts";
 import type { DeviceRows } from "./device-rows.ts";
-import type { OpenMessage, OpenMessages } from "./open-messages.ts";
+import { Lookahead } from "./lookahead.ts";
+import { OpenMessage, type OpenMessages } from "./open-messages.ts";
 import type { OperationDeliveries } from "./operation-deliveries.ts";
+import { isTopicLevel } from "./protocol.ts";
 
 /** Time for the report of an act that began at the last moment, ms. */
 const REPORT_MS = 1000;
 /** A change of latency that is too small to matter, ms. */
 const NOISE_MS = 10;
+/** How often the mailboxes of busy devices are looked at, ms. A hook would cost every message of the mesh a test. */
+const WATCH_MS = 10;
 
 /** The dependencies of {@link DeviceTurns}. */
 export interface DeviceTurnsParts {
@@ -46,6 +51,8 @@ interface Wait {
   readonly isActing: boolean;
   end: TurnEnd | undefined;
   timer: TimerId;
+  /** The mailbox's depth when it was last looked at. */
+  depth: number;
 }
 
 /**
@@ -60,18 +67,27 @@ export class DeviceTurns implements TimerTarget {
   readonly #thread: NamedThread;
   /** By row. */
   readonly #waits: (Wait | undefined)[];
+  readonly #lookahead: Lookahead;
+  /** Rows whose online device a turn waits for. One whose turn has ended stays until the next look. */
+  #busy: number[] = [];
+  readonly #isListed: Uint8Array;
+  /** The agents whose devices have messages ahead of their turns, by row. */
+  readonly #ahead = new Map<number, Activation>();
+  #isWatching = false;
   #isStopping = false;
 
   constructor(parts: DeviceTurnsParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
+    this.#lookahead = new Lookahead(parts.thread, parts.rows, parts.messages);
+    this.#isListed = new Uint8Array(parts.thread.view.topology.agents);
     this.#waits = new Array(parts.thread.view.topology.agents).fill(undefined);
   }
 
   /** The `receive` and `act` of a joined agent. */
   run(activation: Activation, payload: unknown, cell: AgentCell): unknown {
     const { sectorCoordinator, view } = this.#thread;
-    const { messages, operations } = this.#parts;
+    const { operations } = this.#parts;
     const { row } = activation;
     const { slot } = cell;
     activation.isLeaving = false;
@@ -81,28 +97,56 @@ export class DeviceTurns implements TimerTarget {
       return refuse(UNLOADED, "the agent was unloaded after it was selected");
     if (part?.hedges.has(row - part.firstAgent) === true)
       return refuse("MESH_INVALID_OPTION", "no other agent can stand in for a joined one");
+    if (this.#isAborted({ part, isCalled }))
+      return refuse("MESH_ABORTED", "the operation was aborted");
     const isActing = part !== undefined && sectorCoordinator.isActing(slot, row);
     if (isActing) cell.remote.actedAt(undefined);
     const delivery =
       part === undefined
-        ? turnDelivery(payload, isCalled, cell)
+        ? slotDelivery(view, slot, payload, isCalled)
         : operations.deliveryOf(part, payload, isCalled);
-    const message = messages.add(row, delivery, part?.holds && !part.closed ? part : undefined);
+    const type = view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const message = this.#open(activation, delivery, part, type);
     message.hasTurn = true;
     const wait: Wait = {
       activation,
       cell,
       slot,
-      type: view.custody.words[slot + SLOT_FRAME + FRAME_TYPE],
+      type,
       message,
       part,
       isCalled,
       isActing,
       end: undefined,
       timer: 0,
+      depth: -1,
     };
     this.#waits[row] = wait;
     return this.#isOver(wait) ? this.#finish(wait) : this.#suspend(wait);
+  }
+
+  /** The message of a turn. It is sent, unless the device has it or must not get it. */
+  #open(
+    { row, name, kind }: Activation,
+    delivery: Delivery,
+    part: SectorOperation | undefined,
+    type: number,
+  ): OpenMessage {
+    const { messages, operations } = this.#parts;
+    const known = messages.find(row, delivery.id);
+    const error = kind?.remote?.hasTopics ? topicError(name, delivery) : undefined;
+    const mayHaveRun =
+      known === undefined &&
+      (part ? operations.isInherited(part) : (frameFlags(type) & FrameFlag.REDELIVERED) !== 0) &&
+      (delivery.atMs ?? 0) <= this.#thread.context.nowMs;
+    if (error !== undefined || (mayHaveRun && messages.isAtMostOnce(row, delivery))) {
+      const refused = new OpenMessage(delivery);
+      if (error === undefined) refused.noteUncertain("the mesh or its worker restarted");
+      else refused.noteFailed(error);
+      return refused;
+    }
+    if (part === undefined) return messages.add(row, known?.delivery ?? delivery, undefined);
+    return messages.add(row, delivery, part.holds && !part.closed ? part : undefined);
   }
 
   #suspend(wait: Wait): TurnEnd {
@@ -112,8 +156,102 @@ export class DeviceTurns implements TimerTarget {
     // Only an ask can be aborted by its caller, whose own turn may be running then.
     if (frameKind(wait.type) === FrameKind.ASK)
       wait.cell.signal.addEventListener("abort", () => queueMicrotask(() => this.check(row)));
-    this.#explain(wait);
+    this.#keepWaiting(wait);
+    if (this.#thread.mailboxes.depth[row] > 0 && wait.message.next === undefined)
+      this.#lookAhead(wait.activation);
     return wait.end;
+  }
+
+  #lookAhead(activation: Activation): void {
+    const { row } = activation;
+    const wait = this.#waits[row];
+    if (wait !== undefined) wait.depth = this.#thread.mailboxes.depth[row];
+    // A device does not queue messages behind a timed or urgent one.
+    const { atMs, urgent } = wait?.message.delivery ?? {};
+    const cell = atMs === undefined && urgent !== true ? wait?.cell : undefined;
+    if (this.#lookahead.update(activation, cell)) this.#ahead.set(row, activation);
+    else this.#ahead.delete(row);
+  }
+
+  #watchSoon(): void {
+    if (this.#isWatching) return;
+    this.#isWatching = true;
+    const { wheel, context } = this.#thread;
+    wheel.schedule(context.nowMs + WATCH_MS, { onTimer: () => this.#watch() }, 0);
+  }
+
+  #watch(): void {
+    const { cells } = this.#thread;
+    const rows = this.#busy;
+    this.#isWatching = false;
+    this.#busy = [];
+    for (const row of rows) {
+      const wait = this.#parts.rows.isOnline(row) ? this.#waits[row] : undefined;
+      if (wait === undefined) this.#isListed[row] = 0;
+      else {
+        this.#busy.push(row);
+        this.#watchMailbox(row, wait);
+      }
+    }
+    let isAnyBetweenTurns = false;
+    for (const [row, activation] of this.#ahead) {
+      if (cells.cellOf(row)?.alive !== true) this.abandon(row);
+      else if (this.#waits[row] === undefined) {
+        this.#lookAhead(activation);
+        isAnyBetweenTurns = true;
+      }
+    }
+    if (this.#isStopping) this.#countDeferred();
+    if (this.#busy.length > 0 || isAnyBetweenTurns || this.#isStopping) this.#watchSoon();
+  }
+
+  #watchMailbox(row: number, wait: Wait): void {
+    const { mailboxes } = this.#thread;
+    if (this.#isAborted(wait)) this.check(row);
+    const depth = mailboxes.depth[row];
+    if ((depth === 0 && !this.#ahead.has(row)) || this.#waits[row] !== wait) return;
+    if (!wait.cell.alive || wait.cell.slot !== wait.slot) this.#release(wait);
+    else if (mailboxes.isUrgent(row) && !wait.message.delivery.urgent) this.#interrupt(wait);
+    else if (depth !== wait.depth) this.#lookAhead(wait.activation);
+  }
+
+  /** Returns a turn's message to the front of its queue, so that an urgent one has its turn. The device continues. */
+  #interrupt({ activation, cell, slot, message, part, timer, end }: Wait): void {
+    const { turnRunner, mailboxes, view, wheel } = this.#thread;
+    const { row } = activation;
+    this.#waits[row] = undefined;
+    wheel.cancel(timer);
+    message.hasTurn = false;
+    if (message.part === undefined) {
+      message.rank = view.overflow.rankOf(slot);
+      this.#ahead.set(row, activation);
+    }
+    if (part !== undefined) {
+      part.standing++;
+      mailboxes.pushFront(row, part.priority, slot, 0);
+    }
+    turnRunner.cutOff(cell, false);
+    end?.settleWith(() => undefined);
+    // A turn is otherwise cut off only with its incarnation.
+    cell.more.controller = undefined;
+    cell.busy = false;
+    view.registry.currentSinceMs[row] = 0;
+    turnRunner.wake(row);
+  }
+
+  /** Only a durable message still waits for an offline device, and the messages behind it cannot have a turn. */
+  #countDeferred(): void {
+    const { mailboxes, view } = this.#thread;
+    let count = 0;
+    for (const [row, wait] of this.#waits.entries()) {
+      if (wait === undefined || wait.part !== undefined || this.#parts.rows.isOnline(row)) continue;
+      count++;
+      mailboxes.remove(row, (entry) => {
+        if (frameKind(view.overflow.typeOf(entry)) !== FrameKind.OPERATION) count++;
+        return false;
+      });
+    }
+    this.#parts.rows.setDeferred(count);
   }
 
   /** Ends a row's waiting turn if it is over. Call it between turns, after a report or a change of presence. */
@@ -122,12 +260,21 @@ export class DeviceTurns implements TimerTarget {
     if (wait === undefined) return;
     if (!wait.cell.alive || wait.cell.slot !== wait.slot) this.#release(wait);
     else if (this.#isOver(wait)) wait.end?.settleWith(() => this.#finish(wait));
-    else this.#explain(wait);
+    else this.#keepWaiting(wait);
   }
 
-  #explain({ cell, activation, isActing }: Wait): void {
-    if (!this.#parts.rows.isOnline(activation.row)) cell.waitsFor("its device, which is offline");
-    else cell.waitsFor(isActing ? "its device to report that it acted" : "its device to answer");
+  #keepWaiting(wait: Wait): void {
+    const { cell, isActing } = wait;
+    const { row } = wait.activation;
+    wait.depth = -1;
+    if (!this.#parts.rows.isOnline(row)) {
+      cell.waitsFor("its device, which is offline");
+      return;
+    }
+    cell.waitsFor(isActing ? "its device to report that it acted" : "its device to answer");
+    if (this.#isListed[row] === 0) this.#busy.push(row);
+    this.#isListed[row] = 1;
+    this.#watchSoon();
   }
 
   onTimer(row: number): void {
@@ -142,6 +289,9 @@ export class DeviceTurns implements TimerTarget {
   abandon(row: number): void {
     const wait = this.#waits[row];
     if (wait !== undefined) this.#release(wait);
+    if (!this.#ahead.delete(row)) return;
+    const { messages } = this.#parts;
+    for (const message of messages.aheadOf(row).values()) messages.remove(row, message);
   }
 
   /** The mesh drains, so messages no longer wait for devices that are offline. */
@@ -149,6 +299,7 @@ export class DeviceTurns implements TimerTarget {
     if (this.#isStopping) return;
     this.#isStopping = true;
     for (let row = 0; row < this.#waits.length; row++) this.check(row);
+    this.#watchSoon();
   }
 
   /** When the turn gives up. Without a deadline, that is once the device has done nothing for the kind's `idleMs`. */
@@ -163,8 +314,13 @@ export class DeviceTurns implements TimerTarget {
       isAnswered(wait) ||
       wait.cell.extras?.controller?.signal.aborted === true ||
       this.#dueMs(wait) <= this.#thread.context.nowMs ||
+      this.#isAborted(wait) ||
       this.#isLeftBehind(wait)
     );
+  }
+
+  #isAborted({ part, isCalled }: Pick<Wait, "part" | "isCalled">): boolean {
+    return isCalled && part?.holds === false && !this.#thread.sectorCoordinator.isOpen(part);
   }
 
   /** A durable message is not: it stays in the journal for the next start. */
@@ -180,7 +336,8 @@ export class DeviceTurns implements TimerTarget {
     const holds = part?.holds === true && !isActing && message.isReady;
     this.#release(wait);
     // Without its send time, the delay is not learned.
-    if (!isActing && !this.#isTypical(message, activation.row))
+    // A gateway's agents prepare together, so one may be READY before its turn.
+    if (!isActing && (wait.end === undefined || !this.#isTypical(message, activation.row)))
       part?.row(activation.row - part.firstAgent, ROW_RELEASE_ERROR, Number.NaN);
     // The turn's length is mostly the network's, and must not be learned as the processing time.
     cell.measured(Number.NaN, isActing ? Number.NaN : message.processingMs);
@@ -202,12 +359,16 @@ export class DeviceTurns implements TimerTarget {
   }
 
   #giveUp(wait: Wait): unknown {
-    const { activation, cell } = wait;
+    const { activation, cell, part, isCalled } = wait;
+    // A cascade is retried under the same id, and `OperationDeliveries` cancels what holds.
+    if (part === undefined || (isCalled && !part.holds))
+      this.#parts.messages.withdraw(activation, wait.message);
     // A mistyped name must not count as an offline device for the whole of `idleMs`.
     if (!this.#parts.rows.wasOnline(activation.row)) activation.usedMs = Number.NEGATIVE_INFINITY;
     const signal = cell.extras?.controller?.signal;
     if (signal?.aborted === true) throw signal.reason;
     if (cell.deadlineMs <= this.#thread.context.nowMs) throw deadlineError();
+    if (this.#isAborted(wait)) return refuse("MESH_ABORTED", "the operation was aborted");
     const why = this.#isLeftBehind(wait)
       ? "is offline, and the mesh stops"
       : `has not answered for ${activation.kind?.idleMs} ms (idleMs)`;
@@ -244,9 +405,17 @@ export class DeviceTurns implements TimerTarget {
   #release({ activation, message, timer }: Wait): void {
     this.#waits[activation.row] = undefined;
     if (timer !== 0) this.#thread.wheel.cancel(timer);
+    if (this.#ahead.size > 0) this.#watchSoon();
     message.hasTurn = false;
     if (message.part === undefined) this.#parts.messages.remove(activation.row, message);
   }
+}
+
+function topicError(name: string, { action }: Delivery): DeviceError | undefined {
+  const wrong = [keyOfName(name), action].find((text) => text !== undefined && !isTopicLevel(text));
+  if (wrong === undefined) return undefined;
+  const message = `${wrong === action ? "action" : "key"}: expected one level of an MQTT topic, without /, + and #, got ${JSON.stringify(wrong)}`;
+  return { code: "MESH_INVALID_OPTION", message };
 }
 
 function isAnswered({ message, part, isActing }: Wait): boolean {

@@ -1,7 +1,9 @@
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { evictOldest } from "../../coordination/bounded-map.ts";
-import type { SectorCoordinator } from "../../operations/sector/sector-coordinator.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
+import type { Activation } from "../activation.ts";
+import type { Directory } from "../directory.ts";
+import type { NamedThread } from "../thread.ts";
 import type { DeviceRows } from "./device-rows.ts";
 import type { Outgoing } from "./protocol.ts";
 
@@ -9,13 +11,15 @@ import type { Outgoing } from "./protocol.ts";
 const MAX_CANCELS = 256;
 /** A device with this many unfinished messages gets no more ahead of their turns. A client remembers 256 ids. */
 const MAX_ANNOUNCED = 128;
-
-type Parts = Pick<SectorCoordinator, "isOpen" | "lostMs">;
+/** Runs of a device's program that may begin one message. The message itself may be what ends them. */
+const MAX_RUNS = 3;
+/** How long the cancellation of an untimed message waits for its device to return, ms. */
+const CANCEL_MS = 120_000;
 
 /** A message that a device has not finished, with what it has reported so far. */
 export class OpenMessage {
   delivery: Delivery;
-  /** The device's next open message. It has one for its turn, and one for each operation that it holds. */
+  /** The device's next open message. It has those of its next turns, and one for each operation that it holds. */
   next: OpenMessage | undefined = undefined;
   /** Its operation, if that holds. The message is then kept until the part closes. */
   part: SectorOperation | undefined = undefined;
@@ -28,6 +32,11 @@ export class OpenMessage {
   sends = 0;
   /** The latest time at which the device was ever told that it may act, ms. */
   toldUntilMs = 0;
+  /** The run of the device's program that it was last sent to, and the earlier runs that may have begun it. */
+  instance = 0;
+  earlierRuns = 0;
+  /** Its rank in the mailbox, while the device has it ahead of its turn. */
+  rank: number | undefined = undefined;
   /** A turn waits for it. */
   hasTurn = false;
   isReady = false;
@@ -58,8 +67,14 @@ export class OpenMessage {
     if (this.isEnded) return;
     this.isReady = true;
     this.hasActed = true;
-    this.value = value ?? this.value;
+    this.value = value ?? this.value ?? value;
     this.actedMs = atMs;
+  }
+
+  /** Fails a message that must not be sent again. */
+  noteUncertain(cause: string): void {
+    const message = `${cause} before ${this.delivery.action ?? "the message"} was reported; it may have run, and is not sent again`;
+    this.noteFailed({ code: "MESH_CALL_UNCERTAIN", message });
   }
 
   noteFailed(error: DeviceError): void {
@@ -73,7 +88,8 @@ export class OpenMessage {
  */
 export class OpenMessages {
   readonly #rows: DeviceRows;
-  readonly #parts: Parts;
+  readonly #thread: NamedThread;
+  readonly #directory: Directory;
   readonly #send: (messages: Outgoing) => Promise<void>;
   /** The oldest message of each row. An agent keeps its row while it has any. */
   readonly #open: (OpenMessage | undefined)[];
@@ -84,14 +100,15 @@ export class OpenMessages {
 
   /** `send` must not reject. */
   constructor(
-    agents: number,
+    thread: NamedThread,
+    directory: Directory,
     rows: DeviceRows,
-    parts: Parts,
     send: (messages: Outgoing) => Promise<void>,
   ) {
-    this.#open = new Array(agents).fill(undefined);
+    this.#open = new Array(thread.view.topology.agents).fill(undefined);
     this.#rows = rows;
-    this.#parts = parts;
+    this.#thread = thread;
+    this.#directory = directory;
     this.#send = send;
   }
 
@@ -99,6 +116,20 @@ export class OpenMessages {
     let message = this.#open[row];
     while (message !== undefined && message.delivery.id !== id) message = message.next;
     return message;
+  }
+
+  /** The messages that the device has ahead of their turns, by rank. */
+  aheadOf(row: number): Map<number, OpenMessage> {
+    const ahead = new Map<number, OpenMessage>();
+    for (let each = this.#open[row]; each !== undefined; each = each.next)
+      if (each.rank !== undefined) ahead.set(each.rank, each);
+    return ahead;
+  }
+
+  isAtMostOnce(row: number, { action, payload }: Delivery): boolean {
+    const actions = this.#directory.at(row)?.kind?.remote?.atMostOnce;
+    // A client also runs an action for a message that is its name, or begins with it.
+    return actions?.includes(action ?? (Array.isArray(payload) ? payload[0] : payload)) === true;
   }
 
   /** A turn begins: opens its message, or updates the one with its id, and sends it unless the device has it. */
@@ -130,6 +161,7 @@ export class OpenMessages {
     const message = this.find(row, delivery.id) ?? this.#append(row, new OpenMessage(delivery));
     message.part = part;
     message.leadMs = leadMs;
+    message.rank = undefined;
     this.update(row, message, delivery);
     return message;
   }
@@ -146,14 +178,51 @@ export class OpenMessages {
     const connection = this.#rows.connectionOf(row);
     if (connection === 0 || connection === message.connection || message.isEnded) return;
     if (leadMs !== undefined && !this.#rows.schedules(row)) return;
-    if (part !== undefined && !this.#parts.isOpen(part)) return;
+    const { sectorCoordinator } = this.#thread;
+    if (part !== undefined && !sectorCoordinator.isOpen(part)) return;
+    if (!this.#mayRunOnInstance(row, message)) return;
+    const isQueued = this.#isBehindAnother(row, message);
     message.connection = connection;
     message.sends++;
     message.toldUntilMs = Math.max(message.toldUntilMs, delivery.untilMs ?? 0);
-    const lostMs = part === undefined ? 0 : this.#parts.lostMs(part);
-    const sent =
+    const lostMs = part === undefined ? 0 : sectorCoordinator.lostMs(part);
+    let sent =
       lostMs === 0 ? delivery : { ...delivery, untilMs: (delivery.untilMs as number) - lostMs };
+    if (isQueued) sent = { ...sent, queued: true };
     this.#queue(row, sent, leadMs === undefined ? 0 : (delivery.atMs as number) - leadMs);
+  }
+
+  /** Counts the restarts of a message's device, and fails the message after too many. */
+  #mayRunOnInstance(row: number, message: OpenMessage): boolean {
+    const { delivery } = message;
+    const instance = this.#rows.instanceOf(row);
+    const hasRestarted = message.instance !== 0 && message.instance !== instance;
+    // One at a time from here on, so that only the message that ends the program is counted.
+    if (hasRestarted && message.rank !== undefined) return false;
+    message.instance = instance;
+    if (!hasRestarted || this.#thread.context.nowMs < (delivery.atMs ?? 0)) return true;
+    if (++message.earlierRuns < (this.isAtMostOnce(row, delivery) ? 1 : MAX_RUNS)) return true;
+    message.noteUncertain(`${this.#directory.at(row)?.name} restarted`);
+    return false;
+  }
+
+  #isBehindAnother(row: number, message: OpenMessage): boolean {
+    for (let each = this.#open[row]; each !== undefined; each = each.next) {
+      if (each === message || each.connection !== this.#rows.connectionOf(row)) continue;
+      if (!each.isEnded && isSerial(each)) return isSerial(message) && this.#rows.queues(row);
+    }
+    return false;
+  }
+
+  /** Drops an untimed message whose caller has given up, and aborts its handler. */
+  withdraw({ row, name }: Activation, message: OpenMessage): void {
+    const { wheel, context } = this.#thread;
+    const { id } = message.delivery;
+    this.remove(row, message);
+    if (message.sends === 0 || message.isEnded) return;
+    const untilMs = context.nowMs + Math.min(CANCEL_MS, this.#directory.at(row)?.kind?.idleMs ?? 0);
+    this.cancel(row, name, id, untilMs);
+    wheel.schedule(untilMs, { onTimer: () => this.forgetCancel(name, id) }, 0);
   }
 
   #append(row: number, message: OpenMessage): OpenMessage {
@@ -226,4 +295,9 @@ export class OpenMessages {
     }
     this.#isSending = false;
   }
+}
+
+/** Whether a device runs the message in order with others. */
+function isSerial({ delivery }: OpenMessage): boolean {
+  return delivery.atMs === undefined && delivery.urgent !== true;
 }

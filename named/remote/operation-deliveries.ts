@@ -77,13 +77,13 @@ export class OperationDeliveries implements DeviceOperations {
 
   mayKnow(part: SectorOperation, row: number): boolean {
     const id = this.#shared.get(part)?.id ?? "";
-    return (this.#messages.find(row, id)?.sends ?? 0) > 0 || this.#isInherited(part);
+    return (this.#messages.find(row, id)?.sends ?? 0) > 0 || (part.holds && this.isInherited(part));
   }
 
   /** Whether another worker, node or process may have sent the operation. */
-  #isInherited(part: SectorOperation): boolean {
+  isInherited(part: SectorOperation): boolean {
     const isRetry = part.root !== part.operation || part.has(OperationFlag.CARRIED);
-    return part.holds && (isRetry || part.createdMs < this.#startedMs);
+    return isRetry || part.createdMs < this.#startedMs;
   }
 
   onSkipped(part: SectorOperation, row: number): void {

@@ -5,6 +5,11 @@ import type { Delivery } from "../../api/named/devices.ts";
 export interface RemoteKindSettings {
   readonly name: string;
   readonly idleMs: number;
+  readonly atMostOnce?: readonly string[] | undefined;
+  /** The index of its impedance class. */
+  readonly classIndex?: number | undefined;
+  /** Its keys and actions become levels of MQTT topics. */
+  readonly hasTopics?: boolean | undefined;
 }
 
 // Batches are flat arrays, because copying an object between threads costs as much as a dozen numbers.
@@ -19,14 +24,17 @@ export const OUTGOING_ITEMS = 4;
 /** What a device reports of a message. */
 export const ReportType = { READY: 0, ACTED: 1, FAILED: 2, CANCELLED: 3 } as const;
 
-/** Six items for each report: its type, the row, the name's hash, the id, the value or error, and a time in ms. */
+/**
+ * Six items for each report: its type, the row, the name's hash, the id (0 for that of the report before), the value or
+ * error, and a time in ms.
+ */
 export type Reports = unknown[];
 export const REPORT_ITEMS = 6;
 
 /** A worker's request. A `poll` is answered with {@link Updates} once there are any, and confirms the previous ones. */
 export type DeviceRequest =
   | { readonly devices: "poll"; readonly thread: number; readonly isFirst: boolean }
-  | { readonly devices: "send"; readonly messages: Outgoing };
+  | { readonly devices: "send"; readonly messages: Outgoing; readonly buffers: Uint8Array[] };
 
 /** What has happened since a worker's last poll. The worker also empties its heartbeat ring. */
 export interface Updates {
@@ -35,11 +43,18 @@ export interface Updates {
   /** Rows whose entry in the `ConnectionTable` has changed. */
   readonly changed: number[];
   readonly reports: Reports;
+  /** Those in the reports. */
+  readonly buffers: Uint8Array[];
   /** All capability names of the mesh, by bit. */
   readonly capabilities: readonly string[];
   readonly isStopping: boolean;
   /** The memory of the heartbeat ring; only for a first poll. */
   readonly ring: SharedArrayBuffer | undefined;
+}
+
+/** Whether a key or action can be one level of an MQTT topic. A broker disconnects a client for control characters. */
+export function isTopicLevel(text: string): boolean {
+  return /^[^/+#\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]{1,512}$/u.test(text);
 }
 
 /** Whether a worker's request to main is about devices. */

@@ -22,7 +22,7 @@ import type {
 import type { Hop, RecordedOperation, Trace } from "../../api/mesh/trace-api.ts";
 import type { Posted } from "../../named/events/notices.ts";
 import type { KnownOperation } from "../gateway/operation-records.ts";
-import type { FromDevice, ToDevice } from "../transport/device-relay.ts";
+import type { FromDevice, SessionFacts, ToDevice } from "../transport/device-relay.ts";
 
 /** How an inbox item was decided. */
 export interface InboxEnding extends Decision {
@@ -88,6 +88,7 @@ export interface Calls {
     claimed: readonly string[],
     joinedMs: number,
     schedules: boolean | undefined,
+    facts: SessionFacts | undefined,
   ): void;
   "devices.from"(from: string, items: readonly FromDevice[]): void;
   "devices.to"(from: string, items: readonly ToDevice[]): void;

@@ -1,5 +1,8 @@
 /** What the node that has a device's socket and the node that has its sector tell each other. Times are the sender's. */
-import type { Delivery, DeviceClock, DeviceError } from "../../api/named/devices.ts";
+import type { Delivery, DeviceClock, DeviceError, DeviceSession } from "../../api/named/devices.ts";
+
+/** What the sector's node needs to know of a session. A node of the first release sends none of it. */
+export type SessionFacts = Pick<DeviceSession, "queues" | "instance">;
 
 /** From the socket's node. `link` is the number that it gave the attach. */
 export type FromDevice =

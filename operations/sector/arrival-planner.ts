@@ -263,7 +263,7 @@ export class ArrivalPlanner implements TurnTimings {
     const waitedMs = isAlone
       ? nowMs - sentMs - turnMs
       : longestStallMs(threadDoubles, sentMs, nowMs);
-    const delayMs = nowMs - sentMs;
+    const delayMs = Math.min(nowMs - sentMs, this.#longestOwnMs(part, agent));
     const action = this.#actionAt(part, agent);
     if (action === undefined) {
       if (queuedWork === 0) this.selfReported.seen(agent, "operation", delayMs);
@@ -271,8 +271,25 @@ export class ArrivalPlanner implements TurnTimings {
     } else if (action.prepares && (queuedWork === 0 || turnMs !== undefined)) {
       // Behind other calls, only its own turn says anything about the action.
       const seen = this.#seen(queuedWork === 0 ? delayMs : (turnMs as number), 1, 0);
-      this.#leads?.observeAction(agent, action, seen, turnMs ?? delayMs - waitedMs);
+      this.#leads?.observeAction(
+        agent,
+        action,
+        seen,
+        Math.min(delayMs, turnMs ?? delayMs - waitedMs),
+      );
     }
+  }
+
+  /**
+   * In a large operation a device mostly waits for the traffic of the others, which `device-traffic.ts` allows for. Its
+   * own delay is at most its round trip and the processing time that it has just reported, ms.
+   */
+  #longestOwnMs(part: SectorOperation, agent: number): number {
+    const { topology, registry } = this.#thread.view;
+    if (!part.has(OperationFlag.LARGE) || !isDeviceRow(topology, registry, agent))
+      return Number.POSITIVE_INFINITY;
+    const processingMs = this.#cells.cellOf(agent)?.extras?.measured?.processingMs ?? Number.NaN;
+    return 2 * registry.latencyMs[agent] + processingMs + 1 || Number.POSITIVE_INFINITY;
   }
 
   /**

@@ -332,7 +332,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     }
     if (!this.#arrivalPlanner.knows(agent)) probes.probe(agent);
     const sendAtMs = this.#arrivalPlanner.plan(part, bit);
-    if (sendAtMs === Number.POSITIVE_INFINITY && !hasReturned) {
+    // A device runs an urgent call alongside its other work.
+    const maySkip = !hasReturned && !(part.priority === 3 && this.devices?.has(agent) === true);
+    if (sendAtMs === Number.POSITIVE_INFINITY && maySkip) {
       part.waitNoMoreFor(bit);
       this.#noteSkipped(part, bit);
     } else if (sendAtMs <= nowMs || sendAtMs === Number.POSITIVE_INFINITY) {

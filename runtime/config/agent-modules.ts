@@ -14,7 +14,7 @@ import {
 import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology.ts";
 import type { ModelPlan } from "../../named/llm/thread-model.ts";
 import { codeUrl } from "../../platform/package-files.ts";
-import { hasKinds, readRemoteKinds } from "./remote-kinds.ts";
+import { hasKinds, readRemoteKinds, workerSettingsOf } from "./remote-kinds.ts";
 
 /** Built-in agent kinds; `adapters/` has a module for each. */
 const KINDS: readonly string[] = ["a2a", "http", "human", "llm", "nats", "trace"];
@@ -58,7 +58,7 @@ export function readModules(
   const fixed = topology.startingClusters === 0 ? undefined : readFixedModules(options, topology);
   const named = {
     kinds: options.kinds === undefined ? undefined : moduleUrl(options.kinds, "kinds"),
-    remoteKinds: readRemoteKinds(options).map(({ name, idleMs }) => ({ name, idleMs })),
+    remoteKinds: readRemoteKinds(options).map(workerSettingsOf),
     llm: planModel(options.llm, fixed, threads),
   };
   if (fixed === undefined)

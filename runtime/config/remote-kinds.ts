@@ -2,6 +2,9 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { RemoteKind, RemoteKindOptions } from "../../api/named/devices.ts";
+import { IMPEDANCE_CLASSES, impedanceClassIndex } from "../../coordination/impedance-class.ts";
+import { checkMqttOptions } from "../../devices/mqtt/options.ts";
+import type { RemoteKindSettings } from "../../named/remote/protocol.ts";
 import { isKindName, MAX_KIND_BYTES } from "../../thread/names.ts";
 
 const FIELDS: readonly (keyof RemoteKindOptions)[] = [
@@ -10,6 +13,10 @@ const FIELDS: readonly (keyof RemoteKindOptions)[] = [
   "calls",
   "idleMs",
   "maxDevices",
+  "atMostOnce",
+  "impedanceClass",
+  "twin",
+  "mqtt",
 ];
 const DEFAULT_IDLE_MS = 600_000;
 const LEAST_IDLE_MS = 100;
@@ -35,6 +42,18 @@ export function readRemoteKinds({ remoteKinds, nodes }: MeshOptions): RemoteKind
     .map((name) => readKind(name, remoteKinds[name] ?? {}, nodes !== undefined));
 }
 
+/** What workers get of a remote kind. */
+export function workerSettingsOf(kind: RemoteKindPlan): RemoteKindSettings {
+  const { name, idleMs, atMostOnce, impedanceClass, mqtt } = kind;
+  return {
+    name,
+    idleMs,
+    ...(atMostOnce && { atMostOnce }),
+    ...(impedanceClass && { classIndex: impedanceClassIndex(impedanceClass) }),
+    ...(mqtt && { hasTopics: true }),
+  };
+}
+
 function readKind(name: string, options: RemoteKindOptions, hasNodes: boolean): RemoteKindPlan {
   if (!isKindName(name))
     throw new InvalidOptionError(
@@ -50,7 +69,14 @@ function readKind(name: string, options: RemoteKindOptions, hasNodes: boolean): 
   if (unknown !== undefined)
     throw new InvalidOptionError(at, unknown, `one of ${FIELDS.join(", ")}`);
   const { joinToken, maxDevices = 1, idleMs = DEFAULT_IDLE_MS } = options;
-  if (joinToken === undefined && hasNodes)
+  const { impedanceClass, twin, mqtt } = options;
+  const classes = IMPEDANCE_CLASSES.map((each) => each.name);
+  if (impedanceClass !== undefined && !classes.includes(impedanceClass))
+    throw new InvalidOptionError(`${at}.impedanceClass`, impedanceClass, classes.join(" or "));
+  if (twin !== undefined && typeof twin !== "string")
+    throw new InvalidOptionError(`${at}.twin`, twin, "the name of a kind");
+  if (mqtt !== undefined) checkMqttOptions(`${at}.mqtt`, mqtt);
+  else if (joinToken === undefined && hasNodes)
     throw new InvalidOptionError(`${at}.joinToken`, joinToken, "the same token on every node");
   if (joinToken !== undefined && (typeof joinToken !== "string" || joinToken === ""))
     throw new InvalidOptionError(`${at}.joinToken`, typeof joinToken, "a string that is not empty");
@@ -58,7 +84,7 @@ function readKind(name: string, options: RemoteKindOptions, hasNodes: boolean): 
     throw new InvalidOptionError(`${at}.idleMs`, idleMs, `${LEAST_IDLE_MS} to ${MOST_IDLE_MS} ms`);
   if (!Number.isInteger(maxDevices) || maxDevices < 1)
     throw new InvalidOptionError(`${at}.maxDevices`, maxDevices, "a whole number from 1 up");
-  for (const field of ["capabilities", "calls"] as const) {
+  for (const field of ["capabilities", "calls", "atMostOnce"] as const) {
     const names = options[field] ?? [];
     if (!Array.isArray(names) || names.some((each) => typeof each !== "string" || each === ""))
       throw new InvalidOptionError(`${at}.${field}`, names, "a list of names");

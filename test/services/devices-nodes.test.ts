@@ -3,12 +3,14 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { connect } from "@nats-io/transport-node";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { natsTransport } from "../../client/nats.ts";
 import { joinMesh } from "../../client/node.ts";
 import { until } from "../support/mesh.ts";
+import { startMosquitto, TASMOTA, tasmotaPlug } from "../support/mosquitto.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
@@ -40,7 +42,7 @@ beforeAll(async () => {
 afterAll(() => postgres?.stop());
 
 /** Starts a node whose clock is `apartMs` ahead. */
-async function startNode(server: NatsServer, name: string, apartMs = 0, mesh = "hall") {
+async function startNode(server: NatsServer, name: string, apartMs = 0, mesh = "hall", more = {}) {
   const options = {
     remoteKinds: { lamp: { joinToken: JOIN_TOKEN } },
     maxActive: 256,
@@ -57,6 +59,7 @@ async function startNode(server: NatsServer, name: string, apartMs = 0, mesh = "
       name,
       leaseMs: 4000,
     },
+    ...more,
   };
   const child = fork(
     new URL("../support/device-node.mjs", import.meta.url),
@@ -225,3 +228,35 @@ test("every node selects offline lamps, also after a takeover, and an abort name
   await until("two lamps are back", isActive(b, 2), PATIENCE_MS);
   expect(await b.ask("flashAll", "blue")).toMatchObject(partial);
 }, 600_000);
+
+testWith("nats-server", "postgresql", "mosquitto")(
+  "an MQTT device is served by one node, and by the other once that has left",
+  async () => {
+    await using server = await NatsServer.start();
+    const { url } = await startMosquitto(temporaryDirectory());
+    const keys = Array.from({ length: 12 }, (_, i) => `p${i}`);
+    const plugs = await Promise.all(keys.map((key) => tasmotaPlug(url, key)));
+    const start = (node) =>
+      startNode(server, node, 0, "plugs", {
+        kinds: fileURLToPath(new URL("../agents/twin-kinds.mjs", import.meta.url)),
+        remoteKinds: { plug: { twin: "twin", mqtt: { url, ...TASMOTA } } },
+      });
+    const [a, b] = [await start("a"), await start("b")];
+    const isBalanced = async () =>
+      Math.abs((await a.ask("sectors")) - (await b.ask("sectors"))) <= 1;
+    await until("the sectors are shared", isBalanced, PATIENCE_MS);
+    const callAll = (kind, ...call) =>
+      Promise.all(keys.map((key) => a.ask("call", `${kind}:${key}`, ...call)));
+    const readings = async () => (await callAll("twin", "log")).map((log) => log.filter(Number));
+    await callAll("plug", "POWER", ["ON"]);
+    for (const [i, { client }] of plugs.entries()) client.publish(`tele/p${i}/SENSOR`, "7");
+    await expect.poll(readings, { timeout: PATIENCE_MS }).toEqual(keys.map(() => [7]));
+    await b.ask("stop");
+    await callAll("plug", "POWER", ["OFF"]);
+    expect(plugs.map(({ commands }) => commands)).toEqual(
+      keys.map(() => ["POWER ON", "POWER OFF"]),
+    );
+    expect(await readings()).toEqual(keys.map(() => [7]));
+  },
+  240_000,
+);

@@ -54,6 +54,11 @@ export class Cable {
     for (const socket of this.#sockets) socket.destroy();
   }
 
+  /** The open connections lose all bytes from now on, and neither end is told. New ones work. */
+  blackHole(): void {
+    for (const socket of this.#sockets) socket.unpipe().removeAllListeners("data").resume();
+  }
+
   reconnect(): void {
     this.#isCut = false;
   }

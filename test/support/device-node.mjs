@@ -37,6 +37,7 @@ const actions = {
     const { unreached, isComplete } = await report;
     return { unreached, isComplete };
   },
+  call: (...call) => mesh.named.call(...call),
   revoke: (address) => mesh.devices.keys.revoke(address),
   stop: () => mesh.stop(),
 };

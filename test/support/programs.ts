@@ -3,12 +3,14 @@ import { spawnSync } from "node:child_process";
 import { type TestAPI, test } from "vitest";
 import { findChromium } from "../../bench/browser.ts";
 import { natsProgram } from "../../bench/nats-server.ts";
+import { MOSQUITTO } from "./mosquitto.ts";
 import { pgbouncerProgram } from "./pgbouncer.ts";
 import { postgresDirectory } from "./postgres-server.ts";
 
 export type ProgramName =
   | "chromium"
   | "curl"
+  | "mosquitto"
   | "nats-server"
   | "openssl"
   | "pgbouncer"
@@ -24,7 +26,7 @@ function onPath(program: string, debianPackage: string): () => void {
   };
 }
 
-/** A Python that has the packages of `examples/python-device`. Debian's may not be the first on the PATH. */
+/** A Python that has the packages of `client/python`. Debian's may not be the first on the PATH. */
 export function devicePython(): string {
   const found = ["python3", "/usr/bin/python3"].find(
     (python) => spawnSync(python, ["-c", "import websockets, cryptography"]).status === 0,
@@ -39,6 +41,7 @@ export function devicePython(): string {
 const FINDERS: Readonly<Record<ProgramName, () => unknown>> = {
   chromium: findChromium,
   curl: onPath("curl", "curl"),
+  mosquitto: onPath(MOSQUITTO, "mosquitto"),
   "nats-server": natsProgram,
   openssl: onPath("openssl", "openssl"),
   pgbouncer: pgbouncerProgram,

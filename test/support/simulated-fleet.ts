@@ -1,6 +1,7 @@
 // A test mesh with a hub, a join endpoint and simulated devices, all in virtual time.
+
+import { LocalDevices } from "../../devices/hub/hub.ts";
 import { openDevices } from "../../devices/open-devices.ts";
-import { LocalDevices } from "../../named/remote/hub.ts";
 import { watchAborts } from "../../runtime/named-agents.ts";
 import { readTestOptions } from "../../testing/options.ts";
 import { TestRun } from "../../testing/test-run.ts";

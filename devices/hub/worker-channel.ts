@@ -1,6 +1,7 @@
+import { buffersIn } from "../../named/remote/buffers.ts";
+import { HeartbeatWriter } from "../../named/remote/heartbeat-ring.ts";
+import { REPORT_ITEMS, type Reports, type Updates } from "../../named/remote/protocol.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { HeartbeatWriter } from "./heartbeat-ring.ts";
-import { REPORT_ITEMS, type Reports, type Updates } from "./protocol.ts";
 
 /** Heartbeats wait up to this long for the worker, ms, except the first of a connection. Waking it costs as much as hundreds of them. */
 const HEARTBEAT_DELAY_MS = 1000;
@@ -30,6 +31,9 @@ export class WorkerChannel {
   #joining = new Set<string>();
   #changed = new Set<number>();
   #reports: Reports = [];
+  #lastId: string | undefined;
+  /** The reports' values that may contain a Buffer. */
+  readonly #objects: unknown[] = [];
   /** Settle when the worker has applied the updates that it has not been sent, and those that it has. */
   #unsent: Confirmation | undefined;
   #unconfirmed: Confirmation | undefined;
@@ -81,7 +85,9 @@ export class WorkerChannel {
   /** False if the report was dropped. */
   report(type: number, row: number, hash: number, id: string, value: unknown, ms: number): boolean {
     if (this.#reports.length >= MAX_REPORTS * REPORT_ITEMS) return false;
-    this.#reports.push(type, row, hash, id, value, ms);
+    this.#reports.push(type, row, hash, id === this.#lastId ? 0 : id, value, ms);
+    this.#lastId = id;
+    if (typeof value === "object") this.#objects.push(value);
     this.wake();
     return true;
   }
@@ -127,6 +133,7 @@ export class WorkerChannel {
       joining: [...this.#joining],
       changed: [...this.#changed],
       reports: this.#reports,
+      buffers: buffersIn(this.#objects.splice(0)),
       ring: this.#isFirst ? this.#ring.memory : undefined,
     });
     this.#answer = undefined;
@@ -134,6 +141,7 @@ export class WorkerChannel {
     this.#joining = new Set();
     this.#changed = new Set();
     this.#reports = [];
+    this.#lastId = undefined;
     this.#unconfirmed = this.#unsent;
     this.#unsent = undefined;
   }

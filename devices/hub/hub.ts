@@ -7,19 +7,22 @@ import type {
   DeviceSession,
   RemoteKind,
 } from "../../api/named/devices.ts";
-import type { NamedAgents } from "../../api/named/named-agents.ts";
 import { bitsOf, type GrowingCapabilityTable } from "../../coordination/capability.ts";
 import { sectorsOfShard } from "../../coordination/placement.ts";
 import { coordinatorOf } from "../../coordination/topology.ts";
+import { restoreBuffers } from "../../named/remote/buffers.ts";
+import { ConnectionTable } from "../../named/remote/connection-table.ts";
+import { type DeviceRequest, OUTGOING_ITEMS } from "../../named/remote/protocol.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { NameTable } from "../../thread/name-table.ts";
 import { checkKey, hashOf, sectorOfHash } from "../../thread/names.ts";
-import { ConnectionTable } from "./connection-table.ts";
-import { CapabilityGrants, checkCall } from "./grants.ts";
+import { type Callees, DeviceCalls } from "./device-calls.ts";
+import { CapabilityGrants } from "./grants.ts";
 import { Link, type LinkOwner } from "./link.ts";
-import { type DeviceRequest, OUTGOING_ITEMS } from "./protocol.ts";
+import { Twins } from "./twins.ts";
+import { limitedWarnings, type Warn } from "./warnings.ts";
 import { WorkerChannel } from "./worker-channel.ts";
 
 /** Heartbeats that a device misses before it is offline, and how often in a period that is checked. */
@@ -31,13 +34,13 @@ const BIND_BACK_OFF = { firstMs: 10, mostMs: 500 };
 
 /** The dependencies of {@link LocalDevices}. */
 export interface HubParts {
-  readonly thread: Pick<ThreadContext, "plan" | "view">;
+  readonly thread: Pick<ThreadContext, "plan" | "view" | "ports">;
   readonly kinds: ReadonlyMap<string, RemoteKind>;
   /** The named rows' shared memory. */
   readonly shared: SharedArrayBuffer;
   /** Main's capability tables. */
   readonly capabilities: readonly GrowingCapabilityTable[];
-  readonly named: Pick<NamedAgents, "call">;
+  readonly named: Callees;
   readonly later: Scheduler;
   readonly soon: (act: () => void) => void;
 }
@@ -49,6 +52,9 @@ export interface HubParts {
 export class LocalDevices implements DeviceHub {
   readonly kinds: ReadonlyMap<string, RemoteKind>;
   readonly heartbeatMs: number;
+  readonly twins: Twins;
+  readonly warn: Warn;
+  readonly #calls: DeviceCalls;
   readonly #parts: HubParts;
   readonly #names: NameTable;
   readonly #connections: ConnectionTable;
@@ -63,7 +69,7 @@ export class LocalDevices implements DeviceHub {
     revive: (link) => this.#revive(link),
     renew: (link) => this.#goOnline(link, link.row),
     detach: (link) => this.#detach(link),
-    call: (link, ...call) => this.call(link.isDetached ? undefined : link.kind, ...call),
+    call: (link, ...call) => this.call(link.isDetached ? undefined : link.name, ...call),
   };
   #lastConnection = 0;
   #cancelCheck: (() => void) | undefined;
@@ -75,6 +81,9 @@ export class LocalDevices implements DeviceHub {
     const { topology } = thread.view;
     this.#parts = parts;
     this.kinds = parts.kinds;
+    this.warn = limitedWarnings(thread.ports);
+    this.twins = new Twins(parts.named, this.warn);
+    this.#calls = new DeviceCalls({ ...parts, view: thread.view });
     this.heartbeatMs = heartbeatMs;
     this.#linkOfRow = new Array(topology.agents).fill(undefined);
     this.#names = new NameTable(shared, topology);
@@ -96,6 +105,11 @@ export class LocalDevices implements DeviceHub {
     return this.#connections.heartbeats.reduce((sum, count) => sum + count, 0);
   }
 
+  /** While the mesh stops: the messages that wait for offline devices until the next start. */
+  get deferredMessages(): number {
+    return this.#connections.deferred.reduce((sum, count) => sum + count, 0);
+  }
+
   /** The kind, and the capabilities that a device of it gets. Throws as {@link attach} rejects. */
   admit(kind: string, key: string, claimed: readonly string[]): [RemoteKind, string[]] {
     const found = this.kinds.get(kind);
@@ -105,7 +119,7 @@ export class LocalDevices implements DeviceHub {
     }
     checkKey(key);
     if (this.#state === "stopped") throw unavailable(`${kind}:${key}`, "the mesh has stopped");
-    return [found, this.#grants.grant(found, claimed)];
+    return [found, this.#grants.grant(found, claimed, this.warn)];
   }
 
   async attach(
@@ -120,9 +134,9 @@ export class LocalDevices implements DeviceHub {
     const facts = { name, kind, capabilities, session, channel };
     const link = new Link(this.#owner, facts);
     const previous = this.#links.get(name);
+    this.#links.set(name, link);
     previous?.outbox.replace();
     previous?.detach();
-    this.#links.set(name, link);
     this.#scheduleCheck();
     const problem = await this.#bind(link);
     if (problem !== undefined) {
@@ -141,12 +155,12 @@ export class LocalDevices implements DeviceHub {
       for (let attempt = 0; attempt < BIND_ATTEMPTS; attempt++) {
         if (attempt > 1) await this.#pause(backOffMs(BIND_BACK_OFF, attempt - 1));
         if (link.isDetached) break;
-        if (!this.#isHere(name)) return "its sector does not run on this node now";
+        if (!this.isHere(name)) return "its sector does not run on this node now";
         const row = this.#names.rowOf(name);
         if (row < 0) channel.join(name);
         else this.#goOnline(link, row);
         if (!(await channel.applied())) return "its worker is frozen or does not answer";
-        if (this.#hasRow(link)) return undefined;
+        if (this.#hasRow(link)) return void this.twins.online(link.kind, name);
         this.#goOffline(link);
       }
       if (link.isDetached) return "it has joined again, or the mesh has stopped";
@@ -184,7 +198,10 @@ export class LocalDevices implements DeviceHub {
     link.isDetached = true;
     link.outbox.close();
     this.#goOffline(link);
+    // A device that has replaced its connection was never offline.
+    if (this.#links.get(link.name) !== link) return;
     this.#links.delete(link.name);
+    this.twins.offline(link.name, !this.isHere(link.name));
   }
 
   /** A worker may unload an agent just before it learns that it is online, and a sector that returns starts empty. */
@@ -203,29 +220,29 @@ export class LocalDevices implements DeviceHub {
   /** Checks are counted, not timed, so a pause of this thread is not taken for the devices' silence. */
   #check(link: Link): void {
     if (link.row < 0 || link.isBinding) return;
-    if (++link.silentChecks > MISSED_HEARTBEATS * CHECKS_PER_HEARTBEAT) this.#goOffline(link);
-    else if (!this.#hasRow(link)) {
+    if (++link.silentChecks > MISSED_HEARTBEATS * CHECKS_PER_HEARTBEAT) {
+      this.#goOffline(link);
+      this.twins.offline(link.name, !this.isHere(link.name));
+    } else if (!this.#hasRow(link)) {
       this.#goOffline(link);
       this.#revive(link);
     }
   }
 
-  /** A call of a named agent by a device of the kind `caller`, which is undefined once the device is detached. */
+  /** A call of a named agent by the device `caller`, which is undefined once the device is detached. */
   async call(
-    caller: RemoteKind | undefined,
-    ...[kind, key, action, args, { timeoutMs } = {}]: Parameters<DeviceLink["call"]>
+    caller: string | undefined,
+    ...call: Parameters<DeviceLink["call"]>
   ): Promise<unknown> {
     if (caller === undefined) throw unavailable("the caller", "it is no longer joined");
-    // The first colon ends the kind.
-    checkCall(caller, kind.split(":")[0], this.kinds);
-    const options = timeoutMs === undefined ? {} : { timeoutMs };
-    return this.#parts.named.call(`${kind}:${key}`, action, args, options);
+    return this.#calls.call(caller, ...call);
   }
 
   /** Carries out a worker's request. */
   async serve(request: DeviceRequest): Promise<unknown> {
     if (request.devices === "poll") return this.#channels[request.thread - 1].poll(request.isFirst);
     const { messages } = request;
+    restoreBuffers(request.buffers);
     for (let at = 0; at < messages.length; at += OUTGOING_ITEMS) {
       const link = this.#linkOfRow[messages[at] as number];
       // Otherwise the worker is about to learn of the change, and sends the message again then.
@@ -248,8 +265,9 @@ export class LocalDevices implements DeviceHub {
     return () => this.#stopListeners.delete(listener);
   }
 
-  /** The mesh drains, and must not wait for devices that are offline. */
+  /** The mesh is about to drain, and must not wait for devices that are offline. Call it while it accepts calls. */
   beginStop(): void {
+    this.twins.close(this.#parts.thread.plan.hasNodes === true);
     this.#state = "stopping";
     for (const channel of this.#channels) channel.wake();
   }
@@ -267,7 +285,8 @@ export class LocalDevices implements DeviceHub {
     return sectorOfHash(hashOf(name), this.#parts.thread.view.topology.sectors);
   }
 
-  #isHere(name: string): boolean {
+  /** Whether this node runs the agent's sector. */
+  isHere(name: string): boolean {
     const { topology, placement } = this.#parts.thread.view;
     return placement[coordinatorOf(topology, this.#sectorOf(name))] !== 0;
   }

@@ -1,5 +1,5 @@
 import type { Delivery, DeviceLink, DeviceSession } from "../../api/named/devices.ts";
-import type { FromDevice, ToDevice } from "../transport/device-relay.ts";
+import type { FromDevice, SessionFacts, ToDevice } from "../../nodes/transport/device-relay.ts";
 import { RelayQueue } from "./relay-queue.ts";
 
 /** A device's clock estimate, which only `inspect` reads, goes with one heartbeat in this many. */
@@ -24,6 +24,7 @@ export interface RelayCalls {
     claimed: readonly string[],
     joinedMs: number,
     schedules: boolean,
+    facts: SessionFacts,
   ): Promise<unknown>;
   send(items: readonly FromDevice[]): Promise<unknown>;
 }
@@ -59,7 +60,8 @@ export class RelayedLinks {
     const link = this.#linkOf(id, session);
     this.#sessions.set(id, session);
     try {
-      await this.#calls.attach(id, kind, key, claimed, joinedMs, session.schedules === true);
+      const { schedules = false, queues, instance } = session;
+      await this.#calls.attach(id, kind, key, claimed, joinedMs, schedules, { queues, instance });
     } catch (error) {
       // It may succeed after the timeout.
       link.detach();

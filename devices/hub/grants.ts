@@ -4,6 +4,7 @@ import type { RemoteKind } from "../../api/named/devices.ts";
 import { indexOfAddress } from "../../coordination/address.ts";
 import { type GrowingCapabilityTable, MAX_CAPABILITIES } from "../../coordination/capability.ts";
 import type { Topology } from "../../coordination/topology.ts";
+import type { Warn } from "./warnings.ts";
 
 /** No colon and no `CLASS_`, so that a claimed name cannot change the meaning of a selection. */
 const CLAIMABLE = /^(?!CLASS_|all$|best_available$)[A-Za-z][\w.-]{0,63}$/;
@@ -29,7 +30,7 @@ export class CapabilityGrants {
   }
 
   /** Throws InvalidOptionError for a name that no device can have. */
-  grant({ capabilities: listed }: RemoteKind, claimed: readonly string[]): string[] {
+  grant({ capabilities: listed }: RemoteKind, claimed: readonly string[], warn: Warn): string[] {
     const names = [...new Set(claimed)];
     if (listed !== undefined || !this.#allowsNew)
       return names.filter((name) => listed?.includes(name));
@@ -40,12 +41,13 @@ export class CapabilityGrants {
       const expected = "a name of up to 64 letters, digits, _, . and - that is no selection";
       throw new InvalidOptionError("capabilities", name, expected);
     }
-    if (this.table.names.length + added.length > MAX_CAPABILITIES) {
-      const expected = `names that the mesh already has, because it can have only ${MAX_CAPABILITIES}`;
-      throw new InvalidOptionError("capabilities", added.join(", "), expected);
+    const refused = added.splice(MAX_CAPABILITIES - this.table.names.length);
+    if (refused.length > 0) {
+      const text = `a mesh has at most ${MAX_CAPABILITIES} capabilities, so a device joined without some; group devices by tags`;
+      warn({ capabilities: refused }, text);
     }
     for (const table of this.#tables) for (const name of added) table.add(name);
-    return granted;
+    return granted.filter((name) => !refused.includes(name));
   }
 }
 

@@ -2,12 +2,12 @@ import type { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { DeviceHub, DeviceLink, DeviceSession, RemoteKind } from "../../api/named/devices.ts";
 import { sectorAddress } from "../../coordination/address.ts";
-import { type LocalDevices, unavailable } from "../../named/remote/hub.ts";
+import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
+import type { NodeClient } from "../../nodes/services/node-client.ts";
+import { nameOf } from "../../nodes/transport/node-message.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { hashOf, sectorOfHash } from "../../thread/names.ts";
-import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
-import type { NodeClient } from "../services/node-client.ts";
-import { nameOf } from "../transport/node-message.ts";
+import { type LocalDevices, unavailable } from "../hub/hub.ts";
 import { LatestJoins } from "./latest-joins.ts";
 import { RelayedLinks, type RelayedSession, type Uplink } from "./relayed-links.ts";
 import { RelayedSessions } from "./relayed-sessions.ts";
@@ -58,14 +58,14 @@ export class DistributedDevices implements DeviceHub {
       forget: (link) => this.#links.delete(link),
     };
     nodes.handle({
-      "devices.attach": (from, link, kind, key, claimed, joinedMs, schedules) =>
+      "devices.attach": (from, link, kind, key, claimed, joinedMs, schedules, facts) =>
         this.#peerOf(from).sessions.attach(
           link,
           kind,
           key,
           claimed,
           joinedMs - endpoint.offsetOf(from),
-          schedules,
+          { ...facts, schedules },
         ),
       "devices.from": (from, items) =>
         this.#peerOf(from).sessions.receive(items, endpoint.offsetOf(from)),

@@ -1,11 +1,11 @@
 import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { KindSelections } from "../../named/kind-selections.ts";
 import type { Gather, GatherEnd } from "../../operations/orchestrator/gather.ts";
 import type { GatherWatcher } from "../../operations/orchestrator/scatter-gather.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadPorts } from "../../thread/context.ts";
-import type { KindSelections } from "../kind-selections.ts";
 
 /** Time that devices get to confirm an abort, and the first delay between two checks, which doubles; ms. */
 const CONFIRM_MS = 2000;

@@ -4,9 +4,9 @@ import type {
   DeviceSession,
   RemoteKind,
 } from "../../api/named/devices.ts";
+import type { Connection } from "../../named/remote/connection-table.ts";
+import { ReportType } from "../../named/remote/protocol.ts";
 import { hashOf } from "../../thread/names.ts";
-import type { Connection } from "./connection-table.ts";
-import { ReportType } from "./protocol.ts";
 import { SessionOutbox } from "./session-outbox.ts";
 import type { WorkerChannel } from "./worker-channel.ts";
 
@@ -40,6 +40,8 @@ export class Link implements DeviceLink, Connection {
   readonly channel: WorkerChannel;
   readonly outbox: SessionOutbox;
   readonly schedules: boolean;
+  readonly queues: boolean;
+  readonly instance: number;
   readonly #owner: LinkOwner;
   /** Its agent's row; −1 while the device is offline. */
   row = -1;
@@ -60,6 +62,8 @@ export class Link implements DeviceLink, Connection {
     this.capabilities = facts.capabilities;
     this.session = facts.session;
     this.schedules = facts.session.schedules === true;
+    this.queues = facts.session.queues === true;
+    this.instance = hashOf(facts.session.instance ?? "") | 0 || 1;
     this.channel = facts.channel;
     this.outbox = new SessionOutbox(facts.session, this);
   }

@@ -1,5 +1,5 @@
 import type { DeviceClock, DeviceSession } from "../../api/named/devices.ts";
-import type { FromDevice, ToDevice } from "../transport/device-relay.ts";
+import type { FromDevice, SessionFacts, ToDevice } from "../../nodes/transport/device-relay.ts";
 import type { LatestJoins } from "./latest-joins.ts";
 import { RelayQueue } from "./relay-queue.ts";
 import type { Uplink } from "./relayed-links.ts";
@@ -33,11 +33,11 @@ export class RelayedSessions {
     key: string,
     claimed: readonly string[],
     joinedMs: number,
-    schedules: boolean | undefined,
+    facts: SessionFacts & Pick<DeviceSession, "schedules">,
   ): Promise<void> {
     const device: Relayed = {};
     const session: DeviceSession = {
-      schedules,
+      ...facts,
       deliver: (delivery) => this.#queue.push(["deliver", id, delivery]),
       cancel: (message) => this.#queue.push(["cancel", id, message]),
       replaced: () => {

@@ -5,14 +5,14 @@ import type {
   DeviceSession,
   RemoteKind,
 } from "../../api/named/devices.ts";
-import { SessionOutbox } from "../../named/remote/session-outbox.ts";
+import { SessionOutbox } from "../hub/session-outbox.ts";
 import type { RelayedSession, Uplink } from "./relayed-links.ts";
 
 /** What a routed link asks of its node. */
 export interface Router {
   /** Attaches on the node that has the sector now, whose link key is `host`. */
   connect(link: RoutedLink, host: string, session: RelayedSession): Promise<Uplink>;
-  call(caller: RemoteKind | undefined, ...call: Parameters<DeviceLink["call"]>): Promise<unknown>;
+  call(caller: string | undefined, ...call: Parameters<DeviceLink["call"]>): Promise<unknown>;
   forget(link: RoutedLink): void;
 }
 
@@ -74,6 +74,8 @@ export class RoutedLink implements DeviceLink {
     };
     return {
       schedules: this.facts.session.schedules,
+      queues: this.facts.session.queues,
+      instance: this.facts.session.instance,
       deliver: send,
       cancel: send,
       clock: () => (this.outbox.isOpen ? this.facts.session.clock() : undefined),
@@ -125,7 +127,8 @@ export class RoutedLink implements DeviceLink {
   }
 
   call(...call: Parameters<DeviceLink["call"]>): Promise<unknown> {
-    return this.#router.call(this.isDetached ? undefined : this.facts.kind, ...call);
+    const { kind, key } = this.facts;
+    return this.#router.call(this.isDetached ? undefined : `${kind.name}:${key}`, ...call);
   }
 
   detach(): void {

@@ -1,5 +1,5 @@
 import type { DeviceHub, DeviceSession } from "../../api/named/devices.ts";
-import { unavailable } from "../../named/remote/hub.ts";
+import { unavailable } from "../hub/hub.ts";
 import type { Uplink } from "./relayed-links.ts";
 
 /**

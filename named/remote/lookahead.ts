@@ -1,0 +1,106 @@
+import type { AgentCell } from "../../actors/cell.ts";
+import type { Delivery } from "../../api/named/devices.ts";
+import { FrameKind, frameKind } from "../../mailbox/frame.ts";
+import { EMPTY } from "../../mailbox/mailboxes.ts";
+import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import type { Activation } from "../activation.ts";
+import type { NamedThread } from "../thread.ts";
+import { isCallOf, slotDelivery } from "./deliveries.ts";
+import type { DeviceRows } from "./device-rows.ts";
+import type { OpenMessages } from "./open-messages.ts";
+
+/** The one-way calls that a device gets ahead of their turns, and their bytes. A client remembers 256 ids. */
+const [MAX_AHEAD, MAX_AHEAD_BYTES] = [96, 256 * 1024];
+/** Entries of one priority that are looked at. Interrupted turns may have returned to the front. */
+const WINDOW = MAX_AHEAD + 32;
+
+/**
+ * Sends a device the one-way calls that wait behind its agent's turn, so that they share a round trip. They stay in the
+ * mailbox, and each still has its turn, which finds the device's report.
+ */
+export class Lookahead {
+  readonly #thread: NamedThread;
+  readonly #rows: DeviceRows;
+  readonly #messages: OpenMessages;
+
+  constructor(thread: NamedThread, rows: DeviceRows, messages: OpenMessages) {
+    this.#thread = thread;
+    this.#rows = rows;
+    this.#messages = messages;
+  }
+
+  /**
+   * Cancels the messages that have left the mailbox without a turn, as an aborted or dropped one does. With the `cell`
+   * of a waiting turn, sends the next ones. Returns whether the device has any that wait for their turns.
+   */
+  update(activation: Activation, cell: AgentCell | undefined): boolean {
+    const { row } = activation;
+    const { overflow, routes } = this.#thread.view;
+    const isOpen = cell !== undefined && this.#rows.queues(row) && routes.marks[row] === 0;
+    const entries = [3, 2, 1, 0].flatMap((priority) =>
+      this.#firstEntries(row, priority, isOpen ? cell : undefined),
+    );
+    const ranks = new Set(entries.map((entry) => overflow.rankOf(entry)));
+    const ahead = this.#messages.aheadOf(row);
+    for (const [rank, message] of ahead) {
+      if (ranks.has(rank)) continue;
+      ahead.delete(rank);
+      this.#messages.withdraw(activation, message);
+    }
+    let bytes = 0;
+    for (const entry of isOpen ? entries : []) {
+      bytes += overflow.lengthOf(entry);
+      if (bytes > MAX_AHEAD_BYTES || ahead.size >= MAX_AHEAD) break;
+      const rank = overflow.rankOf(entry);
+      const known = ahead.get(rank);
+      if (known?.isEnded || known?.connection === this.#rows.connectionOf(row)) continue;
+      const delivery = known === undefined ? this.#oneWayCall(activation, entry) : undefined;
+      if (delivery === undefined) break;
+      const message = this.#messages.add(row, delivery, undefined);
+      message.rank = rank;
+      ahead.set(rank, message);
+    }
+    return ahead.size > 0;
+  }
+
+  /** With a `cell`, one-way calls come back from the overflow while custody has space. */
+  #firstEntries(row: number, priority: number, cell: AgentCell | undefined): MessageEntry[] {
+    const { mailboxes, inbox, view } = this.#thread;
+    const { overflow } = view;
+    const entries: MessageEntry[] = [];
+    for (let bytes = 0; entries.length < WINDOW; ) {
+      const entry = mailboxes.popOldest(row, priority);
+      if (entry === EMPTY) break;
+      bytes += overflow.lengthOf(entry);
+      const isWanted = isOverflowed(entry) && bytes <= MAX_AHEAD_BYTES && this.#isTell(entry);
+      const isLoaded = isWanted && cell !== undefined && inbox.overflow.mayStay(cell.slot);
+      const slot = isLoaded ? inbox.overflow.loadForTurn(row, entry) : FULL;
+      entries.push(slot === FULL ? entry : slot);
+    }
+    for (const entry of entries.toReversed()) {
+      const isShared = frameKind(overflow.typeOf(entry)) === FrameKind.OPERATION;
+      mailboxes.pushFront(row, priority, entry, isShared ? 0 : overflow.lengthOf(entry));
+    }
+    return entries;
+  }
+
+  #isTell(entry: MessageEntry): boolean {
+    return frameKind(this.#thread.view.overflow.typeOf(entry)) === FrameKind.TELL;
+  }
+
+  /** Undefined for a message that must wait for its turn. */
+  #oneWayCall(activation: Activation, entry: MessageEntry): Delivery | undefined {
+    if (isOverflowed(entry) || !this.#isTell(entry)) return undefined;
+    try {
+      const payload = this.#thread.payloadReader.decodeSlot(entry);
+      if (!isCallOf(payload, activation)) return undefined;
+      const delivery = slotDelivery(this.#thread.view, entry, payload, true);
+      const isAlone = delivery.urgent || this.#messages.isAtMostOnce(activation.row, delivery);
+      return isAlone ? undefined : delivery;
+    } catch {
+      // Its turn makes it a dead letter.
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,181 @@
+// What the mesh does for devices on bad links. `test/services/device-conformance.test.ts` has the clients' part.
+import { once } from "node:events";
+import { get } from "node:https";
+import { expect, onTestFinished, test } from "vitest";
+import { WebSocket } from "ws";
+import { createGateway, fileKeyStore, joinMesh } from "../../dist/client/node.js";
+import { serveMesh } from "../../dist/index.js";
+import { Cable } from "../support/cable.ts";
+import { selfSigned } from "../support/certificate.ts";
+import { until } from "../support/mesh.ts";
+import { startNamed, temporaryDirectory } from "../support/named.ts";
+
+const joinToken = "a-join-token-for-the-tests";
+const kinds = new URL("../agents/twin-kinds.mjs", import.meta.url);
+const eventually = (read) => expect.poll(read, { timeout: 20_000, interval: 10 });
+const numbers = (length) => Array.from({ length }, (_, i) => i);
+
+async function served(lamp = {}, options = {}) {
+  const remoteKinds = { lamp: { joinToken, ...lamp } };
+  const mesh = await startNamed({ kinds, maxActive: 1000, remoteKinds, ...options });
+  const server = await serveMesh(mesh);
+  onTestFinished(() => server.close().then(() => mesh.stop({ deadlineMs: 0 })));
+  const connection = { url: server.origin, joinToken, keyStore: new Map() };
+  async function join(key, device = {}) {
+    const link = await joinMesh({ ...connection, kind: "lamp", key, onStatus() {}, ...device });
+    onTestFinished(() => link.close());
+    return link;
+  }
+  return { mesh, join, connection, port: Number(new URL(server.origin).port) };
+}
+
+test("a backlog of one-way calls takes few round trips, also from the overflow", async () => {
+  const { mesh } = await served({}, { mailbox: { maxMessages: 16 } });
+  const got = [];
+  const session = { queues: true, deliver: (each) => got.push(each), cancel() {}, clock() {} };
+  await mesh.get("twin", "a").notify(400);
+  const link = await mesh.devices.attach("lamp", "a", [], session);
+  for (let answered = 0; answered < 400; ) {
+    await until("many are on their way", () => got.length >= Math.min(400, answered + 50));
+    for (; answered < got.length; answered++) link.acted(got[answered].id, 0, undefined);
+  }
+  expect(got.map(({ args }) => args[0])).toEqual(numbers(400));
+});
+
+test("urgent calls reach a fleet during a long action, which still answers or is aborted", async () => {
+  const { mesh, join } = await served();
+  const moves = [];
+  const move = ({ signal }) => new Promise((resolve) => moves.push({ signal, resolve }));
+  await join("crane", { actions: { move, stop: () => "stopped", wait: move } });
+  const moving = mesh.all("lamp").move();
+  await until("it moves", () => moves[0]);
+  for (const at of ["now", "in 1s"])
+    expect((await mesh.all("lamp", { at, priority: 3 }).stop()).values.get("crane")).toBe(
+      "stopped",
+    );
+  moves[0].resolve("arrived");
+  expect((await moving).values.get("crane")).toBe("arrived");
+
+  for (const handle of [(o) => mesh.all("lamp", o), (o) => mesh.get("lamp", "crane", o)]) {
+    const abort = new AbortController();
+    moves.length = 0;
+    handle({ signal: abort.signal })
+      .move()
+      .catch(() => {});
+    await until("it moves", () => moves[0]);
+    const urgent = mesh.get("lamp", "crane", { priority: 3 }).wait();
+    await until("the urgent call runs", () => moves[1]);
+    abort.abort();
+    moves[1].resolve(1);
+    await Promise.all([urgent, until("it is aborted", () => moves[0].signal.aborted)]);
+    expect(moves).toHaveLength(2);
+  }
+});
+
+test("an atMostOnce action is not repeated after a restart of the device or of the mesh", async () => {
+  const [lamp, options] = [{ atMostOnce: ["feed"] }, { dataDir: temporaryDirectory() }];
+  const { mesh, join } = await served(lamp, options);
+  let runs = 0;
+  const device = {
+    keyStore: new Map(),
+    actions: { feed: () => new Promise(() => runs++), runs: () => runs },
+  };
+  const feeding = mesh
+    .get("lamp", "a")
+    .feed()
+    .catch(({ code }) => code);
+  await join("a", device);
+  await until("it runs", () => runs === 1);
+  const second = await join("a", device);
+  expect(await feeding).toBe("MESH_CALL_UNCERTAIN");
+  await mesh.get("lamp", "a", { oneWay: true }).feed();
+  await until("it runs", () => runs === 2);
+  await second.close();
+  await mesh.stop();
+  const again = await served(lamp, options);
+  await again.join("a", device);
+  expect(await again.mesh.get("lamp", "a").runs()).toBe(2);
+});
+
+test("a stop leaves the calls of an offline device to the next start, and tells the twins", async () => {
+  const [lamp, options] = [{ twin: "twin" }, { dataDir: temporaryDirectory() }];
+  const { mesh, join } = await served(lamp, options);
+  await (await join("b")).close();
+  await eventually(() => mesh.get("twin", "b").log()).toEqual(["online", "offline"]);
+  await join("b");
+  await join("b");
+  await mesh.get("twin", "a").notify(3);
+  await mesh.stop({ deadlineMs: 3_600_000 });
+  const again = await served(lamp, options);
+  const notes = [];
+  await again.join("a", { actions: { note: (_, i) => notes.push(i) } });
+  await eventually(() => notes).toEqual([0, 1, 2]);
+  expect(await again.mesh.get("twin", "b").log()).toEqual([
+    "online",
+    "offline",
+    "online",
+    "offline",
+  ]);
+});
+
+test("one-way calls wait in a limited queue on disk, over a restart of the device", async () => {
+  const { mesh, join, port } = await served();
+  const cable = await Cable.to(port);
+  onTestFinished(() => cable.close());
+  const errors = [];
+  const store = fileKeyStore(temporaryDirectory());
+  const queue = { store, maxCalls: 60, onError: ({ code }) => errors.push(code) };
+  const link = await join("a", { url: `ws://127.0.0.1:${cable.port}`, queue });
+  cable.cut();
+  await until("it is offline", () => link.status === "offline");
+  const twin = link.get("twin", "a", { oneWay: true });
+  await Promise.all([twin.fly(), ...numbers(59).map((i) => twin.report(i))]);
+  await expect(twin.report(59)).rejects.toMatchObject({ code: "MESH_QUEUE_FULL" });
+  await link.close();
+  await (await join("a", { queue })).close();
+  await (await join("a", { queue })).get("twin", "a", { oneWay: true }).report(59);
+  await eventually(() => mesh.get("twin", "a").log()).toEqual(numbers(60));
+  expect(errors).toEqual(["MESH_UNKNOWN_ACTION"]);
+});
+
+test("undefined arguments arrive, and devices that await each other are refused", async () => {
+  const { mesh, join } = await served({ calls: ["lamp"] });
+  const links = {};
+  const pass = ({ key }, next, ...rest) => links[key].get("lamp", next).pass(...rest);
+  for (const key of ["a", "b"])
+    links[key] = await join(key, { actions: { pass, list: (_, ...args) => args } });
+  const args = [undefined, { a: undefined }, new Uint8Array(1)];
+  expect(await links.a.get("lamp", "b").list(...args)).toStrictEqual(args);
+  await expect(mesh.get("lamp", "a").pass("b", "a")).rejects.toMatchObject({
+    code: "MESH_ASK_CYCLE",
+  });
+});
+
+test("a device joins without a 65th capability, in its kind's class", async () => {
+  const { mesh, connection } = await served({ impedanceClass: "CLASS_C_PERSISTENT" });
+  await using gateway = createGateway(connection);
+  const capabilities = numbers(64).map((i) => `room-${i}`);
+  await gateway.join({ kind: "lamp", key: "a", capabilities });
+  const link = await gateway.join({ kind: "lamp", key: "b", capabilities: ["room-1", "attic"] });
+  expect(link.capabilities).toEqual(["room-1"]);
+  expect(JSON.stringify(await mesh.inspect("lamp:b"))).toContain("CLASS_C_PERSISTENT");
+});
+
+test("a join token that a restart would lose is warned of, and a twin must be a kind", async () => {
+  const { mesh } = await served({ joinToken: undefined }, { log: "warn" });
+  expect(JSON.stringify(mesh.logs())).toContain("set remoteKinds.lamp.joinToken");
+  await expect(served({ twin: "lamp" })).rejects.toThrow("lamp.twin: expected a kind");
+});
+
+test("TLS 1.2 reaches the join endpoint, and nothing else", async () => {
+  const { mesh } = await served();
+  const tls = selfSigned("localhost");
+  await using server = await serveMesh(mesh, { tls });
+  const host = `localhost:${new URL(server.origin).port}`;
+  const old = { ca: tls.cert, maxVersion: "TLSv1.2" } as const;
+  const socket = new WebSocket(`wss://${host}/join`, old);
+  await once(socket, "open");
+  socket.terminate();
+  const [response] = await once(get(`https://${host}/`, old), "response");
+  expect(`${await response.toArray()}`).toContain("only /join accepts TLS 1.2");
+});
