@@ -91,7 +91,9 @@ testWith("python3-websockets")(
     const { values } = await mesh.all("lamp", { at }).flash("red");
     expect([...values]).toEqual([["gärten", "red"]]);
     expect(await printedMs).toBeGreaterThan(at.getTime() - 500);
-    await expect(mesh.get("lamp", "gärten").dim()).rejects.toThrow(/expected flash and a color/);
+    await expect(mesh.get("lamp", "gärten").dim()).rejects.toThrow(
+      /expected one of lamp \(flash\)/,
+    );
 
     cable.cut();
     cable.reconnect();
