@@ -1,11 +1,16 @@
-// A fleet of devices that only join and send heartbeats. It speaks the protocol itself, because it has to be much
+// A fleet of devices that join, send heartbeats and answer. It speaks the protocol itself, because it has to be much
 // cheaper than the server that it loads. It tells its parent when all have joined, and ends if a connection closes.
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import type { Duplex } from "node:stream";
 import { WebSocket } from "ws";
 import { systemClock } from "../../platform/clock.ts";
-import { PROTOCOL_VERSION, proofText } from "../../protocol/frames.ts";
+import {
+  type MeshFrame,
+  type MessageFrame,
+  PROTOCOL_VERSION,
+  proofText,
+} from "../../protocol/frames.ts";
 import { encodeHeartbeat } from "../../protocol/heartbeat.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { question } from "../processes.ts";
@@ -28,6 +33,8 @@ const JOINS_PER_FRAME = 200;
 const SLICES = 500;
 /** Below the rate at which the mesh closes a connection as a flood. Only small fleets reach it. */
 const MOST_FRAMES_PER_MS = 1.5;
+/** As in the client, so that the reports of one device do not delay the acts of the others. */
+const REPORT_DELAY_MS = 20;
 const Opcode = { BINARY: 2, PING: 9 } as const;
 
 const options = question<FleetOptions>();
@@ -44,6 +51,12 @@ function frameOf(opcode: number, payload: Uint8Array): Buffer {
   const mask = [1, 2, 3, 4];
   const masked = payload.map((byte, i) => byte ^ mask[i & 3]);
   return Buffer.concat([Buffer.from([0x80 | opcode, ...size, ...mask]), masked]);
+}
+
+function when(atMs: number, run: () => void): void {
+  const leftMs = atMs - systemClock.nowMs();
+  if (leftMs > 0) setTimeout(run, leftMs);
+  else run();
 }
 
 class Gateway {
@@ -74,14 +87,30 @@ class Gateway {
     await once(socket, "open");
     if (this.#waiting > 0) {
       const instance = randomBytes(8).toString("hex");
-      socket.send(JSON.stringify({ type: "hello", version: PROTOCOL_VERSION, instance }));
+      const features = { schedules: true, groups: true, keepAlive: true };
+      socket.send(
+        JSON.stringify({ type: "hello", version: PROTOCOL_VERSION, instance, ...features }),
+      );
       await once(socket, "joined");
     }
     this.isJoined = true;
   }
 
-  #receive(frame: { type: string; id: number; reply?: true; challenge: string }): void {
-    if (frame.type === "welcome") this.#enrol(frame.challenge);
+  /** Reports as the client does for a plain action. */
+  #answer({ id, agent, agents = [agent], prepareAt = 0, at }: MessageFrame): void {
+    const report = (fields: string): void =>
+      this.#socket.send(`[${agents.map((each) => `{"agent":${each},"id":"${id}",${fields}}`)}]`);
+    const act = (): string => `"type":"acted","at":${systemClock.nowMs()},"value":1`;
+    if (at === undefined) return void report(act());
+    when(prepareAt, () => {
+      report('"type":"ready","processingMs":0');
+      when(at, () => setTimeout(report, REPORT_DELAY_MS, act()));
+    });
+  }
+
+  #receive(frame: MeshFrame): void {
+    if (frame.type === "message") this.#answer(frame);
+    else if (frame.type === "welcome") this.#enrol(frame.challenge);
     else if (frame.type === "ping") {
       this.#ping = { pingId: frame.id, pingArrivedMs: systemClock.nowMs() };
       this.#burst = undefined;

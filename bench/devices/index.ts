@@ -1,5 +1,6 @@
 import { type Bench, type Contestant, parameter } from "../harness.ts";
 import { askProcess } from "../processes.ts";
+import type { CallAnswer, CallQuestion } from "./call-process.ts";
 import type { ServerAnswer, ServerQuestion } from "./server-process.ts";
 
 const CONNECTIONS = parameter("devices.fleet connections", { smoke: 10, full: 15_000 });
@@ -9,6 +10,17 @@ const PEAK_MS = parameter("devices.peak window ms", { smoke: 200, full: 1_000 })
 const GATEWAYS = parameter("devices.batched gateways", { smoke: 2, full: 30 });
 const PER_GATEWAY = parameter("devices.batched agents each", { smoke: 20, full: 1_000 });
 const BATCHED_MS = parameter("devices.batched window ms", { smoke: 200, full: 1_000 });
+const CALLED = parameter("devices.call connections", { smoke: 10, full: 15_000 });
+const CALLED_GATEWAYS = parameter("devices.gateways of 100 agents", { smoke: 1, full: 300 });
+const TIME = { unit: "ms", better: "less" } as const;
+const CALL_METRICS = { untimed: TIME, timed: TIME, lead: { ...TIME, goal: 1000 }, lateP99: TIME };
+
+function calling(question: CallQuestion): Contestant {
+  return async (measured) => {
+    const answer = await askProcess<CallAnswer>("devices/call-process", question);
+    for (const [metric, value] of Object.entries(answer)) measured(metric, value);
+  };
+}
 
 type Load = Omit<ServerQuestion, "server">;
 
@@ -35,6 +47,22 @@ export const DEVICES: readonly Bench[] = [
       "cpu",
       "rss",
     ]),
+  },
+  {
+    name: "devices.call",
+    question: "How long does a call to 30,000 devices take, two on each connection?",
+    metrics: CALL_METRICS,
+    ours: calling({ server: "mesh", connections: CALLED, agentsEach: 2 }),
+    peers: { "bare ws": calling({ server: "ws", connections: CALLED, agentsEach: 2 }) },
+  },
+  {
+    name: "devices.gateways",
+    question: "How long does a call to 30,000 devices take, through gateways of 100?",
+    metrics: CALL_METRICS,
+    ours: calling({ server: "mesh", connections: CALLED_GATEWAYS, agentsEach: 100 }),
+    peers: {
+      "named agents": calling({ server: "named", connections: CALLED_GATEWAYS, agentsEach: 100 }),
+    },
   },
   {
     name: "devices.peak",

@@ -1,15 +1,12 @@
 // Serves a fleet of devices, which runs in another process, and measures this one with tinybench.
 import assert from "node:assert/strict";
-import { fork } from "node:child_process";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { Bench } from "tinybench";
-import { loaderFlags } from "../../platform/package-files.ts";
 import { HeaderAt } from "../../protocol/heartbeat.ts";
 import { answer, question } from "../processes.ts";
-import { moduleUrl } from "../threads.ts";
+import { withFleet } from "./fleet.ts";
 import type { FleetOptions } from "./fleet-process.ts";
 
 /** What to run. */
@@ -104,24 +101,14 @@ const options: FleetOptions = {
   ...{ ...asked, url: server.url, heartbeatMs },
   ...(asked.server === "mesh" && { joinToken: JOIN_TOKEN }),
 };
-const fleet = fork(fileURLToPath(moduleUrl("devices/fleet-process")), [JSON.stringify(options)], {
-  execArgv: loaderFlags(),
-});
-const ended = once(fleet, "exit");
-const failed = ended.then(([code]) => Promise.reject(new Error(`the fleet ended with ${code}`)));
-failed.catch(() => {});
 try {
-  await Promise.race([once(fleet, "message"), failed]);
-  // The first heartbeats are those of the joins.
-  const flowing = async (): Promise<void> => {
-    while (server.heartbeats() <= 2 * agents && fleet.exitCode === null) await sleep(20);
-  };
-  await Promise.race([flowing(), failed]);
-  const figures = await Promise.race([measure(server), failed]);
-  server.check(agents);
-  answer({ ...figures, rss: process.memoryUsage.rss() / 2 ** 20 } satisfies ServerAnswer);
+  await withFleet(options, async () => {
+    // The first heartbeats are those of the joins.
+    while (server.heartbeats() <= 2 * agents) await sleep(20);
+    const figures = await measure(server);
+    server.check(agents);
+    answer({ ...figures, rss: process.memoryUsage.rss() / 2 ** 20 } satisfies ServerAnswer);
+  });
 } finally {
-  fleet.kill("SIGKILL");
-  await ended;
   await server.stop();
 }
