@@ -12,7 +12,7 @@ import type { NameTable } from "../thread/name-table.ts";
 import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
 import { ActionDeadline } from "./action-deadline.ts";
 import type { Activation } from "./activation.ts";
-import { type CallHeader, type HeaderFields, withoutHeader } from "./call-header.ts";
+import { type CallHeader, type HeaderFields, notFound, withoutHeader } from "./call-header.ts";
 import { type Call, errorReply, isCall, resultReply } from "./calls.ts";
 import type { ActionFunction, KindEntry } from "./catalog.ts";
 import { CommitQueue } from "./commit-queue.ts";
@@ -159,6 +159,15 @@ export class ActionRunner implements Steps {
     const transaction = new Transaction(activation, kind, cell);
     const call = withoutHeader(message);
     if (call !== message) transaction.header = message[2] as CallHeader;
+    if (
+      typeof transaction.header === "object" &&
+      transaction.header.mustExist &&
+      !activation.exists
+    ) {
+      this.#setListed(activation, false);
+      activation.setRecord(undefined);
+      return this.#fail(transaction, call, notFound(activation.name));
+    }
     if (this.#frameKind(cell) === FrameKind.OPERATION && call.length > 1)
       return this.#operations.run(this, transaction, call);
     if (call.length === 1) return this.#runScheduled(transaction);

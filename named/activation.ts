@@ -4,7 +4,7 @@ import type { KindEntry } from "./catalog.ts";
 import type { Subscribers } from "./events/subscribers.ts";
 import { copyFlat } from "./flat-states.ts";
 import type { TicketBook } from "./idempotency/ticket-book.ts";
-import { scheduleIn, stateAt } from "./record.ts";
+import { readHead, scheduleIn, stateAt } from "./record.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
 import type { PendingRows } from "./tables/pending-rows.ts";
@@ -34,6 +34,8 @@ export class Activation {
   revision = 0;
   /** Undefined if it has never had a row in any table. */
   rows: PendingRows | undefined = undefined;
+  /** The JSON of its committed index fields, if it is known. */
+  fields: string | undefined = undefined;
   /** What two of the runtime's tables hold, once it has been needed. */
   subscribers: Subscribers | undefined = undefined;
   tickets: TicketBook | undefined = undefined;
@@ -85,6 +87,12 @@ export class Activation {
   /** False for an agent that has only been read, which has no record after a restart either. */
   get isDestroyed(): boolean {
     return this.record === undefined && this.revision > 0;
+  }
+
+  /** Whether a call has created it. One that failed leaves a `record`, but has not. */
+  get exists(): boolean {
+    if (this.record === undefined) return false;
+    return this.snapshot === undefined ? this.isUnsaved : !readHead(this.snapshot).isDestroyed;
   }
 
   /** The live state, which the running action may have changed. Needs a `record`. */

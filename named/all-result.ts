@@ -110,8 +110,8 @@ export class RowOutcomes {
 }
 
 /**
- * Counts the outcomes and decides the quorum. `unsent` has the agents that the operation was not for, none of which is
- * ready. `rows` and `operation` are undefined if there was no agent to send to.
+ * Counts the outcomes and decides the quorum. `unsent` has the agents that the operation was not for.
+ * `rows` and `operation` are undefined if there was no agent to send to.
  */
 export function allResult(
   unsent: Outcomes,
@@ -152,6 +152,8 @@ export function allResult(
     get values() {
       if (values !== undefined) return values;
       values = new Map();
+      for (const [key, outcome] of unsent)
+        if (outcome.status === "ready") values.set(key, outcome.value);
       rows?.addValues(values);
       return values;
     },

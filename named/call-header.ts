@@ -1,5 +1,5 @@
 /** What a call says about its caller. A call without any such information has no header. */
-import { InvalidOptionError } from "../api/actor/errors.ts";
+import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
 import type { CallOrigin } from "../api/named/client-port.ts";
 import type { Call } from "./calls.ts";
 import { Verb } from "./protocol.ts";
@@ -7,9 +7,14 @@ import { Verb } from "./protocol.ts";
 /** Longest idempotency key, bytes. */
 const MAX_KEY_BYTES = 512;
 
+/** The code of the error for a call with `mustExist`. */
+export const NOT_FOUND = "MESH_NOT_FOUND";
+
 /** The long form of a {@link CallHeader}. */
 export interface HeaderFields extends CallOrigin {
   readonly idempotencyKey?: string | undefined;
+  /** The call must not create its agent. */
+  readonly mustExist?: boolean;
 }
 
 /** Between agents it is just the caller's address, which keeps the call a small value. */
@@ -26,6 +31,20 @@ export function withKey(header: CallHeader | undefined, key: unknown): CallHeade
   if (!isText || Buffer.byteLength(key) > MAX_KEY_BYTES)
     throw new InvalidOptionError("idempotencyKey", key, `text of 1 to ${MAX_KEY_BYTES} bytes`);
   return { ...fieldsOf(header), idempotencyKey: key };
+}
+
+/** The header for the option `create`. Throws InvalidOptionError. */
+export function withCreate(
+  header: CallHeader | undefined,
+  create: unknown,
+): CallHeader | undefined {
+  if (typeof create !== "boolean") throw new InvalidOptionError("create", create, "true or false");
+  return create ? header : { ...fieldsOf(header), mustExist: true };
+}
+
+/** The error for a call with `mustExist`. */
+export function notFound(name: string): MeshError {
+  return new MeshError(NOT_FOUND, `${name} does not exist, and the call has create: false`);
 }
 
 /** The message for a call. A spread grows its array item by item, so the usual lengths are written out. */

@@ -4,6 +4,7 @@ import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
 import { isKindName, MAX_KIND_BYTES } from "../thread/names.ts";
+import { type KindIndex, kindIndexOf } from "./queries/fields.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { issuesText } from "./schema-issues.ts";
 import type { StateCodec } from "./state-codec.ts";
@@ -35,6 +36,7 @@ export interface KindEntry {
   readonly streams: ReadonlyMap<string, ActionFunction>;
   readonly phases: ReadonlyMap<string, Phases>;
   readonly outline: KindOutline;
+  readonly fields: KindIndex | undefined;
   readonly remote?: RemoteKindSettings;
   /** The encoded result of an earlier `state()`. A new state that equals it can be made again, and needs no write. */
   readonly usualState: Uint8Array | undefined;
@@ -94,10 +96,16 @@ function entryOf(
   const streams = new Map<string, ActionFunction>();
   const phases = new Map<string, Phases>();
   const events = Object.keys(definition.events ?? {});
+  const tables = Object.keys(definition.tables ?? {});
+  const usualState = sampleState(definition, codec);
   const outline = {
     name,
     version,
     ...(events.length > 0 && { events }),
+    ...(tables.length > 0 && { tables }),
+    ...(definition.index && {
+      index: sampleFields(definition, usualState && codec.decode(usualState)),
+    }),
     actions: {} as Record<string, KindOutline["actions"][string]>,
   };
   for (const [action, value] of Object.entries(given)) {
@@ -123,7 +131,6 @@ function entryOf(
       actions.set(action, async (ctx, ...args) => both.act(ctx, await both.prepare(ctx, ...args)));
     } else actions.set(action, run);
   }
-  const usualState = sampleState(definition, codec);
   return {
     name,
     index,
@@ -136,6 +143,7 @@ function entryOf(
     phases,
     outline: timeoutMs === undefined ? outline : { ...outline, timeoutMs },
     usualState,
+    fields: kindIndexOf(name, definition),
   };
 }
 
@@ -174,6 +182,14 @@ function sampleState({ state }: Kind, codec: StateCodec): Uint8Array | undefined
   } catch {
     // The first call of an agent reports it.
     return undefined;
+  }
+}
+
+function sampleFields(kind: Kind, state: unknown): string[] {
+  try {
+    return Object.keys(kind.index?.(state ?? {}) as object);
+  } catch {
+    return [];
   }
 }
 

@@ -8,6 +8,7 @@ import type {
   NamedAgents,
   StoredQuery,
 } from "../api/named/named-agents.ts";
+import type { FindOptions } from "../api/named/queries.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { PRESENT } from "../coordination/presence.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
@@ -22,6 +23,7 @@ import { GroupRunner } from "./group-runner.ts";
 import { KindSelections } from "./kind-selections.ts";
 import type { NamedMain } from "./main.ts";
 import { OneWayCalls } from "./one-way-calls.ts";
+import { Finder } from "./queries/finder.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./store.ts";
 import { callIds, streamNeedsReader } from "./stream-reader.ts";
 import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./stubs.ts";
@@ -62,6 +64,7 @@ export class NamedClient implements NamedAgents {
   readonly events: MainEvents;
   readonly #confirm: NonNullable<NamedClientOptions["confirm"]>;
   readonly #main: NamedMain;
+  readonly #finder: Finder;
   readonly #caller: Caller;
   readonly #groups: Pick<GroupRunner, "run">;
   readonly #server = new GroupServer((call) => this.#groups.run(call));
@@ -75,7 +78,10 @@ export class NamedClient implements NamedAgents {
     const newId = callIds(main.thread.ports);
     const selections = new KindSelections(main, this.table, () => this.kinds);
     main.selector.kinds = this.selections = selections;
-    const groups = new GroupRunner(main, store, selections, newId);
+    this.#finder = new Finder(main, store);
+    const groups = new GroupRunner(main, store, selections, newId, (...query) =>
+      this.find(...query),
+    );
     // T may be far away: a takeover counts from the start, but the time to confirm only from the result.
     const confirmed = (result: unknown): Promise<unknown> =>
       confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
@@ -125,6 +131,10 @@ export class NamedClient implements NamedAgents {
 
   all(kind: string, options?: object): never {
     return groupHandle("all", this.#outlineOf(kind), options, this.#groups.run) as never;
+  }
+
+  find(kind: string, where?: unknown, options?: FindOptions): never {
+    return this.#finder.find(this.#outlineOf(kind), where, options) as never;
   }
 
   every(kind: string, periodMs: number, options?: object): object {

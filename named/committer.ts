@@ -110,6 +110,7 @@ export class Committer implements SnapshotListener {
   commit(transaction: Transaction): unknown {
     const { activation, hasState, newSchedule, isDestroying } = transaction;
     if (transaction.sends !== undefined) this.#checkOverflow(activation, transaction.sends);
+    if (transaction.kind.fields !== undefined) this.#index(transaction);
     const before = activation.record as Buffer;
     const isRewritten =
       isDestroying ||
@@ -135,6 +136,18 @@ export class Committer implements SnapshotListener {
     if (transaction.sends === undefined || this.#fits(transaction, 0))
       return this.#apply(transaction, undefined, undefined);
     return new PendingCommit(transaction, undefined, undefined);
+  }
+
+  /** Throws if `index` fails for a state that the action has made. A stored one must remain readable. */
+  #index(transaction: Transaction): void {
+    const { activation, kind, hasState, isDestroying } = transaction;
+    transaction.fields = isDestroying ? undefined : activation.fields;
+    if (isDestroying || (!hasState && activation.fields !== undefined)) return;
+    try {
+      transaction.fields = kind.fields?.encode(activation.state);
+    } catch (error) {
+      if (!activation.exists || transaction.hasChangedState(this.#codec)) throw error;
+    }
   }
 
   #checkOverflow({ row, name }: Activation, sends: readonly PendingSend[]): void {
@@ -239,6 +252,10 @@ export class Committer implements SnapshotListener {
     if (record !== undefined) this.#adopt(transaction, record, snapshot);
     if (activation.snapshot === undefined) activation.isUnsaved = true;
     if (activation.subscribers !== undefined) this.#parts.events.apply(transaction);
+    if (transaction.fields !== activation.fields || transaction.isDestroying) {
+      activation.fields = transaction.fields;
+      this.#parts.writeBehind.noteFields(activation);
+    }
     transaction.onCommit?.();
     if (record === undefined && sends === undefined) return this.read(activation, answer);
     return new Commit(answer, snapshot, sends, this.#isDurable, this);

@@ -10,7 +10,9 @@ import { anyActions } from "./stubs.ts";
 type Verb = "all" | "every" | "delegate";
 
 const OPTIONS: Readonly<Record<Verb, readonly string[]>> = {
-  all: "at stored quorum quorumOf windowMs timeoutMs readyBy priority signal forecast".split(" "),
+  all: "at where stored quorum quorumOf windowMs timeoutMs readyBy priority signal forecast".split(
+    " ",
+  ),
   every: "quorum quorumOf windowMs readyBy priority signal onTick onOverrun onError".split(" "),
   delegate: "timeoutMs signal priority idempotent".split(" "),
 };

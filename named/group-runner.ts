@@ -3,6 +3,7 @@ import { MeshError } from "../api/actor/errors.ts";
 import type { Answer } from "../api/actor/result.ts";
 import type { Forecast, GatherOptions, Operation } from "../api/mesh/operation-api.ts";
 import type { AllForecastOptions, AllOptions, AllResult } from "../api/named/all.ts";
+import type { FindOptions, Match } from "../api/named/queries.ts";
 import { indexOfAddress } from "../coordination/address.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
 import {
@@ -19,7 +20,8 @@ import type { GroupCall, TaskCall, TickCall } from "./group-calls.ts";
 import type { KindSelections } from "./kind-selections.ts";
 import type { NamedMain } from "./main.ts";
 import { Verb } from "./protocol.ts";
-import type { Roster } from "./roster.ts";
+import { callMatches } from "./queries/matched-calls.ts";
+import { Roster } from "./roster.ts";
 import type { AgentStore } from "./store.ts";
 
 const QUORUM = 0.95;
@@ -35,14 +37,24 @@ const LEASE_MS = 120_000;
 const OFFLINE = Object.freeze({ status: "skipped", reason: "offline" } as const);
 const OVERRUN = Object.freeze({ status: "skipped", reason: "overrun" } as const);
 
+type Find = (kind: string, where: unknown, options: FindOptions) => AsyncIterable<Match>;
+
 /** Carries out `all` as a scatter-gather and `delegate` as a delegation, on main. */
 export class GroupRunner {
   readonly #main: NamedMain;
   readonly #store: AgentStore;
   readonly #selections: KindSelections;
+  readonly #find: Find;
   readonly #newId: () => string;
 
-  constructor(main: NamedMain, store: AgentStore, selections: KindSelections, newId: () => string) {
+  constructor(
+    main: NamedMain,
+    store: AgentStore,
+    selections: KindSelections,
+    newId: () => string,
+    find: Find,
+  ) {
+    this.#find = find;
     this.#main = main;
     this.#store = store;
     this.#selections = selections;
@@ -63,20 +75,40 @@ export class GroupRunner {
     const hasT = tick !== undefined || (options.at ?? "now") !== "now";
     options.signal?.throwIfAborted();
     const isRemote = this.#selections.isRemote(kind);
+    const keys = options.where === undefined ? undefined : await this.#keysOf(kind, options);
+    if (keys !== undefined && !isRemote && !hasT && options.forecast !== true) {
+      const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
+      const outcomes = await callMatches(this.#main, call, keys);
+      return allResult(outcomes, undefined, undefined, thresholds, this.#nowMs() - startedMs);
+    }
+    const isMeant = (name: string): boolean => keys?.has(keyOfName(name)) !== false;
+    // With `where`, other agents of the kind must be able to give up their rows until the matches are loaded.
+    if (keys !== undefined && !isRemote)
+      await this.#load(
+        await this.#inactive(kind, new Roster(kind, [], []), keys),
+        new Map(),
+        options,
+      );
     const lease =
-      options.stored === true && !isRemote ? { id: this.#newId(), ms: LEASE_MS } : undefined;
+      (options.stored === true || keys !== undefined) && !isRemote
+        ? { id: this.#newId(), ms: LEASE_MS }
+        : undefined;
     const outcomes: Outcomes = new Map();
     try {
       // With the lease first, every agent is in this roster or already in the store.
-      const fleet = isRemote ? await this.#selections.devices(kind, () => hasT) : undefined;
+      const fleet = isRemote
+        ? await this.#selections.devices(kind, (name) => hasT && isMeant(name))
+        : undefined;
       let roster = fleet?.roster ?? (await this.#selections.roster(kind, lease));
-      for (const name of fleet?.offline ?? []) outcomes.set(keyOfName(name), OFFLINE);
+      for (const name of fleet?.offline.filter(isMeant) ?? [])
+        outcomes.set(keyOfName(name), OFFLINE);
       if (lease !== undefined) {
-        await this.#load(await this.#inactive(kind, roster), outcomes, options);
+        await this.#load(await this.#inactive(kind, roster, keys), outcomes, options);
         roster = await this.#selections.roster(kind, lease);
         roster.forEach((_, key) => void outcomes.delete(key));
       }
       roster = withoutCaller(roster, caller);
+      if (keys !== undefined) roster = roster.without((_, key) => !keys.has(key));
       if (tick !== undefined) roster = withoutBehind(roster, tick, outcomes);
       if (options.forecast === true) return await this.#forecast(call, roster);
       return await this.#scatter(call, roster, outcomes, startedMs);
@@ -85,8 +117,21 @@ export class GroupRunner {
     }
   }
 
-  /** The stored agents that are not active. Throws MESH_TOO_MANY_AGENTS if a sector has too few rows for its agents. */
-  async #inactive(kind: string, roster: Roster): Promise<string[]> {
+  async #keysOf(
+    kind: string,
+    { where, signal }: Omit<AllOptions, "forecast">,
+  ): Promise<Set<string>> {
+    const keys = new Set<string>();
+    for await (const { key } of this.#find(kind, where, signal ? { signal } : {})) keys.add(key);
+    return keys;
+  }
+
+  /** The stored agents, or those of `keys`, that are not active. Throws MESH_TOO_MANY_AGENTS if a sector has too few rows for its agents. */
+  async #inactive(
+    kind: string,
+    roster: Roster,
+    keys: ReadonlySet<string> | undefined,
+  ): Promise<string[]> {
     const { sectors, named } = this.#main.thread.view.topology;
     const active = new Set(roster.names().values());
     const needed = new Int32Array(sectors);
@@ -99,13 +144,15 @@ export class GroupRunner {
     const inactive: string[] = [];
     let page: readonly string[] = [];
     do {
-      page = await this.#store.names(kind, page.at(-1), PAGE);
+      page = keys
+        ? Array.from(keys, (key) => `${kind}:${key}`)
+        : await this.#store.names(kind, page.at(-1), PAGE);
       for (const name of page) {
         if (active.has(name)) continue;
         count(name);
         inactive.push(name);
       }
-    } while (page.length === PAGE);
+    } while (keys === undefined && page.length === PAGE);
     return inactive;
   }
 

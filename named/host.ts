@@ -4,7 +4,11 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology.ts";
-import type { ListNamedRequest } from "../thread/control-requests.ts";
+import type {
+  IndexProgress,
+  ListNamedRequest,
+  SyncIndexRequest,
+} from "../thread/control-requests.ts";
 import { NameTable } from "../thread/name-table.ts";
 import { ActionRunner, type StateInspector } from "./action-runner.ts";
 import type { Activation } from "./activation.ts";
@@ -18,11 +22,13 @@ import { KindLeases } from "./listing.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
 import { Loader } from "./loader.ts";
 import { Profiles } from "./profiles.ts";
+import { IndexBuilder } from "./queries/index-builder.ts";
 import { DeviceHost } from "./remote/device-host.ts";
 import type { DeviceRequest, RemoteKindSettings } from "./remote/protocol.ts";
 import { StateCodec } from "./state-codec.ts";
 import type { StoreAccess } from "./store.ts";
 import type { ClassWarning } from "./stored-classes.ts";
+import { StoredContents } from "./stored-contents.ts";
 import { StreamHost } from "./stream-host.ts";
 import { callIds } from "./stream-reader.ts";
 import { Stubs } from "./stubs.ts";
@@ -67,6 +73,7 @@ export class NamedHost implements NamedRouter {
   readonly #options: NamedHostOptions;
   readonly #codec = new StateCodec((warning) => this.#options.callMain?.(warning).catch(() => {}));
   readonly #catalog: Catalog;
+  readonly #indexes = new Map<string, IndexBuilder>();
   #thread!: NamedThread;
   #directory!: Directory;
   #loader!: Loader;
@@ -112,7 +119,14 @@ export class NamedHost implements NamedRouter {
     const directory = new Directory({ thread, catalog, table, codec, profiles, onDemand });
     const loader = new Loader(store, codec, profiles);
     const wakeups = new Wakeups({ thread, store, catalog, directory });
-    const writeBehind = new WriteBehind({ thread, store, directory, profiles, onSaved });
+    const contents = new StoredContents(store, codec, thread.ports.log);
+    const writeBehind = new WriteBehind({ thread, store, directory, profiles, contents, onSaved });
+    for (const kind of catalog.entries)
+      if (kind.fields !== undefined)
+        this.#indexes.set(
+          kind.name,
+          new IndexBuilder({ thread, store, directory, contents, writeBehind }, kind),
+        );
     const events = new EventHost({ thread, codec, store, callMain });
     const committer = new Committer({ thread, codec, store, writeBehind, wakeups, events });
     const stubs = new Stubs(outline, topology);
@@ -169,6 +183,7 @@ export class NamedHost implements NamedRouter {
   #begin(): void {
     this.#unloader.watch(false);
     this.#wakeups.rescan();
+    for (const index of this.#indexes.values()) index.start();
   }
 
   #init(row: number): Activation {
@@ -209,8 +224,15 @@ export class NamedHost implements NamedRouter {
     return this.#leases.list(request, kind.index);
   }
 
+  syncIndex(request: SyncIndexRequest): Promise<IndexProgress> {
+    const index = this.#indexes.get(request.kind);
+    if (index === undefined) throw new Error(`${request.kind} has no index on this node`);
+    return index.sync(request);
+  }
+
   flush(isFinal: boolean): Promise<void> {
     if (isFinal) this.#wakeups.stop();
+    if (isFinal) for (const index of this.#indexes.values()) index.stop();
     return this.#writeBehind.flush();
   }
 

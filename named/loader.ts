@@ -79,6 +79,7 @@ export class Loader {
       if (stored?.record !== undefined) {
         readable(name, () => this.#adopt(activation, stored.record as Uint8Array));
         activation.profile = stored.profile;
+        activation.fields = stored.fields;
         this.#profiles.apply(activation.row, stored.profile);
       }
     }
@@ -126,19 +127,14 @@ export class Loader {
   }
 
   #open(activation: Activation, kind: KindEntry, head: RecordHead, record: Buffer): void {
-    const { version, definition } = kind;
+    const { version } = kind;
     if (head.isBodyInStore) adoptRows(activation, record);
-    let state = this.#codec.decode(record.subarray(head.stateAt));
+    const state = currentState(this.#codec, kind, record);
     if (head.version === version) {
       activation.setRecord(record);
       activation.state = state;
       return;
     }
-    const versions = `it has version ${head.version}, and the kind has version ${version}`;
-    if (head.version > version) throw new Error(`${versions}; run the release that wrote it`);
-    if (definition.migrate === undefined) throw new Error(`${versions} but no migrate`);
-    state = definition.migrate(state, head.version);
-    if (state === undefined) throw new Error("migrate returned nothing; return the new state");
     const bytes = this.#codec.view(this.#codec.encode(state, "state"));
     activation.setRecord(
       createRecord({ ...head, version }, scheduleIn(record), bytes, rowsIn(record)),
@@ -181,6 +177,23 @@ export class Loader {
       );
     }
   }
+}
+
+/** The state in a whole record, migrated to the kind's version. Throws if that is impossible. */
+export function currentState(
+  codec: StateCodec,
+  { version, definition }: KindEntry,
+  record: Buffer,
+): unknown {
+  const head = readHead(record);
+  const stored = codec.decode(record.subarray(head.stateAt));
+  if (head.version === version) return stored;
+  const versions = `it has version ${head.version}, and the kind has version ${version}`;
+  if (head.version > version) throw new Error(`${versions}; run the release that wrote it`);
+  if (definition.migrate === undefined) throw new Error(`${versions} but no migrate`);
+  const state = definition.migrate(stored, head.version);
+  if (state === undefined) throw new Error("migrate returned nothing; return the new state");
+  return state;
 }
 
 function adoptRows(activation: Activation, record: Buffer): void {

@@ -28,6 +28,8 @@ export const RESERVED_PREFIX = "#";
 /** A compare-and-set of a record with a reserved name. Undefined stands for no record, in at most one field. */
 export interface Swap {
   readonly name: string;
+  /** The index fields of the new record. */
+  readonly fields?: string | undefined;
   readonly expected: Uint8Array | undefined;
   readonly record: Uint8Array | undefined;
 }

@@ -14,7 +14,7 @@ import type { KindOutline } from "../api/named/named-agents.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { declareTuple } from "../mailbox/small-writer.ts";
 import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../thread/names.ts";
-import { type CallHeader, callOf, withKey, withoutHeader } from "./call-header.ts";
+import { type CallHeader, callOf, withCreate, withKey, withoutHeader } from "./call-header.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
 import { Verb } from "./protocol.ts";
 import { readStream, type StreamOptions, streamNeedsReader } from "./stream-reader.ts";
@@ -43,6 +43,7 @@ const OPTIONS: readonly string[] = [
   "oneWay",
   "streamIdleMs",
   "idempotencyKey",
+  "create",
 ];
 
 /** Losses of a node that one repeatable call outlasts. */
@@ -219,7 +220,8 @@ export class Stubs {
     const once = options?.idempotencyKey;
     if (once !== undefined && found.isRemote)
       throw new InvalidOptionError("idempotencyKey", once, "none: a device stores no results");
-    const header = once === undefined ? origin : withKey(origin, once);
+    let header = once === undefined ? origin : withKey(origin, once);
+    if (options?.create !== undefined) header = withCreate(header, options.create);
     return new found.Handle(caller, found.prefix + key, target, settings, header);
   }
 }

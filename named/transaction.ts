@@ -43,6 +43,8 @@ export class Transaction {
   newSchedule: ScheduleTable | undefined = undefined;
   sends: PendingSend[] | undefined = undefined;
   rowWrites: RowWrites | undefined = undefined;
+  /** The JSON of the index fields that it commits. */
+  fields: string | undefined = undefined;
   /** The key that the caller gave the call, which identifies it when it is repeated. */
   idempotencyKey: string | undefined = undefined;
   events: EventChanges | undefined = undefined;

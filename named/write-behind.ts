@@ -1,10 +1,11 @@
 import { thrownMessage } from "../api/actor/error-details.ts";
 import type { Activation } from "./activation.ts";
+import type { KindEntry } from "./catalog.ts";
 import type { Directory } from "./directory.ts";
 import type { Profiles } from "./profiles.ts";
-import { hasRows, ownCopy, readHead, rowsIn, withBody, withRows } from "./record.ts";
+import { hasRows, readHead } from "./record.ts";
 import type { StoreAccess, StoredAgent } from "./store.ts";
-import { KEEP_ROWS } from "./stores/row-writes.ts";
+import type { StoredContents } from "./stored-contents.ts";
 import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
 
 /** Limits of one transaction of the store. */
@@ -21,6 +22,7 @@ export interface WriteBehindParts {
   readonly store: StoreAccess;
   readonly directory: Directory;
   readonly profiles: Profiles;
+  readonly contents: StoredContents;
   /** Called with each batch that the store has taken. */
   readonly onSaved: (saved: readonly Activation[]) => void;
 }
@@ -35,6 +37,8 @@ export class WriteBehind {
   readonly #thread: NamedThread;
   readonly #maxSnapshotWords: number;
   readonly #queue = new Set<Activation>();
+  /** The rows of agents whose index fields may differ from those in the store. */
+  readonly #changedFields = new Set<number>();
   /** Settles with the running pass, or with its first failure. */
   #listeners: { resolve(): void; reject(error: unknown): void }[] = [];
   #isRunning = false;
@@ -79,6 +83,32 @@ export class WriteBehind {
   flush(): Promise<void> {
     for (const activation of this.#parts.directory.activations)
       if (this.isBehind(activation)) this.save(activation);
+    return this.#saved();
+  }
+
+  /** Notes that an agent's index fields may have changed. */
+  noteFields({ row, kind }: Activation): void {
+    if (kind?.fields !== undefined) this.#changedFields.add(row);
+  }
+
+  /** Saves those agents of a kind. Resolves to false if one has restarted or moved meanwhile. Rejects as `flush` does. */
+  async flushFields(kind: KindEntry): Promise<boolean> {
+    const { directory } = this.#parts;
+    const changed: Activation[] = [];
+    for (const row of this.#changedFields) {
+      const activation = directory.at(row);
+      if (activation === undefined || !this.isBehind(activation)) this.#changedFields.delete(row);
+      else if (activation.kind === kind) changed.push(activation);
+    }
+    for (const activation of changed) this.save(activation);
+    if (changed.length > 0) await this.#saved();
+    return changed.every(
+      (each) => directory.at(each.row) === each || !this.#changedFields.has(each.row),
+    );
+  }
+
+  /** Resolves when the store has the agents that are queued. */
+  #saved(): Promise<void> {
     if (!this.#isRunning) return Promise.resolve();
     return new Promise((resolve, reject) => this.#listeners.push({ resolve, reject }));
   }
@@ -133,8 +163,8 @@ export class WriteBehind {
     if (batch.size > 0) {
       await committed(this.#thread);
       for (const [activation, stored] of batch)
-        if (stored.record !== undefined && hasRows(stored.record))
-          batch.set(activation, await this.#withContents(stored, stored.record));
+        if (stored.record !== undefined && (hasRows(stored.record) || activation.kind?.fields))
+          batch.set(activation, await this.#parts.contents.of(stored, activation.kind));
       await thawed(this.#thread);
       // Their sector has left meanwhile, and its next holder may not have these changes.
       for (const activation of batch.keys())
@@ -168,17 +198,6 @@ export class WriteBehind {
     };
   }
 
-  /** Adds what the store keeps apart from a record. */
-  async #withContents(stored: StoredAgent, bytes: Uint8Array): Promise<StoredAgent> {
-    const { isBodyInStore, name, revision } = readHead(bytes);
-    const body = isBodyInStore ? await this.#parts.store.loadBody(name, revision) : undefined;
-    // The agent's next load reports the missing body.
-    if (isBodyInStore && body === undefined) return stored;
-    const whole = body === undefined ? ownCopy(bytes) : withBody(bytes, body);
-    const rows = rowsIn(whole);
-    return { ...stored, rows, record: rows && !isBodyInStore ? withRows(whole, KEEP_ROWS) : bytes };
-  }
-
   /** The journal must record each drop in the same cycle, or it would keep a record that the store has overtaken. */
   async #dropSnapshots(batch: ReadonlyMap<Activation, StoredAgent>): Promise<void> {
     const { journal, checkpoints, freezeBarrier } = this.#thread;
@@ -191,6 +210,7 @@ export class WriteBehind {
       if (activation.revision !== revision) continue;
       activation.snapshot ??= record && activation.record;
       activation.isUnsaved = false;
+      this.#changedFields.delete(activation.row);
       checkpoints.forget(activation.row);
     }
     this.#thread.cycle.commitBetweenCycles();

@@ -131,6 +131,11 @@ export abstract class MeshFacade {
     throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.get");
   }
 
+  find(kind: string, where?: never, options?: object): unknown {
+    if (this.named !== undefined) return this.named.find(kind, where, options);
+    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.find");
+  }
+
   all(kind: string, options?: object): unknown {
     if (this.named !== undefined) return this.named.all(kind, options);
     throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.all");

@@ -72,6 +72,23 @@ export interface ListNamedRequest {
   readonly lease?: { readonly id: string; readonly ms: number };
 }
 
+/** Has a sector's worker store the changed index fields of a kind. It waits up to `waitMs` for a build to end. */
+export interface SyncIndexRequest {
+  readonly verb: "sync-index";
+  readonly kind: string;
+  readonly sector: number;
+  readonly waitMs: number;
+}
+
+/** The reply to it. */
+export interface IndexProgress {
+  readonly isComplete: boolean;
+  /** Stored agents that the build has passed. */
+  readonly checked: number;
+  /** The store's error. */
+  readonly error?: string;
+}
+
 /** Gives rows to devices of one sector that are offline, as far as it can spare them. */
 export interface LoadDevicesRequest {
   readonly verb: "load-devices";
@@ -93,6 +110,7 @@ export type Request =
   | { readonly verb: "inspect" }
   | { readonly verb: "flush-named"; readonly isFinal: boolean }
   | ListNamedRequest
+  | SyncIndexRequest
   | LoadDevicesRequest
   | ListUnreachedRequest
   | RestartRequest

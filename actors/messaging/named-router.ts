@@ -1,4 +1,8 @@
-import type { ListNamedRequest } from "../../thread/control-requests.ts";
+import type {
+  IndexProgress,
+  ListNamedRequest,
+  SyncIndexRequest,
+} from "../../thread/control-requests.ts";
 
 /** A worker's directory of named agents, as the rest of the thread sees it. Absent in a mesh without kinds. */
 export interface NamedRouter {
@@ -10,6 +14,7 @@ export interface NamedRouter {
   checkClock(): void;
   /** The reply to a `list-named` request. */
   list(request: ListNamedRequest): object;
+  syncIndex(request: SyncIndexRequest): Promise<IndexProgress>;
   /** Resolves when the store has this thread's agents. With `isFinal`, scheduled calls stop first. */
   flush(isFinal: boolean): Promise<void>;
   /** Addresses a call that leaves this thread by name again, because its agent's row is not the same elsewhere. */

@@ -1,11 +1,18 @@
 /** Options and results of `all` and `delegate` for named agents. */
+
 import type { ArrivalTime } from "../../coordination/arrival-time.ts";
 import type { QuorumDecision, QuorumOf } from "../../coordination/quorum.ts";
 import type { Priority } from "../actor/context.ts";
 import type { ErrorSummary, SkipReason } from "../operation/prediction.ts";
+import type { IndexFields, Where } from "./queries.ts";
 
 /** Options of `all`. */
-export interface AllOptions {
+export interface AllOptions<Fields = IndexFields> {
+  /**
+   * Selects the active and stored agents that `find` matches. Without a T they are called in batches, and by default each
+   * call gets 30 s. With one, they are loaded as with `stored`.
+   */
+  readonly where?: Where<Fields>;
   /** T, the moment at which the agents run the action. Default "now": each as soon as it can. */
   readonly at?: ArrivalTime;
   /**
@@ -31,7 +38,8 @@ export interface AllOptions {
 }
 
 /** Options of `all` for a prediction. No action runs, but `stored` loads the agents. */
-export interface AllForecastOptions extends Omit<AllOptions, "forecast"> {
+export interface AllForecastOptions<Fields = IndexFields>
+  extends Omit<AllOptions<Fields>, "forecast"> {
   readonly forecast: true;
 }
 

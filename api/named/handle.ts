@@ -2,6 +2,7 @@ import type { Priority } from "../actor/context.ts";
 import type { Forecast } from "../operation/prediction.ts";
 import type { AllForecastOptions, AllOptions, AllResult } from "./all.ts";
 import type { Kind } from "./kind.ts";
+import type { FieldsOf, FindOptions, Match, Where } from "./queries.ts";
 import type { SchemaInput } from "./standard-schema.ts";
 
 /** Options of `get`; they apply to every call through the handle. */
@@ -22,12 +23,16 @@ export interface CallOptions {
    * first result, and runs nothing. A call that threw is not remembered. Other arguments give MESH_KEY_REUSED.
    */
   readonly idempotencyKey?: string;
+  /** With false, a call of an agent that does not exist rejects with MESH_NOT_FOUND. Default true. */
+  readonly create?: boolean;
   readonly oneWay?: false;
 }
 
 /** Options of `get` for calls that do not wait for their action. An error of the action makes a dead letter. */
 export interface OneWayOptions {
   readonly oneWay: true;
+  /** With false, a call of an agent that does not exist is a dead letter. Default true. */
+  readonly create?: boolean;
   /** As for other calls: a repeated call runs nothing. */
   readonly idempotencyKey?: string;
   /** Until the call is accepted: rejects it with the signal's reason, and its action does not run. */
@@ -124,10 +129,19 @@ export interface NamedAccess<Kinds = UntypedKinds> {
     key: string,
     options?: CallOptions,
   ): AgentHandle<KindAt<Kinds, Name>>;
+  /**
+   * The active and stored agents whose index fields match, as of every call that has been answered. Reading it rejects
+   * with MESH_NO_INDEX, MESH_INDEX_INCOMPLETE, MESH_SECTOR_SILENT, MESH_STORE or InvalidOptionError.
+   */
+  find<Name extends KindName<Kinds>>(
+    kind: Name,
+    where?: Where<FieldsOf<Kinds[Name]>>,
+    options?: FindOptions<FieldsOf<Kinds[Name]>>,
+  ): AsyncGenerator<Match<FieldsOf<Kinds[Name]>>, void, void>;
   /** A handle whose calls predict their outcome and run no action. They reject with MESH_NOBODY without an agent. */
   all<Name extends KindName<Kinds>>(
     kind: Name,
-    options: AllForecastOptions,
+    options: AllForecastOptions<FieldsOf<Kinds[Name]>>,
   ): GroupHandle<KindAt<Kinds, Name>, "forecast">;
   /**
    * A handle whose calls run the action at every active agent of the kind, at the time `at`. An agent's error is part
@@ -135,6 +149,6 @@ export interface NamedAccess<Kinds = UntypedKinds> {
    */
   all<Name extends KindName<Kinds>>(
     kind: Name,
-    options?: AllOptions,
+    options?: AllOptions<FieldsOf<Kinds[Name]>>,
   ): GroupHandle<KindAt<Kinds, Name>, "all">;
 }

@@ -58,9 +58,7 @@ export interface EmitOptions {
 export type EmitArguments<Events> = unknown extends Events
   ? [name: string, value?: unknown, options?: EmitOptions]
   : {
-      [Name in keyof Events & string]: Required<Events[Name]> extends {
-        readonly value: infer Value;
-      }
+      [Name in keyof Events & string]: Events[Name] extends { readonly value?: infer Value }
         ? undefined extends Value
           ? [name: Name, value?: Value, options?: EmitOptions]
           : [name: Name, value: Value, options?: EmitOptions]

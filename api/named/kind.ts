@@ -1,11 +1,12 @@
 import { InvalidOptionError } from "../actor/errors.ts";
 import type { CheckedFunction, PlainAction } from "./action-types.ts";
 import type { Declarations, KindContext } from "./kind-context.ts";
+import type { IndexFields } from "./queries.ts";
 import type { SchemaOutput } from "./standard-schema.ts";
 
 /** Identifies a kind even when its module has imported another copy of this package. */
 const BRAND = Symbol.for("mesh-30k.kind");
-const HOOKS = ["onSubscribe", "onUnsubscribe"] as const;
+const HOOKS = ["index", "onSubscribe", "onUnsubscribe"] as const;
 /** The name of a table or an event. The runtime's own begin with `#`. */
 const DECLARED_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
 const FIELDS: readonly string[] = [
@@ -24,12 +25,20 @@ const RESERVED_ACTIONS: readonly string[] = ["then", "constructor", "__proto__"]
 const MAX_VERSION = 2 ** 32 - 1;
 
 /** A kind of named agent, made by {@link defineKind}. Its name is the name under which its module exports it. */
-export interface Kind<State = unknown, Actions = unknown, Tables = unknown, Events = unknown> {
+export interface Kind<
+  State = unknown,
+  Actions = unknown,
+  Tables = unknown,
+  Events = unknown,
+  Fields = unknown,
+> {
   /** Creates the state of a new agent. */
   readonly state: (key: string) => State;
   readonly actions: Actions;
   /** The ordered maps that each agent has, by name; each made by `table()`. */
   readonly tables?: Tables;
+  /** The fields by which `find` and `where` select agents. It must depend only on the state. If it throws, the action fails. */
+  index?(state: NoInfer<State>): Fields;
   /** The events that its actions emit, by name; each made by `event()`. */
   readonly events?: Events;
   /** A transaction that runs for each new subscriber. If it throws, the subscription is refused. */
@@ -113,6 +122,7 @@ export function defineKind<
   Scheduled = unknown,
   Tables = unknown,
   Events = unknown,
+  Fields extends IndexFields = IndexFields,
 >(
   // `Scheduled` is `Actions` again. An action whose result comes from `ctx.schedule` fixes it too early, as unknown.
   definition: { readonly actions: Scheduled } & Kind<
@@ -129,9 +139,10 @@ export function defineKind<
       > &
       NoInfer<MatchingPhases<Actions>>,
     Tables,
-    Events
+    Events,
+    Fields
   >,
-): Kind<State, { [Each in keyof Actions]: PlainAction<Actions[Each]> }, Tables, Events>;
+): Kind<State, { [Each in keyof Actions]: PlainAction<Actions[Each]> }, Tables, Events, Fields>;
 export function defineKind(definition: Kind): Kind {
   if (typeof definition !== "object" || definition === null)
     throw invalid("definition", definition, "an object with `state` and `actions`");

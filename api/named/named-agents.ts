@@ -16,6 +16,10 @@ export interface KindOutline {
   readonly name: string;
   readonly version: number;
   readonly actions: Readonly<Record<string, ActionOutline>>;
+  /** If it has an `index`: the fields of a new agent, as far as they are known without a key. */
+  readonly index?: readonly string[];
+  /** The names of its tables, if it has any. */
+  readonly tables?: readonly string[];
   /** The names of its events, if it has any. */
   readonly events?: readonly string[];
   /** The default timeout of calls, ms, if it is longer than usual because actions may wait for a language model. */

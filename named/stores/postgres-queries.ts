@@ -123,7 +123,7 @@ export const SQL: Readonly<Record<Statement, string>> = {
       WHERE change <> 0 GROUP BY space, sector, kind
       ON CONFLICT (space, sector, kind) DO UPDATE SET agents = c.agents + excluded.agents)
     SELECT sector FROM owned`,
-  /** From `$2` on, {@link columnsOf} the records, and the expected ones. Returns the names that were swapped. */
+  /** From `$2` on, {@link columnsOf} the records, the expected ones, and their entries. Returns the names that were swapped. */
   swap: `
     WITH given AS (
       SELECT ${SPACE} AS space, g.*
@@ -134,7 +134,7 @@ export const SQL: Readonly<Record<Statement, string>> = {
       SELECT space, ${COLUMNS} FROM given WHERE expected IS NULL AND record IS NOT NULL ORDER BY name
       ON CONFLICT DO NOTHING RETURNING name, 1 AS change),
     updated AS (
-      UPDATE ${AGENTS}.agents a SET record = g.record FROM given g
+      UPDATE ${AGENTS}.agents a SET record = g.record, fields = g.fields FROM given g
       WHERE g.record IS NOT NULL AND (a.space, a.name, a.record) = (g.space, g.name, g.expected)
       RETURNING a.name, 0 AS change),
     deleted AS (
@@ -142,6 +142,8 @@ export const SQL: Readonly<Record<Statement, string>> = {
       WHERE g.record IS NULL AND (a.space, a.name, a.record) = (g.space, g.name, g.expected)
       RETURNING a.name, -1 AS change),
     changes AS (SELECT * FROM inserted UNION ALL SELECT * FROM updated UNION ALL SELECT * FROM deleted),
+    changed AS (SELECT name FROM changes),
+    ${replaceEntries("$12", "$13")},
     counted AS (
       INSERT INTO ${AGENTS}.counts AS c (space, sector, kind, agents)
       SELECT space, sector, kind, sum(change) FROM changes JOIN given USING (name)

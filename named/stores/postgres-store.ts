@@ -104,6 +104,7 @@ export class PostgresStore implements AgentStore, SharedStore {
         SQL.swap,
         ...columns,
         firsts.map(({ expected }) => expected ?? null),
+        ...entryColumnsOf(firsts.map(agentOfSwap)),
       );
     });
     const swapped = new Set(rows.map((row) => textOf(row.name)));

@@ -69,8 +69,16 @@ export function hasSameRecord({ record }: StoredAgent, found: StoredAgent | unde
 }
 
 /** What a swap stores. */
-export function agentOfSwap({ name, record }: Swap): StoredAgent {
-  return { name, hash: hashOf(name), revision: 1, dueMs: undefined, profile: undefined, record };
+export function agentOfSwap({ name, record, fields }: Swap): StoredAgent {
+  return {
+    name,
+    hash: hashOf(name),
+    revision: 1,
+    dueMs: undefined,
+    profile: undefined,
+    record,
+    fields: record && fields,
+  };
 }
 
 /** The names [from, to) of a kind that follow `after`, in byte order. A semicolon follows the colon. */

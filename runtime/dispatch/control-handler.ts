@@ -104,6 +104,8 @@ export class ControlHandler {
         return this.#dispatcher.sectorCoordinator.devices?.load(request) ?? {};
       case "list-unreached":
         return this.#dispatcher.sectorCoordinator.devices?.listUnreached(request);
+      case "sync-index":
+        return this.#dispatcher.hooks.named?.syncIndex(request);
       case "flush-named":
         return this.#dispatcher.hooks.named?.flush(request.isFinal);
       case "renew":

@@ -1,0 +1,87 @@
+/** An agent's index fields, which a store keeps as JSON. */
+import { createHash } from "node:crypto";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { Kind } from "../../api/named/kind.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import { RESERVED_PREFIX } from "../store.ts";
+import type { Scalar } from "../stores/ordered-keys.ts";
+
+const MAX_FIELDS = 16;
+const MAX_TEXT_BYTES = 1024;
+const FIELD_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
+
+/** A field that every indexed agent has. Its value identifies the `index` function that made the others. */
+export const SIGNATURE = "#";
+
+/** Fields by name. */
+export type Fields = Record<string, Scalar>;
+
+/** The `index` of a kind. */
+export interface KindIndex {
+  readonly signature: string;
+  /** The JSON of a state's fields. Throws what `index` throws, and as {@link encodeFields} does. */
+  encode(state: unknown): string;
+}
+
+/** Undefined for a kind without `index`. */
+export function kindIndexOf(name: string, { index, version = 1 }: Kind): KindIndex | undefined {
+  if (index === undefined) return undefined;
+  const signature = createHash("sha256").update(`${version} ${index}`).digest("base64").slice(0, 8);
+  const label = `${name}.index`;
+  return { signature, encode: (state) => encodeFields(label, index(state), signature) };
+}
+
+/** The kind under which the store has a kind's fields. A device's tags are a record of the mesh. */
+export function indexedKind({ name, remote }: Pick<KindOutline, "name" | "remote">): string {
+  return remote === true ? `${RESERVED_PREFIX}tags.${name}` : name;
+}
+
+/** The JSON of up to 16 fields. Throws InvalidOptionError, which names `label`. */
+export function encodeFields(label: string, given: unknown, signature = ""): string {
+  if (!isPlainObject(given) || Object.keys(given).length > MAX_FIELDS)
+    throw new InvalidOptionError(label, given, `an object with at most ${MAX_FIELDS} fields`);
+  const fields: Fields = { [SIGNATURE]: signature };
+  for (const name of Object.keys(given))
+    fields[checkedField(label, name)] = scalarOf(`${label}.${name}`, given[name] ?? null);
+  return JSON.stringify(fields);
+}
+
+/** The inverse of {@link encodeFields}. */
+export function decodeFields(json: string): Fields {
+  const { [SIGNATURE]: _, ...fields } = JSON.parse(json);
+  return fields;
+}
+
+/** Returns the name of a field, or throws InvalidOptionError. */
+export function checkedField(label: string, name: unknown): string {
+  if (typeof name === "string" && FIELD_NAME.test(name)) return name;
+  throw new InvalidOptionError(
+    label,
+    name,
+    "a field name of 1 to 64 printable characters that does not begin with #",
+  );
+}
+
+/** A value as the index has it. Throws InvalidOptionError. */
+export function scalarOf(label: string, given: unknown): Scalar {
+  const value = given instanceof Date ? given.getTime() : given;
+  if (value === null || typeof value === "boolean" || Number.isFinite(value))
+    return value as Scalar;
+  // NUL takes two bytes in an entry, and PostgreSQL limits an entry's size.
+  if (
+    typeof value === "string" &&
+    value.isWellFormed() &&
+    Buffer.byteLength(value.replaceAll("\0", "00")) <= MAX_TEXT_BYTES
+  )
+    return value;
+  throw new InvalidOptionError(
+    label,
+    given,
+    `a finite number, a Date, a boolean, null, or text of at most ${MAX_TEXT_BYTES} bytes`,
+  );
+}
+
+/** False for arrays, dates, maps and promises too. */
+export function isPlainObject(value: unknown): value is Record<string, unknown> {
+  return Object.prototype.toString.call(value) === "[object Object]";
+}

@@ -1,0 +1,148 @@
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import type { FindOptions } from "../../api/named/queries.ts";
+import { addressOf } from "../../coordination/address.ts";
+import { coordinatorOf } from "../../coordination/topology.ts";
+import { untilAborted } from "../../platform/until-aborted.ts";
+import type { IndexProgress } from "../../thread/control-requests.ts";
+import { CALL_TIMEOUT_MS } from "../calls.ts";
+import type { NamedMain } from "../main.ts";
+import type { AgentStore } from "../store.ts";
+import { anyValueOf, parseWhere, rangesOf } from "./conditions.ts";
+import { checkedField, indexedKind, isPlainObject } from "./fields.ts";
+import { type Found, scanIndex } from "./index-scan.ts";
+
+/** The longest that one request waits for a build, and the time that it gets beyond that, ms. */
+const WAIT_MS = 500;
+const ANSWER_MS = 5000;
+
+const BOOLEAN = ["true or false", (value: unknown) => typeof value === "boolean"] as const;
+const COUNT = [
+  "a whole number from 0 up",
+  (value: unknown) => typeof value === "number" && value >= 0 && Math.floor(value) === value,
+] as const;
+const OPTIONS = new Map<string, readonly [expected: string, isValid: (value: unknown) => boolean]>([
+  ["orderBy", ["the name of a field", (value) => typeof value === "string"]],
+  ["reverse", BOOLEAN],
+  ["limit", COUNT],
+  ["timeoutMs", COUNT],
+  ["partial", BOOLEAN],
+  ["signal", ["an AbortSignal", (value) => value instanceof AbortSignal]],
+]);
+
+/** Carries out `find` on main: has every worker store its changed fields, and then reads the store's index. */
+export class Finder {
+  readonly #main: NamedMain;
+  readonly #store: AgentStore;
+
+  constructor(main: NamedMain, store: AgentStore) {
+    this.#main = main;
+    this.#store = store;
+  }
+
+  /** See `NamedAccess.find`. */
+  async *find(
+    outline: KindOutline,
+    where: unknown = {},
+    options: FindOptions = {},
+  ): AsyncGenerator<Found, void, void> {
+    checkOptions(options);
+    const { orderBy, reverse = false, limit = Number.POSITIVE_INFINITY, signal } = options;
+    const conditions = parseWhere(where);
+    const used = conditions.map(({ field }) => field);
+    if (orderBy !== undefined) used.push(checkedField("orderBy", orderBy));
+    signal?.throwIfAborted();
+    if (outline.remote !== true)
+      await untilAborted(this.#sync(outline, options), signal ? [signal] : []);
+    if (limit === 0) return;
+    let count = 0;
+    for await (const page of scanIndex(this.#store, {
+      kind: indexedKind(outline),
+      conditions,
+      orderBy,
+      reverse,
+      signal,
+    }))
+      for (const found of page) {
+        yield found;
+        if (++count === limit) return;
+      }
+    if (count === 0) await this.#checkFields(outline, used);
+  }
+
+  async #sync(
+    { name: kind, index }: KindOutline,
+    { timeoutMs = CALL_TIMEOUT_MS, partial, signal }: FindOptions,
+  ): Promise<void> {
+    if (index === undefined)
+      throw new MeshError(
+        "MESH_NO_INDEX",
+        `${kind} has no index; give it one, such as index: (state) => ({ status: state.status })`,
+      );
+    const { view, ports } = this.#main.thread;
+    const untilMs = ports.clock.nowMs() + timeoutMs;
+    const leftMs = (): number => Math.max(0, untilMs - ports.clock.nowMs());
+    const sync = async (sector: number): Promise<void> => {
+      const target = coordinatorOf(view.topology, sector);
+      let progress: IndexProgress | undefined;
+      do {
+        const request = {
+          verb: "sync-index",
+          kind,
+          sector,
+          waitMs: partial ? 0 : Math.min(WAIT_MS, leftMs()),
+        } as const;
+        progress = (await this.#main.requests.ask(target, request, ANSWER_MS)) as typeof progress;
+        if (progress?.error !== undefined)
+          throw new MeshError(
+            "MESH_STORE",
+            `the index of ${kind} cannot be written: ${progress.error}`,
+          );
+        if (progress !== undefined && (progress.isComplete || partial)) return;
+      } while (leftMs() > 0 && signal?.aborted !== true && this.#main.isRunning);
+      if (progress === undefined)
+        throw new MeshError(
+          "MESH_SECTOR_SILENT",
+          `${addressOf(view.topology, target)} did not store the index fields of ${kind} in time; retry when its worker or node is back`,
+        );
+      throw new MeshError(
+        "MESH_INDEX_INCOMPLETE",
+        `the index of ${kind} is not complete yet, after ${progress.checked} agents; retry, raise timeoutMs, or pass partial: true`,
+      );
+    };
+    // A worker answers for all its sectors, but the workers of other nodes are not known here.
+    const threads = Array.from(
+      { length: view.topology.sectors },
+      (_, sector) => view.placement[coordinatorOf(view.topology, sector)],
+    );
+    await Promise.all(
+      threads.map(
+        (thread, sector) => (thread === 0 || thread !== threads[sector - 1]) && sync(sector),
+      ),
+    );
+  }
+
+  /** A misspelt field would otherwise look like a query without matches. */
+  async #checkFields({ name, index = [] }: KindOutline, used: readonly string[]): Promise<void> {
+    for (const field of used) {
+      if (index.length === 0 || index.includes(field)) continue;
+      if ((await this.#store.countIndex(rangesOf(name, anyValueOf(field), 1)[0])) === 0)
+        throw new InvalidOptionError(
+          "field",
+          field,
+          `one in the index of ${name} (${index.join(", ")})`,
+        );
+    }
+  }
+}
+
+function checkOptions(options: unknown): void {
+  const known = [...OPTIONS.keys()].join(", ");
+  if (!isPlainObject(options))
+    throw new InvalidOptionError("options", options, `an object with ${known}`);
+  for (const [field, value] of Object.entries(options)) {
+    const rule = OPTIONS.get(field);
+    if (rule === undefined) throw new InvalidOptionError("options", field, `one of ${known}`);
+    if (value !== undefined && !rule[1](value)) throw new InvalidOptionError(field, value, rule[0]);
+  }
+}

@@ -1,0 +1,85 @@
+/** Answers a query from the store's index: scans the entries of its most selective field, and tests the others. */
+import { keyOfName } from "../../thread/names.ts";
+import type { AgentStore } from "../store.ts";
+import { encodeScalar, rangeAfter, utf8Of } from "../stores/ordered-keys.ts";
+import { anyValueOf, type Condition, meets, rangesOf } from "./conditions.ts";
+import { decodeFields, type Fields, SIGNATURE } from "./fields.ts";
+
+/** Entries in one request to the store. */
+const PAGE = 512;
+/** How far the entries of each field are counted, in rounds, until one has fewer. */
+const PROBES = [256, 8192, 262_144];
+/** Most entries that are sorted in memory. With more, the index of `orderBy` is scanned. */
+const MAX_SORTED = 8192;
+
+/** A valid query. `kind` is an `indexedKind`. */
+export interface Query {
+  readonly kind: string;
+  readonly conditions: readonly Condition[];
+  readonly orderBy: string | undefined;
+  readonly reverse: boolean;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** A match. */
+export interface Found {
+  readonly key: string;
+  readonly fields: Fields;
+}
+
+/** The matches, in pages that may be empty. Rejects with the store's error. */
+export async function* scanIndex(store: AgentStore, query: Query): AsyncGenerator<Found[]> {
+  const { conditions, orderBy, reverse } = query;
+  if (orderBy === undefined) {
+    const best =
+      conditions.length > 1 ? await narrowest(store, query, Number.POSITIVE_INFINITY) : undefined;
+    return yield* scan(store, query, best ?? conditions[0] ?? anyValueOf(SIGNATURE));
+  }
+  const ordered = conditions.find(({ field }) => field === orderBy) ?? anyValueOf(orderBy);
+  const best = await narrowest(store, query, MAX_SORTED);
+  if (best === undefined || best === ordered) return yield* scan(store, query, ordered);
+  const all: [order: string, found: Found][] = [];
+  for await (const page of scan(store, { ...query, conditions: [...conditions, ordered] }, best))
+    for (const found of page)
+      all.push([encodeScalar(found.fields[orderBy]) + utf8Of(found.key), found]);
+  yield all.sort(([a], [b]) => (a < b === reverse ? 1 : -1)).map(([, found]) => found);
+}
+
+/** The condition with the fewest entries; undefined if all have very many, or `most`. */
+async function narrowest(
+  store: AgentStore,
+  { kind, conditions }: Query,
+  most: number,
+): Promise<Condition | undefined> {
+  for (const limit of PROBES.filter((each) => each <= most)) {
+    const counts = await Promise.all(
+      conditions.map(async (condition) => {
+        let count = 0;
+        for (const range of rangesOf(kind, condition, limit))
+          if (count < limit) count += await store.countIndex(range);
+        return count;
+      }),
+    );
+    const fewest = Math.min(...counts);
+    if (fewest < limit) return conditions[counts.indexOf(fewest)];
+  }
+  return undefined;
+}
+
+async function* scan(store: AgentStore, query: Query, by: Condition): AsyncGenerator<Found[]> {
+  // An agent whose field changes during the scan may come up again.
+  const seen = new Set<string>();
+  for (let range of rangesOf(query.kind, by, PAGE, query.reverse)) {
+    for (let isFull = true; isFull; ) {
+      query.signal?.throwIfAborted();
+      const hits = await store.scanIndex(range);
+      const page = hits
+        .map(([, name, json]) => ({ key: keyOfName(name), fields: decodeFields(json) }))
+        .filter(({ key, fields }) => !seen.has(key) && meets(fields, query.conditions));
+      for (const { key } of page) seen.add(key);
+      yield page;
+      isFull = hits.length === PAGE;
+      if (isFull) range = rangeAfter(range, hits[PAGE - 1][0]);
+    }
+  }
+}

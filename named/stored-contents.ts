@@ -1,0 +1,57 @@
+import { thrownMessage } from "../api/actor/error-details.ts";
+import type { Log } from "../api/actor/ports.ts";
+import type { KindEntry } from "./catalog.ts";
+import { currentState } from "./loader.ts";
+import { encodeFields, type KindIndex } from "./queries/fields.ts";
+import { readHead, rowsIn, withBody, withRows } from "./record.ts";
+import type { StateCodec } from "./state-codec.ts";
+import type { StoreAccess, StoredAgent } from "./store.ts";
+import { KEEP_ROWS } from "./stores/row-writes.ts";
+
+/** Agents without fields that a thread logs. A wrong `index` fails for all of them. */
+const LOGGED_FAILURES = 10;
+
+/** Derives from a record what the store keeps apart from it. Index fields thus always come from the running code. */
+export class StoredContents {
+  readonly #store: StoreAccess;
+  readonly #codec: StateCodec;
+  readonly #log: Log;
+  #failures = 0;
+
+  constructor(store: StoreAccess, codec: StateCodec, log: Log) {
+    this.#store = store;
+    this.#codec = codec;
+    this.#log = log;
+  }
+
+  /** An agent that has a record, with its row writes and index fields. Rejects with the store's error. */
+  async of(agent: StoredAgent, kind: KindEntry | undefined): Promise<StoredAgent> {
+    const bytes = agent.record as Uint8Array;
+    const { isBodyInStore, name, revision } = readHead(bytes);
+    const body = isBodyInStore ? await this.#store.loadBody(name, revision) : undefined;
+    // The agent's next load reports the missing body.
+    if (isBodyInStore && body === undefined) return agent;
+    const whole = body === undefined ? Buffer.from(bytes) : withBody(bytes, body);
+    const rows = rowsIn(whole);
+    const record = rows && !isBodyInStore ? withRows(whole, KEEP_ROWS) : bytes;
+    return {
+      ...agent,
+      record,
+      rows,
+      fields: kind?.fields && this.#fieldsOf(name, whole, kind, kind.fields),
+    };
+  }
+
+  #fieldsOf(actor: string, record: Buffer, kind: KindEntry, index: KindIndex): string {
+    try {
+      return index.encode(currentState(this.#codec, kind, record));
+    } catch (error) {
+      if (++this.#failures <= LOGGED_FAILURES)
+        this.#log.error(
+          { actor, error: thrownMessage(error, 500) },
+          "index or migrate failed for a stored state, so the agent has no index fields",
+        );
+      return encodeFields(kind.name, {}, index.signature);
+    }
+  }
+}
