@@ -1,6 +1,7 @@
 import { arrival } from "./arrival.ts";
 import { askCross } from "./ask-cross.ts";
 import { askLocal } from "./ask-local.ts";
+import { CLIENTS } from "./clients/index.ts";
 import { codec } from "./codec.ts";
 import { actAtT } from "./devices/act-at-t.ts";
 import { DEVICES } from "./devices/index.ts";
@@ -35,6 +36,7 @@ export const BENCHES: readonly Bench[] = [
   ...WORKLOADS,
   guarantees,
   ...NAMED,
+  ...CLIENTS,
   ...DEVICES,
   ring,
   codec,

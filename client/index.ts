@@ -7,6 +7,7 @@ import { type KeyStore, type WebStorage, webKeyStore } from "./key-store.ts";
 import type { Socket } from "./websocket-transport.ts";
 
 export * from "./exports.ts";
+export { connectMesh } from "./mesh/browser.ts";
 
 const web = globalThis as unknown as {
   readonly WebSocket: new (url: string) => Socket;

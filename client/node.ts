@@ -5,6 +5,8 @@ import { WebSocket } from "../platform/websocket.ts";
 import type { Gateway, GatewayOptions, JoinOptions, Link } from "./api.ts";
 import { fileKeyStore } from "./file-key-store.ts";
 import { joinOne, openGateway, type Runtime } from "./gateway.ts";
+import type { ConnectOptions, MeshClient } from "./mesh/api.ts";
+import { connectOver } from "./mesh/connect.ts";
 
 export * from "./exports.ts";
 export { fileKeyStore };
@@ -36,4 +38,18 @@ export function joinMesh<Kinds = UntypedKinds, Message = unknown>(
 /** A gateway, which joins many agents over one connection. Throws InvalidOptionError. */
 export function createGateway<Kinds = UntypedKinds>(options: GatewayOptions): Gateway<Kinds> {
   return openGateway(options, RUNTIME) as Gateway<Kinds>;
+}
+
+/**
+ * Connects to a server that has called `attachMesh`, and reconnects until `close`. Rejects with InvalidOptionError,
+ * MESH_UNREACHABLE, MESH_UNAUTHENTICATED or MESH_BUSY. `Kinds` is the type of the kinds module.
+ *
+ * @example
+ * const mesh = await connectMesh<typeof kinds>({ url: "ws://127.0.0.1:3000/mesh", token });
+ * await mesh.get("room", "lobby").say("hello");
+ */
+export function connectMesh<Kinds = UntypedKinds>(
+  options: ConnectOptions,
+): Promise<MeshClient<Kinds>> {
+  return connectOver((url) => RUNTIME.openSocket(url, options), options);
 }

@@ -7,6 +7,7 @@ import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { countNamed } from "../named/cut-counts.ts";
 import { countStates } from "../persistence/freeze/cut-states.ts";
 import { renderReload } from "./catalog/reload-command.ts";
+import type { ClientPlan, ClientServer } from "./client-server.ts";
 import { type FrontEnd, say } from "./command/front-end.ts";
 import { localLine } from "./command/line.ts";
 import { isLoopback } from "./command/listen-address.ts";
@@ -48,6 +49,7 @@ const STOP_GRACE_MS = 10_000;
 interface Endpoints {
   readonly control: Control;
   readonly http: HttpFrontEnd | undefined;
+  readonly clients: ClientServer | undefined;
   readonly authorizer: Authorizer;
 }
 
@@ -63,6 +65,7 @@ export class RunningMesh {
   readonly #lines: readonly TypedLine[];
   /** Undefined when HTTP is off. */
   readonly #http: HttpPlan | undefined;
+  readonly #clients: ClientPlan | undefined;
   /** Number of `--run` commands that failed. */
   #failed = 0;
   /** The REPL is interactive, so leaving it stops the mesh. */
@@ -79,6 +82,7 @@ export class RunningMesh {
     begin: {
       readonly fresh: boolean;
       readonly http: HttpPlan | undefined;
+      readonly clients: ClientPlan | undefined;
       readonly variables: Variables;
       readonly from?: Cut;
     },
@@ -87,6 +91,7 @@ export class RunningMesh {
     this.#fresh = begin.fresh;
     this.#from = begin.from;
     this.#http = begin.http;
+    this.#clients = begin.clients;
     this.#frontEnd = frontEnd;
     this.#settings = settings;
     this.#model = languageModel(frontEnd.env, settings);
@@ -103,16 +108,19 @@ export class RunningMesh {
     const authorizer = this.#createAuthorizer();
     const control = await this.#openControl(ready.promise, authorizer);
     let http: HttpFrontEnd | undefined;
+    let clients: ClientServer | undefined;
     try {
       // Only now does this process hold the lock on the data directory.
       authorizer.open();
       http = await this.#openHttp(ready.promise, authorizer);
+      clients = await this.#openClients();
       const mesh = await this.#boot(stops.signal);
+      clients?.attach(mesh);
       keepVariables(mesh, this.#variables);
       onStopRequest(mesh, () => stops.request());
       ready.resolve(mesh);
       authorizer.shareWith(mesh.audits);
-      const status = await this.#serve(mesh, { control, http, authorizer }, stops.signal);
+      const status = await this.#serve(mesh, { control, http, clients, authorizer }, stops.signal);
       return this.#outcome(this.#failed > 0 ? EXIT.failure : EXIT.ok, status);
     } catch (error) {
       ready.reject(error);
@@ -122,6 +130,7 @@ export class RunningMesh {
       }
       throw error;
     } finally {
+      await clients?.close();
       await http?.server.close();
       await control.close();
       authorizer.close();
@@ -134,6 +143,12 @@ export class RunningMesh {
     // Load the HTTP code only when it is needed.
     const { openHttpFrontEnd } = await import("./http-front-end.ts");
     return openHttpFrontEnd(this.#http, this.#frontEnd.commands, mesh, authorizer);
+  }
+
+  async #openClients(): Promise<ClientServer | undefined> {
+    if (this.#clients === undefined) return undefined;
+    const { openClientServer } = await import("./client-server.ts");
+    return openClientServer(this.#clients, this.#settings);
   }
 
   #outcome(exitCode: number, status: StatusDocument | undefined): StartOutcome {
@@ -204,7 +219,7 @@ export class RunningMesh {
 
   async #serve(
     mesh: Mesh,
-    { control, http, authorizer }: Endpoints,
+    { control, http, clients, authorizer }: Endpoints,
     stop: AbortSignal,
   ): Promise<StatusDocument> {
     const { agents, workers, uptimeMs } = mesh.status();
@@ -221,6 +236,7 @@ export class RunningMesh {
     if (restored !== undefined) say(this.#frontEnd, restored);
     if (this.#from !== undefined) say(this.#frontEnd, thawMessage(this.#from));
     if (http !== undefined) say(this.#frontEnd, http.sentence);
+    if (clients !== undefined) say(this.#frontEnd, escapeControls(clients.sentence));
     for (const line of joinLines(mesh, this.#settings, http?.server.url)) say(this.#frontEnd, line);
     const repl = this.#settings.repl
       ? new Repl(

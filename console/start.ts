@@ -3,6 +3,7 @@
 import type { Cut } from "../api/mesh/cut.ts";
 import { readCut } from "../persistence/freeze/cut-file.ts";
 import { reserveFor } from "../runtime/config/reserve.ts";
+import type { ClientPlan } from "./client-server.ts";
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "./command/command.ts";
 import { type Config, readConfig } from "./command/config.ts";
 import type { FrontEnd } from "./command/front-end.ts";
@@ -86,7 +87,7 @@ async function start(
   });
   const { settings, sources, variables } = config;
   const http = httpPlan(settings, sources.http !== "default", typed.length > 0);
-  const begin = { fresh: fresh === true, http, variables };
+  const begin = { fresh: fresh === true, http, clients: clientPlan(config), variables };
   if (settings.thaw === undefined)
     return new RunningMesh(frontEnd, withReserve(settings, begin.fresh), typed, begin).run();
   const from = await readCut(settings.thaw);
@@ -98,14 +99,28 @@ function httpPlan(settings: Settings, isNamed: boolean, isScript: boolean): Http
   const { http, httpTokenFile, httpName } = settings;
   if (http === "off" || (isScript && !isNamed && settings.remoteKinds === undefined))
     return undefined;
-  const tls = tlsOf(settings, http);
+  const tls = tlsOf(settings, http, "http");
   return { address: http, tokenFile: httpTokenFile, isNamed, name: httpName, tls };
+}
+
+/** Where clients are served, if anywhere. */
+function clientPlan({ settings, sources }: Config): ClientPlan | undefined {
+  const { clients, clientAuth, clientTokenFile, kinds, remoteKinds } = settings;
+  if (clients === undefined && [sources.clientAuth, sources.clientTokenFile].includes("flag"))
+    throw new ConfigError(["clients: expected the address for clients, such as 7301, got none"]);
+  if (clients === undefined || clients === "off") return undefined;
+  if ((kinds ?? remoteKinds) === undefined)
+    throw new ConfigError(["kinds: required with clients, got none"]);
+  if (clientAuth !== undefined && clientTokenFile !== undefined)
+    throw new ConfigError(["client-auth, client-token-file: expected one of them, got both"]);
+  return { address: clients, tls: tlsOf(settings, clients, "clients") };
 }
 
 /** Reads the TLS files. A non-loopback address requires them, unless `--http-plain` is set. */
 function tlsOf(
   { tlsCert, tlsKey, httpPlain }: Settings,
   { host }: ListenAddress,
+  option: string,
 ): TlsFiles | undefined {
   if (tlsCert !== undefined && tlsKey !== undefined) return readTls(tlsCert, tlsKey);
   if (tlsCert !== undefined || tlsKey !== undefined) {
@@ -114,7 +129,7 @@ function tlsOf(
   }
   if (isLoopback(host) || httpPlain === true) return undefined;
   throw new ConfigError([
-    `http: expected --tls-cert and --tls-key with ${JSON.stringify(host)}, which is not a loopback address, got ` +
+    `${option}: expected --tls-cert and --tls-key with ${JSON.stringify(host)}, which is not a loopback address, got ` +
       "neither: remote access requires TLS 1.3",
   ]);
 }

@@ -8,12 +8,12 @@ import { loadTypeScript } from "./source-loader.ts";
 const ES_SYNTAX = /outside a module$|^Unexpected token 'export'$/;
 
 /**
- * The exports of the module that an option names. Rejects with MESH_AGENT_MODULE, MESH_KINDS_MODULE or
- * MESH_SCENARIO_MODULE.
+ * The exports of the module that an option names. Rejects with MESH_AGENT_MODULE, MESH_KINDS_MODULE,
+ * MESH_CLIENTS_MODULE or MESH_SCENARIO_MODULE.
  */
 export async function importUserModule(
   url: string,
-  option: "agent" | "kinds" | "scenario",
+  option: "agent" | "kinds" | "clients" | "scenario",
 ): Promise<object> {
   // Not on main, where the host program decides how its stack traces look.
   if (!isMainThread) enableSourceMaps();

@@ -102,8 +102,9 @@ async function bundleClient() {
     one("index", "index", { platform: "neutral", external: PACKAGES }),
     one("node", "node", { platform: "node", external: PACKAGES }),
     one("nats", "nats", { platform: "neutral", external: PACKAGES }),
-    // For pages without a bundler, so it includes its one dependency.
-    one("index", "standalone", { platform: "browser" }, { minify: true }),
+    // For pages without a bundler, so they include their dependencies.
+    one("standalone", "standalone", { platform: "browser" }, { minify: true }),
+    one("mesh/browser", "connect", { platform: "browser" }, { minify: true }),
   ]);
 }
 

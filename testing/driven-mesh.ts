@@ -1,5 +1,6 @@
 /** The object that a test holds. It forwards to the current process, and tells the driver of each call. */
 import { isThenable } from "../actors/awaiting-turns.ts";
+import { isHandle as isAgentHandle } from "../api/named/handle-display.ts";
 import type { OpenCalls } from "./open-calls.ts";
 
 /** Members that are data, not services with methods. */
@@ -9,7 +10,7 @@ const HANDLES: ReadonlySet<PropertyKey> = new Set(["get", "all", "every"]);
 
 /** What the forwarding needs of the test's run. */
 export interface DrivenPorts {
-  readonly calls: OpenCalls;
+  readonly calls: Pick<OpenCalls, "watch">;
   wake(): void;
 }
 
@@ -57,6 +58,7 @@ function memberOf(current: () => object, key: PropertyKey, ports: DrivenPorts): 
 function isHandle(key: PropertyKey, result: unknown): boolean {
   if (!HANDLES.has(key) || typeof result !== "object" || result === null) return false;
   if (Array.isArray(result) || isThenable(result)) return false;
+  if (isAgentHandle(result)) return true;
   const isPlain = Object.getPrototypeOf(result) === Object.prototype;
   return !isPlain || Object.values(result).some((value) => typeof value === "function");
 }
@@ -72,7 +74,7 @@ function isTicker(value: unknown): value is object {
 }
 
 /** A receipt may be ignored, so it becomes a call only when it is awaited. */
-function watchedReceipt(receipt: PromiseLike<unknown>, calls: OpenCalls): object {
+function watchedReceipt(receipt: PromiseLike<unknown>, calls: DrivenPorts["calls"]): object {
   const then: PromiseLike<unknown>["then"] = (onValue, onError) =>
     calls.watch(receipt).then(onValue, onError);
   return {

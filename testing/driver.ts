@@ -24,6 +24,8 @@ export interface DriverPorts {
   readonly calls: OpenCalls;
   readonly realWaitMs: number;
   process(): VirtualProcess;
+  /** A key for each wait that virtual time cannot end. */
+  outsideWaits(): readonly string[];
   /** Called after each step. What it throws ends the run. */
   onStep(): void;
 }
@@ -84,7 +86,7 @@ export class Driver {
       this.#failure = { error };
       for (const wait of this.#waits) wait.reject(error);
       this.#waits.clear();
-      this.#ports.calls.abandon(error);
+      this.#ports.calls.abandon(error, true);
       this.#ports.calls.deliver();
     });
   }
@@ -170,7 +172,7 @@ export class Driver {
 
   /** Whether handlers await the outside, and whether one of them has done so for less than `realWaitMs`. */
   #lookOutside(): "none" | "recent" | "old" {
-    const keys = this.#ports.process().outsideWaits();
+    const keys = this.#ports.outsideWaits();
     if (keys.length + this.#outsideSinceMs.size === 0) return "none";
     const nowMs = systemClock.nowMs();
     const known = this.#outsideSinceMs;

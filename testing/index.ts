@@ -18,7 +18,12 @@ export type {
   Definitions,
   Scenario,
   TestAgents,
+  TestClientOptions,
   TestControls,
+  TestDeviceOptions,
+  TestLink,
+  TestLinkOptions,
+  TestLinks,
   TestMesh,
   TestMeshOptions,
 } from "./test-mesh-api.ts";

@@ -19,6 +19,7 @@ class WatchedPromise<T> extends Promise<T> {
 interface Call {
   readonly promise: Promise<unknown>;
   readonly reject: (error: unknown) => void;
+  readonly isRemote: boolean;
 }
 
 /** The promises that the test has got from the mesh. They settle only when the driver delivers them. */
@@ -38,14 +39,14 @@ export class OpenCalls {
     return this.#awaited.size > 0;
   }
 
-  /** The promise that the test gets instead of `source`. */
-  watch<T>(source: PromiseLike<T>): Promise<T> {
+  /** The promise that the test gets instead of `source`. `isRemote`: a client or device has made the call. */
+  watch<T>(source: PromiseLike<T>, isRemote = false): Promise<T> {
     let resolve!: (value: T) => void;
     let reject!: (error: unknown) => void;
     const promise = new WatchedPromise<T>((...settle) => {
       [resolve, reject] = settle;
     });
-    const call = { promise, reject };
+    const call = { promise, reject, isRemote };
     this.#open.add(call);
     promise.onAwait = () => {
       if (!this.#open.has(call)) return;
@@ -66,9 +67,10 @@ export class OpenCalls {
     this.#wake();
   }
 
-  /** Rejects every open call. The test caused that, so a call that it ignores is no unhandled rejection. */
-  abandon(error: unknown): void {
+  /** Rejects the open calls. The test caused that, so a call that it ignores is no unhandled rejection. */
+  abandon(error: unknown, alsoRemote = false): void {
     for (const call of this.#open) {
+      if (call.isRemote && !alsoRemote) continue;
       this.#end(call, () => call.reject(error));
       call.promise.catch(() => {});
     }

@@ -3,6 +3,8 @@ import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { isKind } from "../api/named/kind.ts";
+import { checkOptions } from "../client/options.ts";
+import { POLICY_RULES } from "../clients/access.ts";
 import { withNamedRows } from "../runtime/config/named-topology.ts";
 import { isBehavior } from "../runtime/modules/behavior-modules.ts";
 import { FAULT_MIXES, type FaultMixName } from "./fault-mixes.ts";
@@ -13,6 +15,7 @@ import type { Definitions, TestMeshOptions } from "./test-mesh-api.ts";
 const MESH_OPTIONS = [
   "agentOptions",
   "topology",
+  "remoteKinds",
   "maxActive",
   "workers",
   "mailbox",
@@ -38,6 +41,7 @@ const OPTIONS: readonly string[] = [
   "realWaitMs",
   "faults",
   "llm",
+  "clients",
   ...MESH_OPTIONS,
 ];
 
@@ -71,6 +75,7 @@ export interface TestSettings {
   readonly startMs: number;
   readonly realWaitMs: number;
   readonly faults: FaultMixName;
+  readonly clients: NonNullable<TestMeshOptions["clients"]>;
   readonly model: ScriptedModel | undefined;
 }
 
@@ -86,6 +91,10 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
   if (!Number.isInteger(startMs) || startMs < 1 || startMs >= LATEST_MS)
     throw new InvalidOptionError("startMs", startMs, "a whole number of ms since 1970, above 0");
   checkDuration("realWaitMs", realWaitMs);
+  const { clients = {} } = options;
+  checkOptions(clients, POLICY_RULES);
+  if (options.remoteKinds && !code.kinds)
+    throw new InvalidOptionError("kinds", code.kinds, "kinds too, with remoteKinds");
   const given = MESH_OPTIONS.filter((name) => options[name] !== undefined);
   const { script, ...llm } = (options.llm ?? {}) as Partial<ScriptedLlm>;
   const model = script === undefined ? undefined : new ScriptedModel(script);
@@ -102,7 +111,7 @@ export function readTestOptions(options: TestMeshOptions & Definitions): TestSet
       topology: { spawnCapacity: SPAWN_CAPACITY, ...(options.topology ?? TOPOLOGY) },
     }),
   });
-  return { code, mesh, seed, startMs, realWaitMs, faults, model };
+  return { code, mesh, seed, startMs, realWaitMs, faults, model, clients };
 }
 
 /** Checks `kinds` and `agent`. Throws InvalidOptionError. */

@@ -5,6 +5,9 @@ import type { AgentModule } from "../api/mesh/agent-api.ts";
 import type { LlmAgentOptions } from "../api/mesh/llm-api.ts";
 import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
 import type { UntypedKinds } from "../api/named/handle.ts";
+import type { AgentOptions, Link } from "../client/api.ts";
+import type { ConnectOptions, MeshClient } from "../client/mesh/api.ts";
+import type { ClientPolicy, ClientUser, Credentials } from "../clients/api.ts";
 import type { FaultMixName } from "./fault-mixes.ts";
 import type { ScriptedLlm } from "./scripted-model.ts";
 
@@ -29,6 +32,7 @@ export interface TestMeshOptions
     MeshOptions,
     | "agentOptions"
     | "topology"
+    | "remoteKinds"
     | "maxActive"
     | "workers"
     | "mailbox"
@@ -49,6 +53,8 @@ export interface TestMeshOptions
   > {
   /** The model of `ctx.llm`: a script, or an endpoint as for `createMesh`. */
   readonly llm?: ScriptedLlm | LlmAgentOptions | undefined;
+  /** The hooks and limits of `attachMesh`, for `connect`. By default everything is allowed. */
+  readonly clients?: Partial<ClientPolicy> | undefined;
   /** The virtual time at the start, in ms since 1970. Default: 1 January 2030, 00:00 UTC. */
   readonly startMs?: number;
   /**
@@ -104,13 +110,50 @@ export interface TestControls {
   redeploy(next?: Definitions): Promise<this>;
 }
 
+/** The network and the clock of a client or device in a test. */
+export interface TestLinkOptions {
+  /** Virtual time that a frame takes in each direction, ms. Default 0. */
+  readonly latencyMs?: number;
+  /** How far its clock is ahead of the mesh's, ms. Default 0. */
+  readonly clockOffsetMs?: number;
+}
+
+/** Options of `connect`. With `token` or `headers`, the option `clients.authenticate` decides who the user is. */
+export interface TestClientOptions extends TestLinkOptions, Omit<ConnectOptions, "url" | "ca"> {
+  /** Becomes `ctx.caller.user`. Default: `{ id: "user-1" }`, and so on. */
+  readonly user?: ClientUser;
+  readonly headers?: Credentials["headers"];
+}
+
+/** Options of `join`. The join token defaults to the right one. */
+export interface TestDeviceOptions extends TestLinkOptions, AgentOptions {}
+
+/** Controls the link of a client or device. */
+export interface TestLink {
+  /** Breaks the connection, loses the frames on their way, and lets every reconnect fail. */
+  cut(): void;
+  /** Lets the next reconnect succeed. That is within 10 s of virtual time. */
+  restore(): void;
+}
+
+/** Clients and devices of a test mesh. They reconnect after `crash` and `redeploy`, and their calls stay open. */
+export interface TestLinks<Kinds = UntypedKinds> {
+  /** As `connectMesh`. */
+  connect(options?: TestClientOptions): Promise<MeshClient<Kinds> & TestLink>;
+  /** As `joinMesh`. It needs the option `remoteKinds`. */
+  join(options: TestDeviceOptions): Promise<Link<Kinds> & TestLink>;
+}
+
 /** The agents of a test mesh's topology, typed by their behavior. */
 export interface TestAgents<Message = unknown, Answer = unknown> {
   readonly refs: readonly ActorRef<Message, Answer>[];
 }
 
 /** A mesh of named agents that runs on the calling thread in virtual time. */
-export interface TestMesh<Kinds = UntypedKinds> extends MeshWithKinds<Kinds>, TestControls {}
+export interface TestMesh<Kinds = UntypedKinds>
+  extends MeshWithKinds<Kinds>,
+    TestControls,
+    TestLinks<Kinds> {}
 
 /** The same for a mesh that has only `agent`. */
 export interface AgentTestMesh<Message = unknown, Answer = unknown>

@@ -4,6 +4,8 @@ import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
 import { isOccupiedAtStart } from "../coordination/topology.ts";
 import { MemoryStore } from "../named/memory-store.ts";
 import { readOptions } from "../runtime/config/options.ts";
+import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
+import { withJoinTokens } from "../runtime/join-tokens.ts";
 import { Disk } from "../simulator/disk.ts";
 import { EventTrace } from "../simulator/event-trace.ts";
 import { JournalDisk } from "../simulator/journal-disk.ts";
@@ -17,7 +19,14 @@ import { FAULT_MIXES } from "./fault-mixes.ts";
 import { lazyLog } from "./lazy-log.ts";
 import { OpenCalls } from "./open-calls.ts";
 import { type Code, checkDuration, readCode, type TestSettings } from "./options.ts";
-import type { Definitions, TestMesh } from "./test-mesh-api.ts";
+import type {
+  Definitions,
+  TestClientOptions,
+  TestDeviceOptions,
+  TestMesh,
+} from "./test-mesh-api.ts";
+import { TestNetwork } from "./test-network.ts";
+import { virtualDevices } from "./virtual-devices.ts";
 import { type Machine, VirtualProcess } from "./virtual-process.ts";
 
 /** Defaults of `settle` and `stop`, ms. */
@@ -39,6 +48,7 @@ export class TestRun {
   readonly faults: FaultInjector;
   readonly #calls = new OpenCalls(() => this.#driver.wake());
   readonly #driver: Driver;
+  readonly #network: TestNetwork;
   readonly #subscriptions = new Set<Subscription>();
   #code: Code;
   #process!: VirtualProcess;
@@ -47,7 +57,8 @@ export class TestRun {
   #isEnded = false;
 
   /** Throws InvalidOptionError. */
-  constructor({ code, mesh: options, seed, startMs, realWaitMs, faults, model }: TestSettings) {
+  constructor(given: TestSettings) {
+    const { code, mesh: options, seed, startMs, realWaitMs, faults, model } = given;
     const settings = readOptions(options);
     const time = new VirtualTime(startMs, 0);
     const trace = new EventTrace();
@@ -68,12 +79,23 @@ export class TestRun {
       slowDisk: mix.slowDisk,
       model,
     };
+    const remoteKinds = withJoinTokens(readRemoteKinds(options), undefined);
+    if (remoteKinds.size > 0) this.machine.openDevices = virtualDevices(this.machine, remoteKinds);
     this.faults = new FaultInjector(mix, new SeededRandom(seed, "faults"), () => {
       this.#restart().catch((error) => this.machine.oracle.accuse("sound", `restart: ${error}`));
     });
     const [calls, process] = [this.#calls, () => this.#process];
-    this.#driver = new Driver({ time, calls, realWaitMs, process, onStep: () => this.#onStep() });
+    this.#driver = new Driver({
+      time,
+      calls,
+      realWaitMs,
+      process,
+      outsideWaits: () => [...process().outsideWaits(), ...this.#network.outsideWaits],
+      onStep: () => this.#onStep(),
+    });
     const wake = (): void => this.#driver.wake();
+    const remote = { watch: <T>(source: PromiseLike<T>) => calls.watch(source, true) };
+    this.#network = new TestNetwork(this.machine, given.clients, process, { calls: remote, wake });
     this.mesh = drivenMesh(this.#controls(), process, { calls, wake }) as TestMesh;
   }
 
@@ -102,6 +124,8 @@ export class TestRun {
         await this.#driver.pass(ms);
       },
       settle: (timeoutMs?: number) => this.settle(timeoutMs),
+      connect: (options: TestClientOptions = {}) => this.#network.connect(options),
+      join: (options: TestDeviceOptions) => this.#network.join(options),
       endFaults: () => this.#endFaults(),
       crash: () => this.#crash(),
       crashWorker: (agent?: string | ActorRef) => this.#crashWorker(agent),
@@ -161,7 +185,7 @@ export class TestRun {
   /** See `TestControls.settle`. */
   async settle(timeoutMs: number = SETTLE_MS): Promise<void> {
     checkDuration("timeoutMs", timeoutMs);
-    await this.#driver.pass(timeoutMs, () => this.#process.isIdle);
+    await this.#driver.pass(timeoutMs, () => this.#process.isIdle && this.#network.isIdle);
     if (this.#process.isIdle) return;
     const { inFlight } = this.#process.status().messages;
     const text = `settle: after ${timeoutMs} ms of virtual time, messages are still in flight (${inFlight})`;
@@ -194,6 +218,7 @@ export class TestRun {
     // A dying process tells nobody.
     for (const each of this.#subscriptions) each.remove();
     this.#calls.abandon(new MeshStoppedError());
+    this.#network.reset();
     const halting = this.#process.halt();
     this.machine.journalDisk.crash();
     await Promise.all([halting, this.#boot()]);
@@ -241,6 +266,7 @@ export class TestRun {
     if (!process.isAlive) return;
     const driver = this.#driver;
     process.beginStop();
+    this.#network.stop();
     try {
       if (!process.main.freezer.isPaused) {
         await driver.pass(deadlineMs, () => process.isIdle);
@@ -250,6 +276,8 @@ export class TestRun {
       await driver.pass(STOP_GRACE_MS, () => process.isWritten);
     } finally {
       this.#calls.abandon(new MeshStoppedError());
+      this.#network.reset();
+      if (this.#isEnded) this.#network.close();
       await process.halt();
     }
   }

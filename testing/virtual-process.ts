@@ -5,15 +5,16 @@ import type { Log } from "../api/actor/ports.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { LogEntry } from "../api/mesh/log-api.ts";
 import type { Mesh, MeshOptions, MeshStatus } from "../api/mesh/mesh-api.ts";
+import type { Devices } from "../api/named/device-access.ts";
 import { addressOf } from "../coordination/address.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import { rowOfRef } from "../coordination/child-ref.ts";
 import { coordinatorOf, type Topology } from "../coordination/topology.ts";
-import type { HubParts } from "../devices/hub/hub.ts";
+import type { HubParts, LocalDevices } from "../devices/hub/hub.ts";
 import { withOpenCircuits } from "../inspection/open-circuits.ts";
 import { NamedClient } from "../named/client.ts";
 import type { GroupRequest } from "../named/group-rpc.ts";
-import { type DeviceRequest, isDeviceRequest } from "../named/remote/protocol.ts";
+import { isDeviceRequest } from "../named/remote/protocol.ts";
 import type { AgentStore } from "../named/store.ts";
 import { journalRingBytes } from "../persistence/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../persistence/restore-check.ts";
@@ -69,7 +70,7 @@ export interface Machine {
 
 /** The hub of a virtual process, and the devices behind it. */
 export interface SimulatedDevices {
-  serve(request: DeviceRequest): Promise<unknown>;
+  readonly hub: LocalDevices & Devices;
   /** Work is running that takes real time: a signature, or a read of the keys. */
   readonly isBusy: boolean;
 }
@@ -88,6 +89,9 @@ export class VirtualProcess
   readonly audits = undefined;
   readonly trust = undefined;
   readonly nodes = undefined;
+  readonly devices: Devices | undefined;
+  /** Timers of the main thread, which end with the process. */
+  readonly later: Scheduler;
   readonly main: MainServices;
   readonly threads: Threads;
   readonly invariants: Invariants;
@@ -113,7 +117,7 @@ export class VirtualProcess
     this.agentOptions = machine.options.agentOptions;
     const modules = mainModules(code, machine, (request) =>
       isDeviceRequest(request) && this.#devices !== undefined
-        ? this.#devices.serve(request)
+        ? this.#devices.hub.serve(request)
         : (this.named as NamedClient).serve(request as GroupRequest),
     );
     this.#modules = modules;
@@ -172,6 +176,7 @@ export class VirtualProcess
       openConflictLog: async () => machine.conflictDisk.log,
     });
     this.main = main;
+    this.later = later;
     this.invariants = new Invariants(main.dispatcher, machine.oracle);
     this.named = code.kinds && new NamedClient({ main, table: memory[memory.length - 1], store });
     this.#devices =
@@ -181,8 +186,13 @@ export class VirtualProcess
         capabilities: [capabilities, main.dispatcher.capabilities],
         later,
       });
+    const hub = this.#devices?.hub;
+    this.devices = hub;
     if (code.kinds !== undefined) main.freezer.store = store;
-    this.connect(main, { ...localServices(main, this.named), reloads: { reload: refuseReload } });
+    this.connect(main, {
+      ...localServices(main, this.named, hub),
+      reloads: { reload: refuseReload },
+    });
   }
 
   #onMain(act: () => void): void {
@@ -265,6 +275,7 @@ export class VirtualProcess
     const restored = this.#journal.cut?.snapshots.map(({ agent }) => agent) ?? [];
     const incidentsOf = (agent: number) => incidents.of(addressOf(this.topology, agent));
     await checkRestored(dispatcher.thread, restored, incidentsOf, pause);
+    this.#devices?.hub.twins.check(this.#devices.hub.kinds.values());
     await checkStarted(dispatcher, () => incidents.list(), undefined, pause);
   }
 
@@ -348,11 +359,13 @@ export class VirtualProcess
     this.named?.beginStop();
     this.main.become("stopping");
     this.main.guards.close();
+    this.#devices?.hub.beginStop();
   }
 
   /** Stops the agents. The journal has their states once `isWritten`. */
   async stopWorkers(): Promise<void> {
     this.#transition = "stop";
+    this.#devices?.hub.close();
     this.main.dispatcher.outbox.abandon();
     await this.threads.stop();
     this.#transition = undefined;

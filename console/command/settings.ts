@@ -70,6 +70,10 @@ export interface Settings {
   readonly httpTokenFile: string | undefined;
   /** Host name that browsers use to reach the HTTP server. */
   readonly httpName: string | undefined;
+  readonly clients: ListenAddress | "off" | undefined;
+  readonly clientTokenFile: string | undefined;
+  /** Path of the module whose exports are options of `attachMesh`. */
+  readonly clientAuth: string | undefined;
   readonly tlsCert: string | undefined;
   readonly tlsKey: string | undefined;
   readonly httpPlain: boolean | undefined;
@@ -254,6 +258,27 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "name",
     hostName(),
   ),
+  clients: setting(
+    "address at which connectMesh and POST /mesh/kind/key/action reach the named agents (default: off)",
+    "host:port",
+    listenAddress(),
+  ),
+  clientTokenFile: {
+    ...setting(
+      "file with the token of --clients, which may call everything; created if missing (default: client.token in the data folder)",
+      "file",
+      text("the path of a file"),
+    ),
+    path: "new",
+  },
+  clientAuth: {
+    ...setting(
+      "module that exports authenticate and allow for --clients, instead of a token",
+      "auth.ts",
+      text("the path of a module"),
+    ),
+    path: "file",
+  },
   tlsCert: {
     ...setting(
       "certificate chain (PEM) for serving HTTP over TLS 1.3; required for remote access",
@@ -477,7 +502,13 @@ export function hasOnlyKinds({
 }
 
 /** Settings that two meshes cannot share. With `--beside` they are not read from variables or the config file. */
-export const NOT_SHARED: readonly (keyof Settings)[] = ["http", "store", "join", "logFile"];
+export const NOT_SHARED: readonly (keyof Settings)[] = [
+  "http",
+  "clients",
+  "store",
+  "join",
+  "logFile",
+];
 
 /** `logFile` as a flag without its dashes and as a key of mesh.yaml: `log-file`. */
 export function flagOf(key: string): string {

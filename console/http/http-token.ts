@@ -19,8 +19,8 @@ export function randomToken(): string {
  * Reads the token from a file, or creates the file with a random token. Throws ConsoleError if other users can access
  * the file or it holds no valid token.
  */
-export function tokenFromFile(path: string): string {
-  const found = readIfThere(path);
+export function tokenFromFile(path: string, option = "http-token-file"): string {
+  const found = readIfThere(path, option);
   if (found === undefined) {
     const token = randomToken();
     try {
@@ -28,14 +28,14 @@ export function tokenFromFile(path: string): string {
     } catch (error) {
       // An empty token file would stop every later start.
       if (isDiskFull(error)) rmSync(path, { force: true });
-      throw new ConsoleError("CONSOLE_TOKEN", `http-token-file: ${path}: ${errorMessageOf(error)}`);
+      throw new ConsoleError("CONSOLE_TOKEN", `${option}: ${path}: ${errorMessageOf(error)}`);
     }
     return token;
   }
   if (found.exposed !== undefined) {
     throw new ConsoleError(
       "CONSOLE_TOKEN",
-      `http-token-file: expected a file that only its owner can read, got mode ` +
+      `${option}: expected a file that only its owner can read, got mode ` +
         `${found.exposed.toString(8)} (${privateFileFix(path)})`,
     );
   }
@@ -43,7 +43,7 @@ export function tokenFromFile(path: string): string {
   if (!/^[\w.~+/=-]+$/.test(token) || token.length < MIN_LENGTH || token.length > MAX_LENGTH) {
     throw new ConsoleError(
       "CONSOLE_TOKEN",
-      `http-token-file: expected a token of ${MIN_LENGTH} to ${MAX_LENGTH} letters, digits and ` +
+      `${option}: expected a token of ${MIN_LENGTH} to ${MAX_LENGTH} letters, digits and ` +
         `-._~+/= in ${path}, got ${token.length} characters`,
     );
   }
@@ -52,13 +52,14 @@ export function tokenFromFile(path: string): string {
 
 function readIfThere(
   path: string,
+  option: string,
 ): { readonly text: string; readonly exposed: number | undefined } | undefined {
   let file: number;
   try {
     file = openSync(path, "r");
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw new ConsoleError("CONSOLE_TOKEN", `http-token-file: ${path}: ${errorMessageOf(error)}`);
+    throw new ConsoleError("CONSOLE_TOKEN", `${option}: ${path}: ${errorMessageOf(error)}`);
   }
   try {
     // Stat the open file, not the path, which may have been replaced.

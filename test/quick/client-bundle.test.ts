@@ -31,8 +31,10 @@ test.each([
     "an edge runtime",
     { platform: "neutral", resolve: { conditionNames: ["workerd", "node"], mainFields: ["main"] } },
   ],
-])("bundled for %s, it is under 40 kB and imports nothing", async (_, options) => {
-  const directory = project({ "main.js": 'export * from "mesh-30k/client";' });
+])("bundled for %s, the device client is under 40 kB and imports nothing", async (_, options) => {
+  const directory = project({
+    "main.js": 'export { createGateway, joinMesh } from "mesh-30k/client";',
+  });
   const { code, imports, exports } = await bundle(join(directory, "main.js"), options);
   expect(exports).toContain("joinMesh");
   expect(imports).toEqual([]);
@@ -49,11 +51,14 @@ test("it contains nothing of the runtime", async () => {
   const input = join(ROOT, "client/node.ts");
   const { moduleIds } = await bundle(input, { platform: "node", external: /^[@\w]/ });
   const paths = moduleIds.map((id) => relative(ROOT, id));
-  // Each of these imports no other file of the project.
   expect(paths.filter((path) => !/^(client|protocol)\//.test(path)).sort()).toEqual([
     "api/actor/errors.ts",
+    "api/actor/unsupported-value.ts",
+    "api/named/client-port.ts",
     "api/named/handle-display.ts",
     "coordination/bounded-map.ts",
+    "coordination/check.ts",
+    "coordination/remote-clocks.ts",
     "platform/atomic-write.ts",
     "platform/back-off.ts",
     "platform/pending-requests.ts",

@@ -248,7 +248,8 @@ class Session {
 async function writeAll(): Promise<void> {
   mkdirSync(join(folder, "node_modules"));
   symlinkSync(ROOT, join(folder, "node_modules/mesh-30k"), "dir");
-  symlinkSync(join(ROOT, "node_modules/zod"), join(folder, "node_modules/zod"), "dir");
+  for (const name of ["zod", "express", "hono", "@hono"])
+    symlinkSync(join(ROOT, "node_modules", name), join(folder, "node_modules", name), "dir");
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }\n');
   const sources: string[] = [];
   for (const page of PAGES) {

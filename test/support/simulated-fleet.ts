@@ -1,8 +1,5 @@
 // A test mesh with a hub, a join endpoint and simulated devices, all in virtual time.
 
-import { LocalDevices } from "../../devices/hub/hub.ts";
-import { openDevices } from "../../devices/open-devices.ts";
-import { watchAborts } from "../../runtime/named-agents.ts";
 import { readTestOptions } from "../../testing/options.ts";
 import { TestRun } from "../../testing/test-run.ts";
 import { SimulatedDevice, World } from "./device-world.ts";
@@ -15,35 +12,19 @@ export async function simulatedFleet(options) {
     log: "silent",
     maxActive: 64,
     realWaitMs: 30_000,
+    remoteKinds: { lamp: LAMP },
     ...options,
   });
-  const run = new TestRun({ ...settings, mesh: { ...settings.mesh, remoteKinds: { lamp: LAMP } } });
-  const { time: clock, store, log } = run.machine;
-  const world = new World(clock);
-  run.machine.openDevices = (main, named, parts) => {
-    const { later } = parts;
-    const kinds = new Map([["lamp", { name: "lamp", ...LAMP }]]);
-    const hub = new LocalDevices({
-      ...parts,
-      thread: main.thread,
-      kinds,
-      named,
-      soon: (act) => later(0, act),
-    });
-    const { selections } = named;
-    const devices = openDevices(hub, { store, isShared: false, selections, clock, later, log });
-    const { enrolmentOf } = selections;
-    let reads = 0;
-    selections.enrolmentOf = (kind) => {
-      reads++;
-      return enrolmentOf(kind).finally(() => reads--);
-    };
-    watchAborts(main, named, later);
-    world.endpoint = devices.endpoint;
+  const run = new TestRun(settings);
+  const { time, openDevices } = run.machine;
+  const world = new World(time);
+  run.machine.openDevices = (...parts) => {
+    const devices = openDevices(...parts);
+    world.endpoint = devices.hub.endpoint;
     return {
-      serve: (request) => hub.serve(request),
+      hub: devices.hub,
       get isBusy() {
-        return reads > 0 || world.isSigning || world.isMeshAsleep;
+        return devices.isBusy || world.isSigning || world.isMeshAsleep;
       },
     };
   };

@@ -1,0 +1,51 @@
+import { withDirectory } from "../directory.ts";
+import { type Bench, type Contestant, parameter } from "../harness.ts";
+import { askProcess } from "../processes.ts";
+import type { ClientsQuestion } from "./server-process.ts";
+
+const SIZES = {
+  event: parameter("clients.event subscribers", { smoke: 10, full: 10_000 }),
+  calls: parameter("clients.calls calls", { smoke: 128, full: 60_000 }),
+  idle: parameter("clients.idle connections", { smoke: 200, full: 10_000 }),
+};
+const SETTLE_MS = parameter("clients.idle settling ms", { smoke: 0, full: 7_000 });
+
+function on(server: ClientsQuestion["server"], work: ClientsQuestion["work"]): Contestant {
+  return (measured) =>
+    withDirectory(async (dataDir) => {
+      const asked: ClientsQuestion = {
+        server,
+        work,
+        size: SIZES[work],
+        settleMs: SETTLE_MS,
+        dataDir,
+      };
+      const figures = await askProcess<Record<string, number>>("clients/server-process", asked);
+      for (const [metric, value] of Object.entries(figures)) measured(metric, value);
+    });
+}
+
+/** The benchmarks of `attachMesh`, on a mesh with a data directory. Each server has its own client library. */
+export const CLIENTS: readonly Bench[] = [
+  {
+    name: "clients.event",
+    question: "How long does one event take to reach the handlers of 10,000 subscribers?",
+    metrics: { time: { unit: "ms", better: "less" } },
+    ours: on("mesh", "event"),
+    peers: { "bare ws": on("ws", "event"), "Socket.IO": on("socket.io", "event") },
+  },
+  {
+    name: "clients.calls",
+    question: "How many durable calls a second does one connection carry, with 128 outstanding?",
+    metrics: { perSecond: { unit: "1/s", better: "more" } },
+    ours: on("mesh", "calls"),
+    peers: { "in process": on("embedded", "calls") },
+  },
+  {
+    name: "clients.idle",
+    question: "How much of the server's memory does an idle, authenticated connection take?",
+    metrics: { heap: { unit: "B", better: "less" }, rss: { unit: "B", better: "less" } },
+    ours: on("mesh", "idle"),
+    peers: { "bare ws": on("ws", "idle") },
+  },
+];

@@ -1,0 +1,89 @@
+// One server of the client benches. It starts the clients in another process, and answers with its figures.
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { setTimeout as delay } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+import { attachMesh } from "../../clients/attach-mesh.ts";
+import { createMesh, type MeshWithKinds } from "../../index.ts";
+import { loaderFlags } from "../../platform/package-files.ts";
+import { WebSocketServer } from "../../platform/websocket.ts";
+import { question } from "../processes.ts";
+import { moduleUrl } from "../threads.ts";
+import { callRate } from "./calls.ts";
+
+export interface ClientsQuestion {
+  readonly server: "mesh" | "embedded" | "ws" | "socket.io";
+  readonly work: "event" | "calls" | "idle";
+  /** Connections, or calls. */
+  readonly size: number;
+  /** Time for a mesh to start its spare thread, which is not the memory of connections. */
+  readonly settleMs: number;
+  readonly dataDir: string;
+}
+
+const [WARM_ROUNDS, ROUNDS] = [4, 11];
+
+const asked = question<ClientsQuestion>();
+const { server, work, size, settleMs, dataDir } = asked;
+const http = createServer();
+let mesh: MeshWithKinds | undefined;
+
+/** Returns the function that sends an event to all clients. */
+async function serve(): Promise<(line: object) => unknown> {
+  if (server === "ws") {
+    const { clients } = new WebSocketServer({ server: http });
+    return (line) => {
+      const bytes = Buffer.from(JSON.stringify(line));
+      for (const client of clients) client.send(bytes, { binary: false });
+    };
+  }
+  if (server === "socket.io") {
+    const io = new (await import("socket.io")).Server(http);
+    return (line) => io.emit("line", line);
+  }
+  mesh = await createMesh({ kinds: moduleUrl("clients/kinds"), dataDir, log: "warn" });
+  await attachMesh(mesh, http, { authenticate: ({ token }) => ({ id: token }), allow: () => true });
+  const room = mesh.get("room", "lobby");
+  return (line) => room.say(line);
+}
+
+async function memory(): Promise<{ heap: number; rss: number }> {
+  globalThis.gc?.();
+  await delay(settleMs / 10);
+  globalThis.gc?.();
+  const { heapUsed, external, rss } = process.memoryUsage();
+  return { heap: heapUsed + external, rss };
+}
+
+async function measure(): Promise<Record<string, number>> {
+  const emit = await serve();
+  if (server === "embedded") return { perSecond: await callRate(mesh as MeshWithKinds, size) };
+  await once(http.listen(0, "127.0.0.1"), "listening");
+  if (work === "idle" && mesh) await delay(settleMs);
+  const before = await memory();
+  const url = `ws://127.0.0.1:${(http.address() as AddressInfo).port}`;
+  const program = fileURLToPath(moduleUrl("clients/clients-process"));
+  const clients = fork(program, [JSON.stringify({ ...asked, url })], { execArgv: loaderFlags() });
+  clients.on("exit", () => process.exit(1));
+  const [perSecond] = await once(clients, "message");
+  if (work === "calls") return { perSecond };
+  const { heap, rss } = await memory();
+  const grown = heap - before.heap;
+  // The heap is resident, so a smaller growth of the process only shows that it reused free memory.
+  if (work === "idle") return { heap: grown / size, rss: Math.max(grown, rss - before.rss) / size };
+  const times: number[] = [];
+  for (let round = 0; round < WARM_ROUNDS + ROUNDS; round++) {
+    const startMs = performance.now();
+    await Promise.all([
+      once(clients, "message"),
+      emit({ round, user: "user-1", text: "x".repeat(60) }),
+    ]);
+    if (round >= WARM_ROUNDS) times.push(performance.now() - startMs);
+  }
+  return { time: times.sort((a, b) => a - b)[ROUNDS >> 1] };
+}
+
+// The clients exit with this process.
+process.send?.(await measure(), undefined, undefined, () => process.exit(0));

@@ -1,0 +1,43 @@
+// Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
+/// <reference lib="esnext.disposable" preserve="true" />
+import type { EventAccess } from "../../api/named/events.ts";
+import type { NamedAccess, UntypedKinds } from "../../api/named/handle.ts";
+import type { LinkStatus } from "../api.ts";
+
+/** Options of `connectMesh`. */
+export interface ConnectOptions {
+  /** A ws, wss, http or https URL. Its path defaults to `/mesh`. In a page it may be relative, or omitted. */
+  readonly url?: string | URL | undefined;
+  /** Given to the server's `authenticate`. A function is called for each connection. */
+  readonly token?:
+    | string
+    | (() => string | undefined | PromiseLike<string | undefined>)
+    | undefined;
+  /** In Node: certificates to trust instead of the system's, in PEM. */
+  readonly ca?: string | Uint8Array | undefined;
+  /** How long the first connection is retried, ms. Later ones are retried without end. Default 3,000. */
+  readonly connectTimeoutMs?: number | undefined;
+  /** Values that a generator may yield before they are read, 0 to 32. With 0, each takes a round trip. Default 32. */
+  readonly readAhead?: number | undefined;
+  /** Called when the status changes. Without it, an error that closes the client goes to `console.error`. */
+  onStatus?(status: LinkStatus, error?: Error): void;
+  /** Gives up connecting, or closes the client. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * A mesh as a browser or another process sees it. The server checks kinds, keys and options, so a mistake in them
+ * rejects the call, where the embedded mesh throws from `get`.
+ */
+export interface MeshClient<Kinds = UntypedKinds>
+  extends NamedAccess<Kinds>,
+    EventAccess<Kinds>,
+    AsyncDisposable {
+  readonly status: LinkStatus;
+  /** The server's wall clock as this client estimates it, ms since the epoch. */
+  readonly wallMs: number;
+  /** Resolves when the client has closed: to the error, unless `close` was called. */
+  readonly closed: Promise<Error | undefined>;
+  /** Ends all subscriptions and streams. Unanswered calls reject with MESH_CLOSED, and may still run. */
+  close(): Promise<void>;
+}

@@ -1,0 +1,31 @@
+/** The options of `connectMesh` and of its `subscribe`. */
+import { MAX_READ_AHEAD } from "../../protocol/client-frames.ts";
+import { CALL_RULES, type checkOptions, GATEWAY_RULES } from "../options.ts";
+
+type Rules = Parameters<typeof checkOptions>[1];
+
+const FUNCTION: Rules[string] = ["a function", (value) => typeof value === "function"];
+
+/** The rules for `SubscribeOptions`. */
+export const SUBSCRIBE_RULES: Rules = { onGap: FUNCTION, onError: FUNCTION };
+
+/** The rules for `ConnectOptions`. A function, so that a bundler can drop them. */
+export function connectRules(): Rules {
+  const { url, ca, connectTimeoutMs } = GATEWAY_RULES;
+  return {
+    url,
+    // Null is what a page's storage returns for a missing token.
+    token: [
+      "a string or function",
+      (it) => it === null || typeof it === "string" || typeof it === "function",
+    ],
+    ca,
+    connectTimeoutMs,
+    readAhead: [
+      `a whole number from 0 to ${MAX_READ_AHEAD}`,
+      (it) => Number.isInteger(it) && (it as number) >= 0 && (it as number) <= MAX_READ_AHEAD,
+    ],
+    onStatus: FUNCTION,
+    signal: CALL_RULES.signal,
+  };
+}

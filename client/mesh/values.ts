@@ -1,0 +1,25 @@
+/** The value codec, with the mesh's errors. */
+import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
+import { MAX_CLIENT_DEPTH } from "../../protocol/client-frames.ts";
+import { encodeValue, ValueDecoder, ValueProblem } from "../../protocol/json-values.ts";
+
+const MAX_PATH_LENGTH = 120;
+
+/** The JSON text of a value, which errors call `root`. Throws MESH_UNSUPPORTED_VALUE. */
+export function valueText(
+  value: unknown,
+  root: string,
+  maxDepth: number = MAX_CLIENT_DEPTH,
+): string {
+  try {
+    return encodeValue(value, maxDepth);
+  } catch (error) {
+    if (!(error instanceof ValueProblem)) throw error;
+    throw new UnsupportedValueError(root + error.path.slice(0, MAX_PATH_LENGTH), error.message);
+  }
+}
+
+/** A value that the server has sent. */
+export function receivedValue(json: unknown): unknown {
+  return typeof json === "object" ? new ValueDecoder().decode(json) : json;
+}

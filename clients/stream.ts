@@ -1,0 +1,97 @@
+import { answerText, errorFrame, resultFrame } from "./answers.ts";
+
+/** A stream does not read ahead while it keeps this many characters. */
+const MAX_KEPT_LENGTH = 64 * 1024;
+
+/** Sends the values of a generator, `find` or `all` as the client reads them, and keeps them until it has. */
+export class ServedStream {
+  readonly #id: number;
+  readonly #readAhead: number;
+  readonly #abort = new AbortController();
+  /** Undefined from the loss of a connection until `resume`. */
+  #send: ((frame: string) => void) | undefined;
+  #source: AsyncIterator<unknown> | undefined;
+  /** The frames after the first `#consumed`. */
+  readonly #kept: string[] = [];
+  #keptLength = 0;
+  #consumed = 0;
+  #isPulling = false;
+
+  constructor(id: number, readAhead: number, send: (frame: string) => void) {
+    this.#id = id;
+    this.#readAhead = readAhead;
+    this.#send = send;
+  }
+
+  /** Opens the source, unless the stream was cancelled. */
+  start(open: (signal: AbortSignal) => AsyncIterator<unknown>): void {
+    if (this.#abort.signal.aborted) return;
+    this.#source = open(this.#abort.signal);
+    void this.#pull();
+  }
+
+  /** Ends the stream with an error. */
+  fail(error: unknown): void {
+    this.#emit(errorFrame(this.#id, error));
+    void this.#closeSource();
+  }
+
+  /** The client has consumed this many values, and wants the next. False if that is no news, or impossible. */
+  read(consumed: number): boolean {
+    const count = consumed - this.#consumed;
+    if (count <= 0 || count > this.#kept.length) return false;
+    for (const frame of this.#kept.splice(0, count)) this.#keptLength -= frame.length;
+    this.#consumed = consumed;
+    void this.#pull();
+    return true;
+  }
+
+  pause(): void {
+    this.#send = undefined;
+  }
+
+  /** If paused, resends the frames after the first `received`. */
+  resume(received: number, send: (frame: string) => void): void {
+    if (this.#send !== undefined) return;
+    this.#send = send;
+    for (const frame of this.#kept.slice(received - this.#consumed)) send(frame);
+  }
+
+  /** Sends nothing more. Resolves when the source has closed, and never rejects. */
+  cancel(): Promise<void> {
+    this.pause();
+    // Between two values, a generator ends as it does for `break`.
+    if (this.#isPulling || this.#source === undefined) this.#abort.abort();
+    return this.#closeSource();
+  }
+
+  async #closeSource(): Promise<void> {
+    const source = this.#source;
+    this.#source = undefined;
+    await source?.return?.().catch(() => {});
+  }
+
+  async #pull(): Promise<void> {
+    if (this.#isPulling) return;
+    this.#isPulling = true;
+    try {
+      const kept = this.#kept;
+      while (this.#source && kept.length <= this.#readAhead && this.#keptLength < MAX_KEPT_LENGTH) {
+        const { done, value } = await this.#source.next();
+        if (done) this.#source = undefined;
+        this.#emit(
+          done ? resultFrame(this.#id, value) : `["item",${this.#id},${answerText(value)}]`,
+        );
+      }
+    } catch (error) {
+      this.fail(error);
+    }
+    this.#isPulling = false;
+  }
+
+  #emit(frame: string): void {
+    this.#kept.push(frame);
+    this.#keptLength += frame.length;
+    this.#send?.(frame);
+  }
+}

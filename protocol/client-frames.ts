@@ -1,0 +1,111 @@
+/** The frames between `connectMesh` and `attachMesh`; docs/client-protocol.md describes them. */
+import type { WireError } from "./frames.ts";
+
+/** The version that a client names in its greeting. */
+export const CLIENT_PROTOCOL_VERSION = 1;
+/** The default path of the WebSocket, and the prefix of the POST routes. */
+export const CLIENT_PATH = "/mesh";
+/** Levels of nesting in a value from a client. */
+export const MAX_CLIENT_DEPTH = 128;
+/** Values that a stream may produce before its reader asks for them. It is also the default. */
+export const MAX_READ_AHEAD = 32;
+
+/** A value in the encoding of json-values.ts. */
+type Encoded = unknown;
+
+/** Calls an action, and may be resent. No call of this agent up to the id `settled` will be resent. */
+export type ClientCallFrame = readonly [
+  type: "call",
+  id: number,
+  kind: string,
+  key: string,
+  action: string,
+  args: Encoded,
+  options: Encoded,
+  timeoutMs: number,
+  settled: number,
+];
+
+/** Starts work that only this server can resume. `all` ignores the key, and `find` also the action. */
+export type StreamFrame = readonly [
+  type: "stream" | "device" | "all" | "find",
+  id: number,
+  kind: string,
+  key: string,
+  action: string,
+  args: Encoded,
+  options: Encoded,
+  readAhead: number,
+];
+
+/** Opens a subscription, or with a position resumes it. */
+export type SubscribeFrame = readonly [
+  type: "subscribe",
+  id: number,
+  kind: string,
+  key: string,
+  events: readonly string[],
+  after: number | null,
+];
+
+/** The first frame. `secret` is random, and the same for all connections of one client. */
+export type ClientHelloFrame = readonly [
+  type: "hello",
+  version: number,
+  secret: string,
+  token: string | null,
+];
+
+/** A frame that belongs to a request. */
+export type RequestFrame =
+  | ClientCallFrame
+  | StreamFrame
+  | SubscribeFrame
+  | readonly [type: "read", id: number, consumed: number]
+  | readonly [type: "resume", id: number, consumed: number, received: number]
+  | readonly [type: "cancel", id: number];
+
+/** A frame from a client. */
+export type ClientFrame = ClientHelloFrame | RequestFrame | readonly [type: "ping", sentMs: number];
+
+/** What an authenticated client is told. */
+export interface ClientWelcome {
+  readonly maxMessageBytes: number;
+  readonly maxCalls: number;
+  /** The default timeout of a call. */
+  readonly timeoutMs: number;
+  /** The generator actions, as `kind:action`. */
+  readonly streams: readonly string[];
+  /** The kinds whose agents are devices. */
+  readonly remoteKinds: readonly string[];
+}
+
+/** An error, and whether the same request may succeed later. */
+export interface ClientError extends WireError {
+  readonly retry?: boolean | undefined;
+}
+
+/** The server's answers to a request. `result` and `error` end it. */
+export type AnswerFrame =
+  | readonly [type: "result" | "item", id: number, value?: Encoded]
+  | readonly [type: "error", id: number, error: ClientError]
+  | readonly [type: "subscribed", id: number, position: number, channel: number]
+  | readonly [type: "gap", id: number, position: number];
+
+/** It names a channel, which is a small number, instead of an id, so that most subscribers get the same bytes. */
+export type EventFrame = readonly [
+  type: "event",
+  channel: number,
+  position: number,
+  name: string,
+  value: Encoded,
+  atMs?: number,
+];
+
+/** A frame from the server. Its times are by its wall clock. */
+export type ServerFrame =
+  | AnswerFrame
+  | EventFrame
+  | readonly [type: "welcome", welcome: ClientWelcome, nowMs: number]
+  | readonly [type: "pong", sentMs: number, nowMs: number]
+  | readonly [type: "close", error: ClientError];

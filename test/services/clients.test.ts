@@ -1,0 +1,272 @@
+// Clients in a browser, of `start`, and of several nodes.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { openBrowser } from "../../bench/browser.ts";
+import { NatsServer } from "../../bench/nats-server.ts";
+import { attachMesh, createMesh } from "../../dist/index.js";
+import { Cable } from "../support/cable.ts";
+import { until } from "../support/mesh.ts";
+import { kindsModule, temporaryDirectory } from "../support/named.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
+import { Program } from "../support/program.ts";
+import { testWith } from "../support/programs.ts";
+import { projectWith, ROOT } from "../support/project.ts";
+import { CLIENT_KINDS, connectTo, POLICY, serve } from "../support/served-clients.ts";
+import { blocksOf, consoleOf, fileName } from "../support/snippets.ts";
+
+const numbers = (length) => Array.from({ length }, (_, i) => i + 1);
+const textOf = (page, selector) =>
+  expect.poll(() => page.textContent(selector), { timeout: 40_000 });
+
+async function startExample(name, cwd = temporaryDirectory(), PORT = 0) {
+  const child = spawn(process.execPath, [join(ROOT, "examples", name, "server.js")], {
+    cwd,
+    env: { ...process.env, PORT },
+  });
+  const ended = once(child, "close");
+  const kill = async () => void (child.kill("SIGKILL") && (await ended));
+  onTestFinished(kill);
+  const [said] = await Promise.race([
+    once(child.stdout, "data"),
+    ended.then(() => expect.fail(`${name} has ended`)),
+  ]);
+  return { kill, cwd, port: Number(/:(\d+)\//.exec(said)[1]) };
+}
+
+/** Opens pages, none of which may throw. */
+async function browse() {
+  const browser = await openBrowser();
+  const errors = [];
+  onTestFinished(async () => {
+    await browser.close();
+    expect(errors).toEqual([]);
+  });
+  return async (port, hash = "", script = "") => {
+    const page = await browser.newPage();
+    page.on("pageerror", ({ message }) => errors.push(message));
+    await page.addInitScript(script);
+    await page.goto(`http://127.0.0.1:${port}/#${hash}`);
+    return page;
+  };
+}
+
+testWith("chromium")(
+  "the chat has a login, rooms, history and presence, and survives a kill",
+  async () => {
+    const [server, open] = await Promise.all([startExample("chat"), browse()]);
+    const submit = async (page, fields) => {
+      for (const [label, text] of Object.entries(fields)) await page.getByLabel(label).fill(text);
+      await page.keyboard.press("Enter");
+    };
+    const [ada, bob] = [await open(server.port), await open(server.port)];
+    await submit(ada, { Name: "ada", Password: "one" });
+    await submit(ada, { Message: "<b>hi</b>" });
+    await submit(bob, { Name: "ada", Password: "two" });
+    await textOf(bob, "#status").toMatch(/did not accept/);
+    await submit(bob, { Name: "bob" });
+    await textOf(bob, "#lines").toBe("ada: <b>hi</b>");
+    await textOf(ada, "#online").toBe("ada, bob");
+
+    await server.kill();
+    await submit(bob, { Message: "still here" });
+    await startExample("chat", server.cwd, server.port);
+    await textOf(ada, "#lines").toBe("ada: <b>hi</b>bob: still here");
+
+    await bob.getByText("garden").click();
+    await textOf(ada, "#online").toBe("ada");
+    await textOf(bob, "#lines").toBe("");
+    await ada.getByText("garden").click();
+    await textOf(ada, "#online").toBe("ada, bob");
+    await bob.close();
+    await textOf(ada, "#online").toBe("ada");
+  },
+);
+
+testWith("chromium")("the quiz shows a question at T, in tabs with wrong clocks", async () => {
+  const [{ port }, open] = await Promise.all([startExample("quiz"), browse()]);
+  const cable = await Cable.to(port, 60);
+  onTestFinished(() => cable.close());
+  const withClock = (offsetMs) => `
+    const [now, steady] = [Date.now, performance.now.bind(performance)];
+    Date.now = () => now() + ${offsetMs};
+    performance.now = () => steady() + ${offsetMs};
+    new MutationObserver(() => document.querySelector("#choices button") && (window.shownMs ??= now()))
+      .observe(document, { childList: true, subtree: true });`;
+  const pages = [
+    await open(port, "ada", withClock(3_600_000)),
+    await open(cable.port, "bob", withClock(-3_600_000)),
+  ];
+  await textOf(pages[1], "#player").toBe("You are bob");
+  await pages[0].getByText("Next question").click();
+  for (const page of pages) {
+    await textOf(page, "h1").toMatch(/planet/);
+    const opensMs = Date.parse((await page.textContent("#status")).split(" ").at(-1));
+    // The event arrived 2 s earlier. A busy machine may show it late; the tests in virtual time check that side.
+    expect((await page.evaluate("shownMs")) - opensMs).toBeGreaterThan(-500);
+  }
+  await pages[1].getByText("Mercury").click();
+  await textOf(pages[0], "h1").toBe("bob was first");
+});
+
+test("start serves clients by a token or a module, and their calls run once through a kill", async () => {
+  const files = blocksOf("docs/web-apps.md")
+    .filter(fileName)
+    .map((block) => [fileName(block), block.text]);
+  const { directory } = projectWith(Object.fromEntries(files));
+  const [withToken, withModule] = consoleOf("docs/web-apps.md", "mesh-30k start").typed;
+  const run = (line, port = 0) => {
+    const words = `${line.replace("7301", port)} --no-http --workers 1`.split(" ").slice(1);
+    const program = new Program(directory, words);
+    onTestFinished(async () => void (program.child.kill("SIGKILL") && (await program.ended)));
+    return program;
+  };
+  const first = run(withToken);
+  const [url, port] = await first.says(/ws:\S+:(\d+)\/mesh/);
+  await expect(connectTo(url)).rejects.toMatchObject({ code: "MESH_UNAUTHENTICATED" });
+  expect((await fetch(`http://127.0.0.1:${port}/healthz`)).status).toBe(404);
+  const token = readFileSync(join(directory, ".mesh-30k/client.token"), "utf8").trim();
+  const trusted = await connectTo(url, { token });
+  const said = numbers(5000).map(() =>
+    trusted.get("room", "staff", { timeoutMs: 120_000 }).say("hi"),
+  );
+  await said[100];
+  first.child.kill("SIGKILL");
+  await first.ended;
+  const second = run(withToken, port);
+  expect(await Promise.all(said)).toEqual(numbers(5000));
+  second.child.stdin.end();
+  expect((await second.ended).code).toBe(0);
+
+  const wrong = await run(withModule.replace("./auth.js", "./kinds.js")).ended;
+  expect(wrong.talk).toMatch(/client-auth: .*authenticate: expected a function/);
+  await run(withModule, port).says(/clients connect/);
+  const client = await connectTo(url, { token: "a-session-token" });
+  expect(await client.get("room", "lobby").say("hi")).toBe(1);
+  await expect(client.get("room", "staff").say("hi")).rejects.toMatchObject({
+    code: "MESH_FORBIDDEN",
+  });
+});
+
+const SECRET = "the same for all nodes, ".repeat(2).trim();
+
+/** Starts the servers of a mesh, and returns what starts its nodes: in this process, or as a program. */
+async function cluster() {
+  const [nats, postgres] = await Promise.all([
+    NatsServer.start(),
+    PostgresServer.start({ durable: false }),
+  ]);
+  onTestFinished(() => Promise.all([nats.stop(), postgres.stop()]));
+  const optionsOf = (name) => ({
+    ...{
+      kinds: CLIENT_KINDS.href,
+      maxActive: 600,
+      workers: 1,
+      log: "silent",
+      dataDir: temporaryDirectory(),
+    },
+    store: { url: postgres.url("postgres"), password: OWNER_PASSWORD, node: name },
+    nodes: { join: nats.url, secret: SECRET, name },
+  });
+  const startProgram = (name) => {
+    const child = spawn(process.execPath, [
+      kindsModule(`await createMesh(${JSON.stringify(optionsOf(name))});`),
+    ]);
+    const ended = once(child, "close");
+    onTestFinished(async () => void (child.kill("SIGKILL") && (await ended)));
+    return child;
+  };
+  return { start: (name) => createMesh(optionsOf(name)), startProgram };
+}
+
+/** Counts up in eight rooms, and listens to them. `optionsOf` gives the options of a call. */
+async function talk(mesh, prefix, subscribing = {}, optionsOf = (_) => ({})) {
+  let isTalking = true;
+  onTestFinished(() => {
+    isTalking = false;
+  });
+  const enter = async (key) => {
+    const [heard, answers] = [[], []];
+    await mesh.subscribe(
+      "room",
+      key,
+      { line: (n) => heard.push(n) },
+      { ...subscribing, onGap: () => heard.push("gap") },
+    );
+    const count = async () => {
+      for (let n = 1; isTalking; n++) {
+        const room = mesh.get("room", key, { timeoutMs: 90_000, ...optionsOf(n) });
+        answers.push(await room.say(n).catch(String));
+        await new Promise((resolve) => setTimeout(resolve, 20));
+      }
+    };
+    return { key, heard, answers, counting: count() };
+  };
+  const rooms = await Promise.all(numbers(8).map((n) => enter(prefix + n)));
+  return {
+    hasLeft: (node) =>
+      until("a move", () => rooms.some(({ key }) => node.named.rowOf(`room:${key}`) < 0), 60_000),
+    hearsMore() {
+      const counts = rooms.map(({ answers }) => answers.length);
+      return until(
+        "new events",
+        () => rooms.every(({ heard }, i) => heard.at(-1) > counts[i] + 2),
+        90_000,
+      );
+    },
+    /** Each call has run once, and each event was heard once, in order, or is covered by a gap. */
+    async check() {
+      isTalking = false;
+      for (const { key, heard, answers, counting } of rooms) {
+        await counting;
+        const all = numbers(answers.length);
+        expect(answers).toEqual(all);
+        expect(await mesh.get("room", key).state()).toMatchObject({ lines: all, online: ["ada"] });
+        expect(heard.filter((n) => n !== "gap")).toEqual(all.filter((n) => heard.includes(n)));
+        expect(
+          heard.filter((n, i) => n !== "gap" && !["gap", n - 1].includes(heard[i - 1] ?? 0)),
+        ).toEqual([]);
+      }
+    },
+  };
+}
+
+const testNodes = testWith("nats-server", "postgresql");
+
+testNodes(
+  "a client continues while its agents move, and then its own node stops",
+  async () => {
+    const { start } = await cluster();
+    await using one = await start("one");
+    const { connect, server } = await serve(one);
+    const talking = await talk(await connect(), "room-");
+    await using two = await start("two");
+    await talking.hasLeft(one);
+    await talking.hearsMore();
+    await one.stop();
+    // As a load balancer would send the client to the other node.
+    await attachMesh(two, server, POLICY);
+    await talking.hearsMore();
+    await talking.check();
+  },
+  180_000,
+);
+
+testNodes(
+  "a client's calls, and those with a key, outlast the death of their agents' node",
+  async () => {
+    const { start, startProgram } = await cluster();
+    await using one = await start("one");
+    const both = [
+      await talk(await (await serve(one)).connect(), "client-"),
+      await talk(one, "keyed-", { user: { id: "ada" } }, (n) => ({ idempotencyKey: `${n}` })),
+    ];
+    const two = startProgram("two");
+    for (const talking of both) await talking.hasLeft(one).then(talking.hearsMore);
+    two.kill("SIGKILL");
+    for (const talking of both) await talking.hearsMore().then(talking.check);
+  },
+  180_000,
+);
