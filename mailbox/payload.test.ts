@@ -279,3 +279,10 @@ describe("hostile bytes", () => {
     expect(decodeBytes(codec, Uint8Array.from([0x40]))).toBe(64);
   });
 });
+
+test("a Buffer stays one in the first message of a shape that its reader has yet to learn", () => {
+  const memory = new SharedArrayBuffer(shapesBytes(2));
+  const [writer, reader] = [0, 1].map((thread) => new PayloadCodec(new ShapeTable(memory, thread)));
+  const length = writer.encode({ data: Buffer.from([1]) });
+  assert.ok(Buffer.isBuffer(reader.decodeBytes(writer.bytes.slice(0, length)).data));
+});

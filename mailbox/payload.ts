@@ -64,6 +64,7 @@ export class PayloadCodec {
   #targetStart = 0;
   /** Bytes encoded since the key cache was last pruned. */
   #encodedBytes = 0;
+  #shapeReads = 0;
   /** The output of the last {@link encode}, as bytes and as words for copying. */
   bytes: Uint8Array = new Uint8Array(0);
   words: Int32Array = new Int32Array(0);
@@ -93,6 +94,7 @@ export class PayloadCodec {
 
   /** Passes on the table's shapes, whenever msgpackr has read or extended it. */
   #learn(shapes: readonly Shape[]): void {
+    this.#shapeReads++;
     this.#smallWriter.learn(shapes);
     this.#smallReader.learn(shapes);
   }
@@ -218,9 +220,14 @@ export class PayloadCodec {
   #read(length: number): unknown {
     const incoming = this.#incoming;
     try {
-      return DescribedReader.reads(incoming)
-        ? this.#described.read(incoming, this.#incomingWords, length)
-        : this.#packr.unpack(incoming, length);
+      if (DescribedReader.reads(incoming))
+        return this.#described.read(incoming, this.#incomingWords, length);
+      const reads = this.#shapeReads;
+      const value = this.#packr.unpack(incoming, length);
+      if (reads === this.#shapeReads) return value;
+      // After it has fetched shapes, msgpackr continues in a copy that is no Buffer, and so are its binary values.
+      forgetShared();
+      return this.#packr.unpack(incoming, length);
     } finally {
       forgetShared();
     }
