@@ -78,6 +78,7 @@ services:
       - ./postgres-init.sh:/docker-entrypoint-initdb.d/10-mesh.sh:ro
       - ./postgres-tables.sql:/mesh/postgres-tables.sql:ro
       - ./postgres-agents.sql:/mesh/postgres-agents.sql:ro
+      - ./postgres-nodes.sql:/mesh/postgres-nodes.sql:ro
     healthcheck:
       test: [CMD-SHELL, pg_isready -h 127.0.0.1 -U mesh_owner -d mesh]
       interval: 5s

@@ -1,10 +1,12 @@
 -- The tables of the schema mesh_30k_agents, and a role with the privileges that a mesh needs, no more. For the
--- database's owner, once: psql -v ON_ERROR_STOP=1 -f FILE mesh. Made by `npm run tables`.
+-- database's owner, also after an upgrade: psql -v ON_ERROR_STOP=1 -f FILE mesh. Made by `npm run tables`.
 BEGIN;
+SET LOCAL client_min_messages = warning;
 SELECT pg_advisory_xact_lock(3030, 30000);
-CREATE SCHEMA mesh_30k_agents;
-CREATE TABLE mesh_30k_agents.migrations (version INTEGER PRIMARY KEY, done_at TIMESTAMPTZ NOT NULL DEFAULT now());
+CREATE SCHEMA IF NOT EXISTS mesh_30k_agents;
+CREATE TABLE IF NOT EXISTS mesh_30k_agents.migrations (version INTEGER PRIMARY KEY, done_at TIMESTAMPTZ NOT NULL DEFAULT now());
 
+DO $step$ BEGIN IF NOT EXISTS (SELECT FROM mesh_30k_agents.migrations WHERE abs(version) = 1) THEN
 CREATE TABLE mesh_30k_agents.spaces (
   id INTEGER GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
   mesh TEXT NOT NULL,
@@ -44,7 +46,9 @@ CREATE TABLE mesh_30k_agents.counts (
   PRIMARY KEY (space, sector, kind)
 );
 INSERT INTO mesh_30k_agents.migrations (version) VALUES (1);
+END IF; END $step$;
 
+DO $step$ BEGIN IF NOT EXISTS (SELECT FROM mesh_30k_agents.migrations WHERE abs(version) = 2) THEN
 ALTER TABLE mesh_30k_agents.agents ADD COLUMN fields BYTEA;
 CREATE TABLE mesh_30k_agents.table_rows (
   space INTEGER NOT NULL REFERENCES mesh_30k_agents.spaces ON DELETE CASCADE,
@@ -65,7 +69,8 @@ DO $$ BEGIN
     GRANT SELECT, INSERT, UPDATE, DELETE ON mesh_30k_agents.table_rows, mesh_30k_agents.index_entries TO mesh_writer;
   END IF;
 END $$;
-INSERT INTO mesh_30k_agents.migrations (version) VALUES (2);
+INSERT INTO mesh_30k_agents.migrations (version) VALUES (-2);
+END IF; END $step$;
 
 DO $$ BEGIN CREATE ROLE mesh_writer; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
 GRANT USAGE ON SCHEMA mesh_30k_agents TO mesh_writer;

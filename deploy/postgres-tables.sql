@@ -1,10 +1,12 @@
 -- The tables of the schema mesh_30k, and a role with the privileges that a mesh needs, no more. For the
--- database's owner, once: psql -v ON_ERROR_STOP=1 -f FILE mesh. Made by `npm run tables`.
+-- database's owner, also after an upgrade: psql -v ON_ERROR_STOP=1 -f FILE mesh. Made by `npm run tables`.
 BEGIN;
+SET LOCAL client_min_messages = warning;
 SELECT pg_advisory_xact_lock(3030, 30000);
-CREATE SCHEMA mesh_30k;
-CREATE TABLE mesh_30k.migrations (version INTEGER PRIMARY KEY, done_at TIMESTAMPTZ NOT NULL DEFAULT now());
+CREATE SCHEMA IF NOT EXISTS mesh_30k;
+CREATE TABLE IF NOT EXISTS mesh_30k.migrations (version INTEGER PRIMARY KEY, done_at TIMESTAMPTZ NOT NULL DEFAULT now());
 
+DO $step$ BEGIN IF NOT EXISTS (SELECT FROM mesh_30k.migrations WHERE abs(version) = 1) THEN
 CREATE TABLE mesh_30k.log (
   place BIGINT GENERATED ALWAYS AS IDENTITY UNIQUE,
   node TEXT COLLATE "C" NOT NULL,
@@ -70,9 +72,12 @@ CREATE TABLE mesh_30k.held (
 );
 CREATE INDEX held_at ON mesh_30k.held (node, at_ms);
 INSERT INTO mesh_30k.migrations (version) VALUES (1);
+END IF; END $step$;
 
+DO $step$ BEGIN IF NOT EXISTS (SELECT FROM mesh_30k.migrations WHERE abs(version) = 2) THEN
 ALTER TABLE mesh_30k.log ADD COLUMN signature TEXT;
 INSERT INTO mesh_30k.migrations (version) VALUES (2);
+END IF; END $step$;
 
 DO $$ BEGIN CREATE ROLE mesh_writer; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
 GRANT USAGE ON SCHEMA mesh_30k TO mesh_writer;

@@ -2,6 +2,7 @@ import fc from "fast-check";
 import { Packr } from "msgpackr";
 import { describe, expect, test } from "vitest";
 import { PayloadCodec } from "./payload.ts";
+import { ShapeTable, shapesBytes } from "./shapes.ts";
 
 const WORD = 16;
 
@@ -284,5 +285,5 @@ test("a Buffer stays one in the first message of a shape that its reader has yet
   const memory = new SharedArrayBuffer(shapesBytes(2));
   const [writer, reader] = [0, 1].map((thread) => new PayloadCodec(new ShapeTable(memory, thread)));
   const length = writer.encode({ data: Buffer.from([1]) });
-  assert.ok(Buffer.isBuffer(reader.decodeBytes(writer.bytes.slice(0, length)).data));
+  expect(reader.decodeBytes(writer.bytes.slice(0, length)).data).toBeInstanceOf(Buffer);
 });

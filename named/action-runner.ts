@@ -15,6 +15,7 @@ import type { Activation } from "./activation.ts";
 import { type CallHeader, type HeaderFields, notFound, withoutHeader } from "./call-header.ts";
 import { type Call, errorReply, isCall, resultReply } from "./calls.ts";
 import type { ActionFunction, KindEntry } from "./catalog.ts";
+import { actionFeature, NewerStateError } from "./code-features.ts";
 import { CommitQueue } from "./commit-queue.ts";
 import { type Committer, PendingCommit } from "./committer.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
@@ -42,6 +43,7 @@ import type { StreamHost } from "./stream-host.ts";
 import { unknownAction } from "./stubs.ts";
 import type { NamedThread } from "./thread.ts";
 import { type Steps, Transaction } from "./transaction.ts";
+import { UpgradeWaits } from "./upgrade-waits.ts";
 import type { Wakeups } from "./wakeups.ts";
 
 /** Failed loads that a thread logs. A wrong `migrate` fails for every agent. */
@@ -75,6 +77,7 @@ export class ActionRunner implements Steps {
   readonly #resets: StateResets;
   readonly #subscriptions: SubscriptionActions;
   readonly #operations: OperationTurns;
+  readonly #upgrades: UpgradeWaits;
   readonly #commits: CommitQueue;
   #failedLoads = 0;
 
@@ -84,6 +87,7 @@ export class ActionRunner implements Steps {
     this.#resets = new StateResets(parts.codec);
     this.#subscriptions = new SubscriptionActions(parts, parts.events);
     this.#operations = new OperationTurns(parts);
+    this.#upgrades = new UpgradeWaits(parts.thread, parts.callMain);
     this.#commits = new CommitQueue(parts.thread);
   }
 
@@ -137,6 +141,10 @@ export class ActionRunner implements Steps {
   /** A call that was sent to a row, such as a replayed dead letter, may find another agent there. */
   #misdirected({ name, kind }: Activation, call: Call, cell: AgentCell): unknown {
     const [wanted] = call;
+    if (kind === undefined && wanted === name)
+      return this.#afterUpgrade(cell, kindOfName(name), () =>
+        refuse("MESH_UNKNOWN_KIND", `this node has no kind for ${name}`),
+      );
     if (kind === undefined || !wanted.includes(":") || this.#frameKind(cell) !== FrameKind.TELL)
       return refuse("MESH_WRONG_AGENT", `the call is for ${wanted}, and its row has ${name}`);
     const { coordinatorBase, sectors } = this.#thread.view.topology;
@@ -150,7 +158,24 @@ export class ActionRunner implements Steps {
     if (activation.snapshot === undefined) this.#setListed(activation, false);
     if (++this.#failedLoads <= LOGGED_LOADS)
       this.#log(activation, withoutHeader(call), error, "a named agent could not be loaded");
-    return this.#errorOutcome(cell, error);
+    const fail = (): unknown => this.#errorOutcome(cell, error);
+    const { cause } = error as Error;
+    return cause instanceof NewerStateError
+      ? this.#afterUpgrade(cell, cause.feature, fail)
+      : fail();
+  }
+
+  /** Continues with `fail`, unless another node can run the call. A call without a caller then waits to move there. */
+  #afterUpgrade(cell: AgentCell, feature: string, fail: () => unknown): TurnEnd {
+    const mayWait = this.#frameKind(cell) === FrameKind.TELL;
+    return this.#after(cell, this.#upgrades.wait(cell, feature, mayWait), fail, fail);
+  }
+
+  #unknownAction(transaction: Transaction, action: unknown, message: Call): TurnEnd {
+    const { kind, cell } = transaction;
+    return this.#afterUpgrade(cell, actionFeature(kind.name, action), () =>
+      this.#fail(transaction, message, unknownAction(kind.outline, action)),
+    );
   }
 
   #run(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): unknown {
@@ -253,6 +278,7 @@ export class ActionRunner implements Steps {
     let result: unknown;
     try {
       let action = kind.actions.get(call[1] as string) ?? this.#builtIn(transaction, call[1]);
+      if (action === undefined) return this.#unknownAction(transaction, call[1], message);
       if (typeof transaction.header === "object")
         action = this.#once(transaction, transaction.header, action);
       if (activation.record === undefined) this.#create(activation, kind);
@@ -268,11 +294,8 @@ export class ActionRunner implements Steps {
     return this.#finish(transaction, message, result);
   }
 
-  #builtIn(transaction: Transaction, name: unknown): ActionFunction {
-    const action =
-      this.#resets.find(name, transaction) ?? this.#subscriptions.find(name, transaction);
-    if (action === undefined) throw unknownAction(transaction.kind.outline, name);
-    return action;
+  #builtIn(transaction: Transaction, name: unknown): ActionFunction | undefined {
+    return this.#resets.find(name, transaction) ?? this.#subscriptions.find(name, transaction);
   }
 
   /** Makes an action take effect once, if its call may be repeated. */

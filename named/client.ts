@@ -15,6 +15,7 @@ import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
 import { NameTable } from "../thread/name-table.ts";
 import { keyOfName, kindOfName } from "../thread/names.ts";
 import { CALL_TIMEOUT_MS } from "./calls.ts";
+import type { FeatureRequest } from "./code-features.ts";
 import { type MainEvents, openEvents } from "./events/main-events.ts";
 import type { EventRequest } from "./events/notices.ts";
 import { type GroupCall, groupHandle } from "./group-calls.ts";
@@ -70,6 +71,7 @@ export class NamedClient implements NamedAgents {
   readonly #server = new GroupServer((call) => this.#groups.run(call));
   #kinds: readonly KindOutline[] = [];
   #stubs: Stubs | undefined;
+  #onFeature: (request: FeatureRequest) => boolean = () => false;
 
   constructor({ main, table, store, confirm = (result) => result }: NamedClientOptions) {
     this.table = new NameTable(table, main.thread.view.topology);
@@ -113,7 +115,7 @@ export class NamedClient implements NamedAgents {
   }
 
   #handle(kind: string, key: string, options?: GetOptions, origin?: CallOrigin): object {
-    this.#stubs ??= new Stubs(this.kinds, this.#main.thread.view.topology);
+    this.#stubs ??= new Stubs(this.kinds, this.#main.thread.view.topology, this.table);
     return this.#stubs.get(this.#caller, kind, key, options, origin);
   }
 
@@ -160,10 +162,16 @@ export class NamedClient implements NamedAgents {
   }
 
   /** Carries out a worker's `ctx.all` or `ctx.delegate`, or passes on its events. */
-  async serve(request: GroupRequest | EventRequest): Promise<unknown> {
+  async serve(request: GroupRequest | EventRequest | FeatureRequest): Promise<unknown> {
+    if ("feature" in request) return this.#onFeature(request);
     if (!("notices" in request || "hubs" in request)) return this.#server.serve(request);
     await this.#confirm(Promise.resolve(), CALL_TIMEOUT_MS);
     return this.events.relay.serve(request);
+  }
+
+  /** On several nodes: `handler` says whether a call that this node's code cannot run should wait. */
+  onMissingFeature(handler: (request: FeatureRequest) => boolean): void {
+    this.#onFeature = handler;
   }
 
   /** Ends this process's subscriptions. Call it while the mesh still takes calls. */

@@ -14,6 +14,7 @@ import { indexOfAddress } from "../coordination/address.ts";
 import { fieldsOf } from "./call-header.ts";
 import type { Call } from "./calls.ts";
 import type { Catalog, KindEntry } from "./catalog.ts";
+import type { FeatureRequest } from "./code-features.ts";
 import type { EventHost } from "./events/event-host.ts";
 import type { EventRequest } from "./events/notices.ts";
 import { type GroupCall, groupHandle, type TaskCall } from "./group-calls.ts";
@@ -39,7 +40,7 @@ export interface ContextParts {
   readonly store: StoreAccess;
   readonly events: EventHost;
   /** See `NamedHostOptions.callMain`. */
-  readonly callMain: (request: GroupRequest | EventRequest) => Promise<unknown>;
+  readonly callMain: (request: GroupRequest | EventRequest | FeatureRequest) => Promise<unknown>;
   readonly newId: () => string;
   readonly model: ThreadModel | undefined;
 }

@@ -253,12 +253,10 @@ export class Directory {
     const rows = this.#sectors.get(sector);
     const isName =
       name.includes(":") && name.isWellFormed() && Buffer.byteLength(name) <= MAX_NAME_BYTES;
-    if (
-      !this.#isHere(sector) ||
-      !isName ||
-      this.#parts.catalog.find(kindOfName(name)) === undefined
-    )
-      return false;
+    // On several nodes, another may have the kind.
+    const mayExist =
+      this.#thread.plan.hasNodes || this.#parts.catalog.find(kindOfName(name)) !== undefined;
+    if (!this.#isHere(sector) || !isName || !mayExist) return false;
     if (lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) {
       deadLetterRouter.deadLetter(slot, DeadLetterCode.MESH_STOPPING);
     } else if (rows === undefined) {

@@ -243,7 +243,8 @@ export class GroupRunner {
       const text = `delegate: ${kind} has no active agent besides the caller; call some first, and give the kind a long idleMs`;
       throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
     }
-    const task = callOf(kind, this.#selections.isRemote(kind) ? undefined : caller, action, args);
+    const isPlain = this.#selections.isRemote(kind) || this.#main.thread.view.names?.hasOldPeers;
+    const task = callOf(kind, isPlain ? undefined : caller, action, args);
     const { agent, answer } = await this.#main.ingress.delegate(task, {
       timeoutMs: CALL_TIMEOUT_MS,
       ...options,

@@ -10,9 +10,11 @@ import type {
   SyncIndexRequest,
 } from "../thread/control-requests.ts";
 import { NameTable } from "../thread/name-table.ts";
+import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
 import { ActionRunner, type StateInspector } from "./action-runner.ts";
 import type { Activation } from "./activation.ts";
 import { Catalog } from "./catalog.ts";
+import type { FeatureRequest } from "./code-features.ts";
 import { Committer } from "./committer.ts";
 import { Directory } from "./directory.ts";
 import { EventHost } from "./events/event-host.ts";
@@ -50,7 +52,7 @@ export interface NamedHostOptions {
   readonly table: SharedArrayBuffer;
   /** Reaches `NamedClient.serve`, for `ctx.all` and `ctx.delegate`. Without it they reject. */
   readonly callMain?: (
-    request: GroupRequest | EventRequest | DeviceRequest | ClassWarning,
+    request: GroupRequest | EventRequest | FeatureRequest | DeviceRequest | ClassWarning,
   ) => Promise<unknown>;
   readonly inspectState?: StateInspector | undefined;
 }
@@ -118,7 +120,11 @@ export class NamedHost implements NamedRouter {
     const onSaved = (saved: readonly Activation[]): void => this.#unloader.onSaved(saved);
     const directory = new Directory({ thread, catalog, table, codec, profiles, onDemand });
     const loader = new Loader(store, codec, profiles);
-    const wakeups = new Wakeups({ thread, store, catalog, directory });
+    const onUnknownKind = (name: string): void => {
+      const sector = sectorOfHash(hashOf(name), topology.sectors);
+      if (plan.hasNodes) callMain({ sector, feature: kindOfName(name) }).catch(() => {});
+    };
+    const wakeups = new Wakeups({ thread, store, catalog, directory, onUnknownKind });
     const contents = new StoredContents(store, codec, thread.ports.log);
     const writeBehind = new WriteBehind({ thread, store, directory, profiles, contents, onSaved });
     for (const kind of catalog.entries)
@@ -129,7 +135,7 @@ export class NamedHost implements NamedRouter {
         );
     const events = new EventHost({ thread, codec, store, callMain });
     const committer = new Committer({ thread, codec, store, writeBehind, wakeups, events });
-    const stubs = new Stubs(outline, topology);
+    const stubs = new Stubs(outline, topology, table);
     const shared = {
       thread,
       catalog,

@@ -1,7 +1,9 @@
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
+import { kindOfName } from "../thread/names.ts";
 import type { Activation } from "./activation.ts";
 import type { KindEntry } from "./catalog.ts";
+import { NewerStateError } from "./code-features.ts";
 import type { Profiles } from "./profiles.ts";
 import {
   createRecord,
@@ -189,7 +191,12 @@ export function currentState(
   const stored = codec.decode(record.subarray(head.stateAt));
   if (head.version === version) return stored;
   const versions = `it has version ${head.version}, and the kind has version ${version}`;
-  if (head.version > version) throw new Error(`${versions}; run the release that wrote it`);
+  if (head.version > version)
+    throw new NewerStateError(
+      `${versions}; run the release that wrote it`,
+      kindOfName(head.name),
+      head.version,
+    );
   if (definition.migrate === undefined) throw new Error(`${versions} but no migrate`);
   const state = definition.migrate(stored, head.version);
   if (state === undefined) throw new Error("migrate returned nothing; return the new state");

@@ -13,8 +13,16 @@ import { displayAs, NOT_ACTIONS } from "../api/named/handle-display.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { Topology } from "../coordination/topology.ts";
 import { declareTuple } from "../mailbox/small-writer.ts";
+import type { NameTable } from "../thread/name-table.ts";
 import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../thread/names.ts";
-import { type CallHeader, callOf, withCreate, withKey, withoutHeader } from "./call-header.ts";
+import {
+  type CallHeader,
+  callOf,
+  fieldsOf,
+  withCreate,
+  withKey,
+  withoutHeader,
+} from "./call-header.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
 import { Verb } from "./protocol.ts";
 import { readStream, type StreamOptions, streamNeedsReader } from "./stream-reader.ts";
@@ -188,8 +196,10 @@ interface StubKind {
 export class Stubs {
   readonly #kinds = new Map<string, StubKind>();
   readonly #topology: Topology;
+  readonly #table: NameTable;
 
-  constructor(outline: readonly KindOutline[], topology: Topology) {
+  constructor(outline: readonly KindOutline[], topology: Topology, table: NameTable) {
+    this.#table = table;
     this.#topology = topology;
     for (const kind of outline) {
       const prefix = `${kind.name}:`;
@@ -220,7 +230,10 @@ export class Stubs {
     const once = options?.idempotencyKey;
     if (once !== undefined && found.isRemote)
       throw new InvalidOptionError("idempotencyKey", once, "none: a device stores no results");
-    let header = once === undefined ? origin : withKey(origin, once);
+    // Calls that version 0.1.0 could make must work on its nodes too.
+    const isPlain =
+      origin !== undefined && this.#table.hasOldPeers && fieldsOf(origin).address !== undefined;
+    let header = once !== undefined ? withKey(origin, once) : isPlain ? undefined : origin;
     if (options?.create !== undefined) header = withCreate(header, options.create);
     return new found.Handle(caller, found.prefix + key, target, settings, header);
   }

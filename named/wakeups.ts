@@ -23,6 +23,8 @@ export interface WakeupParts {
   readonly store: StoreAccess;
   readonly catalog: Catalog;
   readonly directory: Directory;
+  /** Called for a due agent whose kind this node lacks. Its call stays in the store. */
+  readonly onUnknownKind: (name: string) => void;
 }
 
 /**
@@ -53,8 +55,8 @@ export class Wakeups implements TimerTarget {
     const isCrowded = (): boolean => this.#isCrowded();
     const onDue = (name: string): void => {
       // A loaded agent has its own timer, and its entry may be out of date.
-      if (directory.find(name)?.isLoaded !== true && catalog.find(kindOfName(name)) !== undefined)
-        this.#wake(name);
+      if (catalog.find(kindOfName(name)) === undefined) parts.onUnknownKind(name);
+      else if (directory.find(name)?.isLoaded !== true) this.#wake(name);
     };
     const scanOf = (repeatMs: number, offsetMs: () => number): DueScan =>
       new DueScan({ thread, store, isCrowded, onDue, repeatMs, offsetMs });

@@ -1,10 +1,16 @@
 import { hostname } from "node:os";
 import { InvalidOptionError } from "../api/actor/errors.ts";
-import { DEFAULT_LEASE_MS, FRAME_TRANSPORTS, type NodeOptions } from "../api/mesh/node-api.ts";
+import {
+  DEFAULT_LEASE_MS,
+  FRAME_TRANSPORTS,
+  type NodeOptions,
+  SHARED_STORES,
+} from "../api/mesh/node-api.ts";
+import type { StorePlan } from "../conflicts/store/store-plan.ts";
 import { KindOptions } from "../platform/kind-options.ts";
 import type { NodeTrust } from "../trust/authority/node-trust.ts";
 import { Membership, type MembershipPorts } from "./membership.ts";
-import { openNatsBus } from "./transport/nats-bus.ts";
+import { openBus } from "./open-bus.ts";
 import type { NodeBus } from "./transport/node-bus.ts";
 import { RejectionLog } from "./transport/rejection-log.ts";
 import { SignedBus } from "./transport/signed-bus.ts";
@@ -18,6 +24,7 @@ const NAMES = [
   "patienceMs",
   "drainMs",
   "frames",
+  "sharedStore",
   "secret",
   "credentials",
   "user",
@@ -34,7 +41,16 @@ const LEAST_PAYLOAD = 1024;
 /** The ports that are passed through to {@link Membership}. */
 type PassedPorts = Pick<
   MembershipPorts,
-  "endpoint" | "tail" | "clock" | "later" | "log" | "onLoss" | "onConfig" | "cut" | "isFresh"
+  | "endpoint"
+  | "tail"
+  | "clock"
+  | "later"
+  | "log"
+  | "onLoss"
+  | "onConfig"
+  | "cut"
+  | "isFresh"
+  | "onOldPeers"
 >;
 
 /** The ports that the mesh provides to {@link openNode}. */
@@ -43,6 +59,8 @@ export interface JoinPorts extends PassedPorts {
   readonly maxPayloadBytes: number;
   readonly random: () => number;
   readonly pid: number;
+  /** The PostgreSQL database, if the mesh has one. */
+  readonly store: StorePlan | undefined;
   /** Undefined if messages are not signed. */
   readonly trust: NodeTrust | undefined;
 }
@@ -62,7 +80,14 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Me
     drainMs: options.number("drainMs", 2_000, 0, 3_600_000),
     frames: options.oneOf("frames", FRAME_TRANSPORTS),
   };
-  const bus = await openNatsBus({ ...nodes, name }, mesh, ports.log);
+  if (nodes.sharedStore !== undefined) options.oneOf("sharedStore", SHARED_STORES);
+  const database = ports.store && {
+    plan: ports.store,
+    owner: Buffer.from(ports.trust?.meshId ?? []).toString("hex"),
+    files: ports.tail?.files,
+    hasAgents: ports.endpoint.store !== undefined,
+  };
+  const bus = await openBus({ ...nodes, name }, mesh, ports.log, database);
   const { maxBytes } = bus;
   const neededBytes = 2 * (ports.maxPayloadBytes + FRAME_OVERHEAD);
   if (maxBytes < neededBytes) {

@@ -2,10 +2,12 @@
  * Membership of one node: holds sector leases, runs the sectors it holds, keeps a link to every other node and
  * publishes status. `sector-leases.ts` and `node-link.ts` make the decisions; this file carries them out.
  */
+
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { NodeOptions, NodesStatus, SharedConfig } from "../api/mesh/node-api.ts";
 import { addressOf } from "../coordination/address.ts";
 import { coordinatorOf } from "../coordination/topology.ts";
+import { supports } from "../named/code-features.ts";
 import type { JournalTail } from "../persistence/journal/journal-tail.ts";
 import { backOffMs } from "../platform/back-off.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
@@ -68,6 +70,8 @@ export interface MembershipPorts {
   readonly onLoss: (subject: string, text: string) => void;
   /** Called when the shared configuration changes. */
   readonly onConfig: (config: SharedConfig) => void;
+  /** Called regularly, with whether any live node is of version 0.1.0. */
+  readonly onOldPeers?: (hasAny: boolean) => void;
   /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
   /** Start fresh, ignoring the state of any earlier run. */
@@ -107,7 +111,9 @@ export class Membership {
     this.#ports = ports;
     const { name, incarnation, endpoint, options } = ports;
     const { sectors } = endpoint.topology;
-    this.#leases = new SectorLeases({ ...options, name, incarnation, sectors });
+    const hasFeature = (node: string, feature: string): boolean =>
+      supports(this.config.code?.[node], feature);
+    this.#leases = new SectorLeases({ ...options, name, incarnation, sectors, hasFeature });
     this.#config = new SharedConfigStore(ports.bus, (ms) => this.#wait(ms), ports.onConfig);
     this.#states = new SectorStates({
       ...ports,
@@ -348,7 +354,10 @@ export class Membership {
   /** A sector whose states cannot be stored keeps running here, and the handover is retried later. */
   async #mayHandOver(leaseId: number, holds: () => boolean): Promise<boolean> {
     const { endpoint, clock, onLoss } = this.#ports;
-    let why = "the NATS server does not store its states; check the limits of JetStream";
+    let why =
+      this.#ports.bus.sharedStore === "postgres"
+        ? "the database does not store its states"
+        : "the NATS server does not store its states; check the limits of JetStream";
     const canLeave = await this.#states.canLeave(leaseId).catch((error) => {
       why = `its states cannot be read: ${String(error)}`;
     });
@@ -414,7 +423,9 @@ export class Membership {
   #openLink(): void {
     const { name, clock } = this.#ports;
     const alive = new Set<string>();
-    for (const node of this.#leases.nodes) {
+    const { nodes } = this.#leases;
+    this.#ports.onOldPeers?.(nodes.some(({ protocol }) => protocol === undefined));
+    for (const node of nodes) {
       if (node.name === name) continue;
       const key = keyOf({ node: node.name, incarnation: node.incarnation });
       alive.add(key);
@@ -474,6 +485,16 @@ export class Membership {
     return this.#peers.isSending;
   }
 
+  /** Call before the journal closes, whose last write may be waiting for a store that is down. */
+  stopWaiting(): void {
+    this.#ports.bus.stopWaiting?.();
+  }
+
+  /** Hands a sector to a node whose code has `feature`, if there is one. */
+  require(sector: number, feature: string): void {
+    this.#leases.require(sector, feature);
+  }
+
   async close(): Promise<void> {
     this.#stopped = true;
     this.#cancel();
@@ -481,7 +502,7 @@ export class Membership {
     // A node that was refused has no record. The record under its name belongs to another node.
     const hasJoined = Number.isFinite(this.#leases.validUntilMs);
     await this.#states.close();
-    if (bus.connected && hasJoined) await bus.write(this.#leases.leaveWrite());
+    if (bus.isStoreUp && hasJoined) await bus.write(this.#leases.leaveWrite());
     await bus.close();
   }
 

@@ -4,7 +4,8 @@ import type { Clock, Log } from "../api/actor/ports.ts";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../api/mesh/node-api.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
-import type { EventRelay } from "../named/events/relay.ts";
+import type { StorePlan } from "../conflicts/store/store-plan.ts";
+import type { NamedClient } from "../named/client.ts";
 import { isolatedIn } from "../persistence/freeze/isolated-parts.ts";
 import type { MeshJournal } from "../persistence/journal/journal.ts";
 import { systemSeed } from "../platform/clock.ts";
@@ -13,6 +14,7 @@ import type { NodeTrust } from "../trust/authority/node-trust.ts";
 import { NodeEndpoint, type NodeEndpointPorts } from "./gateway/node-endpoint.ts";
 import { openNode } from "./join-nodes.ts";
 import type { CutStart } from "./replication/cut-start.ts";
+import { RollingUpgrade } from "./rolling-upgrade.ts";
 import { DistributedServices } from "./services/distributed-services.ts";
 import type { LocalServices } from "./services/local-services.ts";
 import type { NodeClient } from "./services/node-client.ts";
@@ -36,7 +38,8 @@ export interface NodeLayerPorts {
   readonly options: NodeOptions;
   readonly local: LocalServices;
   /** Only with named agents. */
-  readonly events?: EventRelay | undefined;
+  readonly named?: NamedClient | undefined;
+  readonly store: StorePlan | undefined;
   /** Only with remote kinds: makes the hub that relays devices to the nodes of their sectors. */
   readonly openRelay?:
     | ((nodes: NodeClient, endpoint: NodeEndpoint) => NodeLayer["devices"])
@@ -64,6 +67,7 @@ export class NodeLayer implements Nodes {
   readonly devices: (DeviceHub & { tick(): void }) | undefined;
   readonly #ports: NodeLayerPorts;
   readonly #nodes: NodeClient;
+  #upgrade: RollingUpgrade | undefined;
   /** Listeners for broadcasts from other nodes, by broadcast name. */
   readonly #listeners = new Map<string, (message: unknown) => void>();
 
@@ -73,8 +77,8 @@ export class NodeLayer implements Nodes {
     this.services = new DistributedServices({ ...ports, origin, later: systemLater });
     this.#nodes = this.services.nodes;
     this.#nodes.handle({ hear: (name, message) => this.#listeners.get(name)?.(message) });
-    this.#nodes.handle({ "named.events": (notices) => ports.events?.deliver(notices) });
-    ports.events?.join({
+    this.#nodes.handle({ "named.events": (notices) => ports.named?.events.relay.deliver(notices) });
+    ports.named?.events.relay.join({
       hubs: () => this.keys,
       send: (hub, notices) => ports.endpoint.rpc.ask(hub, "named.events", [notices]),
     });
@@ -95,9 +99,11 @@ export class NodeLayer implements Nodes {
       later: systemLater,
       random: () => systemSeed() / 2 ** 32,
       pid: process.pid,
+      store: this.#ports.store,
       onConfig: (config: SharedConfig) => this.#applyConfig(config),
       cut: local.sharedCut && cutStartOf(local.sharedCut),
       isFresh: this.#ports.isFresh,
+      onOldPeers: (hasAny: boolean) => this.#ports.named?.table.setOldPeers(hasAny),
       onLoss: (subject: string, error: string) =>
         local.incidents.add({
           atMs: clock.nowMs(),
@@ -108,12 +114,15 @@ export class NodeLayer implements Nodes {
         }),
     });
     this.#nodes.connect(member);
+    const { named } = this.#ports;
+    this.#upgrade = named && new RollingUpgrade(member, named, clock);
     if (trust !== undefined) trust.revoked.onChange = () => this.#publishKeyOrders();
   }
 
   /** Resolves when every sector runs on some node and this node's sectors are ready. */
   async join(signal: AbortSignal | undefined): Promise<void> {
     await this.#nodes.member?.join(signal);
+    await this.#upgrade?.tick();
   }
 
   /** Called just after this node starts. If the mesh is frozen, resolves when this node is frozen too. */
@@ -152,6 +161,7 @@ export class NodeLayer implements Nodes {
     this.services.circuits.tick(node.isLeader);
     this.services.operations.tick();
     this.devices?.tick();
+    void this.#upgrade?.tick();
     this.#publishKeyOrders();
     void this.services.handover.publish();
     this.services.inbox.catchUpWith(node.others).catch((error) => {
@@ -173,6 +183,11 @@ export class NodeLayer implements Nodes {
   async leave(drainMs: number): Promise<void> {
     if (this.#nodes.member !== undefined) await this.services.handover.publish();
     await this.#nodes.member?.leave(drainMs);
+  }
+
+  /** Call before the journal closes, once nothing can be acknowledged any more. */
+  stopWaiting(): void {
+    this.#nodes.member?.stopWaiting();
   }
 
   /** Call after the journal has closed: only then does it hold the final states that other nodes resume from. */

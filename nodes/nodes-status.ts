@@ -33,6 +33,7 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
   return {
     name: leases.name,
     connected: bus.connected,
+    sharedStore: bus.sharedStore,
     nodes: leases.nodes.map((node) => statusOf(node, parts)),
     lost: [...lost].map(([name, sinceMs]) => ({ name, sinceMs })),
     unhosted,

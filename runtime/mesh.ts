@@ -192,7 +192,8 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       this.nodes = new multiNode.NodeLayer({
         options: options.nodes,
         local,
-        events: client?.events.relay,
+        named: client,
+        store: settings.store,
         openRelay: named?.openRelay,
         peers: seam.peers,
         endpoint,
@@ -348,6 +349,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     await this.#pool.stop(STOP_GRACE_MS);
     haltMain(this.#mainServices);
     await this.#duty;
+    this.nodes?.stopWaiting();
     await this.named?.store.close();
     const unsaved = await this.journal?.stop(this.#mainServices.dispatcher.journal);
     await this.#stopListening?.();

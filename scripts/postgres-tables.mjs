@@ -1,7 +1,10 @@
-// Writes deploy/postgres-tables.sql and deploy/postgres-agents.sql from the schemas in the code: npm run tables
+// Writes deploy/postgres-*.sql from the schemas in the code: npm run tables
+
 import { writeFileSync } from "node:fs";
 import { schemaSql } from "../conflicts/store/postgres-schema.ts";
 import { AGENTS_SCHEMA } from "../named/stores/postgres-schema.ts";
+import { NODES_SCHEMA } from "../nodes/postgres/schema.ts";
 
 writeFileSync(new URL("../deploy/postgres-tables.sql", import.meta.url), schemaSql());
 writeFileSync(new URL("../deploy/postgres-agents.sql", import.meta.url), schemaSql(AGENTS_SCHEMA));
+writeFileSync(new URL("../deploy/postgres-nodes.sql", import.meta.url), schemaSql(NODES_SCHEMA));

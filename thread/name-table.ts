@@ -20,7 +20,7 @@ const READ_ATTEMPTS = 100;
 
 /** Bytes of the shared memory of a {@link NameTable}. */
 export function nameTableBytes({ named }: Topology): number {
-  return 4 + OUTLINE_BYTES + named * (ENTRY_WORDS * 4 + SHORT_BYTES + MAX_NAME_BYTES);
+  return 8 + OUTLINE_BYTES + named * (ENTRY_WORDS * 4 + SHORT_BYTES + MAX_NAME_BYTES);
 }
 
 /**
@@ -39,7 +39,7 @@ export class NameTable {
   constructor(memory: SharedArrayBuffer, topology: Topology) {
     const { named, sectors } = topology;
     this.#topology = topology;
-    this.#words = new Int32Array(memory, 0, 1 + named * ENTRY_WORDS);
+    this.#words = new Int32Array(memory, 0, 2 + named * ENTRY_WORDS);
     this.#bytes = Buffer.from(memory);
     this.#perSector = named / sectors;
     this.#shortAt = this.#words.byteLength;
@@ -51,6 +51,15 @@ export class NameTable {
   get outline(): readonly KindOutline[] {
     const end = this.#outlineAt + Atomics.load(this.#words, 0);
     return JSON.parse(this.#bytes.toString("utf8", this.#outlineAt, end) || "[]");
+  }
+
+  /** Whether a node of version 0.1.0 has joined, which cannot read the header of a call. It is the last word. */
+  get hasOldPeers(): boolean {
+    return this.#words[this.#words.length - 1] === 1;
+  }
+
+  setOldPeers(hasAny: boolean): void {
+    this.#words[this.#words.length - 1] = Number(hasAny);
   }
 
   /** Every worker publishes the same outline. Throws MESH_KINDS_MODULE if it is too large. */

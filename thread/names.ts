@@ -69,5 +69,8 @@ export function hashRange(sector: number, sectors: number, count = 1): [from: nu
   return [Math.ceil((sector * HASHES) / sectors), Math.ceil(((sector + count) * HASHES) / sectors)];
 }
 
-/** The verb of a call that says who made it: `[name, HEADER_VERB, header, action, ...args]`. */
-export const HEADER_VERB = 8;
+/**
+ * The verb of a call that says who made it: `[name, HEADER_VERB, header, action, ...args]`. It is text because version
+ * 0.1.0 ignores an unknown number, but keeps the call of an unknown action as a dead letter.
+ */
+export const HEADER_VERB = "\0";

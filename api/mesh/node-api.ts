@@ -11,8 +11,8 @@ import type { KeyOrder } from "./trust-types.ts";
 /** Options for joining other nodes through a NATS server with JetStream. */
 export interface NodeOptions {
   /**
-   * URL of a server, `nats://host:4222` or `tls://…`, or of several servers in one NATS cluster. With three or more,
-   * each record has three replicas and survives the loss of one server. The URL may include a login:
+   * URL of a server, `nats://host:4222` or `tls://…`, or of several servers in one NATS cluster. In a cluster of three
+   * or more, each JetStream stream has three replicas. The URL may include a login:
    * `nats://user:password@host`.
    */
   readonly join: string | readonly string[];
@@ -45,6 +45,11 @@ export interface NodeOptions {
    * directory has keys or if trust is off.
    */
   readonly secret?: string;
+  /**
+   * Where leases, the shared configuration and journal copies are kept. Default: where the mesh has them; for a new
+   * one, PostgreSQL if there is a `store`. Set it to move a mesh, with all nodes stopped.
+   */
+  readonly sharedStore?: SharedStoreKind;
   /** Path of a `.creds` file. Alternatives: `user` and `password`, or `token`. */
   readonly credentials?: string;
   readonly user?: string;
@@ -59,6 +64,12 @@ export const DEFAULT_LEASE_MS = 2_000;
 
 /** The values of `NodeOptions.frames`, the default first. */
 export const FRAME_TRANSPORTS: readonly FrameTransport[] = ["core", "jetstream"];
+
+/** The server that keeps what nodes share. */
+export type SharedStoreKind = "postgres" | "jetstream";
+
+/** The values of `NodeOptions.sharedStore`. */
+export const SHARED_STORES: readonly SharedStoreKind[] = ["postgres", "jetstream"];
 
 /** The transport for frames between nodes. */
 export type FrameTransport = "core" | "jetstream";
@@ -105,6 +116,7 @@ export interface NodesStatus {
   readonly name: string;
   /** Whether the NATS server is reachable. Without it, each node keeps running its own sectors. */
   readonly connected: boolean;
+  readonly sharedStore?: SharedStoreKind;
   /** Sorted by name. */
   readonly nodes: readonly NodeStatus[];
   /** Nodes that were declared dead within the last hour and have not returned. Other nodes run their sectors. */
@@ -195,8 +207,18 @@ export interface SharedConfig {
   readonly keyOrders?: readonly KeyOrder[];
   /** By name: see {@link Nodes.rewriteBudgets}. */
   readonly budgets?: Readonly<Record<string, unknown>>;
+  /** By node: the kinds that it can run. Nodes of version 0.1.0 write none. */
+  readonly code?: Readonly<Record<string, NodeCode>>;
   /** The keeper of each journal replica on the server, by replica name; absent before the first. */
   readonly journals?: Readonly<Record<string, JournalKeeper>>;
+}
+
+/** The kinds of one node. */
+export interface NodeCode {
+  /** The node's key when it wrote this. */
+  readonly key: string;
+  /** By kind: its version and its actions. */
+  readonly kinds: Readonly<Record<string, readonly [version: number, ...actions: string[]]>>;
 }
 
 /** The node that is responsible for the unfinished durable messages in a journal replica. */
@@ -246,6 +268,10 @@ export type NodeCounts = Pick<
 
 /** This process's membership in a multi-node mesh. */
 export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
+  /** Makes writes that wait for the shared store fail instead. */
+  stopWaiting(): void;
+  /** Hands a sector to a node whose code has this feature, if there is one. */
+  require(sector: number, feature: string): void;
   /** Identifies this node to the others. It changes at each start, and after the node was declared dead. */
   readonly key: string;
   /** The other live nodes, as the links know them, by name. */

@@ -214,7 +214,7 @@ function errorTextFor({ code = "", message }: PgFailure, hasPassword: boolean): 
       return "the database does not exist";
     case "42501":
       return (
-        `expected a role that may read and append in ${SCHEMA_NAME} (docs/deployment.md has its grants), ` +
+        `expected a role that may read and append in ${SCHEMA_NAME} and the mesh's other schemas (docs/deployment.md has its grants), ` +
         `or one that may create its tables: ${message}`
       );
     case "53300":

@@ -9,7 +9,7 @@
  * number and hash, and every update, delete and truncate.
  */
 import { MeshError } from "../../api/actor/errors.ts";
-import type { PgClient, PgRow } from "../../platform/postgres.ts";
+import type { PgClient, PgFailure, PgRow } from "../../platform/postgres.ts";
 import type { LogDialect } from "./log-queries.ts";
 
 export const SCHEMA_NAME = "mesh_30k";
@@ -102,12 +102,20 @@ export interface Schema {
   readonly name: string;
   /** In order. Never edit a released migration; add a new one instead. */
   readonly migrations: readonly string[];
+  /**
+   * Migrations from this version on only add things. They are recorded under a negative number, which version 0.1.0
+   * overlooks, so that its nodes can still start during an upgrade and after a rollback.
+   */
+  readonly additiveFrom?: number;
+  /** The file in `deploy/` that has it as SQL. */
+  readonly file: string;
   /** What {@link WRITER_ROLE} may do with the tables, each as in a GRANT statement. */
   readonly grants: readonly string[];
 }
 
 const LOG_SCHEMA: Schema = {
   name: SCHEMA_NAME,
+  file: "postgres-tables.sql",
   migrations: [FIRST, SIGNATURES],
   grants: [`SELECT, INSERT ON ${SCHEMA_NAME}.log`, `SELECT, INSERT, DELETE ON ${SCHEMA_NAME}.held`],
 };
@@ -119,23 +127,25 @@ export const SCHEMA_VERSION: number = LOG_SCHEMA.migrations.length;
 export const WRITER_ROLE = "mesh_writer";
 
 function migrationsTable({ name }: Schema): string {
-  return `CREATE TABLE ${name}.migrations (version INTEGER PRIMARY KEY, done_at TIMESTAMPTZ NOT NULL DEFAULT now())`;
+  return `CREATE TABLE IF NOT EXISTS ${name}.migrations (version INTEGER PRIMARY KEY, done_at TIMESTAMPTZ NOT NULL DEFAULT now())`;
 }
 
-/** A schema and the writer role as SQL, for the owner of a database that lacks it. By default the conflict log's. */
+/** A schema and the writer role as SQL, for the owner of a database that lacks it or has an older one. By default the conflict log's. */
 export function schemaSql(schema: Schema = LOG_SCHEMA): string {
   const { name, migrations, grants } = schema;
   const steps = migrations.map(
     (step, before) =>
+      `DO $step$ BEGIN IF NOT EXISTS (SELECT FROM ${name}.migrations WHERE abs(version) = ${before + 1}) THEN\n` +
       `${step.replace(/^ {2}/gm, "").trim()}\n` +
-      `INSERT INTO ${name}.migrations (version) VALUES (${before + 1});\n`,
+      `INSERT INTO ${name}.migrations (version) VALUES (${recordedAs(schema, before + 1)});\nEND IF; END $step$;\n`,
   );
   return [
     `-- The tables of the schema ${name}, and a role with the privileges that a mesh needs, no more. For the`,
-    "-- database's owner, once: psql -v ON_ERROR_STOP=1 -f FILE mesh. Made by `npm run tables`.",
+    "-- database's owner, also after an upgrade: psql -v ON_ERROR_STOP=1 -f FILE mesh. Made by `npm run tables`.",
     "BEGIN;",
+    "SET LOCAL client_min_messages = warning;",
     `SELECT pg_advisory_xact_lock(${MIGRATION_LOCK});`,
-    `CREATE SCHEMA ${name};`,
+    `CREATE SCHEMA IF NOT EXISTS ${name};`,
     `${migrationsTable(schema)};\n`,
     ...steps,
     `DO $$ BEGIN CREATE ROLE ${WRITER_ROLE}; EXCEPTION WHEN duplicate_object THEN NULL; END $$;`,
@@ -158,7 +168,7 @@ export async function schemaVersion(
   );
   if (rows[0].made !== true) return 0;
   const { rows: last } = await db.query(
-    `SELECT coalesce(max(version), 0) AS version FROM ${name}.migrations`,
+    `SELECT coalesce(max(abs(version)), 0) AS version FROM ${name}.migrations`,
   );
   return Number(last[0].version);
 }
@@ -168,6 +178,23 @@ export async function schemaVersion(
  * wait for it. Rejects with MESH_STORE if a newer program created the tables.
  */
 export async function migrate(db: PgClient, schema: Schema = LOG_SCHEMA): Promise<void> {
+  try {
+    await applyMigrations(db, schema);
+  } catch (cause) {
+    const { code, message } = cause as PgFailure;
+    if (code !== "42501") throw cause;
+    const text =
+      `store: expected a role that may read and append in ${schema.name}, or one that may create and migrate its ` +
+      `tables; the database's owner can run deploy/${schema.file}: ${message}`;
+    throw new MeshError("MESH_STORE", text, { cause });
+  }
+}
+
+function recordedAs({ additiveFrom = Number.POSITIVE_INFINITY }: Schema, version: number): number {
+  return version >= additiveFrom ? -version : version;
+}
+
+async function applyMigrations(db: PgClient, schema: Schema): Promise<void> {
   const { name, migrations } = schema;
   if ((await mustKnow(db, schema)) === migrations.length) return;
   await db.transaction(async () => {
@@ -179,7 +206,9 @@ export async function migrate(db: PgClient, schema: Schema = LOG_SCHEMA): Promis
     }
     for (let next = version + 1; next <= migrations.length; next++) {
       await db.query(migrations[next - 1]);
-      await db.query(`INSERT INTO ${name}.migrations (version) VALUES ($1)`, [next]);
+      await db.query(`INSERT INTO ${name}.migrations (version) VALUES ($1)`, [
+        recordedAs(schema, next),
+      ]);
     }
   });
 }

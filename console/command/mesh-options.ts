@@ -96,6 +96,7 @@ function nodeOptions(settings: Settings, join: string): NodeOptions {
     ...(settings.meshName !== undefined && { mesh: settings.meshName }),
     ...(settings.nodes !== undefined && { expected: settings.nodes }),
     ...(settings.lease !== undefined && { leaseMs: settings.lease }),
+    ...(settings.sharedStore !== undefined && { sharedStore: settings.sharedStore }),
     ...(settings.frames !== undefined && { frames: settings.frames }),
     ...(settings.joinSecret !== undefined && { secret: settings.joinSecret }),
     ...(joinCreds !== undefined && { credentials: joinCreds }),

@@ -10,6 +10,8 @@ import {
   DEFAULT_LEASE_MS,
   FRAME_TRANSPORTS,
   type FrameTransport,
+  SHARED_STORES,
+  type SharedStoreKind,
 } from "../../api/mesh/node-api.ts";
 import type { RestartType } from "../../api/mesh/supervision.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
@@ -105,6 +107,7 @@ export interface Settings {
   readonly meshName: string | undefined;
   readonly lease: number | undefined;
   readonly frames: FrameTransport | undefined;
+  readonly sharedStore: SharedStoreKind | undefined;
   readonly joinSecret: string | undefined;
   readonly joinCreds: string | undefined;
   readonly joinUser: string | undefined;
@@ -427,6 +430,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "transport between nodes: core, or jetstream for a stream on the NATS server (default: core)",
     "way",
     choice(FRAME_TRANSPORTS),
+  ),
+  sharedStore: setting(
+    "where nodes keep leases and journal copies: postgres or jetstream (default: where the mesh has them; postgres for a new one with --store)",
+    "server",
+    choice(SHARED_STORES),
   ),
   joinSecret: setting(
     "shared secret that authenticates nodes; prefer MESH_JOIN_SECRET (default: read from ~/.mesh-30k/join.secret)",

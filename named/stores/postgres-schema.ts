@@ -79,6 +79,8 @@ const TABLES = `
 /** The migrations and grants. */
 export const AGENTS_SCHEMA: Schema = {
   name: AGENTS,
+  file: "postgres-agents.sql",
+  additiveFrom: 2,
   migrations: [FIRST, TABLES],
   grants: [
     `SELECT, INSERT, UPDATE ON ${AGENTS}.spaces, ${AGENTS}.fences, ${AGENTS}.counts`,

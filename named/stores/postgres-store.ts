@@ -28,8 +28,15 @@ const STATEMENT_MS = 60_000;
 const CLOSE_MS = 5_000;
 /** Agents in one page of a dump. */
 const PAGE = 2048;
-/** A node that hangs within a transaction must not keep its locks. JIT compilation would outlast these statements. */
-const SETTINGS = { idle_in_transaction_session_timeout: STATEMENT_MS, jit: "off" };
+/**
+ * A node that hangs within a transaction must not keep its locks. JIT compilation would outlast these statements.
+ * Due times must come back exactly.
+ */
+const SETTINGS = {
+  idle_in_transaction_session_timeout: STATEMENT_MS,
+  jit: "off",
+  extra_float_digits: 3,
+};
 
 type Query = (text: string, ...values: PgValue[]) => Promise<readonly PgRow[]>;
 
@@ -88,7 +95,10 @@ export class PostgresStore implements AgentStore, SharedStore {
   async save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
     // The next holder of a sector continues from the copy, and would repeat calls whose effects are stored.
     if (!this.isCopied())
-      throw new MeshError("MESH_STORE", "the NATS server does not have this node's journal yet");
+      throw new MeshError(
+        "MESH_STORE",
+        "the shared store has not confirmed this node's journal yet",
+      );
     const { sectors } = this.#options;
     const columns = saveColumnsOf(agents, sectors);
     const owned = await this.#write(SQL.save, columns[0] as number[], columns);

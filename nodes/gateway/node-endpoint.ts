@@ -61,6 +61,8 @@ export class NodeEndpoint {
   owes: (node: string) => void = () => {};
   /** Whether the server's copy of the journal has all that is on disk. */
   isCopied: () => boolean = () => true;
+  /** Whether named agents' answers to other nodes wait for {@link isCopied}. */
+  confirmsAnswers = false;
   /** The status gossip. Set when the mesh is created. */
   gossip: Gossip | undefined;
   listener: SectorListener | undefined;
@@ -121,6 +123,7 @@ export class NodeEndpoint {
         wanted: (node) => this.wanted(node),
         owes: (node) => this.owes(node),
         isCopied: () => this.isCopied(),
+        losses: () => (this.confirmsAnswers ? this.losses : undefined),
       },
     );
     this.gateway = gateway;

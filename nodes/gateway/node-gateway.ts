@@ -7,7 +7,7 @@ import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import type { CutMessage } from "../../api/mesh/cut.ts";
-import { kindOf, sectorOf } from "../../coordination/topology.ts";
+import { isNamedRow, kindOf, sectorOf } from "../../coordination/topology.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 import {
   FRAME_DEADLINE_F64,
@@ -92,6 +92,8 @@ export interface GatewayPorts {
   readonly owes: (node: string) => void;
   /** Whether the server's copy of the journal has all that is on disk. */
   readonly isCopied: () => boolean;
+  /** How often this node has lost a sector; undefined if answers need not wait for `isCopied`. */
+  readonly losses: () => number | undefined;
 }
 
 type NodeGatewayHooks = Pick<Hooks, "cycle" | "inbox" | "journal">;
@@ -167,7 +169,13 @@ export class NodeGateway implements Gateway {
       { thread, payloadReader, outbox, replyRouter, asks },
       map,
       this.#owed,
-      (...words) => this.send(...words),
+      (node, message, agent) => {
+        const losses = isNamedRow(thread.view.topology, agent) ? ports.losses() : undefined;
+        if (losses === undefined) this.send(node, message);
+        // After a loss, the caller's node gives the call up as uncertain.
+        else
+          this.#unwritten?.whenCopied(() => losses === ports.losses() && this.send(node, message));
+      },
     );
     this.durable = journal && new InboundDurable(thread, hooks, journal, lanes, superseded);
     this.#unwritten =

@@ -44,14 +44,14 @@ export class RemoteReplies {
   readonly #asks: PendingAsks;
   readonly #map: SectorMap;
   readonly #owed: PendingAcks;
-  readonly #send: (node: string, message: NodeMessage) => void;
+  readonly #send: (node: string, message: NodeMessage, agent: number) => void;
   readonly #wire = PayloadCodec.forwarding();
 
   constructor(
     { thread, payloadReader, outbox, replyRouter, asks }: RemoteRepliesParts,
     map: SectorMap,
     owed: PendingAcks,
-    send: (node: string, message: NodeMessage) => void,
+    send: (node: string, message: NodeMessage, agent: number) => void,
   ) {
     this.#thread = thread;
     this.#payloadReader = payloadReader;
@@ -117,7 +117,11 @@ export class RemoteReplies {
         flags = FrameFlag.FAILED;
       }
       const value = this.#wire.bytes.slice(0, length);
-      this.#send(owed.node, [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value]);
+      this.#send(
+        owed.node,
+        [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value],
+        words[word + FRAME_SOURCE],
+      );
     }
     return true;
   }

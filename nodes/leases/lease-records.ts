@@ -16,6 +16,8 @@ export interface NodeRecord {
   readonly state: "alive" | "draining" | "dead";
   /** This node's lease duration, ms. Other nodes use it instead of their own when judging this node. */
   readonly leaseMs: number;
+  /** 2 for a node that reads the headers of calls; absent for one of version 0.1.0. */
+  readonly protocol?: number;
 }
 
 /** The holder of a lease. There is one for each sector, and one for the orchestrator role. */
@@ -37,6 +39,8 @@ export interface LeaseRecord {
    * the sector, and updates it before the agents start.
    */
   readonly states?: string | number;
+  /** A feature of the kinds that a holder has lacked (`named/code-features.ts`). Nodes that have it are preferred. */
+  readonly needs?: string;
 }
 
 /** Any record in the bucket. */

@@ -39,6 +39,8 @@ export interface LeaseOptions {
   readonly expected?: number;
   /** How long to wait for the expected nodes, ms. Default 30,000. */
   readonly patienceMs?: number;
+  /** Whether a node's code has a feature that a sector needs. */
+  readonly hasFeature?: (node: string, feature: string) => boolean;
 }
 
 /** A node as this one sees it. */
@@ -64,6 +66,8 @@ interface LeaseEntry {
   leaving: boolean;
   /** Since when the record has been deleted or overwritten with something else; NaN while it is intact. */
   foreignMs: number;
+  /** A feature that this node has found it lacks for the sector, until the record says so. */
+  needs?: string | undefined;
 }
 
 /** A node whose records fail authentication. */
@@ -288,6 +292,19 @@ export class SectorLeases {
     return this.#write(leaseId, recordOf({ epoch: this.epochOf(leaseId) }, states));
   }
 
+  /** Notes that a sector needs a feature that this node's code lacks. It moves once a node has that. */
+  require(leaseId: number, feature: string): void {
+    if (this.holds(leaseId)) this.#entries[leaseId].needs = feature;
+  }
+
+  /** Those of the nodes `up` that have what a sector needs; all of them if none has. */
+  #candidates(leaseId: number, up: readonly SeenNode[]): readonly SeenNode[] {
+    const { record, needs = record?.needs } = this.#entries[leaseId];
+    if (needs === undefined) return up;
+    const able = up.filter(({ name }) => this.#options.hasFeature?.(name, needs));
+    return able.length > 0 ? able : up;
+  }
+
   /** Cancels the handover of a lease for now. It is chosen again if this node still has too many. */
   retain(leaseId: number): void {
     this.#entries[leaseId].leaving = false;
@@ -313,7 +330,13 @@ export class SectorLeases {
   }
 
   #nodeRecord(beat: number, state: NodeRecord["state"]): NodeRecord {
-    return { incarnation: this.#incarnation, beat, state, leaseMs: this.#options.leaseMs };
+    return {
+      incarnation: this.#incarnation,
+      beat,
+      state,
+      leaseMs: this.#options.leaseMs,
+      protocol: 2,
+    };
   }
 
   /** Returns the writes that are due. */
@@ -365,11 +388,11 @@ export class SectorLeases {
     const { sectors, expected = 1, patienceMs = 30_000 } = this.#options;
     const up = this.nodes.filter(({ state }) => state === "alive");
     const rank = up.findIndex(({ name }) => name === this.name);
-    if (this.#draining) this.#giveUp(sectors + 1);
+    if (this.#draining) this.#giveUp(sectors + 1, () => true);
     if (rank < 0 || this.#draining) return [];
-    const ttlPausesWhenFrozen = nowMs - this.#joinedMs < patienceMs;
+    const isAwaitingPeers = nowMs - this.#joinedMs < patienceMs;
     const share = Math.ceil(sectors / up.length);
-    const first = ttlPausesWhenFrozen ? Math.ceil(sectors / Math.max(up.length, expected)) : share;
+    const first = isAwaitingPeers ? Math.ceil(sectors / Math.max(up.length, expected)) : share;
     const writes: LeaseWrite[] = [];
     let held = this.held;
     // Each node starts at its own offset, so that concurrent claims rarely collide.
@@ -380,29 +403,30 @@ export class SectorLeases {
         if (!this.holds(leaseId)) held++;
         continue;
       }
-      if (this.#isTaken(leaseId, nowMs) || held >= (isFresh(record) ? first : share)) continue;
-      if (record === undefined && this.isReturning && ttlPausesWhenFrozen) continue;
+      if (this.#isTaken(leaseId, nowMs)) continue;
+      const able = this.#candidates(leaseId, up);
+      const most = isFresh(record) ? first : Math.ceil(sectors / able.length);
+      if (!able.includes(up[rank]) || held >= most) continue;
+      if (record === undefined && this.isReturning && isAwaitingPeers) continue;
       held++;
       writes.push(this.#claim(leaseId));
     }
     if (!this.#isTaken(sectors, nowMs) && !this.#entries[sectors].writing)
       writes.push(this.#claim(sectors));
+    this.#giveUp(sectors, (leaseId) => !this.#candidates(leaseId, up).includes(up[rank]));
     // Hand over any sectors beyond this node's share, if another node has room.
-    if (
-      up.some(
-        ({ sectors: held, name }) => name !== this.name && held < Math.floor(sectors / up.length),
-      )
-    )
-      this.#giveUp(this.held - share);
+    const hasRoom = (node: SeenNode): boolean =>
+      node.name !== this.name && node.sectors < Math.floor(sectors / up.length);
+    this.#giveUp(this.held - share, (leaseId) => this.#candidates(leaseId, up).some(hasRoom));
     return writes;
   }
 
-  #giveUp(count: number): void {
+  #giveUp(count: number, mayMove: (leaseId: number) => boolean): void {
     let left = count;
     for (const { leaving } of this.#entries) if (leaving) left--;
     for (let leaseId = this.#entries.length - 1; leaseId >= 0 && left > 0; leaseId--) {
       const entry = this.#entries[leaseId];
-      if (!this.holds(leaseId) || entry.leaving || entry.writing) continue;
+      if (!this.holds(leaseId) || entry.leaving || entry.writing || !mayMove(leaseId)) continue;
       if (leaseId === this.#options.sectors && !this.#draining) continue;
       entry.leaving = true;
       left--;
@@ -422,7 +446,8 @@ export class SectorLeases {
     this.#writing++;
     const key = leaseKey(leaseId, this.#options.sectors);
     const epoch = Math.max(record.epoch, this.#bucketMs + 1);
-    return { key, value: { ...record, epoch }, revision: entry.revision };
+    const { needs = entry.record?.needs } = entry;
+    return { key, value: { ...record, epoch, ...(needs && { needs }) }, revision: entry.revision };
   }
 
   /** Whether a live node, including this one, holds the lease or may be about to rewrite its record. */
@@ -518,6 +543,7 @@ export class SectorLeases {
     entry.revision = revision;
     entry.record = record;
     const holds = this.holds(leaseId);
+    if (!holds) entry.needs = undefined;
     if (holds && !held) this.#changes.push({ kind: "gained", leaseId, epoch });
     else if (holds && !isSame) this.#changes.push({ kind: "renumbered", leaseId, epoch });
     else if (held && !holds) {

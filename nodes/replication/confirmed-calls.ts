@@ -23,7 +23,7 @@ export function callConfirmer(
     while (endpoint.losses === losses) {
       if (endpoint.isCopied()) return value;
       if (clock.nowMs() >= endMs)
-        throw uncertain("the NATS server does not have this node's journal");
+        throw uncertain("the shared store has not confirmed this node's journal");
       await new Promise<void>((resolve) => void later(POLL_MS, resolve));
     }
     throw uncertain("other nodes have taken over from this one");

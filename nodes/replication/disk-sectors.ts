@@ -14,7 +14,7 @@ export interface DiskSector {
 }
 
 /** File name in the journal directory, so that it moves with the journal, even when that is set aside. */
-const NAME = "sectors";
+export const SECTORS_FILE = "sectors";
 /** Delay for batching writes, ms. Sectors usually move many at a time. */
 const TOGETHER_MS = 10;
 
@@ -67,7 +67,7 @@ export class DiskSectors {
         this.#saving = undefined;
         try {
           const length = this.#codec.encode([this.#size, this.all]);
-          this.#folder.replace(NAME, this.#codec.bytes.subarray(0, length));
+          this.#folder.replace(SECTORS_FILE, this.#codec.bytes.subarray(0, length));
           resolve();
         } catch (error) {
           reject(error);
@@ -78,8 +78,8 @@ export class DiskSectors {
   }
 
   #read(): readonly (readonly [number, DiskSector])[] {
-    if (!this.#folder.list().includes(NAME)) return [];
-    const bytes = this.#folder.read(NAME);
+    if (!this.#folder.list().includes(SECTORS_FILE)) return [];
+    const bytes = this.#folder.read(SECTORS_FILE);
     const [size, sectors] = this.#codec.decodeBytes(bytes) as [
       TopologySize,
       [number, DiskSector][],

@@ -192,7 +192,7 @@ export class JournalReplicator {
   async #step(): Promise<boolean> {
     const { bus, tail, register } = this.#ports;
     if (this.#isClosed) return false;
-    if (!bus.connected) {
+    if (!bus.isStoreUp) {
       tail.copied(false);
       return false;
     }
@@ -287,7 +287,7 @@ export class JournalReplicator {
   async #finish(): Promise<void> {
     const { bus, clock, mayCopy } = this.#ports;
     const endMs = clock.nowMs() + TIMEOUT_MS;
-    while (!this.#isAtEnd && mayCopy() && bus.connected && clock.nowMs() < endMs) {
+    while (!this.#isAtEnd && mayCopy() && bus.isStoreUp && clock.nowMs() < endMs) {
       await this.replicate();
       await this.#wait(POLL_MS);
     }
@@ -316,7 +316,7 @@ export class JournalReplicator {
     this.#isClosed = true;
     const { bus, tail } = this.#ports;
     tail.copied(false);
-    if (forget && bus.connected) await this.#forget().catch(() => {});
+    if (forget && bus.isStoreUp) await this.#forget().catch(() => {});
   }
 
   /** Deletes the whole log or nothing. Otherwise the next start would continue after an entry still in flight. */

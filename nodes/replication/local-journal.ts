@@ -78,7 +78,12 @@ export class LocalJournal {
     this.splitBrain = new SplitBrainRepair(ports);
     this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.replicate() });
     this.#fenced.lost(this.splitBrain.sectors);
-    endpoint.isCopied = () => tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending;
+    // NATS may outlast the database. Without its lease, a node could then answer from a state that another has changed.
+    const needsLease = ports.bus.sharedStore === "postgres";
+    const isLeased = (): boolean => !needsLease || ports.clock.nowMs() < ports.leases.validUntilMs;
+    endpoint.isCopied = () =>
+      tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending && isLeased();
+    endpoint.confirmsAnswers = needsLease;
     this.#finished = new LocalFinished(tail, endpoint, later, log);
     this.#register = new JournalRegister({
       ...ports,

@@ -175,7 +175,7 @@ export class SectorStates {
       } catch (error) {
         const fields = { sector: sector + 1, states, error: String(error) };
         const isGone = error instanceof StatesMissingError || error instanceof JournalCorruptError;
-        if (!isGone || !this.#ports.bus.connected)
+        if (!isGone || !this.#ports.bus.isStoreUp)
           endMs = Math.max(endMs, clock.nowMs() + TIMEOUT_MS);
         if (clock.nowMs() > endMs) {
           log.error(fields, `${STATE_LOST}: its states could not be fetched`);

@@ -72,7 +72,7 @@ export class SharedConfigStore {
 
   /** Rewrites the record if the bucket has lost it. */
   async renew(): Promise<void> {
-    if (this.#isLost && this.#bus.connected) await this.#write(this.#config);
+    if (this.#isLost && this.#bus.isStoreUp) await this.#write(this.#config);
   }
 
   /**
@@ -80,7 +80,7 @@ export class SharedConfigStore {
    * MESH_NODES_APART if the write fails.
    */
   async change(change: Change): Promise<SharedConfig> {
-    for (let tries = 0; tries < TRIES && this.#bus.connected; tries++) {
+    for (let tries = 0; tries < TRIES && this.#bus.isStoreUp; tries++) {
       const before = this.#config;
       const changed = change(before);
       if (changed === undefined) return before;
@@ -92,7 +92,7 @@ export class SharedConfigStore {
     }
     throw new MeshError(
       "MESH_NODES_APART",
-      "cannot reach the other nodes: no NATS server answers. Check the status before you retry",
+      `cannot reach the other nodes: no ${this.#bus.sharedStore === "postgres" ? "database" : "NATS server"} answers. Check the status before you retry`,
     );
   }
 

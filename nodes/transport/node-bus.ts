@@ -1,11 +1,14 @@
+import type { SharedStoreKind } from "../../api/mesh/node-api.ts";
 import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 
 /** Concatenates byte arrays. */
 export type Join = (parts: readonly Uint8Array[]) => Uint8Array;
 
-/** The transport between nodes: ordered, at-most-once messaging, and one shared bucket of records. */
-export interface NodeBus {
-  /** Whether the bus is currently connected. */
+/** All that nodes have in common. */
+export interface NodeBus extends Messaging, SharedRecords {}
+
+/** Ordered, at-most-once messages between nodes. */
+export interface Messaging {
   readonly connected: boolean;
   /** Maximum message size, bytes. */
   readonly maxBytes: number;
@@ -17,6 +20,16 @@ export interface NodeBus {
   publish(subject: string, bytes: Uint8Array, join?: Join): void;
   /** `*` matches one token of a subject. */
   subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void;
+  close(): Promise<void>;
+}
+
+/** The shared store: one bucket of records, stored values, and logs. */
+export interface SharedRecords {
+  readonly sharedStore: SharedStoreKind;
+  /** While false, the node continues without the store. PostgreSQL never allows that: its log operations wait. */
+  readonly isStoreUp: boolean;
+  /** Makes operations that wait out an outage fail instead, so that the node can stop. */
+  stopWaiting?(): void;
   write(write: BucketWrite): Promise<LeaseWritten>;
   /** Reports every current record, then each change. Resolves once the current records have been reported. */
   watch(listener: RecordListener): Promise<void>;

@@ -63,6 +63,18 @@ export class SignedBus implements NodeBus {
     return this.#ports.bus.connected;
   }
 
+  get sharedStore(): NodeBus["sharedStore"] {
+    return this.#ports.bus.sharedStore;
+  }
+
+  get isStoreUp(): boolean {
+    return this.#ports.bus.isStoreUp;
+  }
+
+  stopWaiting(): void {
+    this.#ports.bus.stopWaiting?.();
+  }
+
   get maxBytes(): number {
     return this.#ports.bus.maxBytes;
   }

@@ -64,6 +64,7 @@ const NAMES: Names<MeshOptions> = {
     patienceMs: true,
     drainMs: true,
     frames: true,
+    sharedStore: true,
     secret: true,
     credentials: true,
     user: true,

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
+import { openBus } from "../../nodes/open-bus.ts";
 import type { NodeBus } from "../../nodes/transport/node-bus.ts";
 import { testWith } from "../support/programs.ts";
 
@@ -12,7 +12,7 @@ let server: NatsServer;
 let bus: NodeBus;
 beforeAll(async () => {
   server = await NatsServer.start();
-  bus = await openNatsBus({ join: server.url }, "mesh", log);
+  bus = await openBus({ join: server.url }, "mesh", log);
 }, 30_000);
 afterAll(async () => {
   await bus?.close();
@@ -35,7 +35,7 @@ test("a log is trimmed before a given entry, even one before the server's first 
 
 test("a malformed message is ignored, and the next one is received", async () => {
   const heard: string[] = [];
-  const other = await openNatsBus({ join: server.url }, "mesh", log);
+  const other = await openBus({ join: server.url }, "mesh", log);
   try {
     other.subscribe("said", (bytes) => heard.push(JSON.parse(Buffer.from(bytes).toString())));
     // The server has registered the subscription before it appends the next entry.

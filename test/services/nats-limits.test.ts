@@ -5,7 +5,7 @@ import { Kvm } from "@nats-io/kv";
 import { connect, headers } from "@nats-io/transport-node";
 import { expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
+import { openBus } from "../../nodes/open-bus.ts";
 import { createMesh } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { testWith } from "../support/programs.ts";
@@ -39,7 +39,7 @@ async function busWithin(limits, serverLimits = "") {
     no_auth_user: a`);
   const errors = [];
   const log = { debug() {}, info() {}, warn() {}, error: (_, text) => errors.push(text) };
-  const bus = await openNatsBus({ join: server.url, name: "one", frames: "jetstream" }, "m", log);
+  const bus = await openBus({ join: server.url, name: "one", frames: "jetstream" }, "m", log);
   onTestFinished(() => bus.close());
   const { streams } = await new Kvm(await clientOf(server)).js.jetstreamManager();
   const sizes = {};

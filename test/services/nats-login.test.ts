@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe } from "vitest";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
+import { openBus } from "../../nodes/open-bus.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { makeOperator } from "../support/nats-operator.ts";
 import { Person } from "../support/person.ts";
@@ -32,7 +32,7 @@ afterAll(async () => {
 /** Joins, writes a record, and returns the outcome. */
 async function joined(options: NodeOptions): Promise<string> {
   try {
-    const bus = await openNatsBus(options, "mesh", log);
+    const bus = await openBus(options, "mesh", log);
     const { ok } = await bus.append("log", Buffer.from("a word"), undefined);
     await bus.close();
     return ok ? "joined" : "joined, and may not write";
@@ -73,7 +73,7 @@ test("a temporarily rejected client reconnects once it is accepted again, and re
   const said: string[] = [];
   const error = (_: object, text: string): unknown => said.push(text);
   const options = { join: server.url, user: "ann", password: PASSWORD };
-  const bus = await openNatsBus(options, "mesh", { ...log, error });
+  const bus = await openBus(options, "mesh", { ...log, error });
   await server.kill();
   await server.start(login("another"));
   await until("it is refused", async () => said.length > 0);
@@ -92,7 +92,7 @@ test("a credentials file is read on each connect, and an unreadable one does not
   const whole = readFileSync(credentials);
   writeFileSync(path, whole);
   const server = await NatsServer.start(["-c", config]);
-  const bus = await openNatsBus({ join: server.url, credentials: path }, "mesh", log);
+  const bus = await openBus({ join: server.url, credentials: path }, "mesh", log);
   writeFileSync(path, "half of i");
   await server.kill();
   await server.start();

@@ -7,7 +7,7 @@ import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
+import { openBus } from "../../nodes/open-bus.ts";
 import { Cable } from "../support/cable.ts";
 import { count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";
 import { testWith } from "../support/programs.ts";
@@ -135,9 +135,9 @@ test("an account with too few streams is refused at the start", async () => {
   writeFileSync(config, `accounts { MESH { ${account} } }`);
   const { url } = await startServer(["-c", config]);
   const log = { debug() {}, info() {}, warn() {}, error() {} };
-  await expect(
-    openNatsBus({ join: url, user: "ann", password: "word" }, "mesh", log),
-  ).rejects.toThrow(/room for 3 streams .*KV_mesh-states.*max_streams/);
+  await expect(openBus({ join: url, user: "ann", password: "word" }, "mesh", log)).rejects.toThrow(
+    /room for 3 streams .*KV_mesh-states.*max_streams/,
+  );
 }, 60_000);
 
 test("a sector keeps running on its node until the server stores its states", async () => {

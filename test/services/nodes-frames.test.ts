@@ -4,8 +4,8 @@ import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { createMesh, type MeshStatus } from "../../index.ts";
+import { openBus } from "../../nodes/open-bus.ts";
 import { streamedSubject } from "../../nodes/transport/frame-stream.ts";
-import { openNatsBus } from "../../nodes/transport/nats-bus.ts";
 import { SILENT } from "../../simulator/simulation.ts";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
@@ -116,7 +116,7 @@ describe("frames through JetStream", () => {
   test("are queued on the server for a disconnected node", async () => {
     const cable = await Cable.to(server.port);
     const open = (name: string, join: string) =>
-      openNatsBus({ join, name, frames: "jetstream" }, "other", SILENT);
+      openBus({ join, name, frames: "jetstream" }, "other", SILENT);
     const near = await open("near", server.url);
     const far = await open("far", `nats://127.0.0.1:${cable.port}`);
     try {

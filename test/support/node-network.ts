@@ -1,3 +1,4 @@
+import { SeenRecords } from "../../nodes/jetstream/seen-records.ts";
 import type {
   LeaseRecord,
   LeaseWrite,
@@ -5,7 +6,6 @@ import type {
   NodeRecord,
 } from "../../nodes/leases/lease-records.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "../../nodes/transport/node-bus.ts";
-import { SeenRecords } from "../../nodes/transport/seen-records.ts";
 import type { SeededRandom } from "../../simulator/random.ts";
 import type { VirtualTime } from "../../simulator/virtual-time.ts";
 import { LineMeter, type Words } from "./line-traffic.ts";
@@ -97,6 +97,10 @@ export class NodeServer {
 
 /** One node's connection to the server. */
 export class NodeLine implements NodeBus {
+  readonly sharedStore = "jetstream";
+  get isStoreUp(): boolean {
+    return this.connected;
+  }
   connected = true;
   readonly maxBytes: number = MAX_BYTES;
   /** Traffic from the node to the server, and from the server to the node. */

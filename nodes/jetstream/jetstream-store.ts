@@ -1,26 +1,14 @@
-/** The node bus on a NATS server: core NATS for messages, and a JetStream bucket for records. */
-
-import { setTimeout as sleep } from "node:timers/promises";
+/** The shared store in JetStream, which may lose writes that it has acknowledged. */
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
-import { MinorGcTrigger } from "../../platform/minor-gc-trigger.ts";
-import { withoutLogin } from "../../platform/nats-login.ts";
-import {
-  connectNats,
-  type NatsConnection,
-  noClient,
-  refuseWebSocket,
-  wordsOf,
-} from "../../platform/nats-transport.ts";
+import { wordsOf } from "../../platform/nats-transport.ts";
 import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
-import { FrameStream } from "./frame-stream.ts";
-import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
+import type { Kvm, NatsMessaging } from "../transport/nats-messaging.ts";
+import type { LogEntry, RecordListener, SharedRecords } from "../transport/node-bus.ts";
+import { createWithinLimits, isFull } from "../transport/stream-limits.ts";
 import { type RecordVersion, SeenRecords } from "./seen-records.ts";
-import { createWithinLimits, isFull } from "./stream-limits.ts";
 
-type KvModule = typeof import("@nats-io/kv");
-type Kvm = InstanceType<KvModule["Kvm"]>;
 type Bucket = Awaited<ReturnType<Kvm["create"]>>;
 type Entry = NonNullable<Awaited<ReturnType<Bucket["get"]>>>;
 type Streams = Awaited<ReturnType<Kvm["js"]["jetstreamManager"]>>["streams"];
@@ -29,93 +17,45 @@ type Streams = Awaited<ReturnType<Kvm["js"]["jetstreamManager"]>>["streams"];
 const AGAIN_MS = 250;
 /** Request timeout, ms. After it the outcome of a write is unknown. */
 const WRITE_MS = 2_000;
-/** Timeout of the first connection, ms. */
-const CONNECT_MS = 5_000;
 /** JetStream error code for a write with the wrong expected revision. */
 const WRONG_REVISION = 10_071;
 /** JetStream error code for an unknown stream. */
 const NO_STREAM = 10_059;
+/** JetStream error code for more replicas than servers. */
+const NO_PEERS = 10_005;
 
 /** A NATS cluster does not answer during a leader election. Requests are retried after this time, ms. */
 const POLL_MS = 1_000;
 
-/** Replicas in a NATS cluster. */
-const CLUSTER = 3;
 /** Time allowed for a starting NATS cluster to bring up JetStream, ms. */
 const ELECTION_MS = 30_000;
 /** Startup attempts against a single server, which may be busy creating the same streams for another node. */
 const START_TRIES = 3;
 
-/** The client's error names for an invalid or expired login. */
-const REFUSALS: ReadonlySet<string> = new Set([
-  "AuthorizationError",
-  "UserAuthenticationExpiredError",
-]);
-
 /** Log entries fetched per batch. */
 const ENTRIES_AT_ONCE = 1_000;
-
-/** Garbage per received byte, approximately: the client assembles a message in a buffer that it keeps doubling. */
-const READ_COPIES = 3;
 
 /** The sizes of the streams in an account that requires a size, bytes. */
 const RECORDS_BYTES = 16 * 1024 * 1024;
 const STATES_BYTES = 1024 * 1024 * 1024;
 const LOGS_BYTES = 1024 * 1024 * 1024;
 
-const PACKAGES = "@nats-io/transport-node @nats-io/kv";
-
-async function loadKv(): Promise<KvModule> {
+/** Creates every bucket and stream of the mesh `name`. Rejects with MESH_JOIN if there is no JetStream, or it refuses one. */
+export async function openJetStream(
+  nats: NatsMessaging,
+  options: NodeOptions,
+  name: string,
+  log: Log,
+): Promise<SharedRecords> {
+  const store = new JetStreamStore(nats, await nats.jetStream(), name, log);
   try {
-    return await import("@nats-io/kv");
+    await store.open();
+    return store;
   } catch (error) {
-    throw noClient("nodes.join", PACKAGES, error);
-  }
-}
-
-/**
- * Connects to the server and creates every bucket and stream of the mesh `name`. MeshError MESH_JOIN when the server
- * cannot be reached, has no JetStream or refuses one of them, MESH_NO_NATS when its client is not installed.
- */
-export async function openNatsBus(options: NodeOptions, name: string, log: Log): Promise<NodeBus> {
-  const kv = await loadKv();
-  const servers = typeof options.join === "string" ? options.join.split(",") : [...options.join];
-  refuseWebSocket("nodes.join", servers);
-  let connection: NatsConnection;
-  try {
-    connection = await connectNats("nodes", PACKAGES, servers, options, {
-      name: `mesh-30k ${options.name ?? ""}`,
-      reconnectTimeWait: AGAIN_MS,
-      timeout: CONNECT_MS,
-      // Keep retrying after a rejected login: new credentials or another server may succeed.
-      ignoreAuthErrorAbort: true,
-      // A node does not need its own messages.
-      noEcho: true,
-    });
-  } catch (error) {
-    if (error instanceof MeshError) throw error;
-    const shown = servers.map(withoutLogin).join(", ");
-    throw new MeshError("MESH_JOIN", `nodes.join: ${shown}: ${wordsOf(error)}`, { cause: error });
-  }
-  // In a NATS cluster each record has three replicas, so that one server can be lost.
-  const replicas = servers.length < CLUSTER ? 1 : CLUSTER;
-  const frames =
-    options.frames === "jetstream"
-      ? new FrameStream(name, options.name ?? "", replicas)
-      : undefined;
-  const bus = new NatsBus(connection, kv, name, log, replicas, frames);
-  try {
-    await bus.open();
-  } catch (error) {
-    await bus.close();
     if ((error as Error).name === "JetStreamApiError") throw refusedStreams(name, options, error);
-    throw new MeshError(
-      "MESH_JOIN",
-      `nodes.join: expected a server with JetStream (nats-server -js), got: ${wordsOf(error)}`,
-      { cause: error },
-    );
+    const text = `nodes.join: expected a server with JetStream (nats-server -js), got: ${wordsOf(error)}. With a PostgreSQL store, a new mesh needs none`;
+    throw new MeshError("MESH_JOIN", text, { cause: error });
   }
-  return bus;
 }
 
 function refusedStreams(name: string, { frames }: NodeOptions, cause: unknown): MeshError {
@@ -129,15 +69,13 @@ function refusedStreams(name: string, { frames }: NodeOptions, cause: unknown): 
   );
 }
 
-class NatsBus implements NodeBus {
-  readonly #connection: NatsConnection;
-  readonly #kv: KvModule;
+class JetStreamStore implements SharedRecords {
+  readonly sharedStore = "jetstream";
+  readonly #nats: NatsMessaging;
+  readonly #kvm: () => Kvm;
+  #replicas = 1;
   readonly #name: string;
   readonly #log: Log;
-  readonly #replicas: number;
-  /** Undefined if frames use core NATS. */
-  readonly #frames: FrameStream | undefined;
-  readonly #litter = new MinorGcTrigger();
   #bucket: Bucket | undefined;
   /** The stream API, used for the logs. */
   #streams: Streams | undefined;
@@ -147,61 +85,49 @@ class NatsBus implements NodeBus {
   /** The bucket's creation time by the server's clock. A different time means a different bucket. */
   #madeMs = Number.NaN;
   #listener: RecordListener | undefined;
-  /** The server's `max_payload` as last seen; the client forgets it while it has no connection. */
-  #maxBytes = 1024 * 1024;
   /** Whether the last append found the log stream full. */
   #isFull = false;
-  #connected = true;
   #closed = false;
   /** Generation of the current watch. Earlier watches stop. */
   #watching = 0;
   /** The records are being read again. */
   #isReopening = false;
 
-  constructor(
-    connection: NatsConnection,
-    kv: KvModule,
-    name: string,
-    log: Log,
-    replicas: number,
-    frames: FrameStream | undefined,
-  ) {
-    this.#frames = frames;
-    this.#replicas = replicas;
-    this.#connection = connection;
-    this.#kv = kv;
+  constructor(nats: NatsMessaging, kvm: () => Kvm, name: string, log: Log) {
+    this.#nats = nats;
+    this.#kvm = kvm;
     this.#name = name;
     this.#log = log;
   }
 
-  get connected(): boolean {
-    return this.#connected;
-  }
-
-  get maxBytes(): number {
-    this.#maxBytes = this.#connection.info?.max_payload ?? this.#maxBytes;
-    return this.#maxBytes;
+  get isStoreUp(): boolean {
+    return this.#nats.connected;
   }
 
   async open(): Promise<void> {
-    const max = this.#replicas === 1 ? START_TRIES : ELECTION_MS / AGAIN_MS;
-    for (let tries = 1; ; tries++) {
+    const max = this.#nats.isCluster ? ELECTION_MS / AGAIN_MS : START_TRIES;
+    for (let tries = 1, isSmall = false; ; tries++) {
       try {
+        this.#replicas = isSmall ? 1 : this.#nats.replicas;
         await this.#openBucket();
         await this.#withStates(async () => {});
-        await this.#openFrames();
+        await this.#nats.openFrames();
         break;
       } catch (error) {
+        // A server announces each of its addresses, so a cluster may be smaller than it seems.
+        isSmall ||= tries > max / 3 && (error as { code?: number }).code === NO_PEERS;
         if (tries >= max) throw error;
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
       }
     }
-    this.#follow().catch((error) => this.#log.error({ error: wordsOf(error) }, "nats"));
-    if (this.#frames !== undefined) void this.#keepFrames();
+    // The server of a reconnect may be a different one, or may have lost its data.
+    this.#nats.onConnection((isConnected) =>
+      isConnected ? this.#reopen() : this.#listener?.onConnection(false),
+    );
   }
 
   async #openBucket(): Promise<void> {
-    const manager = new this.#kv.Kvm(this.#connection);
+    const manager = this.#kvm();
     let bucket = await manager.open(this.#name, this.#bucketOptions);
     const known = await bucket.status().catch((error) => {
       if (!isMissing(error)) throw error;
@@ -210,6 +136,11 @@ class NatsBus implements NodeBus {
     const { streamInfo } = known ?? (await bucket.status());
     const madeMs = Date.parse(streamInfo.created);
     const isAnother = madeMs !== this.#madeMs;
+    if (isAnother && this.#nats.isCluster && streamInfo.config.num_replicas === 1)
+      this.#log.warn(
+        { stream: streamInfo.config.name },
+        "the mesh's streams have one replica on a NATS cluster: raise it with `nats stream edit --replicas 3`",
+      );
     // Only for a new bucket. In a cluster the log stream has its own leader, and a reconnect must not wait for it.
     if (isAnother) await this.#makeLogs(manager);
     this.#madeMs = madeMs;
@@ -238,46 +169,15 @@ class NatsBus implements NodeBus {
 
   /** Opens a bucket, and creates it if it is missing. */
   #createBucket(name: string, wantedBytes: number): Promise<Bucket> {
-    const manager = new this.#kv.Kvm(this.#connection);
+    const manager = this.#kvm();
     return this.#create(wantedBytes, (limit) =>
       manager.create(name, { ...this.#bucketOptions, ...limit }),
     );
   }
 
   #create<T>(wantedBytes: number, create: (limit: object) => Promise<T>): Promise<T> {
-    const { js } = new this.#kv.Kvm(this.#connection);
+    const { js } = this.#kvm();
     return createWithinLimits(() => js.jetstreamManager(), wantedBytes, this.#replicas, create);
-  }
-
-  /** Reopens the bucket on every reconnect, because the server may be a different one or may have lost its data. */
-  async #follow(): Promise<void> {
-    let isRefused = false;
-    for await (const status of this.#connection.status()) {
-      const { type } = status;
-      if (type === "error" && REFUSALS.has(status.error.name) && !isRefused) {
-        isRefused = true;
-        this.#log.error(
-          { error: wordsOf(status.error) },
-          "the NATS server refuses this node's login; retrying",
-        );
-      } else if (type === "disconnect") {
-        this.#connected = false;
-        this.#log.warn({}, "the NATS server does not answer: this node continues alone");
-        this.#listener?.onConnection(false);
-      } else if (type === "reconnect") {
-        isRefused = false;
-        this.#log.info({}, "the NATS server is back");
-        // Core NATS works at once, although a cluster without a leader stores nothing for seconds.
-        this.#connected = true;
-        this.#reopen();
-      }
-    }
-    const error = await this.#connection.closed();
-    if (error && !this.#closed)
-      this.#log.error(
-        { error: wordsOf(error) },
-        "the NATS connection is closed: restart this node",
-      );
   }
 
   async #reopen(): Promise<void> {
@@ -307,72 +207,16 @@ class NatsBus implements NodeBus {
   /** The server may have lost some streams and kept the bucket. */
   async #restoreStreams(): Promise<void> {
     try {
-      await this.#makeLogs(new this.#kv.Kvm(this.#connection));
+      await this.#makeLogs(this.#kvm());
       await this.#withStates(async () => {});
     } catch (error) {
       if (!this.#closed) this.#log.warn({ error: wordsOf(error) }, "JetStream may lack a stream");
     }
   }
 
-  async #openFrames(): Promise<void> {
-    await this.#frames?.open(await new this.#kv.Kvm(this.#connection).js.jetstreamManager());
-  }
-
-  /** Recreates the frame stream whenever it is lost. Nothing waits for this, because retries bypass the stream. */
-  async #keepFrames(): Promise<void> {
-    for (let isMissed = false; !this.#closed; await sleep(POLL_MS, undefined, { ref: false })) {
-      if (!this.#connected) continue;
-      try {
-        await this.#openFrames();
-        if (isMissed) this.#log.info({}, "frames go through JetStream again");
-        isMissed = false;
-      } catch (error) {
-        const found = { error: wordsOf(error) };
-        if (!isMissed && !this.#closed)
-          this.#log.warn(
-            found,
-            "JetStream has no stream for frames: they are delayed and sent over core NATS",
-          );
-        isMissed = true;
-      }
-    }
-  }
-
-  publish(subject: string, bytes: Uint8Array, join?: Join): void {
-    // While disconnected, the client would buffer the message without limit and send it too late.
-    if (!this.#connected || this.#closed) return;
-    const whole = join?.([bytes]) ?? bytes;
-    // The client copies the bytes at the end of this event loop iteration, which creates garbage.
-    this.#litter.add(whole.length);
-    this.#connection.publish(`mesh30k.${this.#name}.${subject}`, whole);
-  }
-
-  subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void {
-    const prefix = `mesh30k.${this.#name}.`;
-    const isStreamed = subject === this.#frames?.subject;
-    this.#connection.subscribe(isStreamed ? this.#frames.inbox : prefix + subject, {
-      callback: (error, message) => {
-        if (error !== null) {
-          this.#log.error({ subject, error: wordsOf(error) }, "nats subscription");
-          return;
-        }
-        try {
-          listener(message.data, message.subject.slice(prefix.length));
-        } catch (reason) {
-          // Any client of the server can publish malformed data here.
-          this.#log.error(
-            { subject, error: wordsOf(reason) },
-            "could not handle a message on this subject",
-          );
-        }
-        this.#litter.add(READ_COPIES * message.data.length);
-      },
-    });
-  }
-
   async write({ key, value, revision }: BucketWrite): Promise<LeaseWritten> {
     const bucket = this.#bucket;
-    if (bucket === undefined || !this.#connected) return { ok: false, why: "unknown" };
+    if (bucket === undefined || !this.isStoreUp) return { ok: false, why: "unknown" };
     const bytes = new TextEncoder().encode(JSON.stringify(value));
     try {
       const options = { previousSeq: revision, timeout: WRITE_MS };
@@ -493,8 +337,8 @@ class NatsBus implements NodeBus {
   }
 
   async append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
-    if (!this.#connected) return { ok: false, why: "unknown" };
-    const { js } = new this.#kv.Kvm(this.#connection);
+    if (!this.isStoreUp) return { ok: false, why: "unknown" };
+    const { js } = this.#kvm();
     const expect = after === undefined ? {} : { expect: { lastSubjectSequence: after } };
     try {
       const options = { ...expect, timeout: WRITE_MS };
@@ -524,7 +368,7 @@ class NatsBus implements NodeBus {
   async entries(log: string, from = 1): Promise<readonly LogEntry[]> {
     const last = await this.last(log);
     if (last === undefined || last.number < from) return [];
-    const { js } = new this.#kv.Kvm(this.#connection);
+    const { js } = this.#kvm();
     const entries: LogEntry[] = [];
     const consumer = await js.consumers.get(this.#logs, {
       filter_subjects: this.#subjectOf(log),
@@ -554,9 +398,7 @@ class NatsBus implements NodeBus {
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#connected = false;
     this.#watching++;
-    await this.#connection.close();
   }
 }
 
