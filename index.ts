@@ -159,12 +159,14 @@ export {
   type ToolCallContext,
   type ToolDescription,
 } from "./api/named/llm-tools.ts";
+export type * from "./api/named/mqtt.ts";
 export type {
   ActionOutline,
   KindCounts,
   KindOutline,
   NamedAgents,
 } from "./api/named/named-agents.ts";
+export type * from "./api/named/queries.ts";
 export type { StandardSchema } from "./api/named/standard-schema.ts";
 export * from "./api/named/tables.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/serve-mesh.ts";
