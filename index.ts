@@ -169,6 +169,8 @@ export type {
 export type * from "./api/named/queries.ts";
 export type { StandardSchema } from "./api/named/standard-schema.ts";
 export * from "./api/named/tables.ts";
+export type * from "./clients/api.ts";
+export { attachMesh } from "./clients/attach-mesh.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/serve-mesh.ts";
 export type { ArrivalTime } from "./coordination/arrival-time.ts";
 export type { Kpi } from "./coordination/kpi.ts";

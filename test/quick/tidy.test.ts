@@ -16,6 +16,7 @@ const LAYERS = [
   "simulator",
   "dashboard",
   "runtime",
+  "clients",
   "devices",
   "nodes",
   "named",
