@@ -66,6 +66,7 @@ export async function openNamed(
   const store = await openStore(settings, options);
   const own = modules[modules.length - 1];
   let client: NamedClient;
+  let forecasts: MainServices["forecasts"];
   let devices: LocalDevices | undefined;
   const call = async (request: unknown): Promise<unknown> => {
     if (Array.isArray(request)) return serveStore(store, request);
@@ -87,6 +88,7 @@ export async function openNamed(
       }),
     connectBrokers: async () => devices && joining?.openBridges(devices, client.selections, time),
     async listen({ endpoint }, log) {
+      forecasts.deviceConnections = () => endpoint.status();
       devices?.twins.check(kinds.values());
       for (const { name, joinToken, mqtt } of plans) {
         if (joinToken !== undefined || mqtt || settings.dataDir !== undefined) continue;
@@ -100,6 +102,7 @@ export async function openNamed(
     },
     connect: (main, capabilities) => {
       connectStore(main, store);
+      forecasts = main.forecasts;
       const confirm = main.nodes && callConfirmer(main.nodes, systemClock, systemLater);
       client = new NamedClient({ main, table: own.shared, store, confirm });
       if (kinds.size > 0)

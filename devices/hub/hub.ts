@@ -249,7 +249,11 @@ export class LocalDevices implements DeviceHub {
       if (link === undefined || link.connection !== messages[at + 1]) continue;
       const [message, prepareAtMs] = [messages[at + 2], messages[at + 3] as number];
       if (prepareAtMs === 0) link.outbox.send(message as Delivery | string);
-      else link.outbox.send({ ...(message as Delivery), prepareAtMs });
+      else {
+        // A literal, because spreading an object from another thread is slow.
+        const { id, action, args, payload, act, atMs, untilMs, urgent, isShared } = message as Delivery;
+        link.outbox.send({ id, action, args, payload, act, atMs, untilMs, urgent, isShared, prepareAtMs });
+      }
     }
     return undefined;
   }

@@ -65,7 +65,7 @@ export function operationDelivery(
   const content = contentOf(message, isCalled);
   const act = part.holds || (content.action !== undefined && !part.has(OperationFlag.LOOKS));
   const urgent = part.priority === 3 || undefined;
-  return { id, ...content, act, urgent, isShared: true, prepareAtMs: undefined, ...timesOf(part) };
+  return { id, ...content, act, urgent, isShared: true, ...timesOf(part) };
 }
 
 /** The times of an operation's delivery. */

@@ -6,7 +6,7 @@ import { ready } from "../../api/actor/result.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { FRAME_TYPE, FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import { ROW_RELEASE_ERROR } from "../../mailbox/operation-frame.ts";
+import { OperationFlag, ROW_RELEASE_ERROR } from "../../mailbox/operation-frame.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import { keyOfName } from "../../thread/names.ts";
 import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
@@ -74,6 +74,7 @@ export class DeviceTurns implements TimerTarget {
   /** The agents whose devices have messages ahead of their turns, by row. */
   readonly #ahead = new Map<number, Activation>();
   #isWatching = false;
+  #gateChanges = 0;
   #isStopping = false;
 
   constructor(parts: DeviceTurnsParts) {
@@ -181,7 +182,10 @@ export class DeviceTurns implements TimerTarget {
   }
 
   #watch(): void {
-    const { cells } = this.#thread;
+    const { cells, view } = this.#thread;
+    const { changes } = view.gates;
+    const mayBeAborted = changes !== this.#gateChanges;
+    this.#gateChanges = changes;
     const rows = this.#busy;
     this.#isWatching = false;
     this.#busy = [];
@@ -190,6 +194,7 @@ export class DeviceTurns implements TimerTarget {
       if (wait === undefined) this.#isListed[row] = 0;
       else {
         this.#busy.push(row);
+        if (mayBeAborted && this.#isAborted(wait)) this.check(row);
         this.#watchMailbox(row, wait);
       }
     }
@@ -207,7 +212,6 @@ export class DeviceTurns implements TimerTarget {
 
   #watchMailbox(row: number, wait: Wait): void {
     const { mailboxes } = this.#thread;
-    if (this.#isAborted(wait)) this.check(row);
     const depth = mailboxes.depth[row];
     if ((depth === 0 && !this.#ahead.has(row)) || this.#waits[row] !== wait) return;
     if (!wait.cell.alive || wait.cell.slot !== wait.slot) this.#release(wait);
@@ -336,8 +340,9 @@ export class DeviceTurns implements TimerTarget {
     const holds = part?.holds === true && !isActing && message.isReady;
     this.#release(wait);
     // Without its send time, the delay is not learned.
-    // A gateway's agents prepare together, so one may be READY before its turn.
-    if (!isActing && (wait.end === undefined || !this.#isTypical(message, activation.row)))
+    // A gateway's agents prepare together, so one may be READY before its turn. A large operation does not time turns.
+    const isUntimed = wait.end === undefined && part?.has(OperationFlag.LARGE) !== true;
+    if (!isActing && (isUntimed || !this.#isTypical(message, activation.row)))
       part?.row(activation.row - part.firstAgent, ROW_RELEASE_ERROR, Number.NaN);
     // The turn's length is mostly the network's, and must not be learned as the processing time.
     cell.measured(Number.NaN, isActing ? Number.NaN : message.processingMs);

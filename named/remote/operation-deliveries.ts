@@ -40,6 +40,8 @@ export class OperationDeliveries implements DeviceOperations {
   readonly #messages: OpenMessages;
   readonly #shared = new WeakMap<SectorOperation, Shared>();
   readonly #startedMs: number;
+  /** The parts of one operation come together. */
+  #last = { operationId: "", id: "" };
 
   constructor(thread: NamedThread, directory: Directory, messages: OpenMessages) {
     this.#thread = thread;
@@ -168,7 +170,8 @@ export class OperationDeliveries implements DeviceOperations {
     if (shared !== undefined) return shared;
     try {
       const { id } = this.#thread.sectorCoordinator.envelopeOf(part.slot, part.firstAgent);
-      shared = { id: deliveryIdOf(id), deliveries: [] };
+      if (id !== this.#last.operationId) this.#last = { operationId: id, id: deliveryIdOf(id) };
+      shared = { id: this.#last.id, deliveries: [] };
     } catch {
       return undefined;
     }

@@ -1,6 +1,6 @@
 import { proportionOf, type Weighing, weightOf } from "../../api/actor/behavior.ts";
 import type { Forecast } from "../../api/mesh/operation-api.ts";
-import { DEVICE_MARGIN_MS, deviceTrafficMs } from "../../coordination/device-traffic.ts";
+import { DEVICE_MARGIN_MS, type DeviceConnections, deviceSendMs } from "../../coordination/device-traffic.ts";
 import { probabilityAt } from "../../coordination/margin-curve.ts";
 import type { Load, Predictor } from "../../coordination/prediction.ts";
 import { PRESENT, UNCONFIRMED } from "../../coordination/presence.ts";
@@ -61,6 +61,8 @@ export interface Question {
  * agent and works while workers hang.
  */
 export class Forecasts {
+  /** Set in a mesh with remote kinds. */
+  deviceConnections: (() => DeviceConnections) | undefined;
   readonly #view: ThreadView;
   /** By thread; undefined for main, which stands for other nodes. */
   readonly #leadTimes: readonly (LeadTimes | undefined)[];
@@ -304,7 +306,7 @@ export class Forecasts {
       if (!isPerson(registry, agents[i]) && registry.presence[agents[i]] === PRESENT)
         machines[count++] = leads[i];
     const counted = count > 0 ? machines.subarray(0, count) : leads.slice();
-    const trafficMs = deviceTrafficMs(this.#view, agents);
+    const trafficMs = deviceSendMs(this.#view, agents, this.deviceConnections?.());
     const devicesMs = trafficMs > 0 ? trafficMs + DEVICE_MARGIN_MS : 0;
     const eachMs = this.#action === undefined ? DISPATCH_MS_AN_AGENT : DISPATCH_MS_A_NAMED_AGENT;
     const dispatchMs = DISPATCH_MS + eachMs * agents.length + devicesMs;

@@ -78,6 +78,8 @@ export class ArrivalPlanner implements TurnTimings {
   readonly #calendar = new ReleaseCalendar(RELEASES_PER_MS);
   readonly #remoteCalendar = new ReleaseCalendar(REMOTE_RELEASES_PER_MS);
   #deviceCalendar: ReleaseCalendar | undefined;
+  /** The operation that has filled that calendar, which each further device would search in vain. */
+  #overbooked = -1;
   readonly #allowance = new StallAllowance();
   readonly #coldStart = new ColdStart();
   /** The agents' self-reported timings. */
@@ -195,7 +197,11 @@ export class ArrivalPlanner implements TurnTimings {
     }
     this.#deviceCalendar ??= new ReleaseCalendar(Math.ceil(DEVICES_PER_MS / (plan.threads - 1)));
     const earlyMs = dueMs - (part.arrivalMs - dueMs) / 2 - DEVICE_MARGIN_MS;
-    return this.#deviceCalendar.reserve(earlyMs, nowMs, Math.min(dueMs, nowMs));
+    const atOnceMs = Math.min(dueMs, nowMs);
+    if (part.operation === this.#overbooked) return atOnceMs;
+    const sendAtMs = this.#deviceCalendar.reserve(earlyMs, nowMs, atOnceMs);
+    if (sendAtMs === atOnceMs && earlyMs > nowMs + DEVICE_MARGIN_MS) this.#overbooked = part.operation;
+    return sendAtMs;
   }
 
   /** Records a send: its deviation from the plan, and the agent's queue at that moment. */
@@ -263,7 +269,7 @@ export class ArrivalPlanner implements TurnTimings {
     const waitedMs = isAlone
       ? nowMs - sentMs - turnMs
       : longestStallMs(threadDoubles, sentMs, nowMs);
-    const delayMs = Math.min(nowMs - sentMs, this.#longestOwnMs(part, agent));
+    const delayMs = this.#deviceDelayMs(part, agent) || nowMs - sentMs;
     const action = this.#actionAt(part, agent);
     if (action === undefined) {
       if (queuedWork === 0) this.selfReported.seen(agent, "operation", delayMs);
@@ -282,14 +288,13 @@ export class ArrivalPlanner implements TurnTimings {
 
   /**
    * In a large operation a device mostly waits for the traffic of the others, which `device-traffic.ts` allows for. Its
-   * own delay is at most its round trip and the processing time that it has just reported, ms.
+   * own delay is its round trip and the processing time that it has just reported, ms. NaN for any other agent.
    */
-  #longestOwnMs(part: SectorOperation, agent: number): number {
+  #deviceDelayMs(part: SectorOperation, agent: number): number {
     const { topology, registry } = this.#thread.view;
-    if (!part.has(OperationFlag.LARGE) || !isDeviceRow(topology, registry, agent))
-      return Number.POSITIVE_INFINITY;
+    if (!part.has(OperationFlag.LARGE) || !isDeviceRow(topology, registry, agent)) return Number.NaN;
     const processingMs = this.#cells.cellOf(agent)?.extras?.measured?.processingMs ?? Number.NaN;
-    return 2 * registry.latencyMs[agent] + processingMs + 1 || Number.POSITIVE_INFINITY;
+    return 2 * registry.latencyMs[agent] + processingMs + 1;
   }
 
   /**

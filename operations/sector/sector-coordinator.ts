@@ -338,6 +338,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       part.waitNoMoreFor(bit);
       this.#noteSkipped(part, bit);
     } else if (sendAtMs <= nowMs || sendAtMs === Number.POSITIVE_INFINITY) {
+      // The turns of a fleet take longer than its messages.
+      if (part.has(OperationFlag.LARGE)) this.devices?.announce(part, agent, nowMs);
       this.#release(part, bit);
     } else {
       part.scheduled++;
