@@ -96,7 +96,7 @@ export class Agent {
     const { welcome } = connection;
     if (!welcome || welcome === this.#joiningOn || this.#identity.publicKey === "") return;
     this.#joiningOn = welcome;
-    const { kind, key, capabilities, joinToken = sharedToken } = this.#options;
+    const { kind, key, capabilities, tags, joinToken = sharedToken } = this.#options;
     const frame = { type: "join", agent: this.number, kind, key, capabilities } as const;
     const ticket = this.#ticket;
     this.#ticket = undefined;
@@ -105,7 +105,7 @@ export class Agent {
       this.#withKey(async () => {
         if (welcome !== connection.welcome) return;
         const proof = await this.#identity.prove(proofText(welcome.challenge, kind, key));
-        this.#send(welcome, { ...frame, ...proof, joinToken: joinToken || undefined });
+        this.#send(welcome, { ...frame, ...proof, tags, joinToken: joinToken || undefined });
       });
   }
 

@@ -104,6 +104,8 @@ export interface AgentOptions<Message = unknown> {
   readonly joinToken?: string | undefined;
   /** The capabilities to ask for. */
   readonly capabilities?: readonly string[] | undefined;
+  /** Up to 16 labels, by which `find` and `where` select it. They replace those of its earlier joins. */
+  readonly tags?: Readonly<Record<string, string | number | boolean>> | undefined;
   /** Handles the calls of `mesh.get` and `mesh.all`, and messages of the form `[action, ...args]`. */
   readonly actions?: Readonly<Record<string, DeviceAction>> | undefined;
   /** Prepares any other message; a call arrives as `[action, ...args]`. Its result is the READY answer. */

@@ -1,6 +1,6 @@
 /** Checks options, so that the mesh never closes a gateway's connection for one agent's mistake. */
 import { InvalidOptionError } from "../api/actor/errors.ts";
-import { MAX_CAPABILITIES, MAX_ID_LENGTH, MAX_TEXT_LENGTH } from "../protocol/frames.ts";
+import { MAX_CAPABILITIES, MAX_ID_LENGTH, MAX_TAGS, MAX_TEXT_LENGTH } from "../protocol/frames.ts";
 import type { AgentOptions, GatewayOptions, LinkCallOptions, QueueOptions } from "./api.ts";
 
 type Rule = readonly [expected: string, isValid: (value: unknown) => boolean];
@@ -43,6 +43,15 @@ export const AGENT_RULES: Rules<AgentOptions> = {
       Array.isArray(value) &&
       value.length <= MAX_CAPABILITIES &&
       value.every((name) => isText(name, MAX_ID_LENGTH)),
+  ],
+  tags: [
+    `an object of at most ${MAX_TAGS} strings, numbers or booleans`,
+    (value) =>
+      Object.prototype.toString.call(value) === "[object Object]" &&
+      Object.values(value as object).every(
+        (tag, i) =>
+          i < MAX_TAGS && (["string", "boolean"].includes(typeof tag) || Number.isFinite(tag)),
+      ),
   ],
   actions: [
     "an object of functions or { prepare, act }",

@@ -94,8 +94,17 @@ export class ConnectionClock {
     return { type: "ping", id: ++this.pingId, reply: reply || undefined };
   }
 
-  /** Takes the stamps of a heartbeat. Returns whether it is the first to echo the last ping. */
-  observe(pingId: number, pingArrivedMs: number, sentMs: number, nowMs: number): boolean {
+  /**
+   * Takes the stamps of a heartbeat. Returns whether it is the first to echo the last ping. While `isMeshBusy`, it may
+   * have waited in its socket, and so cannot raise the latency.
+   */
+  observe(
+    pingId: number,
+    pingArrivedMs: number,
+    sentMs: number,
+    nowMs: number,
+    isMeshBusy = false,
+  ): boolean {
     const isEcho = this.awaits !== "nothing" && pingId === this.pingId;
     if (isEcho) {
       this.awaits = "nothing";
@@ -110,6 +119,7 @@ export class ConnectionClock {
     }
     if (this.exchanges === 0) return isEcho;
     const a = Math.max(0, nowMs - this.toMesh(sentMs));
+    if (isMeshBusy && a > this.latencyMs) return isEcho;
     const b = this.#lastMs;
     const c = this.#beforeLastMs;
     this.latencyMs = Number.isNaN(c) ? a : Math.max(Math.min(a, b), Math.min(Math.max(a, b), c));

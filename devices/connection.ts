@@ -46,6 +46,9 @@ export interface ConnectionHost {
   /** How often the mesh's machine may have slept, as of the last `checkSleep`, which returns the same. */
   readonly sleeps: number;
   checkSleep(): number;
+  /** Counts messages and reports. After thousands at once, the endpoint is busy for a while. */
+  noteTraffic(frames: number, nowMs: number): void;
+  isBusy(nowMs: number): boolean;
   onJoined(connection: Connection): void;
   onClosed(connection: Connection): void;
   onRefusal(reason: CloseReason, message: string): void;
@@ -150,8 +153,9 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
         // Once for all frames, because reading the clocks takes longer than handling a report.
         this.#noteSleeps(this.#host.checkSleep());
         const nowMs = this.#host.clock.nowMs();
-        for (const frame of parseDeviceFrames(bytes))
-          if (!this.#isClosed) this.#onFrame(frame, nowMs);
+        const frames = parseDeviceFrames(bytes);
+        this.#host.noteTraffic(frames.length, nowMs);
+        for (const frame of frames) if (!this.#isClosed) this.#onFrame(frame, nowMs);
       }
     } catch (error) {
       const { reason, message } = this.#refusalFor(error);
@@ -249,6 +253,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     const group = this.#group;
     if (group === undefined) return;
     this.#group = undefined;
+    this.#host.noteTraffic(group.agents.length, this.#host.clock.nowMs());
     this.send(group.encode(this.clock), MESSAGE_CREDIT * group.agents.length);
   }
 
@@ -394,6 +399,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
       view.getFloat64(HeaderAt.PING_ARRIVED, true),
       view.getFloat64(HeaderAt.SENT, true),
       nowMs,
+      this.#host.isBusy(nowMs),
     );
     const { latencyMs } = this.clock;
     const agents = this.#agents;

@@ -18,14 +18,15 @@ function createNode({ store = new MemoryStore(), maxConnections = 100 } = {}) {
     timers.add(timer);
     return () => timers.delete(timer);
   };
-  const errors = [];
+  const [errors, sessions] = [[], []];
   const log = { warn() {}, error: (fields) => errors.push(fields) };
   const ignore = () => {};
   const hub = {
     kinds: new Map([["bulb", { name: "bulb", joinToken: "token" }]]),
     heartbeatMs: 5000,
     onStop: ignore,
-    attach: async () => ({
+    attach: async (_kind, _key, _capabilities, session) => ({
+      index: sessions.push(session),
       ...{ capabilities: [], heartbeat: ignore, ready: ignore, acted: ignore, failed: ignore },
       ...{ detach: ignore, call: async () => 1 },
     }),
@@ -80,8 +81,8 @@ function createNode({ store = new MemoryStore(), maxConnections = 100 } = {}) {
       later(delayMs(true), () => device.connection.receive(bytes));
     };
     device.find = (type) => device.frames.find((frame) => frame.type === type);
-    device.join = async (key) => {
-      device.send({ type: "hello", version: 1, instance: key });
+    device.join = async (key, agent = 0, features = {}) => {
+      if (agent === 0) device.send({ type: "hello", version: 1, instance: key, ...features });
       while (!device.find("welcome")) await advance(10);
       const signer = nativeSignatures.signer(Buffer.alloc(32, key));
       const signature = signer.sign(
@@ -89,15 +90,16 @@ function createNode({ store = new MemoryStore(), maxConnections = 100 } = {}) {
       );
       const hex = (bytes) => Buffer.from(bytes).toString("hex");
       const proof = { publicKey: hex(signer.publicKey), signature: hex(signature) };
-      device.send({ type: "join", agent: 0, kind: "bulb", key, joinToken: "token", ...proof });
+      device.send({ type: "join", agent, kind: "bulb", key, joinToken: "token", ...proof });
       // The signature is checked in real time.
       while ((await keys.get(`bulb:${key}`)) === undefined) await settle();
-      while (!device.find("joined")) await advance(10);
+      while (!device.frames.some((frame) => frame.type === "joined" && frame.agent === agent))
+        await advance(10);
       return device;
     };
     return device;
   }
-  return { endpoint, keys, clock, errors, advance, connect };
+  return { endpoint, keys, clock, errors, sessions, advance, connect };
 }
 
 test("measures a slow, jittery link and a wrong clock at the join, and follows its drift", async () => {
@@ -148,6 +150,28 @@ test("closes connections that are silent, never join or never read, but not for 
   }
   const reasons = [healthy, deaf, silent, idle].map(({ reason }) => reason);
   expect(reasons).toEqual([undefined, "slow-reader", "timeout", "timeout"]);
+});
+
+test("a gateway gets one frame for an operation, unless its client cannot read that", async () => {
+  for (const groups of [true, false]) {
+    const { sessions, clock, advance, connect } = createNode();
+    const gateway = connect();
+    for (const [agent, key] of ["a", "b", "c"].entries())
+      await gateway.join(key, agent, { groups });
+    const atMs = clock.ms + 5000;
+    for (const [id, selected] of Object.entries({ all: sessions, some: sessions.slice(1) })) {
+      for (const session of selected) {
+        session.deliver({ id, action: "flash", args: [], act: true, atMs, isShared: true });
+        // Each worker sends its own share.
+        await advance(1);
+      }
+      await advance(20);
+    }
+    const messages = gateway.frames.filter(({ type }) => type === "message");
+    expect(messages.map(({ agent, agents }) => agents ?? agent).join(" ")).toBe(
+      groups ? "0,1,2 1,2" : "0 1 2 1 2",
+    );
+  }
 });
 
 test("the bytes of a frame that arrives slowly keep its device online", async () => {

@@ -25,6 +25,8 @@ const SLICES = 5;
 const [VISITS_PER_SECOND, MAX_ROUND_SECONDS] = [3000, 5];
 /** A gateway's frame waits this long for the rest of its agents, and a millisecond more for each that many of the node. */
 const [HOLD_MS, HELD_AGENTS_PER_MS] = [4, 200];
+/** The time that a message or report is taken to need, and the range of such work that makes the endpoint busy, ms. */
+const [FRAME_MS, LEAST_BUSY_MS, MOST_BUSY_MS] = [0.05, 50, 1000];
 const MISSED_HEARTBEATS = 3;
 const PINGS_PER_SECOND = 200;
 /** The burst of pings is shorter once there are more than `CROWD` connections. */
@@ -67,6 +69,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   readonly #refusals: Partial<Record<CloseReason, number>> = {};
   readonly #loggedMs = new Map<string, number>();
   #serial = 0;
+  #busyUntilMs = 0;
   /** The next tick's place in its round, and the length of that round. */
   #slice = 0;
   #roundSeconds = 1;
@@ -96,6 +99,15 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
 
   get leastPingMs(): number {
     return Math.min(MAX_PING_INTERVAL_MS, (this.#size * 1000) / PINGS_PER_SECOND);
+  }
+
+  noteTraffic(frames: number, nowMs: number): void {
+    const untilMs = Math.max(this.#busyUntilMs, nowMs) + frames * FRAME_MS;
+    this.#busyUntilMs = Math.min(untilMs, nowMs + MOST_BUSY_MS);
+  }
+
+  isBusy(nowMs: number): boolean {
+    return this.#busyUntilMs - nowMs > LEAST_BUSY_MS;
   }
 
   /** A step forward cannot be told from a sleep. */

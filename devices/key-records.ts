@@ -4,15 +4,17 @@
  *
  *   #lamp:porch   { publicKey, enrolledMs, state }
  *   #:<key>       { address, isRevoked? }   the address that a key belongs to
+ *   #tags.lamp:porch   { own, operator }    both together are its index fields
  *   #:changed     { mark }                  different after each change by an operator, for other nodes to notice
  */
 import { MeshError } from "../api/actor/errors.ts";
-import type { DeviceKey } from "../api/named/device-access.ts";
+import type { DeviceKey, Tags } from "../api/named/device-access.ts";
 import { type AgentStore, RESERVED_PREFIX } from "../named/store.ts";
 import { Batcher } from "./batcher.ts";
 
 const FORMAT = 1;
 const KEY_PREFIX = `${RESERVED_PREFIX}:`;
+const TAGS_PREFIX = `${RESERVED_PREFIX}tags.`;
 const CHANGED = `${KEY_PREFIX}changed`;
 
 /** What {@link KeyRecords} needs of a store. */
@@ -24,10 +26,16 @@ export interface KeyOwner {
   readonly isRevoked?: true;
 }
 
+/** The tags that a device has given itself, and those that an operator has given it. */
+export interface StoredTags {
+  readonly own: Tags;
+  readonly operator: Tags;
+}
+
 /** A record as it was read. `replace` resolves to false, and changes nothing, if the record has changed since. */
 export interface Entry<Value> {
   readonly value: Value | undefined;
-  replace(value: Value | undefined): Promise<boolean>;
+  replace(value: Value | undefined, fields?: string): Promise<boolean>;
 }
 
 /** Reads and replaces records, in batches. Calls reject with the store's errors. */
@@ -50,6 +58,10 @@ export class KeyRecords {
     return this.#read(KEY_PREFIX + publicKey);
   }
 
+  tags(address: string): Promise<Entry<StoredTags>> {
+    return this.#read(TAGS_PREFIX + address);
+  }
+
   changed(): Promise<Entry<{ readonly mark: string }>> {
     return this.#read(CHANGED);
   }
@@ -66,6 +78,7 @@ export class KeyRecords {
     return new Map(
       counts
         .filter(([kind]) => kind.startsWith(RESERVED_PREFIX) && kind !== RESERVED_PREFIX)
+        .filter(([kind]) => !kind.startsWith(TAGS_PREFIX))
         .map(([kind, count]) => [kind.slice(RESERVED_PREFIX.length), count]),
     );
   }
@@ -74,7 +87,8 @@ export class KeyRecords {
     const expected = (await this.#loads.add(name))?.record;
     return {
       value: expected && decode(name, expected),
-      replace: (value) => this.#swaps.add({ name, expected, record: value && encode(value) }),
+      replace: (value, fields) =>
+        this.#swaps.add({ name, expected, fields, record: value && encode(value) }),
     };
   }
 }

@@ -9,6 +9,7 @@ import { KeyRecords, type KeyStore } from "./key-records.ts";
 import { DEFAULT_MAX_DEVICES } from "./limits.ts";
 import { isPublicKey } from "./proof.ts";
 import { RefusalError } from "./refusal.ts";
+import { TagRegistry } from "./tags.ts";
 
 const MAX_PAGE = 100_000;
 
@@ -46,12 +47,21 @@ export class KeyRegistry implements DeviceKeys {
   onChange: (address: string) => void = () => {};
   /** Devices that this node has enrolled. */
   enrolments = 0;
+  readonly tags: TagRegistry;
   readonly #records: KeyRecords;
   readonly #clock: Clock;
   readonly #enrolling = new Batcher((all: readonly Enrolment[]) => this.#enrolAll(all));
 
-  constructor(store: KeyStore, clock: Clock) {
+  /** `isKeyless` knows the devices that exist without a key, as those of MQTT do. */
+  constructor(
+    store: KeyStore,
+    clock: Clock,
+    isKeyless: (address: string) => Promise<boolean> = async () => false,
+  ) {
     this.#records = new KeyRecords(store);
+    const exists = async (address: string) =>
+      (await this.get(address)) !== undefined || isKeyless(address);
+    this.tags = new TagRegistry(this.#records, exists);
     this.#clock = clock;
   }
 
@@ -127,7 +137,7 @@ export class KeyRegistry implements DeviceKeys {
   }
 
   forget(address: string): Promise<DeviceKey> {
-    return this.#change(address, async () => undefined);
+    return this.#change(address, async () => void (await this.tags.clear(address)));
   }
 
   /** One batch at a time, so that the counts include all earlier enrolments of this node. */

@@ -4,6 +4,7 @@ import type { DeviceHub } from "../api/named/devices.ts";
 import type { KindSelections } from "../named/kind-selections.ts";
 import { openFileLimit } from "../platform/open-files.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
+import { kindOfName } from "../thread/names.ts";
 import { JoinEndpoint } from "./endpoint.ts";
 import { Enrolments } from "./enrolments.ts";
 import type { LocalDevices } from "./hub/hub.ts";
@@ -45,10 +46,14 @@ export function openDevices(
   hub: DeviceHub,
   { store, selections, ...ports }: DevicesPorts,
 ): Devices {
-  const keys = new KeyRegistry(store, ports.clock);
+  const keys = new KeyRegistry(store, ports.clock, async (address) => {
+    const kind = hub.kinds.get(kindOfName(address));
+    const enrolment = kind?.mqtt && (await selections.enrolmentOf?.(kind.name));
+    return enrolment?.valid.has(address) === true;
+  });
   const enrolments = new Enrolments({ keys, ...ports });
   selections.enrolmentOf = (kind) => enrolments.of(kind);
   const maxConnections = Math.min(MAX_CONNECTIONS, Math.floor(openFileLimit() * SHARE_OF_FILES));
   const endpoint = new JoinEndpoint({ hub, keys, maxConnections, ...ports });
-  return Object.assign(hub, { keys, endpoint });
+  return Object.assign(hub, { keys, tags: keys.tags, endpoint });
 }

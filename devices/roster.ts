@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { DeviceKey } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
+import { encodeFields } from "../named/queries/fields.ts";
 import { type JoinFrame, proofText, type RekeyFrame } from "../protocol/frames.ts";
 import { checkKey, keyOfName, kindOfName } from "../thread/names.ts";
 import type { JoinedAgent } from "./joined-agent.ts";
@@ -81,7 +82,9 @@ export class Roster {
         `joinToken: expected that of ${kind.name} to enrol ${address}, got ${frame.joinToken === undefined ? "none" : "another"}`,
       );
     if (isProof) await checkProof(address, challenge, { publicKey, signature });
+    if (frame.tags !== undefined) encodeFields("tags", frame.tags);
     key ??= await this.#keys.enrol(kind, address, publicKey);
+    if (frame.tags !== undefined) await this.#keys.tags.declare(address, frame.tags);
     agent.publicKey = publicKey;
     return { key, changes };
   }

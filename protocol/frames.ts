@@ -17,6 +17,8 @@ export const MAX_TEXT_LENGTH = 512;
 export const MAX_DEPTH = 64;
 /** Most capabilities that one agent may ask for. */
 export const MAX_CAPABILITIES = 64;
+/** Most tags of one agent. */
+export const MAX_TAGS = 16;
 /** Frames a second that a connection may send, and more for each joined agent. Twice as many may come at once. */
 export const FRAMES_PER_SECOND = 2000;
 export const FRAMES_PER_AGENT = 20;
@@ -100,6 +102,8 @@ export interface JoinFrame {
   readonly ticket?: string | undefined;
   readonly joinToken?: string | undefined;
   readonly capabilities?: readonly string[] | undefined;
+  /** Replace those of its earlier joins. */
+  readonly tags?: Readonly<Record<string, string | number | boolean>> | undefined;
 }
 
 /** Takes one agent offline. */

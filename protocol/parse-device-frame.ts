@@ -82,6 +82,7 @@ const FIELDS: Record<DeviceFrame["type"], Record<string, Rule>> = {
     ticket: optional(ID),
     joinToken: optional(TEXT),
     capabilities: optional(CAPABILITIES),
+    tags: optional({ expected: "an object", test: isObject }),
   },
   leave: { agent: AGENT },
   ready: { agent: AGENT, id: ID, processingMs: optional(number("ms from 0 up", 0)) },

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { workerData } from "node:worker_threads";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
-import type { DeviceHub } from "../api/named/devices.ts";
+import type { Devices } from "../api/named/device-access.ts";
 import type { UntypedKinds } from "../api/named/handle.ts";
 import { codeUrl } from "../platform/package-files.ts";
 
@@ -30,7 +30,7 @@ export function createMesh(
  */
 export function createMesh<Kinds = UntypedKinds>(
   options: MeshOptions & { readonly remoteKinds: object },
-): Promise<MeshWithKinds<Kinds> & { readonly devices: DeviceHub }>;
+): Promise<MeshWithKinds<Kinds> & { readonly devices: Devices }>;
 /**
  * Starts a mesh with named agents. Give it the type of their module, and calls are checked and their results inferred.
  * Rejects with MESH_KINDS_MODULE if the module cannot be loaded or exports no kind.

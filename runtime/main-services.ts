@@ -142,6 +142,7 @@ export class MainServices {
   readonly interventions: AdminActions;
   readonly freezer: Freezer;
   readonly scale: Scaling;
+  readonly forecasts: Forecasts;
   readonly tasks: MeshTasks;
   readonly conflicts: ConflictFacade;
   readonly guards: Safeguards;
@@ -267,6 +268,7 @@ export class MainServices {
     });
     this.freezer = this.#freezing(outside);
     this.scale = this.#scaling(outside, routes);
+    this.forecasts = ports.forecasts;
     this.tasks = this.#meshTasks(outside, ports.forecasts);
     this.conflicts = this.#conflictFacade(outside);
     this.guards = this.#safeguards(outside, routes);

@@ -48,6 +48,19 @@ export interface DeviceKeys {
   forget(address: string): Promise<DeviceKey>;
 }
 
+/** Up to 16 labels of a device, by which `find` and `where` select it. */
+export type Tags = Readonly<Record<string, string | number | boolean>>;
+
+/** The tags of devices, by address. Every call can reject with MESH_STORE. */
+export interface DeviceTags {
+  get(address: string): Promise<Tags>;
+  /**
+   * Sets tags that override the device's own; `null` removes such a tag. Resolves to all its tags, once they are stored.
+   * Rejects with MESH_UNKNOWN_ACTOR for a device that has never joined, and for a value that cannot be an index field.
+   */
+  set(address: string, tags: Readonly<Record<string, Tags[string] | null>>): Promise<Tags>;
+}
+
 /** An ordered connection to a device, which may be lost at any time. */
 export interface DeviceTransport {
   send(text: string): void;
@@ -101,5 +114,6 @@ export interface DeviceEndpoint {
 /** The devices of a mesh that has `remoteKinds`. */
 export interface Devices extends DeviceHub {
   readonly keys: DeviceKeys;
+  readonly tags: DeviceTags;
   readonly endpoint: DeviceEndpoint;
 }

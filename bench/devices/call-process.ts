@@ -60,7 +60,11 @@ async function onMesh(): Promise<CallAnswer> {
   await using mesh = await createMesh({ remoteKinds: { lamp: { joinToken } }, log: "warn" });
   await using served = await serveMesh(mesh, { port: 0 });
   const url = `${served.origin.replace("http", "ws")}/join`;
-  return await withFleet({ ...asked, url, joinToken, heartbeatMs: 5000 }, () => callAll(mesh));
+  return await withFleet({ ...asked, url, joinToken, heartbeatMs: 5000 }, async () => {
+    // At full size two heartbeats, which replace the latencies that were measured while the fleet was signing.
+    await sleep(agents / 3);
+    return callAll(mesh);
+  });
 }
 
 async function onNamed(): Promise<CallAnswer> {

@@ -6,6 +6,7 @@ import type {
   DeviceKey,
   Devices,
   OnlineDevice,
+  Tags,
 } from "../../api/named/device-access.ts";
 import { kindOfName } from "../../thread/names.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -16,7 +17,7 @@ import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
-const ACTIONS = ["list", "revoke", "rotate", "forget"] as const;
+const ACTIONS = ["list", "revoke", "rotate", "forget", "tag"] as const;
 type Action = (typeof ACTIONS)[number];
 
 const DEFAULT_LIMIT = 50;
@@ -47,11 +48,13 @@ interface Outcome {
   readonly online: number;
   /** Online ones first. */
   readonly devices: readonly Listed[];
+  /** After `tag`: all tags of the device. */
+  readonly tags?: Tags;
   /** Null without remote kinds. */
   readonly endpoint: DeviceEndpointStatus | null;
 }
 
-/** `devices [list [KIND|DEVICE] | revoke DEVICE | rotate DEVICE | forget DEVICE]`. */
+/** `devices [list [KIND|DEVICE] | revoke DEVICE | rotate DEVICE | forget DEVICE | tag DEVICE]`. */
 export const devicesCommand: MeshCommand = meshCommand({
   name: "devices",
   help: "List the devices that have joined, or revoke, rotate or forget the key of one.",
@@ -59,11 +62,11 @@ export const devicesCommand: MeshCommand = meshCommand({
     "revoke disconnects a device, and blocks its key and its name. rotate asks a device for a new key, now or at " +
     "its next join; with --public-key it replaces the key at once, also a revoked one. forget frees the name, so " +
     "that the join token can enrol it again. Keys are shared by all nodes, but only devices that are connected to " +
-    "this node are shown as online.",
+    "this node are shown as online. tag shows a device's tags, and with --set changes them.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),
-      help: "list (default), revoke, rotate or forget",
+      help: "list (default), revoke, rotate, forget or tag",
       place: "positional",
       complete: ACTIONS,
     },
@@ -78,6 +81,11 @@ export const devicesCommand: MeshCommand = meshCommand({
       help: "rotate: the new key",
       value: "hex",
     },
+    set: {
+      schema: text("tags such as room=kitchen,floor=2").optional(),
+      help: "tag: the tags to set; a name without a value removes its tag",
+      value: "name=value,…",
+    },
     limit: {
       schema: wholeNumber(1, MOST_LISTED).optional(),
       help: `list: the most devices to show (default: ${DEFAULT_LIMIT})`,
@@ -89,11 +97,15 @@ export const devicesCommand: MeshCommand = meshCommand({
     "devices list lamp",
     "devices revoke lamp:porch",
     "devices rotate lamp:porch",
+    "devices tag lamp:porch --set room=kitchen,floor=2",
   ],
-  changes: ({ action = "list" }) => action !== "list",
+  changes: ({ action = "list", set }) => (action === "tag" ? set !== undefined : action !== "list"),
   destroys: true,
   touches: ({ device = "" }, { named }) => ((named?.rowOf(device) ?? -1) < 0 ? null : device),
-  check: ({ action = "list", device, publicKey }) => {
+  check: ({ action = "list", device, publicKey, set }) => {
+    if (action !== "tag" && set !== undefined)
+      throw new UsageError("devices: --set applies only to tag", "devices", "set");
+    parseTags(set);
     if (action !== "list" && device?.includes(":") !== true)
       throw new UsageError(
         `devices: ${action} needs a device, such as lamp:porch`,
@@ -103,10 +115,13 @@ export const devicesCommand: MeshCommand = meshCommand({
     if (action !== "rotate" && publicKey !== undefined)
       throw new UsageError("devices: --public-key applies only to rotate", "devices", "publicKey");
   },
-  find: (mesh, { device }) => keyOf(devicesOf(mesh), device as string),
+  find: async (mesh, { action, device }) =>
+    action === "tag"
+      ? devicesOf(mesh).tags.set(device as string, {})
+      : keyOf(devicesOf(mesh), device as string),
   run: async (
     { mesh },
-    { action = "list", device, publicKey, limit = DEFAULT_LIMIT },
+    { action = "list", device, publicKey, set, limit = DEFAULT_LIMIT },
   ): Promise<Outcome> => {
     if (action === "list" && mesh.devices === undefined)
       return { action, total: 0, online: 0, devices: [], endpoint: null };
@@ -114,6 +129,17 @@ export const devicesCommand: MeshCommand = meshCommand({
     if (action === "list" && (device === undefined || !/:(?!\*$)/.test(device)))
       return list(devices, device && kindOfName(device), limit);
     const address = device as string;
+    if (action === "tag") {
+      const tags = await devices.tags.set(address, parseTags(set));
+      return {
+        action,
+        total: 1,
+        online: 0,
+        devices: [],
+        tags,
+        endpoint: devices.endpoint.status(),
+      };
+    }
     const key = await (action === "list"
       ? keyOf(devices, address)
       : action === "rotate"
@@ -128,6 +154,22 @@ export const devicesCommand: MeshCommand = meshCommand({
   },
   render,
 });
+
+/** A value that reads as a number, `true` or `false` is one. */
+function parseTags(given: string | undefined): Record<string, Tags[string] | null> {
+  const pairs = (given?.split(",") ?? []).map((pair) => {
+    const [, name, value] = /^([^=]+)=(.*)$/s.exec(pair.trim()) ?? [];
+    if (name === undefined)
+      throw new UsageError(
+        `devices: --set expects name=value, got ${JSON.stringify(pair)}`,
+        "devices",
+        "set",
+      );
+    const isLiteral = /^(true|false)$/.test(value) || JSON.stringify(Number(value)) === value;
+    return [name, isLiteral ? JSON.parse(value) : value || null];
+  });
+  return Object.fromEntries(pairs);
+}
 
 function devicesOf({ devices }: Mesh): Devices {
   if (devices !== undefined) return devices;
@@ -189,7 +231,8 @@ function listed(key: DeviceKey, online: OnlineDevice | undefined): Listed {
   };
 }
 
-function render({ action, total, online, devices, endpoint }: Outcome, style: Style): string {
+function render({ action, total, online, devices, endpoint, tags }: Outcome, style: Style): string {
+  if (tags !== undefined) return escapeControls(`tags: ${JSON.stringify(tags)}`);
   if (endpoint === null) return "no devices: start the mesh with --remote-kind NAME";
   if (action !== "list")
     return escapeControls(`${devices[0].address}: ${resultOf(action, devices[0])}`);

@@ -251,8 +251,20 @@ export class LocalDevices implements DeviceHub {
       if (prepareAtMs === 0) link.outbox.send(message as Delivery | string);
       else {
         // A literal, because spreading an object from another thread is slow.
-        const { id, action, args, payload, act, atMs, untilMs, urgent, isShared } = message as Delivery;
-        link.outbox.send({ id, action, args, payload, act, atMs, untilMs, urgent, isShared, prepareAtMs });
+        const { id, action, args, payload, act, atMs, untilMs, urgent, isShared } =
+          message as Delivery;
+        link.outbox.send({
+          id,
+          action,
+          args,
+          payload,
+          act,
+          atMs,
+          untilMs,
+          urgent,
+          isShared,
+          prepareAtMs,
+        });
       }
     }
     return undefined;

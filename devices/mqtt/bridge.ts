@@ -17,8 +17,8 @@ const MAX_REMOVED = 10_000;
 
 /** The devices of one kind at one broker. Every node hears all of them, and serves those of its own sectors. */
 export class MqttBridge {
-  /** The devices that have a presence message, and those whose message was cleared. */
-  readonly enrolment: { valid: Set<string>; removed: Set<string> } = {
+  /** The devices that have a presence message, and those whose message was cleared. A new object after each change. */
+  enrolment: { valid: Set<string>; removed: Set<string> } = {
     valid: new Set(),
     removed: new Set(),
   };
@@ -105,6 +105,7 @@ export class MqttBridge {
 
   #onPresence(key: string, payload: Buffer): void {
     const { valid, removed } = this.enrolment;
+    this.enrolment = { valid, removed };
     const name = this.#nameOf(key);
     const device = this.#deviceOf(key);
     this.#setOnline(device, saysOnline(payload, this.#ports.options.presence.online));

@@ -21,7 +21,7 @@ const LEEWAY_MS = 100;
 
 /** Whether a message names the agent or its kind. Its caller then expects the reply of a call. */
 export function isCallOf(message: unknown, { name, kind }: Activation): message is Call {
-  if (!isCall(message) || (message[0] !== name && message[0] !== kind?.name)) return false;
+  if (!isCall(message) || (message[0] !== kind?.name && message[0] !== name)) return false;
   const [, verb] = message;
   return typeof verb === "string" || verb === Verb.MESSAGE || verb === Verb.LISTED;
 }

@@ -1,6 +1,10 @@
 import { proportionOf, type Weighing, weightOf } from "../../api/actor/behavior.ts";
 import type { Forecast } from "../../api/mesh/operation-api.ts";
-import { DEVICE_MARGIN_MS, type DeviceConnections, deviceSendMs } from "../../coordination/device-traffic.ts";
+import {
+  DEVICE_MARGIN_MS,
+  type DeviceConnections,
+  deviceSendMs,
+} from "../../coordination/device-traffic.ts";
 import { probabilityAt } from "../../coordination/margin-curve.ts";
 import type { Load, Predictor } from "../../coordination/prediction.ts";
 import { PRESENT, UNCONFIRMED } from "../../coordination/presence.ts";

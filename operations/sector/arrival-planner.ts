@@ -200,7 +200,8 @@ export class ArrivalPlanner implements TurnTimings {
     const atOnceMs = Math.min(dueMs, nowMs);
     if (part.operation === this.#overbooked) return atOnceMs;
     const sendAtMs = this.#deviceCalendar.reserve(earlyMs, nowMs, atOnceMs);
-    if (sendAtMs === atOnceMs && earlyMs > nowMs + DEVICE_MARGIN_MS) this.#overbooked = part.operation;
+    if (sendAtMs === atOnceMs && earlyMs > nowMs + DEVICE_MARGIN_MS)
+      this.#overbooked = part.operation;
     return sendAtMs;
   }
 
@@ -292,7 +293,8 @@ export class ArrivalPlanner implements TurnTimings {
    */
   #deviceDelayMs(part: SectorOperation, agent: number): number {
     const { topology, registry } = this.#thread.view;
-    if (!part.has(OperationFlag.LARGE) || !isDeviceRow(topology, registry, agent)) return Number.NaN;
+    if (!part.has(OperationFlag.LARGE) || !isDeviceRow(topology, registry, agent))
+      return Number.NaN;
     const processingMs = this.#cells.cellOf(agent)?.extras?.measured?.processingMs ?? Number.NaN;
     return 2 * registry.latencyMs[agent] + processingMs + 1;
   }

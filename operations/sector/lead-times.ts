@@ -150,7 +150,10 @@ export class LeadTimes {
   /** The `q` quantile of the time until the agent is READY for an action, ms: its backlog, delivery and `prepare`. */
   actionLeadMs(agent: number, action: TimedAction, q: number, nowMs: number): number {
     const ownMs = this.#predictorOf(agent, action)?.predict(agent - this.from, q, UNLADEN);
-    return this.#backlogMs(agent, nowMs) + Math.min(ownMs ?? DELIVERY_MS, this.#longestGuessMs(agent, action));
+    return (
+      this.#backlogMs(agent, nowMs) +
+      Math.min(ownMs ?? DELIVERY_MS, this.#longestGuessMs(agent, action))
+    );
   }
 
   /** A device's first estimate is from its join, often with a whole fleet. Its heartbeats are more recent, ms. */
@@ -159,7 +162,9 @@ export class LeadTimes {
     if ((flags[agent] & FLAG_LATENCY_REPORTED) === 0 || this.knowsAction(agent, action))
       return Number.POSITIVE_INFINITY;
     const measuredMs = this.#measuredIn(agent, action)?.evidence.delayMs[agent - this.from] ?? 0;
-    return SUPPORT_FACTOR * Math.max(measuredMs, 2 * latencyMs[agent] + processingMs[agent]) + NOISE_MS;
+    return (
+      SUPPORT_FACTOR * Math.max(measuredMs, 2 * latencyMs[agent] + processingMs[agent]) + NOISE_MS
+    );
   }
 
   /** The inverse: the probability that it is READY within `availableMs`. */

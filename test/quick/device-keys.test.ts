@@ -120,6 +120,9 @@ test("the command lists devices, and changes keys only for an admin", async () =
     endpoint: { refusals: { revoked: 1 } },
   });
   expect((await run({ device: "bulb", limit: 1 })).devices).toHaveLength(1);
+  const { address: device } = (await run({ device: "bulb" })).devices[0];
+  const { tags } = await run({ action: "tag", device, set: "room=007,floor=2,old=" });
+  expect(tags).toEqual({ room: "007", floor: 2 });
 });
 
 test("an ask without an answer says whether the device is offline or unknown", async () => {

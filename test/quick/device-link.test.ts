@@ -1,5 +1,6 @@
 // What the mesh does for devices on bad links. `test/services/device-conformance.test.ts` has the clients' part.
 import { once } from "node:events";
+import { cpSync, readFileSync } from "node:fs";
 import { get } from "node:https";
 import { expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
@@ -178,4 +179,41 @@ test("TLS 1.2 reaches the join endpoint, and nothing else", async () => {
   socket.terminate();
   const [response] = await once(get(`https://${host}/`, old), "response");
   expect(`${await response.toArray()}`).toContain("only /join accepts TLS 1.2");
+});
+
+async function found(mesh, where) {
+  const keys = [];
+  for await (const { key } of mesh.find("lamp", where)) keys.push(key);
+  return keys.sort();
+}
+
+test("tags select devices, also offline ones, and an operator's outlast a join", async () => {
+  const { mesh, join } = await served();
+  const { tags, keys } = mesh.devices;
+  const inRoom = (key, room) => join(key, { tags: { room }, actions: { flash() {} } });
+  const [a] = await Promise.all([inRoom("a", "hall"), inRoom("b", "hall"), inRoom("c", "attic")]);
+  await a.close();
+  const flashHall = () => mesh.all("lamp", { where: { room: "hall" }, timeoutMs: 2000 }).flash();
+  await eventually(flashHall).toMatchObject({ selected: 2, ready: 1, skippedBy: { offline: 1 } });
+  await tags.set("lamp:a", { room: "attic", floor: 2 });
+  await inRoom("a", "cellar");
+  expect(await found(mesh, { room: "attic" })).toEqual(["a", "c"]);
+  expect(await tags.set("lamp:a", { room: null })).toEqual({ room: "cellar", floor: 2 });
+  await keys.forget("lamp:c");
+  expect([await found(mesh, { room: "attic" }), await keys.counts()]).toEqual([[], { lamp: 2 }]);
+  await expect(tags.set("lamp:c", { floor: 1 })).rejects.toThrow("has joined at least once");
+  await expect(tags.set("lamp:a", { floor: [1] })).rejects.toThrow("floor");
+  await expect(inRoom("d", "x".repeat(10_000))).rejects.toMatchObject({ reason: "bad-frame" });
+});
+
+test("opens stored tags and a stored queue of format 1", async () => {
+  const fixture = (name) => new URL(`../fixtures/device-link/${name}`, import.meta.url);
+  const dataDir = temporaryDirectory();
+  cpSync(fixture("agents.sqlite"), `${dataDir}/journal/agents.sqlite`);
+  const { mesh, join } = await served({}, { dataDir });
+  expect(await mesh.devices.tags.get("lamp:tagged")).toEqual({ room: "hall", floor: 2 });
+  expect(await found(mesh, { floor: 2 })).toEqual(["tagged"]);
+  const store = new Map(JSON.parse(readFileSync(fixture("queue.json"), "utf8")));
+  await join("a", { queue: { store } });
+  await eventually(() => mesh.get("twin", "a").log()).toEqual([new Date(2)]);
 });

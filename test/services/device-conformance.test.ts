@@ -142,6 +142,7 @@ describe.each([
   test("is known to the agents that it calls, and a cycle through it is refused", async () => {
     const { lamp, twin, key, child, says } = await start();
     expect(await lamp().ask("caller")).toBe(`lamp:${key}`);
+    expect(await mesh.devices.tags.get(`lamp:${key}`)).toEqual({ floor: 2 });
     const cycle = { code: "MESH_ASK_CYCLE" };
     await expect(twin.command("ask", "report", "refused")).rejects.toMatchObject(cycle);
     await expect(lamp().ask("command", "echo", 1)).rejects.toMatchObject(cycle);

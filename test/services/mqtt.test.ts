@@ -31,6 +31,10 @@ test("a plug joins by its retained presence, switches at T, reports, and leaves 
   expect(await mesh.get("plug", "desk").Fly({ to: 1 })).toEqual({ Command: "Unknown" });
   expect(desk.commands).toEqual(["POWER ON", "POWER OFF", "Power ", 'Fly {"to":1}']);
 
+  await mesh.devices.tags.set("plug:hall", { floor: 0 });
+  const tagged = await mesh.all("plug", { where: { floor: 0 } }).POWER();
+  expect([...tagged.values.keys()]).toEqual(["hall"]);
+
   await desk.client.publishAsync("tele/desk/SENSOR", '{"watts":7}', { qos: 1 });
   await desk.client.endAsync(true);
   await eventually(() => mesh.get("twin", "desk").log()).toEqual([

@@ -32,6 +32,7 @@ const actions = {
 };
 const link = await joinMesh({
   ...{ url, kind: "lamp", key, joinToken, actions, keyStore: fileKeyStore(directory) },
+  tags: { floor: 2 },
   onStatus: (status, error) => say(status === "closed" ? `closed ${error?.reason}` : status),
 }).catch(() => process.exit(1));
 for await (const line of createInterface(process.stdin)) {

@@ -55,7 +55,7 @@ async def main():
         **{action.__name__: action for action in (fail, note, hang, ask, burst)},
     }
     link = await mesh30k.join(
-        url, kind="lamp", key=key, join_token=token, actions=actions,
+        url, kind="lamp", key=key, join_token=token, actions=actions, tags={"floor": 2},
         key_store=mesh30k.FileKeyStore(directory), on_status=on_status,
     )
     async with link:

@@ -29,11 +29,13 @@ function onPath(program: string, debianPackage: string): () => void {
 /** A Python that has the packages of `client/python`. Debian's may not be the first on the PATH. */
 export function devicePython(): string {
   const found = ["python3", "/usr/bin/python3"].find(
-    (python) => spawnSync(python, ["-c", "import websockets, cryptography"]).status === 0,
+    (python) =>
+      spawnSync(python, ["-c", "import websockets, cryptography, pip, setuptools, wheel"])
+        .status === 0,
   );
   if (found !== undefined) return found;
   throw new Error(
-    "no Python with websockets: apt-get install python3-websockets python3-cryptography",
+    "no Python with websockets: apt-get install python3-websockets python3-cryptography python3-pip",
   );
 }
 
