@@ -26,7 +26,7 @@ class Node {
   isApart = false;
   spent = 0;
 
-  constructor(key: string) {
+  constructor(key: string, isLasting = false) {
     this.key = key;
     living.push(key);
     const node = this;
@@ -42,7 +42,7 @@ class Node {
         ledger = JSON.stringify(rewrite(read())) ?? ledger;
       },
     };
-    this.shares = new BudgetShares(this.budget, nodes, "0", log);
+    this.shares = new BudgetShares(this.budget, nodes, "0", log, isLasting);
     // Polls only when the test does.
     this.shares.close();
     open.push(this.shares);
@@ -139,6 +139,13 @@ describe("budgets across nodes", () => {
     for (let i = 0; i < 25; i++) await a.shares.look();
     const c = new Node("c");
     assert.deepInclude(await c.call(5, 500), { node: "mesh", final: true });
+  });
+
+  test("outlast all nodes if these have data directories", async () => {
+    assert.isUndefined(await a.call(0, 700));
+    living = [];
+    open.length = 0;
+    assert.deepInclude(await new Node("c", true).call(0, 100), { final: true });
   });
 
   test("reset with each run of the mesh, which ends when no node is alive", async () => {

@@ -5,10 +5,25 @@ import { type CallTicket, RESEND_WINDOW_MS } from "../../api/named/client-port.t
 const MAX_UNSETTLED = 65_536;
 /** Expired rows that each call deletes. */
 const PURGED = 4;
+/** A row whose packed results have this many characters takes no more. It then remains a small value. */
+export const MAX_PACKED_LENGTH = 360;
+
+/** The calls whose results are in one row. */
+interface Entry {
+  readonly row: number;
+  readonly numbers: number[];
+  /** The highest of them. */
+  last: number;
+}
 
 interface Session {
-  /** By a call's number, the row of its result; the oldest first. */
+  readonly id: string;
+  /** By a call's number, the row of its result. */
   readonly rows: Map<number, number>;
+  /** The oldest first. */
+  readonly entries: Entry[];
+  /** All results of the newest entry; empty if it takes no more. */
+  packed: string;
   settled: number;
   usedMs: number;
 }
@@ -16,6 +31,8 @@ interface Session {
 /** A row's change for one call. */
 export interface Booking {
   readonly row: number;
+  /** The packed results that the row has to keep. */
+  readonly earlier: string;
   /** The rows to delete. */
   readonly expired: readonly number[];
   /** Updates the book, when the call commits. */
@@ -23,18 +40,32 @@ export interface Booking {
 }
 
 /**
- * Which row of an agent has the result of which client's call. A call takes the row of one that its client has settled,
- * so a client that awaits each call rewrites one row, which never has to reach the store.
+ * Which row of an agent has the result of which client's call. A call takes a row that its client has settled, so a
+ * client that awaits each call rewrites one row, which never has to reach the store. Each commit carries all such rows,
+ * so the small results of concurrent calls share one.
  */
 export class TicketBook {
   /** The least recently used first. */
   readonly #sessions = new Map<string, Session>();
   #lastRow = 0;
 
-  /** Notes a committed row. Add them in the order of their time. */
-  add(row: number, { session: id, number, settled }: CallTicket, atMs: number): void {
-    const session = this.#sessions.get(id) ?? { rows: new Map(), settled, usedMs: atMs };
+  /** Notes a committed result. Add them in the order of their time, and those of one row together. */
+  add(row: number, { session: id, number, settled }: CallTicket, atMs: number, packed = ""): void {
+    const session: Session = this.#sessions.get(id) ?? {
+      id,
+      rows: new Map(),
+      entries: [],
+      packed,
+      settled,
+      usedMs: atMs,
+    };
+    const newest = session.entries.at(-1);
+    if (newest?.row === row) {
+      newest.numbers.push(number);
+      newest.last = Math.max(newest.last, number);
+    } else session.entries.push({ row, numbers: [number], last: number });
     session.rows.set(number, row);
+    session.packed = packed.length < MAX_PACKED_LENGTH ? packed : "";
     session.settled = Math.max(session.settled, settled);
     session.usedMs = atMs;
     if (this.#sessions.size > 1) this.#sessions.delete(id);
@@ -51,31 +82,33 @@ export class TicketBook {
     return number <= (this.#sessions.get(session)?.settled ?? 0);
   }
 
-  /** Picks the row for a new call. Throws MESH_CLIENT_LIMIT. */
-  book(ticket: CallTicket, nowMs: number): Booking {
+  /** Picks the row for a new call. With its result `packed`, later calls may share the row. Throws MESH_CLIENT_LIMIT. */
+  book(ticket: CallTicket, packed: string, nowMs: number): Booking {
     const own = this.#sessions.get(ticket.session);
-    const freed: [id: string, number: number, row: number][] = [];
-    const oldest = own?.rows.entries().next().value;
-    if (oldest !== undefined && oldest[0] <= ticket.settled)
-      freed.push([ticket.session, oldest[0], oldest[1]]);
-    else if (own !== undefined && own.rows.size >= MAX_UNSETTLED) {
+    const newest = own?.entries.at(-1) as Entry;
+    const earlier = own !== undefined && newest.last > ticket.settled ? own.packed : "";
+    const freed: [Session, Entry][] = [];
+    if (own !== undefined && own.entries[0].last <= ticket.settled) {
+      if (earlier === "") freed.push([own, own.entries[0]]);
+    } else if (own !== undefined && own.rows.size >= MAX_UNSETTLED) {
       const text = `an agent keeps the results of ${MAX_UNSETTLED} calls of one client; await its earlier calls first`;
       throw new MeshError("MESH_CLIENT_LIMIT", text);
     }
-    for (const [id, session] of this.#sessions) {
+    for (const session of this.#sessions.values()) {
       if (session === own || nowMs - session.usedMs < RESEND_WINDOW_MS || freed.length > PURGED)
         break;
-      for (const [number, row] of session.rows) if (freed.push([id, number, row]) > PURGED) break;
+      for (const entry of session.entries) if (freed.push([session, entry]) > PURGED) break;
     }
-    const row = freed.length === 0 ? this.#lastRow + 1 : freed[0][2];
+    const expired = freed.map((each) => each[1].row);
+    const row = earlier === "" ? (expired.shift() ?? this.#lastRow + 1) : newest.row;
     const confirm = (): void => {
-      this.add(row, ticket, nowMs);
-      for (const [id, number] of freed) {
-        const { rows } = this.#sessions.get(id) as Session;
-        rows.delete(number);
-        if (rows.size === 0) this.#sessions.delete(id);
+      for (const [session, { numbers }] of freed) {
+        session.entries.shift();
+        for (const number of numbers) session.rows.delete(number);
+        if (session !== own && session.entries.length === 0) this.#sessions.delete(session.id);
       }
+      this.add(row, ticket, nowMs, packed && earlier + packed);
     };
-    return { row, expired: freed.slice(1).map((each) => each[2]), confirm };
+    return { row, earlier, expired, confirm };
   }
 }

@@ -6,15 +6,37 @@ import type { CallTicket } from "../../api/named/client-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { ActionFunction } from "../catalog.ts";
+import type { StateCodec } from "../state-codec.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { AgentTable, type TableParts } from "../tables/agent-table.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
-import { TicketBook } from "./ticket-book.ts";
+import { MAX_PACKED_LENGTH, TicketBook } from "./ticket-book.ts";
 
 interface TicketRow extends CallTicket {
   readonly atMs: number;
   readonly result: unknown;
+  /** Results of earlier calls of the session, each made by {@link pack}. */
+  readonly earlier?: string;
+}
+
+/** `number:base64 `, or nothing for a large result. Text, because a flat row is encoded fastest. */
+function pack(codec: StateCodec, number: number, result: unknown): string {
+  const length = codec.encode(result, "result");
+  if (length > MAX_PACKED_LENGTH / 2) return "";
+  return `${number}:${Buffer.from(codec.view(length)).toString("base64")} `;
+}
+
+/** The earlier results of a row, in base64, by the numbers of their calls. */
+function unpack({ earlier = "" }: TicketRow): Map<number, string> {
+  return new Map(
+    Array.from(earlier.matchAll(/(\d+):(\S*) /g), ([, number, text]) => [Number(number), text]),
+  );
+}
+
+function resultIn(codec: StateCodec, row: TicketRow | undefined, number: number): unknown {
+  const packed = row && unpack(row).get(number);
+  return packed === undefined ? row?.result : codec.decode(Buffer.from(packed, "base64"));
 }
 
 /** An action that returns the stored result of `ticket`, or else runs and stores its own. */
@@ -35,7 +57,8 @@ export function onceByTicket(
   const run = (book: TicketBook, ctx: KindContext, args: unknown[]): unknown => {
     activation.tickets = book;
     const known = book.rowOf(ticket);
-    if (known !== undefined) return table.get(known).then((row) => row?.result);
+    if (known !== undefined)
+      return table.get(known).then((row) => resultIn(parts.codec, row, ticket.number));
     // A late copy, whose row may be gone. A one-way call is settled when it is accepted, before it has run.
     if (!isOneWay && book.isSettled(ticket))
       throw new MeshError("MESH_TIMEOUT", "the client no longer waits for this call");
@@ -43,9 +66,11 @@ export function onceByTicket(
     const store = (result: unknown): unknown => {
       if (isRefusal(result)) return result;
       const atMs = wallNowMs(ctx.clock);
-      const { row, expired, confirm } = book.book(ticket, atMs);
+      const kept = isOneWay ? undefined : result;
+      const packed = settled < number - 1 ? pack(parts.codec, number, kept) : "";
+      const { row, earlier, expired, confirm } = book.book(ticket, packed, atMs);
       for (const old of expired) table.delete(old);
-      table.set(row, { session, number, settled, atMs, result: isOneWay ? undefined : result });
+      table.set(row, { session, number, settled, atMs, result: kept, earlier });
       if (!transaction.isDestroying) transaction.onCommit = confirm;
       return result;
     };
@@ -64,7 +89,8 @@ export function onceByTicket(
     return table.list().then((rows) => {
       const book = new TicketBook();
       for (const [row, stored] of rows.sort((a, b) => a[1].atMs - b[1].atMs))
-        book.add(row, stored, stored.atMs);
+        for (const number of [...unpack(stored).keys(), stored.number])
+          book.add(row, { ...stored, number }, stored.atMs);
       return run(book, ctx, args);
     });
   };

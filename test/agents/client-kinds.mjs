@@ -25,6 +25,10 @@ export const room = defineKind({
     emit(ctx, name, count, length) {
       for (let i = 0; i < count; i++) ctx.emit(name, "x".repeat(length));
     },
+    keep(ctx, value) {
+      ctx.state.kept = (ctx.state.kept ?? 0) + 1;
+      return value;
+    },
     fail() {
       throw Object.assign(new TypeError("no luck"), { code: "E_LUCK", password: "hidden" });
     },

@@ -41,6 +41,16 @@ describe("a call", () => {
     },
   );
 
+  test("among many at one agent gets its own result after a crash", async () => {
+    const { mesh, room } = await connected();
+    const sample = (n) => [n, undefined, new Set([n]), "x".repeat(n)][n % 4];
+    const results = numbers(700).map((n) => room.keep(sample(n)));
+    await mesh.advance(35);
+    await mesh.crash();
+    expect(await Promise.all(results)).toEqual(numbers(700).map(sample));
+    expect((await room.state()).kept).toBe(700);
+  });
+
   test("is not resent once the agent may have forgotten it, and never sent after its timeout", async () => {
     const { mesh, client, room, inside } = await connected();
     const sent = codeOf(client.get("room", "a", { timeoutMs: 600_000 }).say("sent"));
