@@ -6,6 +6,7 @@ import type { Cut } from "../api/mesh/cut.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { countNamed } from "../named/cut-counts.ts";
 import { countStates } from "../persistence/freeze/cut-states.ts";
+import { defaultDataWaitMs, notifyReady, whenFree } from "../platform/service-manager.ts";
 import { renderReload } from "./catalog/reload-command.ts";
 import type { ClientPlan, ClientServer } from "./client-server.ts";
 import { type FrontEnd, say } from "./command/front-end.ts";
@@ -106,12 +107,19 @@ export class RunningMesh {
     // Consoles that connect during the boot await this promise. Avoid an unhandled rejection if none does.
     ready.promise.catch(() => {});
     const authorizer = this.#createAuthorizer();
-    const control = await this.#openControl(ready.promise, authorizer);
+    const waitMs = this.#settings.dataWait ?? defaultDataWaitMs();
+    let attempts = 0;
+    const open = (): Promise<Control> => {
+      if (++attempts === 2)
+        say(this.#frontEnd, "waiting for the running mesh to release the data directory");
+      return this.#openControl(ready.promise, authorizer);
+    };
+    const control = await whenFree(open, "CONSOLE_RUNNING", waitMs, stops.signal);
     let http: HttpFrontEnd | undefined;
     let clients: ClientServer | undefined;
     try {
       // Only now does this process hold the lock on the data directory.
-      authorizer.open();
+      await whenFree(() => authorizer.open(), "MESH_DATA_IN_USE", waitMs, stops.signal);
       http = await this.#openHttp(ready.promise, authorizer);
       clients = await this.#openClients();
       const mesh = await this.#boot(stops.signal);
@@ -231,6 +239,9 @@ export class RunningMesh {
       this.#frontEnd,
       `mesh ready: ${[...fixed, ...kinds].join(" and ")} on ${formatNumber(workers.length)} workers ` +
         `in ${formatDuration(uptimeMs)}; control socket ${control.path}`,
+    );
+    notifyReady().catch((error) =>
+      say(this.#frontEnd, escapeControls(`could not notify systemd: ${error.message}`)),
     );
     const restored = restoredLine(mesh);
     if (restored !== undefined) say(this.#frontEnd, restored);

@@ -3,9 +3,10 @@ import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { createCapabilityTable } from "../coordination/capability.ts";
 import { topologyFrom } from "../persistence/freeze/cut-topology.ts";
-import { openJournal } from "../persistence/journal/journal.ts";
+import { assertUnlocked, openJournal } from "../persistence/journal/journal.ts";
 import { sizeOfJournal } from "../persistence/journal/journal-size.ts";
 import { systemClock } from "../platform/clock.ts";
+import { whenFree } from "../platform/service-manager.ts";
 import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
 import { isReadyMade } from "./config/agent-modules.ts";
 import { withNamedRows } from "./config/named-topology.ts";
@@ -52,6 +53,16 @@ function withStoredRows(options: MeshOptions): MeshOptions | undefined {
 
 async function boot(given: MeshOptions): Promise<Mesh> {
   const settings = readOptions(given);
+  const { dataDir, dataWaitMs } = settings;
+  const attempt = (): Promise<Mesh> => {
+    // First, so that waiting starts no threads.
+    if (dataDir !== undefined && dataWaitMs > 0) assertUnlocked(dataDir);
+    return start(given, settings);
+  };
+  return whenFree(attempt, "MESH_DATA_IN_USE", dataWaitMs, given.signal);
+}
+
+async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
   const options = withNamedRows(given);
   const threads = startThreads(settings.workers, settings.modules.filter(isReadyMade));
   let assembled: Assembled;

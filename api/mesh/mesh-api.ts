@@ -608,6 +608,8 @@ export interface MeshOptions {
    * states and messages.
    */
   readonly fresh?: boolean;
+  /** How long a start waits for another process to release `dataDir`, before MESH_DATA_IN_USE, ms. Default 0; under pm2, 60,000. */
+  readonly dataWaitMs?: number;
   /** Interval for writing changed states to disk, ms. A crash can lose this much of their changes. Default 1,000. */
   readonly checkpointMs?: number;
   /**

@@ -52,6 +52,7 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
     ...(settings.watch !== undefined && { watch: settings.watch }),
     ...(settings.workers !== undefined && { workers: settings.workers }),
     ...(settings.heartbeat !== undefined && { heartbeatMs: settings.heartbeat }),
+    ...(settings.dataWait !== undefined && { dataWaitMs: settings.dataWait }),
     ...(settings.watchdog !== undefined && { watchdogMs: settings.watchdog }),
     ...(settings.checkpoint !== undefined && { checkpointMs: settings.checkpoint }),
     ...(settings.maxPayload !== undefined && { maxPayloadBytes: settings.maxPayload }),
@@ -83,7 +84,8 @@ function fixedAgents(settings: Settings, boot: Boot): MeshOptions {
   };
 }
 
-function nodeOptions(settings: Settings, join: string): NodeOptions {
+/** The `nodes` option for the server at `join`. */
+export function nodeOptions(settings: Settings, join: string): NodeOptions {
   const { joinCreds, joinUser, joinPassword, joinToken, joinCa, joinCert, joinKey } = settings;
   const tls = {
     ...(joinCa !== undefined && { ca: joinCa }),

@@ -85,6 +85,7 @@ export interface Settings {
   readonly authenticatorRoots: string | undefined;
   readonly tokenRole: Role | "none" | undefined;
   readonly socketRole: Role | undefined;
+  readonly dataWait: number | undefined;
   readonly drain: number;
   readonly heartbeat: number | undefined;
   readonly watchdog: number | undefined;
@@ -332,6 +333,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     `role of the control socket's owner: ${ROLES.join(", ")} (default: admin)`,
     "role",
     choice(ROLES),
+  ),
+  dataWait: setting(
+    "time to wait for another process to release the data directory (default: 0s; under pm2, 1m)",
+    "duration",
+    duration(0, DAY_MS),
   ),
   drain: setting(
     "time allowed for finishing work at shutdown",

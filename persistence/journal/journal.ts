@@ -411,3 +411,8 @@ function notEmpty(folder: string): MeshError {
     `from: ${folder} already holds states or messages; set the journal aside (start --fresh, or fresh: true), or start without the cut`,
   );
 }
+
+/** Throws MESH_DATA_IN_USE while a mesh runs on the directory. */
+export function assertUnlocked(dataDir: string): void {
+  lockFolder(join(dataDir, LOCK)).release();
+}

@@ -19,6 +19,7 @@ import { VALUE_MODES, type ValueMode } from "../../mailbox/value-rewriter.ts";
 import { spawnRowsNeeded } from "../../persistence/freeze/cut-rows.ts";
 import { topologyFrom } from "../../persistence/freeze/cut-topology.ts";
 import { systemSeed } from "../../platform/clock.ts";
+import { defaultDataWaitMs } from "../../platform/service-manager.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 import { MAX_PAYLOAD_BYTES } from "../../thread/memory.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../trust/lanes/trust-plan.ts";
@@ -47,6 +48,7 @@ export interface Settings extends AgentModules {
   readonly store: StorePlan | undefined;
   readonly breakers: Partial<BreakerSettings>;
   readonly fresh: boolean;
+  readonly dataWaitMs: number;
   readonly watch: ReloadOptions | undefined;
   readonly checkpointMs: number;
   readonly trust: TrustLevel;
@@ -120,6 +122,7 @@ export function readOptions(options: MeshOptions): Settings {
     dataDir: readFolder("dataDir", options.dataDir),
     store: readStore(options.store, process.env),
     breakers: readBreakers(options.breakers),
+    dataWaitMs: number("dataWaitMs", options.dataWaitMs ?? defaultDataWaitMs(), 0, 86_400_000),
     fresh: oneOf("fresh", options.fresh ?? false, [true, false]),
     checkpointMs: number("checkpointMs", options.checkpointMs ?? 1000, 10, 3_600_000),
     watch: readWatch(options.watch),

@@ -53,6 +53,7 @@ const NAMES: Names<MeshOptions> = {
   dataDir: true,
   store: { url: true, password: true, node: true, connections: true },
   fresh: true,
+  dataWaitMs: true,
   checkpointMs: true,
   trust: true,
   nodes: {

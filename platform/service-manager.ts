@@ -1,0 +1,42 @@
+/** Cooperation with pm2 and systemd. */
+import { execFile } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** `pm2 reload` starts the new process before it stops the old one. */
+const PM2_WAIT_MS = 60_000;
+const RETRY_MS = 50;
+
+/**
+ * Tells pm2 (`wait_ready`) or systemd (`Type=notify` with `NotifyAccess=all`) that this process serves requests. Does
+ * nothing under neither. Rejects if `systemd-notify` fails.
+ */
+export async function notifyReady(): Promise<void> {
+  if (process.env.pm_id !== undefined) process.send?.("ready");
+  if (process.env.NOTIFY_SOCKET === undefined) return;
+  // Node has no Unix datagram sockets.
+  await new Promise<void>((resolve, reject) => {
+    execFile("systemd-notify", ["--ready"], (error) => (error ? reject(error) : resolve()));
+  });
+}
+
+/** How long a start waits for its data directory by default, ms. */
+export function defaultDataWaitMs(): number {
+  return process.env.pm_id === undefined ? 0 : PM2_WAIT_MS;
+}
+
+/** Repeats `open` for `waitMs` while it fails with the error `code`. Rejects with the signal's reason if that aborts. */
+export async function whenFree<T>(
+  open: () => T | Promise<T>,
+  code: string,
+  waitMs: number,
+  signal?: AbortSignal,
+): Promise<T> {
+  for (const timeout = AbortSignal.timeout(Math.ceil(waitMs)); ; await sleep(RETRY_MS)) {
+    try {
+      return await open();
+    } catch (error) {
+      if (Object(error).code !== code || waitMs === 0 || timeout.aborted) throw error;
+    }
+    signal?.throwIfAborted();
+  }
+}
