@@ -24,6 +24,10 @@ test(`${SEEDS} storms: no durable message is lost, none takes effect twice`, asy
   for (const sum of Object.values(sums)) expect(sum).toBeGreaterThan(0);
 }, 120_000);
 
+test("a node that is paused across a takeover and a loss of writes copies its journal again", async () => {
+  expect((await storm(771185)).violation).toBeUndefined();
+});
+
 // Chains of up to three hops with up to three sends a turn, whose content depends on the sender's state.
 test.each([
   ["paused", ["pauses"]],

@@ -136,7 +136,11 @@ export class NodeLine implements NodeBus {
     const isSameBucket = this.#madeMs === this.#server.madeMs;
     this.compare();
     const versions = [...this.#server.records].map(([key, stored]) => ({ key, ...stored }));
-    const before = this.#seen.snapshot();
+    let before = this.#seen.snapshot();
+    // A paused node reconnects only when it resumes, after it has read what its old connection had received.
+    this.#inside(() => {
+      before = this.#seen.snapshot();
+    });
     this.#in(() => {
       const hasLost = isSameBucket && this.#seen.compare(before, versions);
       if (hasLost) this.#listener?.onBucket(this.#madeMs);
