@@ -17,6 +17,7 @@ import { linkCascade } from "./link-cascade.ts";
 import { linkRegistry } from "./link-registry.ts";
 import { linkTell } from "./link-tell.ts";
 import { NAMED } from "./named/index.ts";
+import { NODE_BENCHES } from "./nodes/index.ts";
 import { operations } from "./operations.ts";
 import { overload } from "./overload.ts";
 import { punctuality } from "./punctuality.ts";
@@ -35,6 +36,7 @@ import { WORKLOADS } from "./workloads/index.ts";
 export const BENCHES: readonly Bench[] = [
   ...WORKLOADS,
   guarantees,
+  ...NODE_BENCHES,
   ...NAMED,
   ...CLIENTS,
   ...DEVICES,

@@ -1,5 +1,5 @@
 # A mesh in Kubernetes. Set the password in the secret and an image name that your cluster can pull, then run
-# kubectl apply -f deploy/kubernetes.yaml. Use your own database: deploy/postgres-tables.sql creates its tables and role.
+# kubectl apply -f deploy/kubernetes.yaml. kubernetes-servers.yaml adds a database; for your own, run deploy/postgres-*.sql.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -30,9 +30,10 @@ data:
     token-role: observe
     store: postgres://mesh_writer@postgres.mesh-30k.svc/mesh
     drain: 20s
-    # For several nodes: raise replicas below, run a NATS server, and put the certificates in the secret mesh-certs.
-    # join: tls://nats.mesh-30k.svc:4222
+    # For several nodes: raise replicas below, and apply kubernetes-servers.yaml.
+    # join: nats://nats.mesh-30k.svc:4222
     # nodes: 2
+    # For a NATS server with TLS: join tls://…, and put the certificates in the secret mesh-certs.
     # join-ca: /certs/ca.pem
     # join-cert: /certs/node.pem
     # join-key: /certs/node.pem

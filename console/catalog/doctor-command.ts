@@ -1,7 +1,10 @@
 /** `doctor`: checks whether this machine can run a mesh. No running mesh is needed. */
 
+import { readStore } from "../../conflicts/store/store-plan.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
-import { dataFolder } from "../command/config.ts";
+import { dataFolder, readConfig } from "../command/config.ts";
+import type { FrontEnd } from "../command/front-end.ts";
+import { nodeOptions } from "../command/mesh-options.ts";
 import { text, wholeNumber } from "../command/values.ts";
 import { DEFAULT_PORT, inspectMachine, type Machine } from "../reports/machine.ts";
 import { type CheckLine, renderLines } from "../terminal/check-line.ts";
@@ -40,7 +43,8 @@ export const doctorCommand: FrontEndCommand = frontEndCommand({
   help: "Check this machine: cores, memory, Node, limits, clock, native modules, data folder, port, socket.",
   details:
     "Needs no running mesh. Each check is ok, warn or fail, with a fix for any problem. A port in use is only a " +
-    "warning, since this data folder's mesh may hold it. Exit code 1 if a check fails.",
+    "warning, since this data folder's mesh may hold it. With a store or a NATS server, it also checks " +
+    "that they keep what they acknowledge. Exit code 1 if a check fails.",
   parameters: {
     port: {
       schema: wholeNumber(1, 65_535).optional(),
@@ -52,17 +56,38 @@ export const doctorCommand: FrontEndCommand = frontEndCommand({
       help: "data folder (default: MESH_DATA, or .mesh-30k here)",
       value: "dir",
     },
+    store: {
+      schema: text("a URL").optional(),
+      help: "PostgreSQL database to check (default: MESH_STORE)",
+      value: "url",
+    },
+    join: {
+      schema: text("a URL").optional(),
+      help: "NATS server to check, with the login of the MESH_JOIN_* variables (default: MESH_JOIN)",
+      value: "url",
+    },
+    natsMonitor: {
+      schema: text("a URL").optional(),
+      help: "its monitoring port, which shows how JetStream syncs",
+      value: "url",
+    },
   },
   examples: ["doctor", "doctor --json", "doctor --data /srv/mesh --port 8080"],
   inRepl: true,
-  run: async (frontEnd, { port = DEFAULT_PORT, data }): Promise<Diagnosis> =>
-    diagnose(await inspectMachine(frontEnd, dataFolder(frontEnd, data ?? frontEnd.data), port)),
+  run: async (
+    frontEnd,
+    { port = DEFAULT_PORT, data, store, join, natsMonitor },
+  ): Promise<Diagnosis> =>
+    diagnose(
+      await inspectMachine(frontEnd, dataFolder(frontEnd, data ?? frontEnd.data), port),
+      await servers(frontEnd, store, join, natsMonitor),
+    ),
   render: renderDiagnosis,
   exitCode: ({ verdict }) => (verdict === "fail" ? EXIT.failure : EXIT.ok),
 });
 
 /** Grades the facts about a machine. */
-export function diagnose(machine: Machine): Diagnosis {
+export function diagnose(machine: Machine, ofServers: Diagnosis["checks"] = []): Diagnosis {
   const checks = [
     cores(machine),
     memory(machine),
@@ -76,6 +101,7 @@ export function diagnose(machine: Machine): Diagnosis {
     disk(machine),
     port(machine),
     socket(machine),
+    ...ofServers,
   ];
   const worst = (["fail", "warn"] as const).find((grade) =>
     checks.some((check) => check.grade === grade),
@@ -87,6 +113,25 @@ type Check = CheckLine<MachineGrade>;
 
 function line(name: string, grade: MachineGrade, found: string, fix?: string): Check {
   return { name, grade, found, ...(fix !== undefined && grade !== "ok" && { cure: fix }) };
+}
+
+async function servers(
+  { env, cwd }: FrontEnd,
+  url = env.MESH_STORE,
+  join = env.MESH_JOIN,
+  monitor?: string,
+): Promise<Check[]> {
+  if (!url && !join) return [];
+  const { checkNats, checkPostgres } = await import("../../nodes/server-checks.ts");
+  const { settings } = readConfig({ flags: join ? { join } : {}, env, cwd, file: undefined });
+  const plan = url ? readStore(url, env) : undefined;
+  const checks = {
+    postgres: plan && (await checkPostgres(plan)),
+    nats: join && (await checkNats(nodeOptions(settings, join), plan !== undefined, monitor)),
+  };
+  return Object.entries(checks).flatMap(([name, check]) =>
+    check ? line(name, check.grade, check.found, check.fix) : [],
+  );
 }
 
 function cores({ cores: count }: Machine): Check {

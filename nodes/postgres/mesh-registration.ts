@@ -180,7 +180,7 @@ class Registration {
 
   #refusal(which: string): MeshError {
     const { plan, mesh } = this.#node;
-    const text = `store ${plan.shown} has a mesh named ${mesh} ${which}. Give each mesh its own name (nodes.mesh, --mesh), or check this node's settings`;
+    const text = `store ${plan.shown} has a mesh named ${mesh} ${which}. Give each mesh its own name (nodes.mesh, --mesh-name), or check this node's settings`;
     return new MeshError("MESH_OTHER_MESH", text);
   }
 }

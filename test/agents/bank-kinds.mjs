@@ -30,3 +30,9 @@ export const account = defineKind({
     },
   },
 });
+
+/** Stays loaded, so that a node that has lost it could still answer from memory. */
+export const counter = defineKind({
+  state: () => ({ count: 0 }),
+  actions: { add: (ctx) => ++ctx.state.count, read: (ctx) => ctx.state.count },
+});

@@ -1,11 +1,11 @@
 // Bank transfers among named agents on one node. The accounts unload all the time.
 import { join } from "node:path";
-import { test } from "vitest";
+import { onTestFinished, test } from "vitest";
 import { Bank } from "../support/bank.ts";
 import { temporaryDirectory } from "../support/named.ts";
 
 test("no acknowledged transfer is lost or applied twice under worker kills and kill -9", async () => {
-  const bank = new Bank();
+  const bank = new Bank(onTestFinished);
   const options = { dataDir: temporaryDirectory(), maxActive: 16 };
   for (const workers of [2, 1, 2]) {
     const mesh = await bank.start({ ...options, workers });
@@ -19,7 +19,7 @@ test("no acknowledged transfer is lost or applied twice under worker kills and k
 }, 300_000);
 
 test("a mesh that is frozen amid transfers continues elsewhere from the file alone", async () => {
-  const bank = new Bank();
+  const bank = new Bank(onTestFinished);
   const from = join(temporaryDirectory(), "frozen.mesh");
   const mesh = await bank.start({ dataDir: temporaryDirectory(), maxActive: 16, workers: 2 });
   await mesh.transfer();

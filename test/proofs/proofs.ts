@@ -5,6 +5,7 @@ import { NatsServer } from "../../bench/nats-server.ts";
 import { journalStorm } from "../support/journal-storm.ts";
 import { randomOf } from "../support/mesh.ts";
 import { nodeStorm } from "../support/node-storm.ts";
+import { FAULTS, partitionBank } from "../support/partitioned-bank.ts";
 import { containers } from "./container-proof.ts";
 import { killDurable } from "./durable-kills.ts";
 import { conflictLog, durableSubjects, hastyLog } from "./durable-subjects.ts";
@@ -15,6 +16,7 @@ import { PLAYBOOKS, play, watchDays } from "./operator-trials.ts";
 import { ordinaryDay } from "./ordinary-day.ts";
 import { cutAgain, cutPower, killWriter, whyNoDisks } from "./power-cut.ts";
 import { count, number, type Proof, type Row, type Trial } from "./proof.ts";
+import { releaseUpgrade } from "./release-upgrade.ts";
 import { type HeardAfter, RevokedNodes } from "./revoked-nodes.ts";
 import { serverKills } from "./server-proof.ts";
 import { simulatedHour } from "./simulated-hour.ts";
@@ -437,6 +439,26 @@ const journalStorms: Proof = {
   },
 };
 
+const partitions: Proof = {
+  name: "partitions",
+  question: "With PostgreSQL, does each acknowledged call take effect once, and is no read stale?",
+  run: async ({ full, seed, tell }) => {
+    const rounds = full ? [0, 1, 2] : [0];
+    const plan = rounds.flatMap((round) =>
+      FAULTS.map((fault, i) => [fault, (seed + round + i) % 3]),
+    );
+    const { transfers, reads, violation } = await partitionBank(plan, tell);
+    return [
+      {
+        fault: `${plan.length} faults on three nodes: partitions from NATS, PostgreSQL and both, in one or both directions; kills, pauses, database restarts`,
+        count: `${count(transfers, "acknowledged transfers")}, ${count(reads, "reads")}`,
+        outcome: violation ?? "0 lost, 0 twice, 0 stale",
+        holds: violation === undefined,
+      },
+    ];
+  },
+};
+
 export const proofs: readonly Proof[] = [
   ordinaryDay,
   interleavings,
@@ -446,6 +468,8 @@ export const proofs: readonly Proof[] = [
   durableKills,
   nodeKills,
   serverKills,
+  partitions,
+  releaseUpgrade,
   revocations,
   nodeStorms,
   simulatedSeeds,

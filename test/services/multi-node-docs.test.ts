@@ -1,9 +1,11 @@
 // The two-node example of docs/multi-node.md runs, and prints what the page shows.
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll } from "vitest";
+import { afterAll, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 import { blocksOf, consoleOf, shape } from "../support/snippets.ts";
 import { placed, Terminal } from "../support/terminal.ts";
@@ -17,18 +19,26 @@ const blocks = (wanted: string): string[] =>
     .filter(({ language }) => language === wanted)
     .map(({ text }) => text);
 
-testWith("nats-server")(
+testWith("nats-server", "postgresql")(
   "two nodes started as documented form one mesh, and `status` prints the documented output",
   async () => {
-    await using server = await NatsServer.start();
+    await using server = await NatsServer.start(["-js=false"]);
+    const postgres = await PostgresServer.start({ durable: false });
+    onTestFinished(() => postgres.stop());
     const places = {
+      "postgres://mesh@127.0.0.1:5432/mesh": postgres.url(),
       "127.0.0.1:4222": `127.0.0.1:${server.port}`,
       "127.0.0.1:7301": "127.0.0.1:0",
     };
     const cwd = mkdtempSync(join(folder, "nodes-"));
     const [config = ""] = blocks("yaml").filter((text) => /^join: /m.test(text));
     writeFileSync(join(cwd, "mesh.yaml"), placed(config, places));
-    const small = { MESH_CLUSTERS: "1", MESH_AGENTS: "1", MESH_WORKERS: "1" };
+    const small = {
+      MESH_CLUSTERS: "1",
+      MESH_AGENTS: "1",
+      MESH_WORKERS: "1",
+      MESH_STORE_PASSWORD: OWNER_PASSWORD,
+    };
     await using one = new Terminal(cwd, places, small);
     await using two = new Terminal(cwd, places, small);
     const { typed } = consoleOf("docs/multi-node.md", "mesh-30k start --config mesh.yaml");

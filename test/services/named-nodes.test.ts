@@ -167,7 +167,7 @@ describe("bank transfers", () => {
   const hasSectors = (node) => until("a node gets sectors", () => node.ask("sectors"), 90_000);
 
   test("survive nodes that join, are killed, return and leave", async () => {
-    const bank = new Bank();
+    const bank = new Bank(onTestFinished);
     const start = await nodesOf(bank);
     const a = await start("a");
     await a.transfer();
@@ -193,7 +193,7 @@ describe("bank transfers", () => {
   }, 600_000);
 
   test("survive a node that is cut off from NATS, but not from the store", async () => {
-    const bank = new Bank();
+    const bank = new Bank(onTestFinished);
     const start = await nodesOf(bank);
     const cable = await Cable.to(Number(new URL(start.nodes.join).port));
     onTestFinished(() => cable.close());
@@ -213,7 +213,7 @@ describe("bank transfers", () => {
   }, 600_000);
 
   test("are all in the frozen file of several nodes, which one node or several can start from", async () => {
-    const bank = new Bank();
+    const bank = new Bank(onTestFinished);
     const start = await nodesOf(bank);
     const [a, b] = await Promise.all([start("a"), start("b")]);
     await Promise.all([hasSectors(a), hasSectors(b)]);

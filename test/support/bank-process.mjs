@@ -58,6 +58,7 @@ const actions = {
     await mesh.kill(`worker-${worker}`);
     await back;
   },
+  counter: (key, action) => mesh.get("counter", key, { timeoutMs: 1000 })[action](),
   sectors: () => mesh.nodes.status().nodes.find(({ here }) => here).sectors,
   counts: () => mesh.named.counts(),
   freeze: async (file) => void (await mesh.freeze("all", { file })),

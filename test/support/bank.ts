@@ -1,7 +1,8 @@
 // Runs transfers in processes of `bank-process.mjs`, and checks the accounts against what was acknowledged.
+
+import assert from "node:assert/strict";
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { expect, onTestFinished } from "vitest";
 import { pause, until } from "./mesh.ts";
 
 /** More than a mesh with `maxActive: 16` has rows for. */
@@ -16,12 +17,19 @@ export class Bank {
   acknowledged = 0;
   #firstId = 0;
 
+  #onEnd;
+
+  /** `onEnd` registers a clean-up. */
+  constructor(onEnd) {
+    this.#onEnd = onEnd;
+  }
+
   /** Starts a process with these options of `createMesh`. */
-  async start(options) {
-    const child = fork(new URL("./bank-process.mjs", import.meta.url), [JSON.stringify(options)], {
+  async start(options, program = new URL("./bank-process.mjs", import.meta.url)) {
+    const child = fork(program, [JSON.stringify(options)], {
       execArgv: [],
     });
-    onTestFinished(() => void child.kill("SIGKILL"));
+    this.#onEnd(() => void child.kill("SIGKILL"));
     const closed = once(child, "close");
     const waiting = [];
     const answer = () => new Promise((resolve, reject) => waiting.push({ resolve, reject }));
@@ -36,7 +44,8 @@ export class Bank {
     });
     await answer();
     const ask = (action, ...args) => {
-      child.send({ id: waiting.length, action, args });
+      const id = waiting.length;
+      child.send({ id, action, args }, (error) => error && waiting[id].reject(error));
       return answer();
     };
     const kill = async () => {
@@ -57,7 +66,7 @@ export class Bank {
   }
 
   /** Every acknowledged transfer took effect once, no refused one did, and any other did wholly or not at all. */
-  async audit(node) {
+  async audit(node, alsoExpected = []) {
     const idsWith = (wanted) =>
       [...this.outcomes].flatMap(([id, got]) => (got === wanted ? id : []));
     const endMs = performance.now() + PATIENCE_MS / 2;
@@ -79,9 +88,13 @@ export class Bank {
       if (Object.values(faults).flat().length === 0 || performance.now() > endMs) break;
       await pause(200);
     }
-    expect(Object.entries(faults).filter(([, ids]) => ids.length > 0)).toEqual([]);
-    const expected = ["acknowledged", "REFUSED", ...UNCERTAIN];
-    expect([...new Set(this.outcomes.values())].filter((got) => !expected.includes(got))).toEqual(
+    assert.deepEqual(
+      Object.entries(faults).filter(([, ids]) => ids.length > 0),
+      [],
+    );
+    const expected = ["acknowledged", "REFUSED", ...UNCERTAIN, ...alsoExpected];
+    assert.deepEqual(
+      [...new Set(this.outcomes.values())].filter((got) => !expected.includes(got)),
       [],
     );
   }

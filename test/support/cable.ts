@@ -7,6 +7,8 @@ export class Cable {
   readonly #sockets = new Set<Socket>();
   readonly #delayMs: number;
   #isCut = false;
+  /** By direction, while it is stalled: the writes that wait. */
+  readonly #stalled = new Map<"up" | "down", (() => void)[]>();
 
   private constructor(port: number, delayMs: number) {
     this.#delayMs = delayMs;
@@ -31,8 +33,8 @@ export class Cable {
       return;
     }
     const far = connect(this.#port, "127.0.0.1");
-    this.#carry(near, far);
-    this.#carry(far, near);
+    this.#carry(near, far, "up");
+    this.#carry(far, near, "down");
     for (const socket of [near, far]) {
       this.#sockets.add(socket);
       socket.on("error", () => {});
@@ -44,9 +46,19 @@ export class Cable {
     }
   }
 
-  #carry(from: Socket, to: Socket): void {
-    if (this.#delayMs === 0) from.pipe(to);
-    else from.on("data", (bytes) => setTimeout(() => to.write(bytes), this.#delayMs));
+  #carry(from: Socket, to: Socket, direction: "up" | "down"): void {
+    to.setNoDelay();
+    from.on("data", (bytes) => {
+      const write = (): unknown => to.write(bytes);
+      if (this.#stalled.get(direction)?.push(write) !== undefined) return;
+      if (this.#delayMs === 0) write();
+      else setTimeout(write, this.#delayMs);
+    });
+  }
+
+  /** Passes nothing to the server (`up`) or from it, without closing a connection, until `reconnect`. */
+  stall(direction: "up" | "down"): void {
+    this.#stalled.set(direction, []);
   }
 
   cut(): void {
@@ -61,6 +73,8 @@ export class Cable {
 
   reconnect(): void {
     this.#isCut = false;
+    for (const write of [...this.#stalled.values()].flat()) write();
+    this.#stalled.clear();
   }
 
   async close(): Promise<void> {

@@ -21,6 +21,8 @@ export async function startTlsServer(certs: string, folder: string): Promise<Tls
   const places = [
     ["0.0.0.0:4222", "127.0.0.1:-1"],
     ["/etc/nats/certs", certs],
+    // Debian 12 has nats-server 2.9, which refuses it.
+    ["sync_interval: always", ""],
     ['"/data"', JSON.stringify(join(folder, "jetstream"))],
   ] as const;
   writeFileSync(

@@ -1,0 +1,105 @@
+/** Named agents with PostgreSQL as the commit point. Both servers run on this machine. */
+import assert from "node:assert/strict";
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { SharedStoreKind } from "../../api/mesh/node-api.ts";
+import { createMesh, type MeshOptions } from "../../index.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../../test/support/postgres-server.ts";
+import { type Bench, type Contestant, parameter } from "../harness.ts";
+import { NatsServer } from "../nats-server.ts";
+import { moduleUrl } from "../threads.ts";
+
+const AGENTS = parameter("nodes agents", { smoke: 20, full: 1_000 });
+const CALLS_EACH = parameter("nodes calls each", { smoke: 2, full: 100 });
+const MAX_ACTIVE = parameter("nodes maxActive", { smoke: 64, full: 30_000 });
+const KEYS = Array.from({ length: AGENTS }, (_, key) => String(key));
+
+type OptionsOf = (name: string, expected: number) => MeshOptions & { readonly kinds: string };
+
+/** Without `sharedStore`, the options are those of a single process with SQLite. */
+async function withServers(
+  sharedStore: SharedStoreKind | undefined,
+  run: (optionsOf: OptionsOf) => Promise<void>,
+): Promise<void> {
+  await using nats = sharedStore && (await NatsServer.start());
+  const postgres = sharedStore && (await PostgresServer.start());
+  const root = mkdtempSync(join(tmpdir(), "mesh-bench-"));
+  try {
+    await run((name, expected) => ({
+      kinds: fileURLToPath(moduleUrl("named/kinds")),
+      dataDir: join(root, name),
+      maxActive: MAX_ACTIVE,
+      log: "silent",
+      ...(sharedStore &&
+        nats &&
+        postgres && {
+          store: { url: postgres.url(), password: OWNER_PASSWORD, node: name },
+          nodes: { join: nats.url, secret: "s".repeat(32), name, expected, sharedStore },
+        }),
+    }));
+  } finally {
+    await postgres?.stop();
+    rmSync(root, { recursive: true, force: true, maxRetries: 5 });
+  }
+}
+
+function calls(sharedStore?: SharedStoreKind): Contestant {
+  return (measured) =>
+    withServers(sharedStore, async (optionsOf) => {
+      await using mesh = await createMesh(optionsOf("one", 1));
+      const times: number[] = [];
+      for (let round = 0; round < 4; round++) {
+        const fromMs = performance.now();
+        const lanes = KEYS.map(async (key) => {
+          for (let i = 1; i <= CALLS_EACH; i++)
+            assert.equal(await mesh.get("counter", key).add(1), round * CALLS_EACH + i);
+        });
+        await Promise.all(lanes);
+        times.push(performance.now() - fromMs);
+      }
+      measured("perSecond", (AGENTS * CALLS_EACH * 1000) / times.slice(1).sort((a, b) => a - b)[1]);
+    });
+}
+
+function failover(sharedStore: SharedStoreKind): Contestant {
+  return (measured) =>
+    withServers(sharedStore, async (optionsOf) => {
+      const other = fork(moduleUrl("nodes/node-process"), [JSON.stringify(optionsOf("two", 2))]);
+      try {
+        const started = once(other, "message");
+        await using mesh = await createMesh(optionsOf("one", 2));
+        await started;
+        const addToAll = (idempotencyKey: string): Promise<unknown[]> =>
+          Promise.all(KEYS.map((key) => mesh.get("counter", key, { idempotencyKey }).add(1)));
+        await addToAll("before");
+        const killedMs = performance.now();
+        other.kill("SIGKILL");
+        assert.deepEqual(new Set(await addToAll("after")), new Set([2]));
+        measured("time", performance.now() - killedMs);
+      } finally {
+        other.kill("SIGKILL");
+      }
+    });
+}
+
+/** They need `nats-server` and PostgreSQL. */
+export const NODE_BENCHES: readonly Bench[] = [
+  {
+    name: "nodes.calls",
+    question: "How many durable calls a second does one node commit to PostgreSQL?",
+    metrics: { perSecond: { unit: "1/s", better: "more" } },
+    ours: calls("postgres"),
+    peers: { SQLite: calls() },
+  },
+  {
+    name: "nodes.failover",
+    question: "How long after a node's death do all agents answer again?",
+    metrics: { time: { unit: "ms", better: "less" } },
+    ours: failover("postgres"),
+    peers: { JetStream: failover("jetstream") },
+  },
+];

@@ -1,0 +1,234 @@
+// Several nodes whose shared store is PostgreSQL.
+import { execFile } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
+import { NatsServer } from "../../bench/nats-server.ts";
+import { schemaSql } from "../../conflicts/store/postgres-schema.ts";
+import { createMesh } from "../../dist/index.js";
+import { NODES_SCHEMA } from "../../nodes/postgres/schema.ts";
+import { pause, until } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
+import { partitionBank } from "../support/partitioned-bank.ts";
+import { startPgBouncer } from "../support/pgbouncer.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
+import { testWith } from "../support/programs.ts";
+
+const test = testWith("nats-server", "postgresql", "pgbouncer");
+const deployed = (name) =>
+  readFileSync(new URL(`../../deploy/postgres-${name}.sql`, import.meta.url), "utf8");
+const KEYS = Array.from({ length: 24 }, (_, i) => `k${i}`);
+const LONG_MS = 240_000;
+
+let postgres: PostgresServer;
+let databases = 0;
+beforeAll(async () => {
+  postgres = await PostgresServer.start({ durable: false });
+});
+afterAll(() => postgres?.stop());
+
+const kindsOf = (
+  version,
+) => `import { defineKind } from "${new URL("../../dist/index.js", import.meta.url)}";
+const state = () => ({ sum: 0 });
+const actions = { add: (ctx, amount) => (ctx.state.sum += amount), sum: (ctx) => ctx.state.sum };
+export const account = defineKind({ state, version: ${version}, migrate: (old) => old,
+  actions: { ...actions, ${version > 1 ? "bonus: (ctx) => (ctx.state.sum += 100)" : ""} } });
+${version > 1 ? "export const ledger = defineKind({ state, actions });" : ""}`;
+
+async function startNats(hasJetStream = false) {
+  const nats = await NatsServer.start([`-js=${hasJetStream}`]);
+  onTestFinished(() => nats.stop());
+  return nats;
+}
+
+/** An empty database, and a function that starts a node on it. */
+async function newMesh(hasJetStream = false) {
+  const [nats, root, database] = [
+    await startNats(hasJetStream),
+    temporaryDirectory(),
+    `mesh_${databases++}`,
+  ];
+  postgres.sql(`CREATE DATABASE ${database}`);
+  for (const version of [1, 2]) writeFileSync(join(root, `${version}.mjs`), kindsOf(version));
+  async function start(name, { version = 1, url = postgres.url(database), ...nodes } = {}) {
+    const mesh = await createMesh({
+      kinds: join(root, `${version}.mjs`),
+      maxActive: 600,
+      workers: 1,
+      watchdogMs: 60_000,
+      log: "silent",
+      dataDir: join(root, name),
+      store: { url, password: OWNER_PASSWORD, node: name },
+      nodes: {
+        join: nats.url,
+        secret: "s".repeat(32),
+        name,
+        leaseMs: 4000,
+        drainMs: 100,
+        ...nodes,
+      },
+    });
+    onTestFinished(() => mesh.stop());
+    return mesh;
+  }
+  return { start, database };
+}
+
+const each = (mesh, action, options, kind = "account") =>
+  Promise.all(KEYS.map((key) => mesh.get(kind, key, options)[action](1)));
+const expectSums = (mesh, sum, kind) =>
+  expect
+    .poll(() => each(mesh, "sum", undefined, kind), { timeout: 90_000 })
+    .toEqual(KEYS.map(() => sum));
+
+test(
+  "runs through PgBouncer without JetStream, whatever the server's defaults, and needs no node's disk",
+  async () => {
+    const { start, database } = await newMesh();
+    for (const setting of [
+      "synchronous_commit = off",
+      "extra_float_digits = -12",
+      "timezone = 'Asia/Kathmandu'",
+    ])
+      postgres.sql(`ALTER DATABASE ${database} SET ${setting}`);
+    const pooler = await startPgBouncer(postgres);
+    onTestFinished(() => pooler.stop());
+    const url = pooler.url(database);
+    const nodes = await Promise.all(
+      ["one", "two"].map((name) => start(name, { url, expected: 2 })),
+    );
+    expect(nodes[0].nodes.status()).toMatchObject({ sharedStore: "postgres", copied: true });
+    for (const node of nodes) await each(node, "add");
+    for (const node of nodes) await node.stop();
+    await expectSums(await start("three", { url }), 2);
+  },
+  LONG_MS,
+);
+
+test(
+  "a change waits while the database is down, and a node can still stop then",
+  async () => {
+    const { start, database } = await newMesh();
+    expect(deployed("nodes")).toBe(schemaSql(NODES_SCHEMA));
+    for (const name of ["tables", "agents", "nodes", "agents"])
+      postgres.sql(deployed(name), database);
+    postgres.sql(`ALTER ROLE mesh_writer LOGIN PASSWORD $$${OWNER_PASSWORD}$$`);
+    const mesh = await start("one", { url: postgres.url(database, "mesh_writer") });
+    await each(mesh, "add");
+    await postgres.kill();
+    const calls = [{ timeoutMs: 120_000 }, { oneWay: true }].map((options) =>
+      mesh.get("account", "k0", options).add(1),
+    );
+    const first = await Promise.race([...calls, pause(1500).then(() => "waits")]).finally(() =>
+      postgres.run(),
+    );
+    expect([first, await Promise.all(calls)]).toEqual(["waits", [2, undefined]]);
+    await postgres.kill();
+    const cutOff = mesh
+      .get("account", "k0")
+      .add(1)
+      .catch(({ code }) => code);
+    await mesh.stop({ deadlineMs: 200 }).finally(() => postgres.run());
+    expect(await cutOff).toBe("MESH_STOPPED");
+  },
+  LONG_MS,
+);
+
+test(
+  "the database refuses another mesh of the same name, and lets its own change the secret",
+  async () => {
+    const { start } = await newMesh();
+    const first = await start("one");
+    await each(first, "add");
+    const secret = "t".repeat(32);
+    await expect(start("stranger", { secret })).rejects.toThrow(/another join secret.*nodes\.mesh/);
+    await expect(start("elsewhere", { join: (await startNats()).url })).rejects.toMatchObject({
+      code: "MESH_OTHER_MESH",
+    });
+    await first.stop();
+    await expectSums(await start("named", { secret, mesh: "other" }), 0);
+    await expectSums(await start("one", { secret }), 1);
+  },
+  LONG_MS,
+);
+
+test(
+  "a JetStream mesh stays there until it is moved, with all nodes stopped",
+  async () => {
+    const { start } = await newMesh(true);
+    const one = await start("one", { sharedStore: "jetstream" });
+    const two = await start("two");
+    expect(two.nodes.status().sharedStore).toBe("jetstream");
+    await each(one, "add");
+    await each(two, "add", { oneWay: true });
+    await two.stop();
+    await expect(start("two", { sharedStore: "postgres" })).rejects.toThrow(
+      "stop all its nodes first",
+    );
+    await one.stop();
+    const moved = await Promise.all(
+      ["one", "two"].map((name) => start(name, { sharedStore: "postgres", expected: 2 })),
+    );
+    await expectSums(moved[0], 2);
+    expect((await start("three")).nodes.status().sharedStore).toBe("postgres");
+  },
+  LONG_MS,
+);
+
+test(
+  "one-way calls of a new action or kind, or of a newer state, wait for a node that can run them",
+  async () => {
+    const { start } = await newMesh();
+    const [old, upgraded] = await Promise.all([
+      start("old", { expected: 2 }),
+      start("new", { expected: 2, version: 2 }),
+    ]);
+    await Promise.all([
+      each(upgraded, "bonus", { oneWay: true }),
+      each(upgraded, "add", { oneWay: true }, "ledger"),
+    ]);
+    await expectSums(upgraded, 100);
+    await expectSums(upgraded, 1, "ledger");
+    await upgraded.stop();
+    await until("the old node has all sectors", () => old.nodes.status().unhosted === 0, 60_000);
+    await each(old, "add", { oneWay: true });
+    const back = await start("new", { version: 2 });
+    await expectSums(back, 101);
+    expect(old.deadLetters.list().filter(({ durable }) => durable)).toEqual([]);
+  },
+  LONG_MS,
+);
+
+test("a node that loses the database, but not NATS, loses no transfer and answers no stale read", async () => {
+  const { violation } = await partitionBank([
+    ["postgres cut", 0],
+    ["database restart", 0],
+  ]);
+  expect(violation).toBeUndefined();
+}, 600_000);
+
+test("doctor says which servers may lose what they acknowledge", async () => {
+  async function grades(...flags) {
+    const args = [
+      fileURLToPath(new URL("../../runtime/index.js", import.meta.url)),
+      "doctor",
+      "--json",
+      ...flags,
+    ];
+    const env = { ...process.env, MESH_STORE_PASSWORD: OWNER_PASSWORD };
+    const { stdout } = await promisify(execFile)(process.execPath, args, {
+      env,
+      cwd: temporaryDirectory(),
+    }).catch((failed) => failed);
+    return Object.fromEntries(
+      JSON.parse(stdout).checks.map(({ name, grade, found }) => [name, `${grade} ${found}`]),
+    );
+  }
+  const { url } = await startNats(true);
+  expect((await grades("--join", url)).nats).toMatch(/^(fail|warn) JetStream .*sync/);
+  const both = await grades("--join", url, "--store", postgres.url());
+  expect(`${both.nats}; ${both.postgres}`).toMatch(/^ok .*only carries messages; fail fsync/);
+});

@@ -1,0 +1,127 @@
+// The bank on three real nodes with PostgreSQL as their shared store, each behind proxies that can be stalled or cut.
+import assert from "node:assert/strict";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { NatsServer } from "../../bench/nats-server.ts";
+import { Bank } from "./bank.ts";
+import { Cable } from "./cable.ts";
+import { pause, until } from "./mesh.ts";
+import { OWNER, OWNER_PASSWORD, PostgresServer } from "./postgres-server.ts";
+
+const LEASE_MS = 2000;
+/** Long enough for a takeover, and for calls on both sides after it. */
+const FAULT_MS = 3 * LEASE_MS;
+const COUNTERS = 12;
+
+/** `SERVERS HOW`, or a fault of a process. */
+export const FAULTS = [
+  ...["postgres", "nats", "nats+postgres"].flatMap((to) =>
+    ["up", "down", "up+down", "cut"].map((how) => `${to} ${how}`),
+  ),
+  "kill",
+  "pause",
+  "database restart",
+];
+
+/** Applies each `[fault, node]` in turn under load, and checks the history that this process has recorded. */
+export async function partitionBank(plan, tell = (_line) => {}) {
+  const cleanUps = [];
+  const bank = new Bank((end) => cleanUps.push(end));
+  const history = { reads: 0, stale: [], highest: Array(COUNTERS).fill(0), isOver: false };
+  let violation: string | undefined;
+  try {
+    const { nodes, postgres } = await startNodes(bank, cleanUps);
+    const probes = nodes.flatMap((node) =>
+      ["add", "read"].map((action) => probe(node, action, history)),
+    );
+    for (const [fault, victim] of plan) {
+      await bank.progress();
+      await inject(fault, nodes[victim], postgres);
+      await until(`a sector after ${fault}`, () => nodes[victim].process.ask("sectors"), 90_000);
+      tell(`${fault} of node ${victim}: ${bank.acknowledged} transfers, ${history.reads} reads`);
+    }
+    await bank.progress();
+    history.isOver = true;
+    await Promise.all([...probes, ...nodes.map((node) => node.process.ask("rest"))]);
+    await bank.audit(nodes[0].process, ["MESH_STORE"]);
+    assert.deepEqual(history.stale, []);
+    assert.ok(history.reads > 0);
+  } catch (error) {
+    violation = error.message;
+  }
+  history.isOver = true;
+  for (const cleanUp of cleanUps.reverse()) await cleanUp();
+  return { transfers: bank.acknowledged, reads: history.reads, violation };
+}
+
+async function startNodes(bank, cleanUps) {
+  const root = mkdtempSync(join(tmpdir(), "mesh-partitions-"));
+  cleanUps.push(() => rmSync(root, { recursive: true, force: true, maxRetries: 5 }));
+  const postgres = await PostgresServer.start();
+  cleanUps.push(() => postgres.stop());
+  // With this, a kill of the server loses the last commits of a client that does not ask for more.
+  postgres.sql("ALTER DATABASE postgres SET synchronous_commit = off");
+  const nats = await NatsServer.start(["-js=false"]);
+  cleanUps.push(() => nats.stop());
+  const startNode = async (name) => {
+    const cables = { nats: await Cable.to(nats.port), postgres: await Cable.to(postgres.port) };
+    cleanUps.push(() => Promise.all([cables.nats.close(), cables.postgres.close()]));
+    const url = `postgres://${OWNER}@127.0.0.1:${cables.postgres.port}/postgres`;
+    const joining = { join: `nats://127.0.0.1:${cables.nats.port}`, secret: "s".repeat(32) };
+    const start = async () => {
+      node.process = await bank.start({
+        maxActive: 48,
+        workers: 1,
+        watchdogMs: 60_000,
+        dataDir: join(root, name),
+        store: { url, password: OWNER_PASSWORD, node: name },
+        nodes: { ...joining, name, expected: 3, leaseMs: LEASE_MS, drainMs: 200 },
+      });
+      await node.process.transfer();
+    };
+    const node = { cables, start, process: undefined };
+    await start();
+    return node;
+  };
+  return { nodes: await Promise.all(["a", "b", "c"].map(startNode)), postgres };
+}
+
+async function inject(fault, node, postgres) {
+  const [servers, how] = fault.split(" ");
+  if (fault === "kill") {
+    await node.process.kill();
+    await pause(FAULT_MS / 2);
+    await node.start();
+  } else if (fault === "pause") {
+    node.process.signal("SIGSTOP");
+    await pause(FAULT_MS);
+    node.process.signal("SIGCONT");
+  } else if (fault === "database restart") {
+    await postgres.kill();
+    await pause(FAULT_MS / 2);
+    await postgres.run();
+  } else {
+    const cables = servers.split("+").map((server) => node.cables[server]);
+    for (const cable of cables)
+      for (const each of how.split("+")) each === "cut" ? cable.cut() : cable.stall(each);
+    await pause(FAULT_MS);
+    for (const cable of cables) cable.reconnect();
+  }
+  await pause(LEASE_MS);
+}
+
+/** A call must see at least what any call had seen that ended before it began. */
+async function probe(node, action, history) {
+  const counters = history.highest.map(async (_, key) => {
+    for (; !history.isOver; await pause(300)) {
+      const least = history.highest[key] + Number(action === "add");
+      const count = await node.process.ask("counter", String(key), action).catch(() => undefined);
+      if (count === undefined) continue;
+      if (count < least) history.stale.push({ key, action, count, least });
+      history.highest[key] = Math.max(history.highest[key], count);
+      history.reads += Number(action === "read");
+    }
+  });
+  await Promise.all(counters);
+}
