@@ -23,9 +23,12 @@ import { UNSUBSCRIBE } from "./events/notices.ts";
 import { SubscriptionActions } from "./events/subscription-actions.ts";
 import { onceByKey } from "./idempotency/keyed-calls.ts";
 import { onceByTicket } from "./idempotency/ticketed-calls.ts";
+import type { LoadHooks } from "./load-hooks.ts";
 import type { Loader } from "./loader.ts";
 import { OperationTurns } from "./operation-turns.ts";
 import { DESTROYED, Verb } from "./protocol.ts";
+import type { ConcurrentReads } from "./reads/concurrent-reads.ts";
+import { CommittedContext, runRead } from "./reads/read-context.ts";
 import type { DeviceHost } from "./remote/device-host.ts";
 import {
   afterRun,
@@ -38,6 +41,7 @@ import {
 } from "./schedule-table.ts";
 import { deadLetterScheduled, fitsDeadLetter } from "./scheduled-letters.ts";
 import { StateResets } from "./state-resets.ts";
+import { stepsOf } from "./steps/call-steps.ts";
 import { fromStore } from "./store-outages.ts";
 import type { StreamHost } from "./stream-host.ts";
 import { unknownAction } from "./stubs.ts";
@@ -52,6 +56,8 @@ const LOGGED_LOADS = 10;
 /** The dependencies of {@link ActionRunner}. */
 export interface RunnerParts extends ContextParts {
   readonly loader: Loader;
+  readonly loadHooks: LoadHooks;
+  readonly reads: ConcurrentReads;
   readonly committer: Committer;
   readonly wakeups: Wakeups;
   readonly streams: StreamHost;
@@ -193,6 +199,8 @@ export class ActionRunner implements Steps {
       activation.setRecord(undefined);
       return this.#fail(transaction, call, notFound(activation.name));
     }
+    if (kind.hasLoadHooks && !this.#parts.loadHooks.has(activation))
+      return this.#runOnLoad(activation, kind, message, cell);
     if (this.#frameKind(cell) === FrameKind.OPERATION && call.length > 1)
       return this.#operations.run(this, transaction, call);
     if (call.length === 1) return this.#runScheduled(transaction);
@@ -210,6 +218,15 @@ export class ActionRunner implements Steps {
     if (activation.isDestroyed && call[0] === kind.name)
       return this.#read(activation, cell, refuse(DESTROYED, `${activation.name} does not exist`));
     return this.#runAction(transaction, call, call);
+  }
+
+  #runOnLoad(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnEnd {
+    return this.#after(
+      cell,
+      this.#parts.loadHooks.load(activation, kind, cell),
+      () => this.#run(activation, kind, message, cell),
+      (error) => this.#unloadable(activation, message, cell, error),
+    );
   }
 
   /** Ends a turn that has changed nothing. */
@@ -279,7 +296,8 @@ export class ActionRunner implements Steps {
     try {
       let action = kind.actions.get(call[1] as string) ?? this.#builtIn(transaction, call[1]);
       if (action === undefined) return this.#unknownAction(transaction, call[1], message);
-      if (typeof transaction.header === "object")
+      if (kind.reads?.has(call[1] as string)) action = this.#readOnly(transaction, action);
+      else if (typeof transaction.header === "object")
         action = this.#once(transaction, transaction.header, action);
       if (activation.record === undefined) this.#create(activation, kind);
       transaction.action = call[1] as string;
@@ -298,6 +316,11 @@ export class ActionRunner implements Steps {
     return this.#resets.find(name, transaction) ?? this.#subscriptions.find(name, transaction);
   }
 
+  #readOnly({ activation, header }: Transaction, read: ActionFunction): ActionFunction {
+    return (_, ...args) =>
+      runRead(read, new CommittedContext(this.#parts, activation, header), args);
+  }
+
   /** Makes an action take effect once, if its call may be repeated. */
   #once(
     transaction: Transaction,
@@ -305,7 +328,12 @@ export class ActionRunner implements Steps {
     action: ActionFunction,
   ): ActionFunction {
     if (idempotencyKey !== undefined)
-      return onceByKey(this.#parts, transaction, idempotencyKey, action);
+      return onceByKey(this.#parts, transaction, idempotencyKey, async (ctx, ...args) => {
+        // The keys of its calls to other agents depend on how often it has failed.
+        if (transaction.activation.mayHaveSteps)
+          await stepsOf(this.#parts, transaction, ctx).log.load();
+        return action(ctx, ...args);
+      });
     const isOneWay = this.#frameKind(transaction.cell) === FrameKind.TELL;
     return ticket === undefined
       ? action
@@ -343,6 +371,8 @@ export class ActionRunner implements Steps {
     const leastMs = hasCaller ? cell.deadlineMs : 0;
     const deadline = new ActionDeadline(this.#thread, transaction, leastMs, onError);
     Promise.resolve(result).then(onValue, onError);
+    transaction.activation.awaiting = transaction;
+    if (transaction.kind.reads !== undefined) this.#parts.reads.release(transaction.activation);
     return end;
   }
 
@@ -353,6 +383,7 @@ export class ActionRunner implements Steps {
     try {
       if (isRefusal(result)) throw result;
       transaction.answer = this.#resultOutcome(transaction, result);
+      transaction.steps?.end(transaction, "committed");
       const commit = this.#parts.committer.commit(transaction);
       const pending = commit instanceof PendingCommit ? commit : undefined;
       if (activation.record === undefined) this.#setListed(activation, false);
@@ -413,13 +444,36 @@ export class ActionRunner implements Steps {
     if (message.length > 1) {
       if (this.#frameKind(cell) === FrameKind.TELL)
         this.#log(activation, message, error, "a one-way call failed, and is a dead letter");
-      return this.#read(activation, cell, this.#errorOutcome(cell, error));
+      const answer = this.#errorOutcome(cell, error);
+      return this.#endSteps(transaction, message, answer) ?? this.#read(activation, cell, answer);
     }
     return this.#failScheduled(transaction, error);
   }
 
+  /** Commits the deletion of a failed call's steps with its answer. Undefined if there is nothing to commit. */
+  #endSteps(
+    { activation, kind, cell, steps }: Transaction,
+    message: Call,
+    answer: unknown,
+  ): unknown {
+    if (steps === undefined) return undefined;
+    const next = new Transaction(activation, kind, cell);
+    next.answer = answer;
+    try {
+      steps.end(next, "failed");
+      const commit = next.rowWrites && this.#parts.committer.commit(next);
+      return commit instanceof PendingCommit ? this.#commitLater(commit, message) : commit;
+    } catch {
+      // The caller needs the action's error. The steps expire.
+      return undefined;
+    }
+  }
+
   /** Commits what becomes of a scheduled call that has failed: its next period, a retry, or a dead letter. */
-  #failScheduled({ activation, kind, cell, scheduled }: Transaction, error: unknown): unknown {
+  #failScheduled(
+    { activation, kind, cell, scheduled, steps }: Transaction,
+    error: unknown,
+  ): unknown {
     const { call } = scheduled as NonNullable<typeof scheduled>;
     const next = new Transaction(activation, kind, cell);
     const { calls, ...table } = next.schedule;
@@ -435,6 +489,7 @@ export class ActionRunner implements Steps {
     this.#log(activation, letter, error, `a scheduled call failed, and ${fate}`);
     next.schedule = isRetried ? withRetry(schedule, nowMs) : afterRun(schedule, nowMs);
     if (isDead) next.onCommit = () => deadLetterScheduled(this.#thread, activation.row, letter);
+    steps?.end(next, isRetried ? "retried" : "failed");
     // Not as a wake: if this commit fails too, the call stays due.
     return this.#commit(next, letter, undefined);
   }

@@ -1,3 +1,4 @@
+import type { RunningStep } from "../api/named/steps.ts";
 import { hashOf, keyOfName } from "../thread/names.ts";
 import type { TimerId } from "../thread/timer-wheel.ts";
 import type { KindEntry } from "./catalog.ts";
@@ -14,6 +15,13 @@ const UNDECODED = Symbol("undecoded");
 
 /** What `inspect` prints for an agent whose state is still in the store. */
 export const NOT_LOADED = "(not loaded)";
+
+/** What others need of a transaction whose action awaits something. */
+interface Awaiting {
+  readonly isOver: boolean;
+  readonly cell: { readonly alive: boolean };
+  readonly steps: { readonly running: ReadonlySet<RunningStep> } | undefined;
+}
 
 /** A named agent in memory: the runtime's state of its row, from its first call until it is unloaded or restarted. */
 export class Activation {
@@ -65,6 +73,10 @@ export class Activation {
   wokenMs = 0;
   /** The transaction of its latest scheduled call. */
   scheduledRun: { readonly isOver: boolean } | undefined = undefined;
+  awaiting: Awaiting | undefined = undefined;
+  /** False if its table of steps is known to be empty. */
+  mayHaveSteps = true;
+  #local: Record<string, unknown> | undefined = undefined;
   #state: unknown = UNDECODED;
   #schedule: ScheduleTable | undefined = undefined;
 
@@ -87,6 +99,16 @@ export class Activation {
   /** False for an agent that has only been read, which has no record after a restart either. */
   get isDestroyed(): boolean {
     return this.record === undefined && this.revision > 0;
+  }
+
+  /** `ctx.local` */
+  get local(): Record<string, unknown> {
+    this.#local ??= {};
+    return this.#local;
+  }
+
+  set local(local: Record<string, unknown>) {
+    this.#local = local;
   }
 
   /** Whether a call has created it. One that failed leaves a `record`, but has not. */

@@ -34,6 +34,10 @@ export interface KindEntry {
   /** Every action as a plain call, in which a generator throws and `{ prepare, act }` runs both. */
   readonly actions: ReadonlyMap<string, ActionFunction>;
   readonly streams: ReadonlyMap<string, ActionFunction>;
+  /** Undefined if it has no `read` action. They take a `ReadContext`. */
+  readonly reads: ReadonlyMap<string, ActionFunction> | undefined;
+  /** It has `onLoad` or `onUnload`. */
+  readonly hasLoadHooks: boolean;
   readonly phases: ReadonlyMap<string, Phases>;
   readonly outline: KindOutline;
   readonly fields: KindIndex | undefined;
@@ -94,6 +98,7 @@ function entryOf(
   const given = definition.actions as Record<string, ActionFunction | ActionObject>;
   const actions = new Map<string, ActionFunction>();
   const streams = new Map<string, ActionFunction>();
+  const reads = new Map<string, ActionFunction>();
   const phases = new Map<string, Phases>();
   const events = Object.keys(definition.events ?? {});
   const tables = Object.keys(definition.tables ?? {});
@@ -103,6 +108,7 @@ function entryOf(
     version,
     ...(events.length > 0 && { events }),
     ...(tables.length > 0 && { tables }),
+    ...(definition.onUnload && { unloads: true as const }),
     ...(definition.index && {
       index: sampleFields(definition, usualState && codec.decode(usualState)),
     }),
@@ -113,7 +119,7 @@ function entryOf(
     const isPlain = typeof value === "function";
     const parts: ActionObject = isPlain ? { run: value } : value;
     const { input, act } = parts;
-    const first = (parts.run ?? parts.prepare) as ActionFunction;
+    const first = (parts.run ?? parts.prepare ?? parts.read) as ActionFunction;
     const bound = first.bind(isPlain ? given : value);
     const run = input === undefined ? bound : withValidation(label, { input, run: bound });
     const stream = isGenerator(first);
@@ -121,7 +127,9 @@ function entryOf(
       stream,
       validated: input !== undefined,
       ...(act && { prepares: true }),
+      ...(parts.read && { reads: true }),
     };
+    if (parts.read !== undefined) reads.set(action, run);
     if (stream) {
       streams.set(action, run);
       actions.set(action, () => Promise.reject(streamNeedsReader(name, action)));
@@ -141,6 +149,8 @@ function entryOf(
     actions,
     streams,
     phases,
+    reads: reads.size > 0 ? reads : undefined,
+    hasLoadHooks: (definition.onLoad ?? definition.onUnload) !== undefined,
     outline: timeoutMs === undefined ? outline : { ...outline, timeoutMs },
     usualState,
     fields: kindIndexOf(name, definition),
@@ -157,6 +167,7 @@ function remoteEntryOf(remote: RemoteKindSettings, index: number, codec: StateCo
 /** An action that is not a plain function, as `defineKind` has checked it. */
 interface ActionObject {
   readonly input?: StandardSchema;
+  readonly read?: ActionFunction;
   readonly run?: ActionFunction;
   readonly prepare?: ActionFunction;
   readonly act?: ActionFunction;

@@ -3,6 +3,7 @@ import type { CallOrigin, ClientPort } from "../api/named/client-port.ts";
 import type { SubscribeOptions, Subscription } from "../api/named/events.ts";
 import { NOT_ACTIONS } from "../api/named/handle-display.ts";
 import type {
+  AgentDetails,
   KindCounts,
   KindOutline,
   NamedAgents,
@@ -12,6 +13,7 @@ import type { FindOptions } from "../api/named/queries.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { PRESENT } from "../coordination/presence.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
+import { coordinatorOfName } from "../thread/addresses.ts";
 import { NameTable } from "../thread/name-table.ts";
 import { keyOfName, kindOfName } from "../thread/names.ts";
 import { CALL_TIMEOUT_MS } from "./calls.ts";
@@ -32,6 +34,8 @@ import { everyHandle } from "./ticker.ts";
 
 /** Time that a worker gets to write its agents to the store, ms. */
 const FLUSH_MS = 60_000;
+/** Time that it gets to describe one, ms. */
+const DETAILS_MS = 2000;
 
 /** The dependencies of {@link NamedClient}. */
 export interface NamedClientOptions {
@@ -198,6 +202,16 @@ export class NamedClient implements NamedAgents {
       this.get(outline.name, keyOfName(name), options),
       action,
       args,
+    );
+  }
+
+  /** Of an active agent. Empty if its worker does not answer. */
+  async details(name: string): Promise<AgentDetails> {
+    const { requests, thread } = this.#main;
+    const target = coordinatorOfName(thread.view.topology, name);
+    return (
+      (await requests.ask(target, { verb: "inspect-named", name }, DETAILS_MS).catch(() => {})) ??
+      {}
     );
   }
 

@@ -13,12 +13,14 @@ import {
   setRevision,
   stateAt,
   withoutBody,
+  withRows,
 } from "./record.ts";
 import { dueOf } from "./schedule-table.ts";
 import type { StateCodec } from "./state-codec.ts";
 import type { StoreAccess } from "./store.ts";
+import { fromStore, isOneWay } from "./store-outages.ts";
 import { adoptWrites, nextRows } from "./tables/row-commits.ts";
-import type { NamedThread } from "./thread.ts";
+import { type NamedThread, pause } from "./thread.ts";
 import type { Transaction } from "./transaction.ts";
 import type { Wakeups } from "./wakeups.ts";
 import type { WriteBehind } from "./write-behind.ts";
@@ -196,6 +198,43 @@ export class Committer implements SnapshotListener {
     if (this.#fits(transaction, record.length)) return this.#apply(transaction, record, record);
     const snapshot = this.#fitsCustody(record.length) ? record : withoutBody(record);
     return new PendingCommit(transaction, record, snapshot);
+  }
+
+  /**
+   * Commits the row writes of `rows` in the middle of a turn, without the changes of its action. Call it between cycles.
+   * Rejects with MESH_ACTION_ENDED, and unless the call is one-way with the error of the store or the disk.
+   */
+  async commitRows(rows: Transaction, during: Transaction): Promise<void> {
+    const thread = this.#thread;
+    const { activation, cell } = rows;
+    during.checkOpen();
+    rows.fields = activation.fields;
+    const record = withRows(activation.record as Buffer, nextRows(rows) as Uint8Array);
+    setRevision(record, activation.revision + 1);
+    let pending = new PendingCommit(rows, record, record);
+    for (
+      let next = this.retry(pending);
+      next instanceof PendingCommit;
+      next = this.retry(pending)
+    ) {
+      if (next !== pending) {
+        pending = next;
+        await fromStore(thread, cell, () => {
+          during.checkOpen();
+          return this.saveBody(pending);
+        });
+      } else if (thread.journal?.fault !== undefined && !isOneWay(thread, cell))
+        throw thread.journal.fault;
+      else await pause(thread, 1);
+      during.checkOpen();
+    }
+    const { checkpoints } = thread;
+    checkpoints.commit(
+      activation.row,
+      checkpoints.prepareBinary(activation.row, pending.snapshot as Buffer),
+      true,
+    );
+    this.watchDisk(activation);
   }
 
   /** Writes the body of a record that is not its own snapshot to the store. Nothing refers to it until the commit. Rejects with MESH_STORE. */

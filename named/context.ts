@@ -10,6 +10,7 @@ import type { OneWayOptions } from "../api/named/handle.ts";
 import { isKind } from "../api/named/kind.ts";
 import type { EmitOptions, KindContext, Schedule } from "../api/named/kind-context.ts";
 import type { Llm } from "../api/named/llm.ts";
+import type { StepContext, StepOptions } from "../api/named/steps.ts";
 import { indexOfAddress } from "../coordination/address.ts";
 import { fieldsOf } from "./call-header.ts";
 import type { Call } from "./calls.ts";
@@ -24,15 +25,17 @@ import type { ThreadModel } from "./llm/thread-model.ts";
 import { originIdOf } from "./schedule-table.ts";
 import { Scheduler } from "./scheduler.ts";
 import type { StateCodec } from "./state-codec.ts";
+import { isRepeatable, stepsOf } from "./steps/call-steps.ts";
+import type { StepParts } from "./steps/step-log.ts";
 import type { StoreAccess } from "./store.ts";
 import { type Caller, type GetOptions, type Stubs, unknownKind } from "./stubs.ts";
 import { ActionScope } from "./tables/action-scope.ts";
 import { openTables } from "./tables/agent-table.ts";
-import type { NamedThread } from "./thread.ts";
+import { agentLog, type NamedThread } from "./thread.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** What all contexts of a thread share. */
-export interface ContextParts {
+export interface ContextParts extends StepParts {
   readonly thread: NamedThread;
   readonly catalog: Catalog;
   readonly stubs: Stubs;
@@ -90,8 +93,25 @@ export class ActionContext implements KindContext {
     return openTables(this.#parts, scope, this.#transaction.kind.definition.tables);
   }
 
+  get local(): KindContext["local"] {
+    return this.#transaction.activation.local;
+  }
+
+  set local(local: KindContext["local"]) {
+    this.#transaction.activation.local = local;
+  }
+
+  step(name: string, run: (step: StepContext) => unknown, options?: StepOptions): never {
+    const result = stepsOf(this.#parts, this.#transaction, this).run(name, run, options);
+    // A step that the action has not awaited is cancelled at its end, which must not be an unhandled rejection.
+    result.catch(() => {});
+    return result as never;
+  }
+
   get llm(): Llm {
-    return actionLlm(this, this.#transaction, this.#parts.model);
+    const [parts, transaction] = [this.#parts, this.#transaction];
+    const steps = isRepeatable(parts, transaction) ? stepsOf(parts, transaction, this) : undefined;
+    return actionLlm(this, transaction, parts.model, steps);
   }
 
   get caller(): KindContext["caller"] {
@@ -141,14 +161,7 @@ export class ActionContext implements KindContext {
   }
 
   get log(): Log {
-    const { log } = this.#parts.thread.ports;
-    const actor = this.address;
-    return {
-      debug: (fields, text) => log.debug({ actor, ...fields }, text),
-      info: (fields, text) => log.info({ actor, ...fields }, text),
-      warn: (fields, text) => log.warn({ actor, ...fields }, text),
-      error: (fields, text) => log.error({ actor, ...fields }, text),
-    };
+    return agentLog(this.#parts.thread, this.address);
   }
 
   get(kind: unknown, key: string, options?: GetOptions): never {
@@ -280,7 +293,13 @@ class ActionCaller implements Caller {
   }
 
   ask(target: number, call: Call, options: AskOptions): Promise<Answer> {
-    return this.#context.ask(target, call, options);
+    const parts = this.#parts;
+    const isStep = parts.thread.journal !== undefined && isRepeatable(parts, this.#transaction);
+    return this.#context.ask(
+      target,
+      isStep ? stepsOf(parts, this.#transaction, this.#context).keyed(call) : call,
+      options,
+    );
   }
 
   oneWay(target: number, call: Call, given: Omit<OneWayOptions, "oneWay">): void {

@@ -55,6 +55,10 @@ export interface DirectoryParts {
   readonly table: NameTable;
   readonly codec: StateCodec;
   readonly profiles: Profiles;
+  /** Offers a call of a kind with `read` actions; true if it needs no turn. */
+  readonly takeRead: (slot: number, activation: Activation) => boolean;
+  /** Called when an activation has lost its row, or is replaced. */
+  readonly onEnd: (activation: Activation) => void;
   /** Called when an agent has got a row, and when a call has to wait for one. */
   readonly onDemand: (isWaiting: boolean) => void;
 }
@@ -211,7 +215,10 @@ export class Directory {
     const kind = catalog.find(kindOfName(name));
     const activation = new Activation(row, name, kind, codec, this.#thread.context.nowMs);
     const previous = this.#activations.get(row);
-    if (previous !== undefined) activation.continueFrom(previous);
+    if (previous !== undefined) {
+      activation.continueFrom(previous);
+      this.#parts.onEnd(previous);
+    }
     this.#activations.set(row, activation);
     this.#byQuickHash.set(quickHashOf(name), activation);
     return activation;
@@ -321,13 +328,15 @@ export class Directory {
     return activation;
   }
 
-  #deliver(slot: number, { row, hash }: Activation): void {
+  #deliver(slot: number, activation: Activation): void {
+    const { row, hash } = activation;
     const { view, inbox } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
     view.traces.noteCall(words[at + FRAME_SOURCE], sequence, hash);
     const asker = this.#retarget(slot, row);
+    if (activation.kind?.reads !== undefined && this.#parts.takeRead(slot, activation)) return;
     if (asker >= 0 && view.waits.findCycle(asker, row) !== undefined)
       this.#refuseCycle(slot, { asker, target: row, edge: words[at + FRAME_HASH] - 1 });
     inbox.deliver(slot);
@@ -408,6 +417,7 @@ export class Directory {
     this.#activations.delete(row);
     this.#byQuickHash.delete(quickHashOf(activation.name));
     this.#parts.table.unbind(row);
+    this.#parts.onEnd(activation);
   }
 
   /** Gives a sector's free rows to the calls that have waited longest, those of other agents first. */

@@ -13,6 +13,7 @@ import { NameTable } from "../thread/name-table.ts";
 import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
 import { ActionRunner, type StateInspector } from "./action-runner.ts";
 import type { Activation } from "./activation.ts";
+import { detailsOf } from "./agent-details.ts";
 import { Catalog } from "./catalog.ts";
 import type { FeatureRequest } from "./code-features.ts";
 import { Committer } from "./committer.ts";
@@ -22,9 +23,11 @@ import type { EventRequest } from "./events/notices.ts";
 import type { GroupRequest } from "./group-rpc.ts";
 import { KindLeases } from "./listing.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
+import { LoadHooks } from "./load-hooks.ts";
 import { Loader } from "./loader.ts";
 import { Profiles } from "./profiles.ts";
 import { IndexBuilder } from "./queries/index-builder.ts";
+import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { DeviceHost } from "./remote/device-host.ts";
 import type { DeviceRequest, RemoteKindSettings } from "./remote/protocol.ts";
 import { StateCodec } from "./state-codec.ts";
@@ -78,6 +81,7 @@ export class NamedHost implements NamedRouter {
   readonly #indexes = new Map<string, IndexBuilder>();
   #thread!: NamedThread;
   #directory!: Directory;
+  #loadHooks!: LoadHooks;
   #loader!: Loader;
   #wakeups!: Wakeups;
   #writeBehind!: WriteBehind;
@@ -118,7 +122,20 @@ export class NamedHost implements NamedRouter {
     const profiles = new Profiles(plan, view);
     const onDemand = (isWaiting: boolean): void => this.#unloader.watch(isWaiting);
     const onSaved = (saved: readonly Activation[]): void => this.#unloader.onSaved(saved);
-    const directory = new Directory({ thread, catalog, table, codec, profiles, onDemand });
+    const loadHooks = new LoadHooks({ thread, codec, store });
+    const onEnd = (activation: Activation): void => loadHooks.unload(activation);
+    const takeRead = (slot: number, activation: Activation): boolean =>
+      reads.take(slot, activation);
+    const directory = new Directory({
+      thread,
+      catalog,
+      table,
+      codec,
+      profiles,
+      onDemand,
+      onEnd,
+      takeRead,
+    });
     const loader = new Loader(store, codec, profiles);
     const onUnknownKind = (name: string): void => {
       const sector = sectorOfHash(hashOf(name), topology.sectors);
@@ -135,6 +152,7 @@ export class NamedHost implements NamedRouter {
         );
     const events = new EventHost({ thread, codec, store, callMain });
     const committer = new Committer({ thread, codec, store, writeBehind, wakeups, events });
+    const reads = new ConcurrentReads({ thread, codec, store, committer });
     const stubs = new Stubs(outline, topology, table);
     const shared = {
       thread,
@@ -143,6 +161,7 @@ export class NamedHost implements NamedRouter {
       codec,
       store,
       events,
+      committer,
       callMain,
       model,
       newId: callIds(thread.ports),
@@ -159,13 +178,14 @@ export class NamedHost implements NamedRouter {
     this.#thread = thread;
     this.#directory = directory;
     this.#loader = loader;
+    this.#loadHooks = loadHooks;
     this.#wakeups = wakeups;
     this.#writeBehind = writeBehind;
     this.#committer = committer;
     this.#unloader = new Unloader({ thread, catalog, directory, writeBehind, wakeups, isNeeded });
     const devices = this.#openDevices(table, callMain);
     this.#devices = devices;
-    const runnerParts = { ...shared, loader, committer, wakeups, streams, table, devices };
+    const runnerParts = { ...shared, loader, loadHooks, reads, wakeups, streams, table, devices };
     this.#runner = new ActionRunner({ ...runnerParts, inspectState });
     parts.hooks.named = this;
     const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
@@ -236,10 +256,20 @@ export class NamedHost implements NamedRouter {
     return index.sync(request);
   }
 
-  flush(isFinal: boolean): Promise<void> {
+  async details(name: string): Promise<object> {
+    const activation = this.#directory.find(name);
+    if (activation?.kind === undefined) return {};
+    return detailsOf(
+      { store: this.#options.store, codec: this.#codec },
+      activation.kind.outline,
+      activation,
+    );
+  }
+
+  async flush(isFinal: boolean): Promise<void> {
     if (isFinal) this.#wakeups.stop();
     if (isFinal) for (const index of this.#indexes.values()) index.stop();
-    return this.#writeBehind.flush();
+    await Promise.all([this.#writeBehind.flush(), isFinal && this.#loadHooks.unloadAll()]);
   }
 
   readdress(slot: number): void {

@@ -38,6 +38,8 @@ export class KindSelections implements NamedSelections {
   readonly #rosters = new Map<string, Roster>();
   /** By remote kind, as of its latest selection. */
   readonly #removed = new Map<string, ReadonlySet<string>>();
+  /** The devices without rows, as of a roster. An enrolment is a new object after each change. */
+  readonly #offline = new WeakMap<Enrolment, { roster: Roster; names: string[] }>();
   /** Set in a mesh with remote kinds. */
   enrolmentOf: ((kind: string) => Promise<Enrolment>) | undefined;
 
@@ -113,8 +115,12 @@ export class KindSelections implements NamedSelections {
     let roster = await this.roster(kind);
     if (enrolment === undefined) return { roster, offline: [] };
     const withoutRow = (active: Roster): string[] => {
+      const last = this.#offline.get(enrolment);
+      if (last?.roster.sectors.every((each, i) => each === active.sectors[i])) return last.names;
       const listed = new Set(active.names().values());
-      return [...enrolment.valid].filter((name) => !listed.has(name));
+      const names = [...enrolment.valid].filter((name) => !listed.has(name));
+      this.#offline.set(enrolment, { roster: active, names });
+      return names;
     };
     let offline = withoutRow(roster);
     const wanted = offline.filter(needsRow);

@@ -8,7 +8,7 @@ import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import type { RestartOptions, RestartResult } from "../api/mesh/restart-api.ts";
 import type { Why } from "../api/mesh/why-api.ts";
 import type { DeviceClock } from "../api/named/devices.ts";
-import type { StoredFacts } from "../api/named/named-agents.ts";
+import type { AgentDetails, StoredFacts } from "../api/named/named-agents.ts";
 import { addressOf, sectorAddress } from "../coordination/address.ts";
 import { impedanceClassName } from "../coordination/impedance-class.ts";
 import { isNamedRow, namedRowsOf } from "../coordination/topology.ts";
@@ -19,12 +19,15 @@ import { coordinatorOfName, isName, rowAddressOf, rowIn } from "../thread/addres
 import type { ThreadView } from "../thread/memory.ts";
 import { checkKey, hashOf, keyOfName, kindOfName, sectorOfHash } from "../thread/names.ts";
 import { NOT_LOADED } from "./activation.ts";
+import { detailsOf } from "./agent-details.ts";
 import { CALL_TIMEOUT_MS, type Call, resultOf } from "./calls.ts";
 import type { NamedClient } from "./client.ts";
 import { readHead, withBody } from "./record.ts";
 import { StateCodec } from "./state-codec.ts";
 import { MAX_RESETS, RESET, UNDO_RESET } from "./state-resets.ts";
+import { KEEP_ROWS } from "./stores/row-writes.ts";
 import { unknownKind } from "./stubs.ts";
+import { PendingRows } from "./tables/pending-rows.ts";
 
 /** Agents of a kind that are restarted at once. */
 const BATCH = 256;
@@ -72,6 +75,8 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     };
     const stored = isLoaded ? undefined : await this.#read(name).catch(unread);
     if (live === undefined && stored === undefined) throw this.#missing(name);
+    const details =
+      isLoaded && "value" in found.state ? await this.#parts.client.details(name) : stored?.details;
     // Clusters and leads say nothing about an agent that takes any free row.
     const { cluster, sector, lead, coordinator, ...own } = found;
     const clock = this.#parts.devices?.clockOf(name);
@@ -83,7 +88,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
       state: this.#isRemote(name)
         ? { unavailable: "it is on the device" }
         : (stored?.state ?? found.state),
-      named: { ...named, ...(stored?.facts && { stored: stored.facts }) },
+      named: { ...named, ...details, ...(stored?.facts && { stored: stored.facts }) },
     };
   }
 
@@ -212,11 +217,12 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
 
   async #read(name: string): Promise<StoredView | undefined> {
     const { store } = this.#parts.client;
-    const [{ record } = { record: undefined }] = await store.load([name]);
+    const { record, fields } = (await store.load([name]))[0] ?? {};
     if (record === undefined) return undefined;
     const { version, revision, dueMs, isBodyInStore, stateAt } = readHead(record);
     const body = isBodyInStore ? await store.loadBody(name, revision) : undefined;
-    const bytes = (body === undefined ? record : withBody(record, body)).subarray(stateAt);
+    const whole = body === undefined ? Buffer.from(record) : withBody(record, body);
+    const bytes = whole.subarray(stateAt);
     const facts = { version, revision, stateBytes: bytes.length };
     let state: Inspection["state"];
     try {
@@ -224,7 +230,18 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     } catch (error) {
       state = { unavailable: `the stored state cannot be decoded: ${thrownMessage(error, 200)}` };
     }
-    return { state, facts: { ...facts, ...(Number.isFinite(dueMs) && { dueMs }) } };
+    const outline = this.#parts.client.kinds.find((kind) => kind.name === kindOfName(name)) ?? {};
+    const agent = {
+      name,
+      fields,
+      record: whole,
+      rows: new PendingRows(KEEP_ROWS, revision),
+      awaiting: undefined,
+    };
+    const details = await detailsOf({ store, codec: this.#codec }, outline, agent).catch(
+      () => ({}),
+    );
+    return { state, details, facts: { ...facts, ...(Number.isFinite(dueMs) && { dueMs }) } };
   }
 
   async #mustExist(name: string): Promise<void> {
@@ -259,6 +276,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
 
 interface StoredView {
   readonly state: Inspection["state"];
+  readonly details: AgentDetails;
   readonly facts: StoredFacts;
 }
 

@@ -50,10 +50,15 @@ export interface RecordHead {
   readonly stateAt: number;
 }
 
+/** Whether this release can read the header of a record. */
+export function isKnownFormat(record: Uint8Array): boolean {
+  return record.length >= HEADER_BYTES && (record[0] === FORMAT || hasRows(record));
+}
+
 /** Reads a header. Throws if the bytes are not a record of this format. */
 export function readHead(bytes: Uint8Array): RecordHead {
   const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (record[0] !== FORMAT && !hasRows(record))
+  if (!isKnownFormat(record))
     throw new Error(
       `the record has format ${record[0]}, and this release reads up to ${FORMAT_WITH_ROWS}`,
     );

@@ -8,6 +8,7 @@ import type { Outbox } from "../actors/messaging/outbox.ts";
 import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { ReplyRouter } from "../actors/messaging/reply-router.ts";
 import type { TurnRunner } from "../actors/turn-runner.ts";
+import type { Log } from "../api/actor/ports.ts";
 import type { GrowingCapabilityTable } from "../coordination/capability.ts";
 import type { ArrivalPlanner } from "../operations/sector/arrival-planner.ts";
 import type { SectorCoordinator } from "../operations/sector/sector-coordinator.ts";
@@ -97,4 +98,33 @@ export function committed(thread: NamedThread): Promise<void> {
     thread.cycle.commitBetweenCycles();
     thread.context.nudge();
   });
+}
+
+/** Settles like `work`, or rejects with the result of `late` after `limitMs`. */
+export function within<T>(
+  { wheel, ports, context }: NamedThread,
+  limitMs: number,
+  work: Promise<T>,
+  late: () => Error,
+): Promise<T> {
+  if (limitMs === Number.POSITIVE_INFINITY) return work;
+  return new Promise((resolve, reject) => {
+    const onTimer = (): void => {
+      timer = 0;
+      reject(late());
+    };
+    let timer = wheel.schedule(ports.clock.nowMs() + limitMs, { onTimer }, 0);
+    context.nudge();
+    work.then(resolve, reject).finally(() => timer !== 0 && wheel.cancel(timer));
+  });
+}
+
+/** The thread's log, with an agent's name in every entry. */
+export function agentLog({ ports: { log } }: NamedThread, actor: string): Log {
+  return {
+    debug: (fields, text) => log.debug({ actor, ...fields }, text),
+    info: (fields, text) => log.info({ actor, ...fields }, text),
+    warn: (fields, text) => log.warn({ actor, ...fields }, text),
+    error: (fields, text) => log.error({ actor, ...fields }, text),
+  };
 }

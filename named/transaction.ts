@@ -1,6 +1,7 @@
 import type { AgentCell } from "../actors/cell.ts";
 import type { PendingSend } from "../actors/commit.ts";
 import { MeshError } from "../api/actor/errors.ts";
+import type { RunningStep } from "../api/named/steps.ts";
 import type { Activation } from "./activation.ts";
 import type { CallHeader } from "./call-header.ts";
 import type { Call } from "./calls.ts";
@@ -30,6 +31,13 @@ export interface Steps {
   reject(transaction: Transaction, call: Call, error: unknown): unknown;
 }
 
+/** What the runner needs of an action's durable steps. */
+export interface StepEnding {
+  readonly running: ReadonlySet<RunningStep>;
+  /** Deletes their results in the call's last transaction. */
+  end(last: Transaction, outcome: "committed" | "failed" | "retried"): void;
+}
+
 /** What one run of an action has changed and sent so far. */
 export class Transaction {
   readonly activation: Activation;
@@ -43,6 +51,8 @@ export class Transaction {
   newSchedule: ScheduleTable | undefined = undefined;
   sends: PendingSend[] | undefined = undefined;
   rowWrites: RowWrites | undefined = undefined;
+  rowWriteCount = 0;
+  steps: StepEnding | undefined = undefined;
   /** The JSON of the index fields that it commits. */
   fields: string | undefined = undefined;
   /** The key that the caller gave the call, which identifies it when it is repeated. */
@@ -101,6 +111,7 @@ export class Transaction {
   /** Marks the action, or the step of a stream, as over. */
   close(): void {
     this.isOver = true;
+    if (this.activation.awaiting === this) this.activation.awaiting = undefined;
     if (this.signal === undefined) this.end();
   }
 
@@ -169,6 +180,7 @@ export class Transaction {
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
     this.#rowBytes = bytes;
+    this.rowWriteCount++;
     this.rowWrites = writes.set(key, value);
   }
 

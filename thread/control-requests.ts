@@ -111,6 +111,7 @@ export type Request =
   | { readonly verb: "flush-named"; readonly isFinal: boolean }
   | ListNamedRequest
   | SyncIndexRequest
+  | { readonly verb: "inspect-named"; readonly name: string }
   | LoadDevicesRequest
   | ListUnreachedRequest
   | RestartRequest

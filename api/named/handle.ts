@@ -48,7 +48,9 @@ export type ArgumentsOf<Action> = Action extends (ctx: never, ...args: infer Arg
     ? undefined extends SchemaInput<Schema>
       ? [input?: SchemaInput<Schema>]
       : [input: SchemaInput<Schema>]
-    : Action extends { prepare(ctx: never, ...args: infer Args): unknown }
+    : Action extends
+          | { prepare(ctx: never, ...args: infer Args): unknown }
+          | { read(ctx: never, ...args: infer Args): unknown }
       ? Args
       : never;
 
@@ -57,7 +59,9 @@ export type ResultOf<Action> = Action extends (...args: never[]) => infer Result
   ? Awaited<Result>
   : Action extends { run(...args: never[]): infer Result }
     ? Awaited<Result>
-    : Action extends { act(...args: never[]): infer Result }
+    : Action extends
+          | { act(...args: never[]): infer Result }
+          | { read(...args: never[]): infer Result }
       ? Awaited<Result>
       : never;
 

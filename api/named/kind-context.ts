@@ -14,7 +14,8 @@ import type {
 } from "./handle.ts";
 import type { Kind } from "./kind.ts";
 import type { Llm } from "./llm.ts";
-import type { TablesOf } from "./tables.ts";
+import type { StepContext, StepOptions } from "./steps.ts";
+import type { ReadonlyTablesOf, TablesOf } from "./tables.ts";
 
 /**
  * Declare `kinds` here to pass a kind's name to `ctx.get` in TypeScript.
@@ -143,6 +144,18 @@ export interface KindContext<
   readonly schedule: Schedule<Name>;
   readonly tables: TablesOf<Declared["tables"]>;
   readonly caller: CallOrigin;
+  /** For resources such as sockets. It begins empty at each load, and is neither stored nor rolled back. */
+  // biome-ignore lint/suspicious/noExplicitAny: it holds whatever `onLoad` puts there
+  local: Record<string, any>;
+  /**
+   * Runs `run`, and stores its result before it resolves to a copy. When the call runs again after a crash, a finished
+   * step returns that result without running. Rejects with the last error, MESH_STEP_ORDER, MESH_STEP_NAME or MESH_STEP_LIMIT.
+   */
+  step<Result>(
+    name: string,
+    run: (step: StepContext) => Result,
+    options?: StepOptions,
+  ): Promise<Awaited<Result>>;
   /** Sends an event to the agent's subscribers after the commit. */
   emit(...event: EmitArguments<Declared["events"]>): void;
   /** The mesh's language model. Throws MESH_NO_LLM if it has none. Model calls are not rolled back. */
@@ -186,4 +199,20 @@ export interface KindContext<
   sleep(delayMs: number): Promise<void>;
   /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */
   destroy(): void;
+}
+
+/** What a `read` action and `onUnload` get: the agent as of its last commit. A change throws MESH_READ_ONLY. */
+export interface ReadContext<State = unknown, Tables = unknown>
+  extends Pick<KindContext, "kind" | "key" | "address" | "caller" | "local" | "clock" | "log"> {
+  readonly state: State;
+  readonly tables: ReadonlyTablesOf<Tables>;
+}
+
+/** What `onLoad` gets. */
+export interface LoadContext<State = unknown, Tables = unknown> extends ReadContext<State, Tables> {
+  /**
+   * Queues a call of one of the agent's own actions, also later, from a listener. A crash loses it. Returns false if it
+   * was refused, or the agent has been unloaded.
+   */
+  send(action: string, ...args: unknown[]): boolean;
 }

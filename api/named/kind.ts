@@ -1,12 +1,12 @@
 import { InvalidOptionError } from "../actor/errors.ts";
 import type { CheckedFunction, PlainAction } from "./action-types.ts";
-import type { Declarations, KindContext } from "./kind-context.ts";
+import type { Declarations, KindContext, LoadContext, ReadContext } from "./kind-context.ts";
 import type { IndexFields } from "./queries.ts";
 import type { SchemaOutput } from "./standard-schema.ts";
 
 /** Identifies a kind even when its module has imported another copy of this package. */
 const BRAND = Symbol.for("mesh-30k.kind");
-const HOOKS = ["index", "onSubscribe", "onUnsubscribe"] as const;
+const HOOKS = ["index", "onLoad", "onUnload", "onSubscribe", "onUnsubscribe"] as const;
 /** The name of a table or an event. The runtime's own begin with `#`. */
 const DECLARED_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
 const FIELDS: readonly string[] = [
@@ -39,6 +39,10 @@ export interface Kind<
   readonly tables?: Tables;
   /** The fields by which `find` and `where` select agents. It must depend only on the state. If it throws, the action fails. */
   index?(state: NoInfer<State>): Fields;
+  /** Runs before the first action after each load, to fill `ctx.local`. If it throws or takes 30 s, that call fails. */
+  onLoad?(ctx: NoInfer<LoadContext<State, Tables>>): unknown;
+  /** Runs when the agent is unloaded, restarted or moved, or the mesh stops; not after a crash. */
+  onUnload?(ctx: NoInfer<ReadContext<State, Tables>>): unknown;
   /** The events that its actions emit, by name; each made by `event()`. */
   readonly events?: Events;
   /** A transaction that runs for each new subscriber. If it throws, the subscription is refused. */
@@ -100,6 +104,13 @@ export type ActionsOf<State, Schemas, Name, Actions, Declared extends Declaratio
     | {
         readonly input: Schemas[Each];
         run: CheckedFunction<State, Name, Actions, Declared, [input: SchemaOutput<Schemas[Each]>]>;
+      }
+    | {
+        readonly input?: Schemas[Each];
+        read(
+          ctx: ReadContext<State, Declared["tables"]>,
+          ...args: unknown extends Schemas[Each] ? never[] : [input: SchemaOutput<Schemas[Each]>]
+        ): unknown;
       }
     | Record<"prepare" | "act", CheckedFunction<State, Name, Actions, Declared>>;
 };
@@ -201,8 +212,16 @@ function checkAction(name: string, action: unknown): void {
   if (RESERVED_ACTIONS.includes(name))
     throw invalid("actions", name, `a name other than ${RESERVED_ACTIONS.join(", ")}`);
   if (typeof action === "function") return;
-  const { input, run, prepare, act } = Object(action);
-  if (run === undefined && (prepare ?? act) !== undefined) {
+  const { input, run, prepare, act, read } = Object(action);
+  if (read !== undefined) {
+    if (typeof read !== "function" || isGenerator(read) || (run ?? prepare ?? act) !== undefined)
+      throw invalid(
+        `actions.${name}`,
+        action,
+        "{ read } or { input, read }, where read is no generator",
+      );
+    if (input === undefined) return;
+  } else if (run === undefined && (prepare ?? act) !== undefined) {
     for (const [part, value] of Object.entries({ prepare, act }))
       if (typeof value !== "function" || isGenerator(value))
         throw invalid(`actions.${name}.${part}`, value, "a function that is no generator");

@@ -1,5 +1,7 @@
 import type { ClientPort } from "./client-port.ts";
 import type { CallOptions, NamedAccess, OneWayOptions } from "./handle.ts";
+import type { Match } from "./queries.ts";
+import type { RunningStep } from "./steps.ts";
 
 /** What a thread that does not load the kinds' module knows of an action. */
 export interface ActionOutline {
@@ -9,6 +11,8 @@ export interface ActionOutline {
   readonly validated: boolean;
   /** It has `prepare` and `act`. */
   readonly prepares?: true;
+  /** It is a `read` action. */
+  readonly reads?: true;
 }
 
 /** A kind and its actions. */
@@ -20,6 +24,8 @@ export interface KindOutline {
   readonly index?: readonly string[];
   /** The names of its tables, if it has any. */
   readonly tables?: readonly string[];
+  /** It has `onUnload`. */
+  readonly unloads?: true;
   /** The names of its events, if it has any. */
   readonly events?: readonly string[];
   /** The default timeout of calls, ms, if it is longer than usual because actions may wait for a language model. */
@@ -49,8 +55,27 @@ export interface StoredFacts {
   readonly dueMs?: number;
 }
 
+/** What a named agent has besides its state. Each list has at most 10 items, and is absent if empty. */
+export interface AgentDetails {
+  readonly fields?: Match["fields"];
+  /** The rows with the highest keys, printed. */
+  readonly tables?: readonly {
+    readonly name: string;
+    readonly rows: readonly (readonly [key: string, value: string])[];
+    readonly hasMore: boolean;
+  }[];
+  /** The earliest scheduled calls, with their arguments printed. `dueMs` is in ms since the epoch. */
+  readonly schedule?: readonly {
+    readonly id: number;
+    readonly action: string;
+    readonly dueMs: number;
+    readonly args: string;
+  }[];
+  readonly steps?: readonly RunningStep[];
+}
+
 /** The part of an inspection that only named agents have. */
-export interface NamedInspection {
+export interface NamedInspection extends AgentDetails {
   readonly kind: string;
   readonly key: string;
   /** False if it is only stored. It then has no counters or measurements, and counts as offline. */

@@ -50,3 +50,10 @@ export type TablesOf<Declared> = {
     ? Table<Key, Value>
     : never;
 };
+
+/** The same in a `read` action. */
+export type ReadonlyTablesOf<Declared> = {
+  readonly [Name in keyof Declared]: Declared[Name] extends TableType<infer Key, infer Value>
+    ? ReadonlyTable<Key, Value>
+    : never;
+};

@@ -5,6 +5,7 @@ import type { BacklogAnswer } from "./backlog-process.ts";
 import type { EveryAnswer, EveryQuestion } from "./every-process.ts";
 import type { StartAnswer, StartQuestion } from "./start-process.ts";
 import type { StoredAnswer } from "./stored-process.ts";
+import { TABLES } from "./tables.ts";
 import { NAMED_WORKLOADS } from "./workloads.ts";
 
 const TICKING: EveryQuestion = {
@@ -71,6 +72,7 @@ async function every(measured: Measured): Promise<void> {
 /** The benchmarks of named agents. */
 export const NAMED: readonly Bench[] = [
   ...NAMED_WORKLOADS,
+  ...TABLES,
   {
     name: "named.every",
     question: "How many ticks of mesh.every do named agents miss at ten a second, once warm?",

@@ -1,7 +1,8 @@
-import { setMaxListeners } from "node:events";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { Llm, LlmEvent, LlmRequest, LlmResult, LlmStream } from "../../api/named/llm.ts";
+import { linked } from "../linked-signal.ts";
+import type { CallSteps } from "../steps/call-steps.ts";
 import type { Transaction } from "../transaction.ts";
 import type { ThreadModel } from "./thread-model.ts";
 import { runToolLoop } from "./tool-loop.ts";
@@ -14,6 +15,7 @@ export function actionLlm(
   ctx: KindContext,
   transaction: Transaction,
   model: ThreadModel | undefined,
+  steps: CallSteps | undefined,
 ): Llm {
   if (model === undefined) {
     const text =
@@ -37,7 +39,7 @@ export function actionLlm(
     };
     transaction.openWaits++;
     try {
-      return yield* runToolLoop({ ctx, client, call, isStreamed }, request);
+      return yield* runToolLoop({ ctx, client, call, steps, isStreamed }, request);
     } finally {
       transaction.endWait();
       cancel();
@@ -52,26 +54,6 @@ export function actionLlm(
       return result as never;
     },
     stream: (request) => withResult(run(request, true)) as never,
-  };
-}
-
-/** A signal that aborts with the first of `sources`, or by `cancel`. `AbortSignal.any` leaks on Node 20. */
-function linked(sources: readonly (AbortSignal | undefined)[]): {
-  readonly signal: AbortSignal;
-  cancel(): void;
-} {
-  const controller = new AbortController();
-  const onAbort = ({ target }: Event): void => controller.abort((target as AbortSignal).reason);
-  for (const source of sources) source?.throwIfAborted();
-  // Each running tool and request adds a listener, and Node warns from the eleventh.
-  setMaxListeners(0, controller.signal, ...sources.filter((source) => source !== undefined));
-  for (const source of sources) source?.addEventListener("abort", onAbort);
-  return {
-    signal: controller.signal,
-    cancel() {
-      for (const source of sources) source?.removeEventListener("abort", onAbort);
-      controller.abort();
-    },
   };
 }
 

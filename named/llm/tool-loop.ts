@@ -1,10 +1,12 @@
 /** One request of `ctx.llm`: model calls and tool calls in turn, until the model gives a final answer. */
+
 import type { ModelCall, ModelClient } from "../../adapters/llm/model-client.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { LlmAnswer, LlmChatMessage, LlmMessage } from "../../api/mesh/llm-api.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { LlmEvent, LlmRequest, LlmResult } from "../../api/named/llm.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
+import type { CallSteps } from "../steps/call-steps.ts";
 import { ModelSchema } from "./model-schema.ts";
 import { Toolbox, type ToolCall } from "./toolbox.ts";
 
@@ -19,6 +21,8 @@ export interface LoopParts {
   readonly ctx: KindContext;
   readonly client: ModelClient;
   readonly call: ModelCall;
+  /** Only for a call that runs again after a crash. */
+  readonly steps: CallSteps | undefined;
   /** Without it no text is reported, so an answer that breaks off can be retried. */
   readonly isStreamed: boolean;
 }
@@ -52,7 +56,7 @@ export async function* runToolLoop(
     const isEnforced = declarations.length === 0 || misfits > (hasUsedTools ? 0 : 1);
     const wanted = schema && askForOutput(message, schema, isEnforced, misfits > 0);
     const modelCall = { ...call, output: wanted, omitsToolDeltas: true };
-    const answer = yield* askModel({ ...parts, call: modelCall }, message);
+    const answer = yield* askOnce({ ...parts, call: modelCall }, message);
     const { text, finish, refusal, toolCalls = [] } = answer;
     spent.promptTokens += answer.promptTokens;
     spent.completionTokens += answer.completionTokens;
@@ -66,7 +70,9 @@ export async function* runToolLoop(
       for (const { id, name, input } of toolCalls) yield { type: "tool-call", id, name, input };
       call.signal.throwIfAborted();
       ctx.waitsFor(`tools: ${namesOf(toolCalls)}`);
-      const results = await untilAborted(toolbox.run(toolCalls, call.signal), [call.signal]);
+      const results = await untilAborted(toolbox.run(toolCalls, call.signal, parts.steps), [
+        call.signal,
+      ]);
       for (const { id, content } of results)
         messages.push({ role: "tool", tool_call_id: id, content });
       yield* results;
@@ -87,6 +93,21 @@ export async function* runToolLoop(
     misfits++;
     yield { type: "invalid-output", problem };
   }
+}
+
+async function* askOnce(
+  parts: LoopParts,
+  message: LlmMessage,
+): AsyncGenerator<LlmEvent, Answer, void> {
+  const step = await parts.steps?.automatic<Answer>("model", [message, parts.call.output]);
+  if (step?.earlier !== undefined) {
+    if (parts.isStreamed && step.earlier.text !== "")
+      yield { type: "text", text: step.earlier.text };
+    return step.earlier;
+  }
+  const answer = yield* askModel(parts, message);
+  await step?.store(answer);
+  return answer;
 }
 
 async function* askModel(

@@ -5,6 +5,7 @@ import type { Kind } from "../../api/named/kind.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { LlmEvent } from "../../api/named/llm.ts";
 import type { ActionTool, FunctionTool, ToolCallContext } from "../../api/named/llm-tools.ts";
+import type { CallSteps } from "../steps/call-steps.ts";
 import { ModelSchema } from "./model-schema.ts";
 
 /** A call as the model wrote it. */
@@ -49,21 +50,25 @@ export class Toolbox {
   }
 
   /** Runs the calls of one answer at once. Their errors are results; rejects only if the action has ended. */
-  run(calls: readonly ToolCall[], signal: AbortSignal): Promise<ToolResult[]> {
+  run(calls: readonly ToolCall[], signal: AbortSignal, steps?: CallSteps): Promise<ToolResult[]> {
     return Promise.all(
-      calls.map(async (call, index) => {
-        const head = { type: "tool-result", id: call.id, name: call.name } as const;
-        try {
-          if (index >= MAX_CALLS)
-            throw new Error(`at most ${MAX_CALLS} tool calls are run at once`);
-          return { ...head, content: cut(textOf(await this.#call(call, signal))), isError: false };
-        } catch (error) {
-          const { code, message = error } = Object(error);
-          if (code === "MESH_ACTION_ENDED") throw error;
-          return { ...head, content: cut(`Error: ${textOf(message)}`), isError: true };
-        }
+      calls.map((call, index) => {
+        const run = (): Promise<ToolResult> => this.#resultOf(call, index, signal);
+        return steps?.tool(`tool ${call.name}`, [call.id, call.arguments], run) ?? run();
       }),
     );
+  }
+
+  async #resultOf(call: ToolCall, index: number, signal: AbortSignal): Promise<ToolResult> {
+    const head = { type: "tool-result", id: call.id, name: call.name } as const;
+    try {
+      if (index >= MAX_CALLS) throw new Error(`at most ${MAX_CALLS} tool calls are run at once`);
+      return { ...head, content: cut(textOf(await this.#call(call, signal))), isError: false };
+    } catch (error) {
+      const { code, message = error } = Object(error);
+      if (code === "MESH_ACTION_ENDED") throw error;
+      return { ...head, content: cut(`Error: ${textOf(message)}`), isError: true };
+    }
   }
 
   async #call({ id, name, arguments: text }: ToolCall, signal: AbortSignal): Promise<unknown> {

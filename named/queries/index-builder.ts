@@ -3,6 +3,7 @@ import type { IndexProgress, SyncIndexRequest } from "../../thread/control-reque
 import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { Directory } from "../directory.ts";
+import { isKnownFormat } from "../record.ts";
 import type { StoreAccess, StoredAgent } from "../store.ts";
 import type { StoredContents } from "../stored-contents.ts";
 import { type NamedThread, pause, retryDelayMs, thawed } from "../thread.ts";
@@ -120,7 +121,7 @@ export class IndexBuilder {
     );
     const outdated: StoredAgent[] = [];
     for (const agent of await store.load(own)) {
-      if (agent === undefined) continue;
+      if (agent?.record === undefined || !isKnownFormat(agent.record)) continue;
       const { fields } = await contents.of(agent, this.#kind);
       if (fields !== agent.fields) outdated.push({ ...agent, fields });
     }

@@ -106,6 +106,8 @@ export class ControlHandler {
         return this.#dispatcher.sectorCoordinator.devices?.listUnreached(request);
       case "sync-index":
         return this.#dispatcher.hooks.named?.syncIndex(request);
+      case "inspect-named":
+        return this.#dispatcher.hooks.named?.details(request.name);
       case "flush-named":
         return this.#dispatcher.hooks.named?.flush(request.isFinal);
       case "renew":

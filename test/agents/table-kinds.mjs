@@ -1,9 +1,10 @@
-import { table } from "../../dist/api/named/tables.js";
-import { defineKind } from "../../dist/index.js";
+import { appendFileSync, existsSync } from "node:fs";
+import { defineKind, table } from "../../dist/index.js";
 
 export const book = defineKind({
   state: () => ({ count: 0 }),
   tables: { rows: table(), other: table() },
+  index: (state) => state,
   idleMs: 30,
   actions: {
     /** Sets `[key, value]`, deletes `[key]`, and then lists. */
@@ -22,6 +23,12 @@ export const book = defineKind({
     },
     async scribble(ctx, key) {
       (await ctx.tables.rows.get(key)).fill(0);
+    },
+    /** Adds a byte to the file `log` in a step, and a row once the file `gate` exists. */
+    async work(ctx, log, gate) {
+      await ctx.step("log", () => appendFileSync(log, "x"));
+      while (!existsSync(gate)) await ctx.sleep(50);
+      ctx.tables.rows.set(++ctx.state.count, "done");
     },
     touch: (ctx) => ++ctx.state.count,
     get: (ctx, key) => ctx.tables.rows.get(key),

@@ -23,6 +23,13 @@ test("rooms: devices report to their rooms, and rooms to the building", () => {
   assert.equal(run("rooms"), "kitchen 23, cellar 11, mean 17\n");
 });
 
+test("orders: a small one ships, a large one is approved first, and a declined one ends", () => {
+  assert.equal(
+    run("orders"),
+    "small: placed, shipped\nlarge: placed, awaiting approval, shipped\nhuge: placed, declined\n",
+  );
+});
+
 test("http-worker: 40 agents are a worker at the edge, which answers READY and CONFLICT", () => {
   const story = run("http-worker");
   assert.match(story, /READY .*fahrenheit: 68/);

@@ -65,9 +65,12 @@ test.each([
   expect(ended.code).toBe(code);
 });
 
-test.each(["rooms", "planner"])("the test of examples/%s passes in node:test", async (name) => {
-  const file = join(ROOT, `examples/${name}/kinds.test.js`);
-  const { code, stdout } = await projectWith({}).node("--test", "--test-reporter=tap", file);
-  expect(stdout).toMatch(/^# pass 2$/m);
-  expect(code).toBe(0);
-});
+test.each(["rooms", "planner", "orders"])(
+  "the test of examples/%s passes in node:test",
+  async (name) => {
+    const file = join(ROOT, `examples/${name}/kinds.test.js`);
+    const { code, stdout } = await projectWith({}).node("--test", "--test-reporter=tap", file);
+    expect(stdout).toMatch(/^# pass 2$/m);
+    expect(code).toBe(0);
+  },
+);

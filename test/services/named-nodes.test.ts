@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { schemaSql } from "../../conflicts/store/postgres-schema.ts";
 import { readStore } from "../../conflicts/store/store-plan.ts";
-import { createMesh } from "../../dist/index.js";
+import { createMesh, readCut } from "../../dist/index.js";
 import { AGENTS_SCHEMA } from "../../named/stores/postgres-schema.ts";
 import { PostgresStore } from "../../named/stores/postgres-store.ts";
 import { Bank } from "../support/bank.ts";
@@ -143,6 +143,51 @@ test("a fan-out into blocked agents delays no other agent on either node, and dr
   writeFileSync(gate, "");
   await until("all documents", async () => (await kept(two)).every((each) => each >= 40), 120_000);
   expect(await kept(one)).toEqual(keys.map(() => 40));
+}, 240_000);
+
+test("rows, index fields and finished steps move between nodes, and are in their frozen file", async () => {
+  const nats = await NatsServer.start();
+  onTestFinished(() => nats.stop());
+  const [root, mesh] = [temporaryDirectory(), `mesh-${meshes++}`];
+  const common = {
+    kinds: new URL("../agents/table-kinds.mjs", import.meta.url),
+    workers: 1,
+    log: "silent",
+  };
+  const start = (name) =>
+    createMesh({
+      ...{ ...common, maxActive: 200, dataDir: join(root, name) },
+      store: { ...storeOption(), node: `${mesh}-${name}` },
+      nodes: { join: nats.url, mesh, secret: "the same for all nodes, ".repeat(2), name },
+    });
+  const sizes = async (node, count) => [
+    ...(await node.all("book", { where: { count } }).sizes()).values.values(),
+  ];
+  const [log, gate] = [join(root, "steps"), join(root, "gate")];
+  writeFileSync(log, "");
+  await using one = await start("one");
+  for (let i = 0; i < 12; i++) {
+    await one.get("book", `b${i}`).fill(50, 100);
+    await one.get("book", `b${i}`, { oneWay: true }).work(log, gate);
+  }
+  await until("the steps", () => readFileSync(log).length === 12, 60_000);
+  await using two = await start("two");
+  await until(
+    "sectors on both",
+    () => two.status().nodes.nodes.filter(({ sectors }) => sectors > 0).length === 2,
+    90_000,
+  );
+  writeFileSync(gate, "");
+  await until("the calls", async () => (await sizes(two, 51)).length === 12, 90_000);
+  await one.stop();
+  expect(await sizes(two, 51)).toEqual(Array(12).fill([51, 51]));
+  expect(readFileSync(log).length).toBe(12);
+  await two.freeze("all", { file: join(root, "frozen.mesh") });
+  await using copy = await createMesh({
+    ...common,
+    from: await readCut(join(root, "frozen.mesh")),
+  });
+  expect(await sizes(copy, 51)).toEqual(Array(12).fill([51, 51]));
 }, 240_000);
 
 describe("bank transfers", () => {

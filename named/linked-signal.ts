@@ -1,0 +1,21 @@
+import { setMaxListeners } from "node:events";
+
+/** A signal that aborts with the first of `sources`, or by `cancel`. `AbortSignal.any` leaks on Node 20. */
+export function linked(sources: readonly (AbortSignal | undefined)[]): {
+  readonly signal: AbortSignal;
+  cancel(reason?: unknown): void;
+} {
+  const controller = new AbortController();
+  const onAbort = ({ target }: Event): void => controller.abort((target as AbortSignal).reason);
+  for (const source of sources) source?.throwIfAborted();
+  // Each running tool and request adds a listener, and Node warns from the eleventh.
+  setMaxListeners(0, controller.signal, ...sources.filter((source) => source !== undefined));
+  for (const source of sources) source?.addEventListener("abort", onAbort);
+  return {
+    signal: controller.signal,
+    cancel(reason) {
+      for (const source of sources) source?.removeEventListener("abort", onAbort);
+      controller.abort(reason);
+    },
+  };
+}

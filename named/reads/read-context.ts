@@ -1,0 +1,138 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { CallOrigin, ReadContext } from "../../api/named/kind-context.ts";
+import type { Activation } from "../activation.ts";
+import { type CallHeader, fieldsOf } from "../call-header.ts";
+import type { ActionFunction } from "../catalog.ts";
+import { stateAt } from "../record.ts";
+import { openTables, type TableParts, type TableScope } from "../tables/agent-table.ts";
+import { agentLog, type NamedThread } from "../thread.ts";
+
+/** V8's errors for a change of a frozen object. */
+const FROZEN = /read only property|not extensible|Cannot delete property/;
+
+/** What the contexts of a thread share. */
+export interface ReadParts extends TableParts {
+  readonly thread: NamedThread;
+}
+
+/** Frozen states, so that a read costs what it touches. */
+const frozenStates = new WeakMap<Buffer, { readonly revision: number; readonly state: unknown }>();
+
+/** The `ctx` of a `read` action or a hook: what the agent has committed. */
+export class CommittedContext implements ReadContext {
+  readonly #parts: ReadParts;
+  readonly #activation: Activation;
+  readonly #header: CallHeader | undefined;
+  #state: unknown;
+
+  constructor(parts: ReadParts, activation: Activation, header?: CallHeader) {
+    this.#parts = parts;
+    this.#activation = activation;
+    this.#header = header;
+  }
+
+  get kind(): string {
+    return this.#activation.kind?.name as string;
+  }
+
+  get key(): string {
+    return this.#activation.key;
+  }
+
+  get address(): string {
+    return this.#activation.name;
+  }
+
+  get state(): unknown {
+    this.#state ??= this.#committedState();
+    return this.#state;
+  }
+
+  set state(_: unknown) {
+    throw readOnly(this.address, "change the state");
+  }
+
+  get tables(): object {
+    const scope: TableScope = {
+      activation: this.#activation,
+      writeRow: () => {
+        throw readOnly(this.address, "change a table");
+      },
+    };
+    return openTables(this.#parts, scope, this.#activation.kind?.definition.tables);
+  }
+
+  get local(): Activation["local"] {
+    return this.#activation.local;
+  }
+
+  set local(local: Activation["local"]) {
+    this.#activation.local = local;
+  }
+
+  get caller(): CallOrigin {
+    const { user, address } = fieldsOf(this.#header);
+    return { user, ...(address !== undefined && { address }) };
+  }
+
+  get clock(): Clock {
+    return this.#parts.thread.ports.clock;
+  }
+
+  get log(): Log {
+    return agentLog(this.#parts.thread, this.address);
+  }
+
+  #committedState(): unknown {
+    const { record, revision, kind, key } = this.#activation;
+    const { codec } = this.#parts;
+    const known = record && frozenStates.get(record);
+    if (known?.revision === revision) return known.state;
+    const state = record
+      ? codec.decode(record.subarray(stateAt(record)))
+      : codec.clone(kind?.definition.state(key));
+    if (freeze(state) && record) frozenStates.set(record, { revision, state });
+    return state;
+  }
+}
+
+for (const member of "schedule emit step llm get all delegate ask tell sleep destroy".split(" "))
+  Object.defineProperty(CommittedContext.prototype, member, {
+    get(this: CommittedContext): never {
+      throw readOnly(this.address, `use ctx.${member}`);
+    },
+  });
+
+/** Calls a `read` action or a hook, and reports a change of the frozen state as MESH_READ_ONLY. */
+export function runRead(
+  read: ActionFunction,
+  ctx: CommittedContext,
+  args: readonly unknown[],
+): unknown {
+  const fail = (error: unknown): never => {
+    throw error instanceof TypeError && FROZEN.test(error.message)
+      ? readOnly(ctx.address, `change the state (${error.message})`)
+      : error;
+  };
+  try {
+    const result = read(ctx as never, ...args);
+    return result instanceof Promise ? result.catch(fail) : result;
+  } catch (error) {
+    return fail(error);
+  }
+}
+
+function readOnly(name: string, what: string): MeshError {
+  return new MeshError(
+    "MESH_READ_ONLY",
+    `${name}: read, onLoad and onUnload cannot ${what}; use a plain action`,
+  );
+}
+
+/** Freezes deeply. False if a part cannot be frozen, such as a Map, so that the value must not be shared. */
+function freeze(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return false;
+  return Object.isFrozen(value) || Object.values(Object.freeze(value)).map(freeze).every(Boolean);
+}

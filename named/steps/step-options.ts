@@ -1,0 +1,27 @@
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { StepOptions } from "../../api/named/steps.ts";
+
+const MAX_NAME_LENGTH = 1024;
+/** The numeric options, with their least values. */
+const LEAST = new Map(Object.entries({ attempts: 1, backoffMs: 0, maxBackoffMs: 0, timeoutMs: 1 }));
+
+/** Throws InvalidOptionError for a wrong argument of `ctx.step`. */
+export function checkStep(name: unknown, run: unknown, options: StepOptions): void {
+  if (typeof name !== "string" || name === "" || name.length > MAX_NAME_LENGTH)
+    throw new InvalidOptionError("step: name", name, `text of 1 to ${MAX_NAME_LENGTH} characters`);
+  const invalid = (field: string, value: unknown, expected: string): Error =>
+    new InvalidOptionError(`step ${JSON.stringify(name)}: ${field}`, value, expected);
+  if (typeof run !== "function") throw invalid("run", run, "a function, such as () => fetch(url)");
+  if (typeof options !== "object" || options === null)
+    throw invalid("options", options, "an object, such as { attempts: 3 }");
+  for (const [field, value] of Object.entries(options)) {
+    const least = LEAST.get(field);
+    if (value === undefined) continue;
+    if (field === "retryIf") {
+      if (typeof value !== "function") throw invalid(field, value, "a function of the error");
+    } else if (least === undefined)
+      throw invalid("option", field, `one of ${[...LEAST.keys()].join(", ")}, retryIf`);
+    else if (typeof value !== "number" || !(value >= least))
+      throw invalid(field, value, `a number from ${least} up`);
+  }
+}

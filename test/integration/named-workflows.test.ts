@@ -1,0 +1,70 @@
+// Tables, queries and steps under random faults, in frozen files, and in data that an earlier release has stored.
+import { cpSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { expect, test } from "vitest";
+import { readCut } from "../../dist/index.js";
+import { testMesh } from "../../dist/testing/index.js";
+import * as kinds from "../../examples/orders/kinds.js";
+import { payments } from "../../examples/orders/payments.js";
+import { until } from "../support/mesh.ts";
+import { startNamed, temporaryDirectory } from "../support/named.ts";
+
+const FIRST_SEED = Number(process.env.SEED ?? 1);
+
+test.each([0, 1, 2])(
+  "orders take effect once while workers and the process die (%i)",
+  async (run) => {
+    const mesh = await testMesh({
+      kinds,
+      seed: FIRST_SEED * 3 + run,
+      faults: "storm",
+      log: "silent",
+    });
+    const persist = (call) =>
+      call().catch((error) =>
+        error.code === "MESH_STOPPED" ? persist(call) : Promise.reject(error),
+      );
+    payments.ledger.clear();
+    await persist(() => mesh.get("stock", "desk", { idempotencyKey: "fill" }).add(100));
+    for (let i = 0; i < 60; i++) {
+      await persist(() => mesh.get("order", `o${i}`).place("desk", [100, 80_000, 2e6][i % 3]));
+      await mesh.advance(i % 7);
+    }
+    await mesh.endFaults();
+    await mesh.advance(3 * 86_400_000);
+    const lengths = { shipped: 2, declined: 2, refunded: 4 };
+    for (const [status, length] of Object.entries(lengths)) {
+      const { values } = await mesh.all("order", { where: { status } }).history();
+      expect([...values.values()].map((history) => history.length)).toEqual(Array(20).fill(length));
+    }
+    expect([await mesh.get("stock", "desk").count(), payments.ledger.size]).toEqual([80, 60]);
+    await mesh.stop();
+  },
+);
+
+test.each(["data", "frozen.mesh"])(
+  "rows, fields and a finished step are read from the fixture %s",
+  async (name) => {
+    const fixture = (path) => fileURLToPath(new URL(`../fixtures/tables/${path}`, import.meta.url));
+    const dataDir = temporaryDirectory();
+    if (name === "data") cpSync(fixture(name), dataDir, { recursive: true });
+    const from = name === "data" ? {} : { from: await readCut(fixture(name)) };
+    await using mesh = await startNamed({
+      kinds: fixture("kinds.mjs"),
+      dataDir,
+      workers: 1,
+      ...from,
+    });
+    const diary = mesh.get("diary", "a");
+    await until("the interrupted call", async () => (await diary.lines()).length === 3);
+    expect(await diary.lines()).toEqual([
+      [1, "stored"],
+      [2, "journaled"],
+      [3, "first run"],
+    ]);
+    expect((await mesh.find("diary", { count: 1 }).next()).value).toEqual({
+      key: "b",
+      fields: { count: 1 },
+    });
+  },
+);
