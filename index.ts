@@ -186,7 +186,7 @@ export {
   type MessageChange,
 } from "./persistence/freeze/cut-diff.ts";
 export { readCut, writeCut } from "./persistence/freeze/cut-file.ts";
-export { notifyReady } from "./platform/service-manager.ts";
+export { notifyReady } from "./platform/deploys.ts";
 export type { CloseReason } from "./protocol/frames.ts";
 export { type AskLlmOptions, askLlm } from "./runtime/ask-llm.ts";
 export { createMesh } from "./runtime/create-mesh.ts";

@@ -6,7 +6,7 @@ import type { Cut } from "../api/mesh/cut.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { countNamed } from "../named/cut-counts.ts";
 import { countStates } from "../persistence/freeze/cut-states.ts";
-import { defaultDataWaitMs, notifyReady, whenFree } from "../platform/service-manager.ts";
+import { defaultDataWaitMs, notifyReady, whenFree } from "../platform/deploys.ts";
 import { renderReload } from "./catalog/reload-command.ts";
 import type { ClientPlan, ClientServer } from "./client-server.ts";
 import { type FrontEnd, say } from "./command/front-end.ts";

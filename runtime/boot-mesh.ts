@@ -6,7 +6,7 @@ import { topologyFrom } from "../persistence/freeze/cut-topology.ts";
 import { assertUnlocked, openJournal } from "../persistence/journal/journal.ts";
 import { sizeOfJournal } from "../persistence/journal/journal-size.ts";
 import { systemClock } from "../platform/clock.ts";
-import { whenFree } from "../platform/service-manager.ts";
+import { whenFree } from "../platform/deploys.ts";
 import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
 import { isReadyMade } from "./config/agent-modules.ts";
 import { withNamedRows } from "./config/named-topology.ts";

@@ -19,7 +19,7 @@ import { VALUE_MODES, type ValueMode } from "../../mailbox/value-rewriter.ts";
 import { spawnRowsNeeded } from "../../persistence/freeze/cut-rows.ts";
 import { topologyFrom } from "../../persistence/freeze/cut-topology.ts";
 import { systemSeed } from "../../platform/clock.ts";
-import { defaultDataWaitMs } from "../../platform/service-manager.ts";
+import { defaultDataWaitMs } from "../../platform/deploys.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 import { MAX_PAYLOAD_BYTES } from "../../thread/memory.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../trust/lanes/trust-plan.ts";

@@ -33,6 +33,7 @@ async function bench(...args: string[]): Promise<Ended> {
 }
 
 function programsOf(bench: string): ProgramName[] {
+  if (bench.startsWith("nodes.")) return ["nats-server", "postgresql"];
   if (bench.startsWith("link.")) return ["nats-server"];
   return bench === firstPaint.name ? ["chromium"] : [];
 }

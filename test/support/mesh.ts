@@ -10,7 +10,7 @@ const built: typeof import("../../index.ts") = await import(
 const LOOK_MS = 50;
 
 /** The package's `createMesh`, but `stop` rejects if any sample showed accepted messages unaccounted for. */
-export const createMesh: typeof built.createMesh = async (options) =>
+export const createMesh = async (options: MeshOptions): Promise<Mesh> =>
   accountedFor(await built.createMesh(options));
 
 function accountedFor(mesh: Mesh): Mesh {
