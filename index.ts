@@ -144,6 +144,8 @@ export type {
   Declarations,
   EmitOptions,
   KindContext,
+  LoadContext,
+  ReadContext,
   Register,
   Schedule,
   ScheduledCall,
@@ -162,12 +164,14 @@ export {
 export type * from "./api/named/mqtt.ts";
 export type {
   ActionOutline,
+  AgentDetails,
   KindCounts,
   KindOutline,
   NamedAgents,
 } from "./api/named/named-agents.ts";
 export type * from "./api/named/queries.ts";
 export type { StandardSchema } from "./api/named/standard-schema.ts";
+export type * from "./api/named/steps.ts";
 export * from "./api/named/tables.ts";
 export type * from "./clients/api.ts";
 export { attachMesh } from "./clients/attach-mesh.ts";

@@ -331,8 +331,9 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     if (!this.#mainServices.freezer.isPaused) {
       const endMs = systemClock.nowMs() + deadlineMs;
       await drain(this.#mainServices, endMs, () => this.#localDevices?.deferredMessages ?? 0);
-      if (this.dataDir !== undefined) await this.named?.stop(endMs - systemClock.nowMs());
-      else if (this.#aborts !== undefined) {
+      if (this.dataDir !== undefined || this.named?.kinds.some(({ unloads }) => unloads))
+        await this.named?.stop(endMs - systemClock.nowMs());
+      if (this.dataDir === undefined && this.#aborts !== undefined) {
         // No later start resumes these operations, so devices must not act on them.
         this.#mainServices.gathers.cancelScheduled(new MeshStoppedError());
         await this.#aborts.settled();
