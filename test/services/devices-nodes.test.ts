@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { connect } from "@nats-io/transport-node";
+import { connectNats } from "../../platform/nats-transport.ts";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { natsTransport } from "../../client/nats.ts";
@@ -30,6 +30,10 @@ const USERS = `authorization { users: [
     subscribe: ["mesh30k-join.hall.device.lamps.>"]
   } }
 ] }`;
+
+/** The mesh's own way to connect, which survives the late socket error of a server that was killed. */
+const connect = ({ url }, login = {}) =>
+  connectNats("nats", "@nats-io/transport-node", [url], login, { reconnectTimeWait: 100 });
 
 let postgres: PostgresServer;
 
@@ -89,13 +93,7 @@ test("lamps join either node, act at T, and come back after a node or the server
   const config = join(temporaryDirectory(), "nats.conf");
   writeFileSync(config, USERS);
   await using server = await NatsServer.start(["-c", config]);
-  const nats = await connect({
-    servers: server.url,
-    user: "lamp",
-    pass: "lamp",
-    maxReconnectAttempts: -1,
-    reconnectTimeWait: 100,
-  });
+  const nats = await connect(server, { user: "lamp", password: "lamp" });
   onTestFinished(() => nats.close());
   const transport = natsTransport(nats, { mesh: "hall", inbox: "lamps" });
   const flashes = new Map<string, number[]>();
@@ -183,7 +181,7 @@ test("lamps join either node, act at T, and come back after a node or the server
 
 test("every node selects offline lamps, also after a takeover, and an abort names those that it missed", async () => {
   await using server = await NatsServer.start();
-  const nats = await connect({ servers: server.url });
+  const nats = await connect(server);
   onTestFinished(() => nats.close());
   const [a, b] = [await startNode(server, "x", 0, "yard"), await startNode(server, "y", 0, "yard")];
   await until("b has sectors", () => b.ask("sectors"), PATIENCE_MS);

@@ -32,7 +32,8 @@ class Outbox:
 
     async def run(self, write: Callable[[str | bytes], Awaitable[None]]) -> None:
         """Serves one connection."""
-        self._queue = queue = asyncio.Queue()
+        self._queue = asyncio.Queue()
+        queue = self._queue
         refilled_ms = 0.0
         try:
             while True:
