@@ -62,7 +62,8 @@ export class DeviceCalls {
       return named.port.call(kind, key, action, args, settings, origin);
     };
     const row = isHandlerWaiting === undefined ? -1 : named.rowOf(address);
-    if (isHandlerWaiting === undefined || row < 0) return call();
+    // A `read` action does not wait for the agent's turn.
+    if (isHandlerWaiting === undefined || row < 0 || outline?.reads) return call();
     return this.#unlessCycle(row, { callee: `${kind}:${key}`, isWaiting: isHandlerWaiting }, call);
   }
 
