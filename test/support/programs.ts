@@ -30,7 +30,7 @@ function onPath(program: string, debianPackage: string): () => void {
 export function devicePython(): string {
   const found = ["python3", "/usr/bin/python3"].find(
     (python) =>
-      spawnSync(python, ["-c", "import websockets, cryptography, pip, setuptools, wheel"])
+      spawnSync(python, ["-c", "import websockets, cryptography, setuptools, wheel, pip"])
         .status === 0,
   );
   if (found !== undefined) return found;
