@@ -14,7 +14,7 @@ import { order } from "./table-kinds.ts";
 const ROWS = parameter("named.append rows", { smoke: 1_000, full: 1_000_000 });
 const AGENTS = parameter("named.find agents", { smoke: 1_000, full: 1_000_000 });
 const FEW_AGENTS = parameter("named.find few agents", { smoke: 200, full: 10_000 });
-const ROUNDS = parameter("named.append, find and step rounds", { smoke: 1, full: 10 });
+const ROUNDS = parameter("named.step rounds, also of append and find", { smoke: 1, full: 10 });
 /** Appends, queries or steps in one round. */
 const ROUND = 100;
 const MATCHES = 100;
