@@ -43,7 +43,14 @@ const OWN_FROM: readonly [number, number] = [22, 13];
 function ownSqlite(): OwnSqlite | undefined {
   const [major, minor] = process.versions.node.split(".").map(Number);
   if (major < OWN_FROM[0] || (major === OWN_FROM[0] && minor < OWN_FROM[1])) return undefined;
-  return process.getBuiltinModule("node:sqlite") as OwnSqlite | undefined;
+  // Loading it warns that it is experimental, in plain text on the stream of the JSON log.
+  const { emitWarning } = process;
+  process.emitWarning = () => {};
+  try {
+    return process.getBuiltinModule("node:sqlite") as OwnSqlite | undefined;
+  } finally {
+    process.emitWarning = emitWarning;
+  }
 }
 
 function packagedSqlite(): PackagedSqlite {

@@ -36,6 +36,16 @@ function problemsOf(sources: Sources): readonly string[] {
   return assert.fail("expected a ConfigError");
 }
 
+test("a file may have CR line ends", () => {
+  const [problem] = problemsOf({ yaml: "workers: 1\ragents: many\r" });
+  assert.match(problem, /^agents: .*"many".*:2/);
+});
+
+test("a no-break space in a file is named", () => {
+  const [problem] = problemsOf({ yaml: "workers: 1\nagents:\u00a010\n" });
+  assert.match(problem, /no-break space .*:2/);
+});
+
 test("a rejected object is shown without its password", () => {
   const [problem] = problemsOf({ yaml: "store:\n  host: db\n  password: hunter2" });
   assert.include(problem, '"host":"db"');

@@ -290,6 +290,17 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
     problems.push(`config: expected a readable YAML file, got ${briefly(path)}: ${why}`);
     return entries;
   }
+  // YAML counts a lone CR as a line end, and the library does not.
+  source = source.replace(/\r(?!\n)/g, "\n");
+  const pasted = source
+    .split("\n")
+    .findIndex((line) => /^ *(?:[\w-]+: *|- *)?[\u00a0\u202f]/.test(line));
+  if (pasted >= 0) {
+    problems.push(
+      `config: expected a plain space, got a no-break space (${path}:${pasted + 1}); retype it`,
+    );
+    return entries;
+  }
   // Loaded lazily: the import takes as long as a whole short command.
   const yaml = createRequire(import.meta.url)("yaml") as typeof import("yaml");
   const { isMap, isScalar } = yaml;
