@@ -1,6 +1,9 @@
 // Shared helpers for tests of a running mesh. They start it from the built package, because the test runner does not
 // transform what a worker loads.
 import type { Answer, Mesh, MeshOptions } from "../../index.ts";
+import { pause, until } from "./waiting.ts";
+
+export { pause, until };
 
 const built: typeof import("../../index.ts") = await import(
   new URL("../../dist/index.js", import.meta.url).href
@@ -69,25 +72,6 @@ export async function call(
   timeoutMs = 20_000,
 ): Promise<unknown> {
   return readyValue(await mesh.ask(target, message, { timeoutMs }));
-}
-
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}
-
-/** Waits until `probe` returns a truthy value, and returns it. Throws with the last value after `withinMs`. */
-export async function until<T>(
-  what: string,
-  probe: () => T | Promise<T>,
-  withinMs = 20_000,
-): Promise<T> {
-  const endMs = performance.now() + withinMs;
-  for (;;) {
-    const seen = await probe();
-    if (seen) return seen;
-    if (performance.now() > endMs) throw new Error(`${what}: not within ${withinMs} ms`);
-    await pause(5);
-  }
 }
 
 /** Waits until no message is in transit or in custody. Checks twice in a row, because the counts span threads. */

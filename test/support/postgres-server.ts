@@ -15,7 +15,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../../bench/nats-server.ts";
-import { pause, until } from "./mesh.ts";
+import { pause, until } from "./waiting.ts";
 
 /** The server's user, and that user's password. */
 export const OWNER = "mesh_owner";
