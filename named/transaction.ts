@@ -17,7 +17,8 @@ import { scheduleClock } from "./thread.ts";
 
 /** Limits on the one-way calls and tells of one action, which must fit into the journal's ring together. */
 const MAX_SENDS = 10_000;
-const MAX_SEND_BYTES = 1024 * 1024;
+/** This includes the caller's address in each call. */
+const MAX_SEND_BYTES = 4 * 1024 * 1024;
 /** Limit on the rows that one action writes, bytes. */
 const MAX_ROW_BYTES = 16 * 1024 * 1024;
 
@@ -158,7 +159,7 @@ export class Transaction {
     }
   }
 
-  /** Throws MESH_SEND_LIMIT beyond 10,000 messages or 1 MiB. */
+  /** Throws MESH_SEND_LIMIT beyond 10,000 messages or 4 MiB. */
   addSend(send: PendingSend): void {
     if (this.sends?.length === MAX_SENDS || this.#sendBytes + send.bytes > MAX_SEND_BYTES) {
       const limit = `${MAX_SENDS} one-way calls of ${MAX_SEND_BYTES} bytes in all`;

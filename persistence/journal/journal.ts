@@ -60,8 +60,8 @@ const SEGMENT_BYTES = 8 * 1024 * 1024;
 /** Segment size with several nodes. It is smaller because agents wait while their new node reads the journal. */
 const COPIED_SEGMENT_BYTES = 1024 * 1024;
 const LEAST_RING_BYTES = 1024 * 1024;
-/** All one-way calls of a named agent's action must fit at once: see `named/transaction.ts`. */
-const NAMED_RING_BYTES = 8 * 1024 * 1024;
+/** The entries for all one-way calls of one action, which must fit at once: see `named/transaction.ts`. */
+const ACTION_SENDS_BYTES = 6.5 * 1024 * 1024;
 /** What the writer allocates is its index of live messages, which a larger young generation would only copy. */
 const WRITER_YOUNG_MIB = 6;
 /** Polling interval while waiting for a write, ms. */
@@ -363,8 +363,9 @@ function planJournal(
 export function journalRingBytes({ maxPayloadBytes, topology }: JournalSettings): number {
   // Half a ring must hold the longest entry (an operation with its map of agents), wherever the entry begins.
   const longest = Math.max(2 * maxPayloadBytes, maxPayloadBytes + topology.agents / 8) + 64 * 1024;
-  const least = topology.named > 0 ? NAMED_RING_BYTES : LEAST_RING_BYTES;
-  return Math.max(least, 2 ** Math.ceil(Math.log2(4 * longest)));
+  // Beside those calls: the state, the reserve and the padding of `ThreadJournal.hasRoomFor`.
+  const least = topology.named > 0 ? ACTION_SENDS_BYTES + 5 * maxPayloadBytes : LEAST_RING_BYTES;
+  return 2 ** Math.ceil(Math.log2(Math.max(least, 4 * longest)));
 }
 
 function meshOf(

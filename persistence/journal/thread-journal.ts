@@ -245,8 +245,14 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   /** True if messages with these payload lengths, bytes, would all be accepted. */
   hasRoomFor(lengths: readonly number[]): boolean {
     let cells = this.#spareCells;
-    for (const length of lengths) cells += 2 * cellsOf(FRAME_BYTES + length) + SENT_CELLS;
-    return this.#freeCells() >= cells;
+    let longest = 0;
+    for (const length of lengths) {
+      cells += cellsOf(FRAME_BYTES + length) + SENT_CELLS;
+      longest = Math.max(longest, length);
+    }
+    // The ring wraps at most once, and a later claim still allows for its own padding.
+    const padding = Math.min(lengths.length, 2) * cellsOf(FRAME_BYTES + longest);
+    return this.#freeCells() >= cells + padding;
   }
 
   /** Reserves space for a SENT entry, which an open turn's accepted message may need: see `send-deduplicator.ts`. */

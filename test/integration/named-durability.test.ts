@@ -115,7 +115,7 @@ test("an action commits as many one-way calls as its limit allows", async () => 
   await using mesh = await startNamed({ dataDir: temporaryDirectory(), watchdogMs: 60_000 });
   await run(mesh, "fan-out", (ctx) => {
     for (let i = 0; i < 10_000; i++)
-      ctx.get("counter", `k${i % 10}`, { oneWay: true }).add(1, "x".repeat(80));
+      ctx.get("counter", `k${i % 10}`, { oneWay: true }).add(1, "x".repeat(370));
   });
   await settled(mesh);
   for (let i = 0; i < 10; i++) expect(await mesh.get("counter", `k${i}`).read()).toBe(1000);
