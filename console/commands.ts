@@ -17,6 +17,7 @@ import { conflictsCommand } from "./catalog/conflicts-command.ts";
 import { deadLettersCommand } from "./catalog/dead-letter-commands.ts";
 import { devicesCommand } from "./catalog/devices-command.ts";
 import { doctorCommand } from "./catalog/doctor-command.ts";
+import { findCommand } from "./catalog/find-command.ts";
 import { forkCommand } from "./catalog/fork-command.ts";
 import { diffCommand, freezeCommand, thawCommand } from "./catalog/freeze-commands.ts";
 import { healCommand } from "./catalog/heal-command.ts";
@@ -64,6 +65,7 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
     topCommand,
     watchCommand,
     agentsCommand,
+    findCommand,
     treeCommand,
     kpisCommand,
     historyCommand,

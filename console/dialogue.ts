@@ -96,7 +96,8 @@ export class Dialogue {
    * which would send "to sector 2" to every agent. The second case applies only to free text of several words.
    */
   saysMore({ command, invocation }: TypedLine, line: string): boolean {
-    if (NAMED_ARGUMENT.test(line)) return false;
+    // The grammar knows no kinds or index fields either.
+    if (NAMED_ARGUMENT.test(line) || command.name === "find") return false;
     const isPointing = Object.entries(invocation.args).some(
       ([name, value]) => command.parameters[name].complete === "address" && isPronoun(value),
     );
@@ -112,6 +113,7 @@ export class Dialogue {
 
   /** Whether a command line with an unknown address makes sense as a sentence: `freeze it`, `restart everything`. */
   saysElse(line: string): boolean {
+    if (/^find\s.*[<=>]/.test(line)) return false;
     return !AS_TYPED.test(line) && !NAMED_ARGUMENT.test(line) && this.#heard(line).length > 0;
   }
 

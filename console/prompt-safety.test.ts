@@ -278,3 +278,7 @@ test("help groups the commands by task, and lists each once", async () => {
     COMMANDS.map(({ name }) => name),
   );
 });
+
+test.each(["find slow agents", "find stragglers"])("%s is still a sentence", async (sentence) => {
+  assert.match((await typed(sentence)).out, /agents --slow|top/);
+});

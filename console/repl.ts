@@ -267,9 +267,11 @@ export class Repl {
         return await this.#confirm({ command, args: invocation.args }, line, reason);
       return await perform(configured, { command, invocation, words, form, signal, reach, onData });
     } catch (error) {
-      // The address is unknown, so nothing ran. The line may be a sentence instead.
-      const isUnknownAgent = codeOf(error) === "MESH_UNKNOWN_ACTOR";
-      if (!isUnknownAgent || form !== "page" || !this.#dialogue.saysElse(line)) throw error;
+      // The address or kind is unknown, so nothing ran. The line may be a sentence instead.
+      const isUnknown = ["MESH_UNKNOWN_ACTOR", "MESH_UNKNOWN_KIND"].some(
+        (code) => codeOf(error) === code,
+      );
+      if (!isUnknown || form !== "page" || !this.#dialogue.saysElse(line)) throw error;
       return this.#dialogue.take(line);
     }
   }

@@ -1,4 +1,5 @@
 /** The dashboard: one page over the live feed and the commands of a mesh. */
+
 import { openActs } from "./acts.ts";
 import { firstAgentOf } from "./address-search.ts";
 import { Breakers } from "./breakers.ts";
@@ -14,6 +15,8 @@ import { AgentPanel } from "./panel-agent.ts";
 import { showArrivals } from "./panel-arrivals.ts";
 import { openDevices } from "./panel-devices.ts";
 import { EventsPanel } from "./panel-events.ts";
+import { openFind } from "./panel-find.ts";
+import { KindsPanel } from "./panel-kinds.ts";
 import { showKpis } from "./panel-kpis.ts";
 import { openLists } from "./panel-lists.ts";
 import { LoadPanel } from "./panel-load.ts";
@@ -24,7 +27,7 @@ import { type CommandEntry, RefusedError, Session } from "./session.ts";
 import { openTheme, showTheme, type Theme } from "./theme.ts";
 import { Travel } from "./travel-chart.ts";
 import { showLegend, ViewSwitch } from "./view-switch.ts";
-import type { CellColumnName, FeedMessage } from "./wire.ts";
+import type { CellColumnName, FeedHello, FeedMessage } from "./wire.ts";
 
 /** How long the operation view stays after the operation has ended, ms. */
 const LINGER_MS = 6_000;
@@ -50,6 +53,7 @@ class Dashboard {
   #input: FieldInput | undefined;
   #size: MeshSize | undefined;
   #breakers: Breakers | undefined;
+  #kinds: KindsPanel | undefined;
   #status: Status | undefined;
   #ended: Operation[] = [];
   #shown: Operation | undefined;
@@ -106,12 +110,13 @@ class Dashboard {
       this.#showActs(this.#status);
       this.#showOperation();
     }
+    if (message.kinds !== undefined) this.#kinds?.show(message.kinds);
     if (message.kpis !== undefined) showKpis(message.kpis as Record<string, unknown>);
     if (message.ended !== undefined) this.#onEnded(message);
     if (message.operations !== undefined) this.#onOperations(message.operations as Operation[]);
   }
 
-  #onHello(size: MeshSize): void {
+  #onHello(size: FeedHello): void {
     this.#events.clear();
     // Sent once per connection. After a reconnect the mesh still has the same size.
     if (this.#field !== undefined) return;
@@ -127,6 +132,11 @@ class Dashboard {
     });
     this.#switch.offer("breaker", this.#breakers.isKnown);
     openSearch(size, (address) => this.#find(address));
+    if (size.kinds === undefined) return;
+    this.#kinds = new KindsPanel();
+    openFind(size.kinds, this.#session, (address) => this.#find(address));
+    byId<HTMLInputElement>("search-input").placeholder =
+      `Open an agent, such as ${size.kinds[0].name}:key`;
   }
 
   #showOperation(): void {

@@ -80,6 +80,7 @@ export interface Indicator {
 export interface Operation {
   readonly id: string;
   readonly verb: string;
+  readonly call?: { readonly kind: string; readonly action: string };
   readonly strategy: string;
   readonly createdMs: number;
   readonly arrivalMs?: number;

@@ -1,6 +1,7 @@
 /** The panel of one agent: its `inspect` result, refreshed while the panel is open. */
 
 import { AgentActions, type AvoidedRoute } from "./agent-actions.ts";
+import { type AgentDetails, detailsOf } from "./agent-details.ts";
 import { byId, element, fill } from "./dom.ts";
 import type { CommandEntry, Session } from "./session.ts";
 import { count, milliseconds, share, signedMilliseconds } from "./words.ts";
@@ -10,7 +11,7 @@ const REFRESH_MS = 1_000;
 /** The fields of an inspection that the page reads. */
 interface Inspection {
   readonly address: string;
-  readonly named?: {
+  readonly named?: AgentDetails & {
     readonly active: boolean;
     readonly stored?: {
       readonly version: number;
@@ -151,7 +152,7 @@ function routingNotes(
 }
 
 function contentOf(found: Inspection): HTMLElement[] {
-  const { kind, state, incidents } = found;
+  const { kind, state, incidents, named } = found;
   const isAgent = kind === "agent" || kind === "spawned";
   const list = element("dl", {});
   for (const [name, value] of isAgent ? agentFacts(found) : groupFacts(found)) {
@@ -160,7 +161,10 @@ function contentOf(found: Inspection): HTMLElement[] {
   const parts: HTMLElement[] = [list];
   if (isAgent) {
     const own = state.value ?? `unavailable: ${state.unavailable ?? "unknown"}`;
-    parts.push(element("pre", { "aria-label": "Its own state", tabindex: "0" }, own));
+    const printed = element("pre", { "aria-label": "Its own state", tabindex: "0" }, own);
+    // A named agent's data matters more than its measurements.
+    if (named === undefined) parts.push(printed);
+    else parts.unshift(printed, ...detailsOf(named), element("h3", {}, "Runtime"));
   }
   for (const { error, decision } of incidents.slice(0, 3)) {
     const [first] = error.split("\n");

@@ -27,10 +27,8 @@ export function showOperation(
 ): void {
   const target = byId("operation");
   if (operation === undefined) {
-    fill(
-      target,
-      element("p", { class: "empty" }, "None yet. ", element("code", {}, "cascade sync")),
-    );
+    const example = byId("pages").hidden ? "cascade sync" : "mesh.all(kind).action()";
+    fill(target, element("p", { class: "empty" }, "None yet. ", element("code", {}, example)));
     return;
   }
   const { moments } = operation;
@@ -46,7 +44,7 @@ export function showOperation(
 }
 
 function head(operation: Operation, nowMs: number, missedQuorum: string | undefined): HTMLElement {
-  const { verb, strategy } = operation;
+  const { verb, strategy, call } = operation;
   const name = strategy === "scatter-gather" ? strategy : `${strategy} cascade`;
   return element(
     "div",
@@ -54,7 +52,11 @@ function head(operation: Operation, nowMs: number, missedQuorum: string | undefi
     element(
       "span",
       {},
-      element("b", {}, `${verb} · ${name}`),
+      element(
+        "b",
+        {},
+        call === undefined ? `${verb} · ${name}` : `all · ${call.kind}.${call.action}`,
+      ),
       " ",
       missedQuorum === undefined
         ? undefined

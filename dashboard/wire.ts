@@ -38,6 +38,11 @@ export interface FeedRequest {
 
 /** The size of the mesh and the server's version. */
 export interface FeedHello {
+  /** The kinds of named agents, if there are any. `fields` is absent without an index. */
+  readonly kinds?: readonly {
+    readonly name: string;
+    readonly fields?: readonly string[] | undefined;
+  }[];
   readonly sectors: number;
   readonly clustersPerSector: number;
   readonly startingClusters: number;
@@ -89,7 +94,7 @@ export interface FeedSample {
  * A text message from the server.
  *
  * - `hello` comes first.
- * - `status` and `kpis` come once a second.
+ * - `status` and `kpis` come once a second, and so does `kinds` in a mesh that has any.
  * - `operations` comes with each frame of cells while any are in flight, and once more when none is left.
  * - `ended` first has all remembered operations, then each one as it ends.
  * - `events` and `samples` come with `status`: all that are kept if `ended` is present too, otherwise only new ones.
@@ -98,11 +103,35 @@ export interface FeedMessage {
   readonly hello?: FeedHello;
   readonly status?: unknown;
   readonly kpis?: unknown;
+  readonly kinds?: FeedKinds;
   readonly operations?: readonly unknown[];
   readonly ended?: readonly unknown[];
   readonly events?: readonly FeedEvent[];
   readonly samples?: readonly FeedSample[];
   readonly nowMs?: number;
+}
+
+/** The kinds at one moment, in ms of the mesh clock. */
+export interface FeedKinds {
+  readonly atMs: number;
+  readonly kinds: readonly FeedKind[];
+}
+
+/** One kind's `counts()` and `activity()` of `mesh.named`. `stored` is null while the store does not answer. */
+export interface FeedKind {
+  readonly name: string;
+  readonly active: number;
+  readonly offline?: number;
+  readonly stored: number | null;
+  readonly backlog: number;
+  readonly subscribers: number;
+  readonly actions: readonly {
+    readonly name: string;
+    readonly calls: number;
+    readonly errors: number;
+    readonly meanMs?: number;
+    readonly maxMs?: number;
+  }[];
 }
 
 /** Encodes the difference between two states of the cells, or a full frame if that is shorter. */

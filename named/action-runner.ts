@@ -13,6 +13,7 @@ import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
 import { ActionDeadline } from "./action-deadline.ts";
 import type { Activation } from "./activation.ts";
 import { type CallHeader, type HeaderFields, notFound, withoutHeader } from "./call-header.ts";
+import { nameTurn } from "./call-spans.ts";
 import { type Call, errorReply, isCall, resultReply } from "./calls.ts";
 import type { ActionFunction, KindEntry } from "./catalog.ts";
 import { actionFeature, NewerStateError } from "./code-features.ts";
@@ -164,6 +165,7 @@ export class ActionRunner implements Steps {
     if (activation.snapshot === undefined) this.#setListed(activation, false);
     if (++this.#failedLoads <= LOGGED_LOADS)
       this.#log(activation, withoutHeader(call), error, "a named agent could not be loaded");
+    this.#observeError(activation, withoutHeader(call)[1], cell, error);
     const fail = (): unknown => this.#errorOutcome(cell, error);
     const { cause } = error as Error;
     return cause instanceof NewerStateError
@@ -242,8 +244,11 @@ export class ActionRunner implements Steps {
   runStep(transaction: Transaction, call: Call, step: () => unknown): unknown {
     const { activation, kind, cell } = transaction;
     if (typeof call[1] === "string") transaction.action = call[1];
-    if (this.#frameKind(cell) === FrameKind.OPERATION)
+    const isOperation = this.#frameKind(cell) === FrameKind.OPERATION;
+    if (isOperation)
       activation.isPrepared = !this.#thread.sectorCoordinator.isActing(cell.slot, activation.row);
+    // A `prepare` and its `act` are one call.
+    if (!isOperation || !activation.isPrepared) this.#observe(transaction);
     let result: unknown;
     try {
       if (activation.record === undefined) this.#create(activation, kind);
@@ -286,7 +291,9 @@ export class ActionRunner implements Steps {
       return this.#fail(transaction, wake, new Error("its worker died while it ran"));
     transaction.schedule = afterRun(schedule, nowMs);
     const decoded = this.#parts.codec.decode(args) as unknown[];
-    return this.#runAction(transaction, [activation.name, action, ...decoded], wake);
+    return this.#thread.spans.rootTurn(cell, () =>
+      this.#runAction(transaction, [activation.name, action, ...decoded], wake),
+    );
   }
 
   /** `message` is what the turn received: `call`, or the wake that made it run. */
@@ -299,8 +306,9 @@ export class ActionRunner implements Steps {
       if (kind.reads?.has(call[1] as string)) action = this.#readOnly(transaction, action);
       else if (typeof transaction.header === "object")
         action = this.#once(transaction, transaction.header, action);
-      if (activation.record === undefined) this.#create(activation, kind);
       transaction.action = call[1] as string;
+      this.#observe(transaction);
+      if (activation.record === undefined) this.#create(activation, kind);
       const ctx = new ActionContext(this.#parts, transaction);
       if (call.length === 2) result = action(ctx);
       else if (call.length === 3) result = action(ctx, call[2]);
@@ -310,6 +318,19 @@ export class ActionRunner implements Steps {
       return this.#fail(transaction, message, error);
     }
     return this.#finish(transaction, message, result);
+  }
+
+  /** Counts the call, and names its span. */
+  #observe(transaction: Transaction): void {
+    transaction.count();
+    const span = this.#thread.spans.ofTurn(transaction.cell);
+    if (span !== undefined) nameTurn(span, transaction.activation.name, transaction.action);
+  }
+
+  #observeError({ kind }: Activation, action: unknown, cell: AgentCell, error: unknown): void {
+    const counters = kind?.counters.get(action as string);
+    if (counters !== undefined) counters.errors++;
+    this.#thread.spans.failTurn(cell, error);
   }
 
   #builtIn(transaction: Transaction, name: unknown): ActionFunction | undefined {
@@ -435,6 +456,7 @@ export class ActionRunner implements Steps {
     const { activation, cell, hasState } = transaction;
     transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
+    this.#observeError(activation, transaction.action, cell, error);
     if (hasState) this.#parts.streams.rollBack(transaction);
     const { fallback, kind } = transaction;
     if (fallback !== undefined) {

@@ -4,6 +4,7 @@ import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
 import { isKindName, MAX_KIND_BYTES } from "../thread/names.ts";
+import { ActionCounters } from "./action-counters.ts";
 import { type KindIndex, kindIndexOf } from "./queries/fields.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { issuesText } from "./schema-issues.ts";
@@ -33,6 +34,7 @@ export interface KindEntry {
   readonly deadlineMs: number;
   /** Every action as a plain call, in which a generator throws and `{ prepare, act }` runs both. */
   readonly actions: ReadonlyMap<string, ActionFunction>;
+  readonly counters: ReadonlyMap<string, ActionCounters>;
   readonly streams: ReadonlyMap<string, ActionFunction>;
   /** Undefined if it has no `read` action. They take a `ReadContext`. */
   readonly reads: ReadonlyMap<string, ActionFunction> | undefined;
@@ -147,6 +149,7 @@ function entryOf(
     idleMs,
     deadlineMs,
     actions,
+    counters: new Map(Array.from(actions.keys(), (action) => [action, new ActionCounters()])),
     streams,
     phases,
     reads: reads.size > 0 ? reads : undefined,

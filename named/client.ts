@@ -4,6 +4,7 @@ import type { SubscribeOptions, Subscription } from "../api/named/events.ts";
 import { NOT_ACTIONS } from "../api/named/handle-display.ts";
 import type {
   AgentDetails,
+  KindActivity,
   KindCounts,
   KindOutline,
   NamedAgents,
@@ -13,9 +14,11 @@ import type { FindOptions } from "../api/named/queries.ts";
 import { sectorsOfShard } from "../coordination/placement.ts";
 import { PRESENT } from "../coordination/presence.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
+import { threadTelemetry } from "../platform/telemetry.ts";
 import { coordinatorOfName } from "../thread/addresses.ts";
 import { NameTable } from "../thread/name-table.ts";
 import { keyOfName, kindOfName } from "../thread/names.ts";
+import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls.ts";
 import type { FeatureRequest } from "./code-features.ts";
 import { type MainEvents, openEvents } from "./events/main-events.ts";
@@ -23,6 +26,7 @@ import type { EventRequest } from "./events/notices.ts";
 import { type GroupCall, groupHandle } from "./group-calls.ts";
 import { type GroupRequest, GroupServer } from "./group-rpc.ts";
 import { GroupRunner } from "./group-runner.ts";
+import { ActivityReader } from "./kind-activity.ts";
 import { KindSelections } from "./kind-selections.ts";
 import type { NamedMain } from "./main.ts";
 import { OneWayCalls } from "./one-way-calls.ts";
@@ -70,6 +74,7 @@ export class NamedClient implements NamedAgents {
   readonly #confirm: NonNullable<NamedClientOptions["confirm"]>;
   readonly #main: NamedMain;
   readonly #finder: Finder;
+  readonly #activity: ActivityReader;
   readonly #caller: Caller;
   readonly #groups: Pick<GroupRunner, "run">;
   readonly #server = new GroupServer((call) => this.#groups.run(call));
@@ -93,15 +98,22 @@ export class NamedClient implements NamedAgents {
       confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
     this.#groups = { run: (call) => confirm(groups.run(call).then(confirmed), CALL_TIMEOUT_MS) };
     const oneWay = new OneWayCalls(main);
+    this.#activity = new ActivityReader(main, this.table);
+    const ask: Caller["ask"] = (target, call, options) =>
+      confirm(
+        main.ingress.ask(target, call, options),
+        options.timeoutMs ?? CALL_TIMEOUT_MS,
+      ) as ReturnType<Caller["ask"]>;
     this.#caller = {
       newId,
       caughtUp: (agent, position) => this.events.hub.caughtUp(agent, position),
       isStopping: () => !main.isRunning,
-      ask: (target, call, options) =>
-        confirm(
-          main.ingress.ask(target, call, options),
-          options.timeoutMs ?? CALL_TIMEOUT_MS,
-        ) as ReturnType<Caller["ask"]>,
+      ask: (target, call, options) => {
+        const telemetry = threadTelemetry();
+        return telemetry === undefined
+          ? ask(target, call, options)
+          : inCallSpan(telemetry, call, ask.bind(undefined, target, call, options));
+      },
       oneWay: (target, call, options) =>
         confirm(oneWay.send(target, call, options), CALL_TIMEOUT_MS),
     };
@@ -255,6 +267,10 @@ export class NamedClient implements NamedAgents {
     ]);
   }
 
+  activity(): Promise<KindActivity[]> {
+    return this.#activity.read(this.kinds, this.#workerTargets(), this.events.hub.counts());
+  }
+
   flush(): Promise<void> {
     return this.#flush(false, FLUSH_MS);
   }
@@ -268,22 +284,30 @@ export class NamedClient implements NamedAgents {
     });
   }
 
-  async #flush(isFinal: boolean, timeoutMs: number): Promise<void> {
+  /** By worker, a coordinator that runs on it. */
+  #workerTargets(): Map<number, number> {
     const { plan, view } = this.#main.thread;
     const { topology, placement } = view;
-    const workers = Array.from({ length: plan.threads - 1 }, async (_, i) => {
-      const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, i + 1);
+    const targets = new Map<number, number>();
+    for (let worker = 1; worker < plan.threads; worker++) {
+      const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, worker);
       let target = coordinatorOf(topology, from);
       // Skip the sectors that run on other nodes.
-      while (target < coordinatorOf(topology, to) && placement[target] !== i + 1) target++;
-      if (target === coordinatorOf(topology, to)) return;
+      while (target < coordinatorOf(topology, to) && placement[target] !== worker) target++;
+      if (target < coordinatorOf(topology, to)) targets.set(worker, target);
+    }
+    return targets;
+  }
+
+  async #flush(isFinal: boolean, timeoutMs: number): Promise<void> {
+    const workers = Array.from(this.#workerTargets(), async ([worker, target]) => {
       if (
         (await this.#main.requests.ask(target, { verb: "flush-named", isFinal }, timeoutMs)) ===
         undefined
       )
         throw new MeshError(
           "MESH_TIMEOUT",
-          `worker-${i + 1} did not store its agents within ${timeoutMs} ms`,
+          `worker-${worker} did not store its agents within ${timeoutMs} ms`,
         );
     });
     await Promise.all(workers);

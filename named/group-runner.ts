@@ -198,6 +198,7 @@ export class GroupRunner {
       ...settings,
       ...(tick && { onScatter: tick.onScatter }),
       select: selectionOf(roster),
+      call: { kind, action },
       onGathered: (ended, skips) => {
         rows = new RowOutcomes(roster, ended, skips);
       },

@@ -21,6 +21,7 @@ import { Directory } from "./directory.ts";
 import { EventHost } from "./events/event-host.ts";
 import type { EventRequest } from "./events/notices.ts";
 import type { GroupRequest } from "./group-rpc.ts";
+import type { WorkerReport } from "./kind-activity.ts";
 import { KindLeases } from "./listing.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
 import { LoadHooks } from "./load-hooks.ts";
@@ -264,6 +265,15 @@ export class NamedHost implements NamedRouter {
       activation.kind.outline,
       activation,
     );
+  }
+
+  countCalls(): WorkerReport {
+    const kinds = this.#catalog.entries.map(({ counters }) =>
+      [...counters]
+        .filter(([, { calls, errors }]) => calls + errors > 0)
+        .map(([action, each]) => each.report(action)),
+    );
+    return { kinds };
   }
 
   async flush(isFinal: boolean): Promise<void> {

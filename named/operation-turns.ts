@@ -1,3 +1,4 @@
+import { isThenable } from "../actors/awaiting-turns.ts";
 import { TurnEnd } from "../actors/turn-end.ts";
 import { refuse } from "../api/actor/refusal.ts";
 import { OperationFlag } from "../mailbox/operation-frame.ts";
@@ -145,12 +146,15 @@ export class OperationTurns {
       return steps.runStep(transaction, call, stepOf(action, ctx, args));
     const end = new DeferredCommit(thread, steps, transaction, call);
     transaction.action = call[1] as string;
+    transaction.count();
     try {
       end.result = args.length === 0 ? action(ctx) : action(ctx, ...args);
     } catch (error) {
       end.result = error;
       end.hasThrown = true;
     }
+    // The rest of the batch is not this action's time.
+    if (!isThenable(end.result)) transaction.endSample();
     batch.defer(end);
     return end;
   }

@@ -7,6 +7,7 @@ import type { Inbox } from "../actors/messaging/inbox.ts";
 import type { Outbox } from "../actors/messaging/outbox.ts";
 import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { ReplyRouter } from "../actors/messaging/reply-router.ts";
+import type { Spans } from "../actors/messaging/spans.ts";
 import type { TurnRunner } from "../actors/turn-runner.ts";
 import type { Log } from "../api/actor/ports.ts";
 import type { GrowingCapabilityTable } from "../coordination/capability.ts";
@@ -25,6 +26,7 @@ export interface ThreadParts {
   readonly hooks: Pick<Hooks, "cycle" | "named" | "supervisor">;
   readonly cells: CellTable;
   readonly inbox: Inbox;
+  readonly spans: Spans;
   readonly payloadReader: PayloadReader;
   readonly checkpoints: Checkpoints;
   readonly outbox: Outbox;
@@ -58,7 +60,11 @@ export function namedThread(parts: ThreadParts): NamedThread {
     ...{ context, cycle: hooks.cycle, plan, view, ports, codec, wheel, counters, mailboxes },
     ...{ inbox, payloadReader, checkpoints, outbox, replyRouter, deadLetterRouter },
     ...{ lifecycle, turnRunner, journal, freezeBarrier, sectorCoordinator },
-    ...{ arrivalPlanner: parts.arrivalPlanner, capabilities: parts.capabilities },
+    ...{
+      arrivalPlanner: parts.arrivalPlanner,
+      capabilities: parts.capabilities,
+      spans: parts.spans,
+    },
     cells: parts.cells,
     supervisor: hooks.supervisor,
   };

@@ -80,6 +80,8 @@ export class Transaction {
   /** Calls and model requests that are in progress, and when the latest wait ends or has ended, ms. */
   openWaits = 0;
   waitsUntilMs = 0;
+  #isCounted = false;
+  #endSample: (() => void) | undefined = undefined;
   #sendBytes = 0;
   #rowBytes = 0;
   /** Made only for an action that asks for {@link ended}; null once it has ended. */
@@ -109,9 +111,23 @@ export class Transaction {
     return this.#ending.signal;
   }
 
+  /** Counts the call of `action`, once however many steps it has. */
+  count(): void {
+    if (this.#isCounted) return;
+    this.#isCounted = true;
+    this.#endSample = this.kind.counters.get(this.action)?.begin(this.cell.host.thread);
+  }
+
+  /** Records the call's duration, if it is sampled. */
+  endSample(): void {
+    this.#endSample?.();
+    this.#endSample = undefined;
+  }
+
   /** Marks the action, or the step of a stream, as over. */
   close(): void {
     this.isOver = true;
+    this.endSample();
     if (this.activation.awaiting === this) this.activation.awaiting = undefined;
     if (this.signal === undefined) this.end();
   }

@@ -2,7 +2,9 @@
  * OpenTelemetry support through its API only. In a thread with no registered SDK nothing is loaded: the API stores
  * registrations under a global symbol, and that symbol is checked once.
  */
+
 import type { Attributes, Context, Span, SpanKind, TimeInput } from "@opentelemetry/api";
+import { describeError } from "../api/actor/error-details.ts";
 
 export type { Attributes, Context, Span } from "@opentelemetry/api";
 
@@ -29,11 +31,20 @@ export interface SpanStart {
 
 type Api = typeof import("@opentelemetry/api");
 
+/** Like the SDK's registration, it belongs to the thread and not to a mesh. */
+let opened: Telemetry | undefined;
+
 /** This thread's telemetry; undefined when no SDK is registered in it. */
 export async function openTelemetry(): Promise<Telemetry | undefined> {
   const registered = (globalThis as { [REGISTERED]?: { readonly trace?: unknown } })[REGISTERED];
-  if (registered?.trace === undefined) return undefined;
-  return new Telemetry(await import("@opentelemetry/api"));
+  opened =
+    registered?.trace === undefined ? undefined : new Telemetry(await import("@opentelemetry/api"));
+  return opened;
+}
+
+/** What {@link openTelemetry} last returned in this thread. */
+export function threadTelemetry(): Telemetry | undefined {
+  return opened;
 }
 
 /** Spans and contexts of this thread. Times are ms of the mesh clock. */
@@ -86,6 +97,30 @@ export class Telemetry {
     return trace.getTracer(NAME).startSpan(name, options, parent ?? context.active());
   }
 
+  /** Runs `task` in a new span that ends when it settles; `annotate` records the result on the span. */
+  async run<T>(
+    start: SpanStart,
+    task: () => Promise<T>,
+    annotate?: (span: Span, result: T) => void,
+  ): Promise<T> {
+    const span = this.begin(start);
+    try {
+      const result = await this.within(this.contextWith(span), task);
+      annotate?.(span, result);
+      return result;
+    } catch (error) {
+      this.fail(span, error);
+      throw error;
+    } finally {
+      span.end();
+    }
+  }
+
+  /** Adds attributes to the active span. */
+  annotate(attributes: Attributes): void {
+    this.#api.trace.getActiveSpan()?.setAttributes(attributes);
+  }
+
   /** The context in which a span is the active one. */
   contextWith(span: Span, parent?: Context): Context {
     return this.#api.trace.setSpan(parent ?? this.#api.context.active(), span);
@@ -108,8 +143,10 @@ export class Telemetry {
 
   /** Records an error on a span and marks the span as failed. */
   fail(span: Span, error: unknown): void {
-    if (error instanceof Error) span.recordException(error);
-    this.failed(span, String((error as Error)?.message ?? error));
+    const { code, name, message, stack } = describeError(error);
+    span.recordException({ name, message, ...(stack !== undefined && { stack }) });
+    span.setAttribute("error.type", String(code || name || "_OTHER"));
+    this.failed(span, message);
   }
 
   /** Marks a span as failed, with a message. */

@@ -112,6 +112,7 @@ export type Request =
   | ListNamedRequest
   | SyncIndexRequest
   | { readonly verb: "inspect-named"; readonly name: string }
+  | { readonly verb: "count-calls" }
   | LoadDevicesRequest
   | ListUnreachedRequest
   | RestartRequest

@@ -17,6 +17,8 @@ export interface NamedRouter {
   syncIndex(request: SyncIndexRequest): Promise<IndexProgress>;
   /** The reply to an `inspect-named` request. */
   details(name: string): Promise<object>;
+  /** The reply to a `count-calls` request. */
+  countCalls(): object;
   /** Resolves when the store has this thread's agents. With `isFinal`, scheduled calls stop first. */
   flush(isFinal: boolean): Promise<void>;
   /** Addresses a call that leaves this thread by name again, because its agent's row is not the same elsewhere. */

@@ -1,4 +1,5 @@
 import { addressOf } from "../../coordination/address.ts";
+import { isNamedRow } from "../../coordination/topology.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DEADLINE_F64,
@@ -14,6 +15,7 @@ import type { Header } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import {
+  type Attributes,
   CONTEXT_BYTES,
   type Context,
   type Span,
@@ -22,7 +24,9 @@ import {
   type Telemetry,
 } from "../../platform/telemetry.ts";
 import type { ThreadContext } from "../../thread/context.ts";
+import { keyOfName, kindOfName } from "../../thread/names.ts";
 import type { AgentCell } from "../cell.ts";
+import { TurnEnd } from "../turn-end.ts";
 import type { SharedPayloads } from "./shared-payloads.ts";
 
 /** The flag of a message that was sent in a span, shifted to its position in a frame's type word. */
@@ -46,6 +50,7 @@ export class Spans {
   readonly #began = new Map<number, number>();
   /** Contexts in which asks were sent, by their ids. */
   readonly #asked = new Map<number, Context>();
+  readonly #turns = new WeakMap<AgentCell, Span>();
 
   constructor(thread: ThreadContext, payloads: SharedPayloads) {
     this.#thread = thread;
@@ -58,21 +63,7 @@ export class Spans {
     task: () => Promise<T>,
     annotate?: (span: Span, result: T) => void,
   ): Promise<T> {
-    const { telemetry } = this;
-    if (telemetry === undefined) return task();
-    const span = telemetry.begin(start);
-    return telemetry.within(telemetry.contextWith(span), task).then(
-      (result) => {
-        annotate?.(span, result);
-        span.end();
-        return result;
-      },
-      (error: unknown) => {
-        telemetry.fail(span, error);
-        span.end();
-        throw error;
-      },
-    );
+    return this.telemetry === undefined ? task() : this.telemetry.run(start, task, annotate);
   }
 
   /** Binds `task` to the currently active span, wherever it is called later. */
@@ -83,7 +74,7 @@ export class Spans {
   /** Wraps an ask from outside in a span, if there is an active parent span. */
   asking<T>(target: number, ask: () => Promise<T>): Promise<T> {
     if (this.telemetry?.active() === undefined) return ask();
-    const attributes = { "mesh.agent": addressOf(this.#thread.view.topology, target) };
+    const attributes = this.attributesOf(target);
     return this.run({ name: "mesh ask", role: "client", attributes }, ask);
   }
 
@@ -91,7 +82,7 @@ export class Spans {
   telling<T>(target: number, send: () => T): T {
     const { telemetry } = this;
     if (telemetry?.active() === undefined) return send();
-    const attributes = { "mesh.agent": addressOf(this.#thread.view.topology, target) };
+    const attributes = this.attributesOf(target);
     const span = telemetry.begin({ name: "mesh tell", role: "producer", attributes });
     try {
       return telemetry.within(telemetry.contextWith(span), send);
@@ -137,33 +128,68 @@ export class Spans {
     );
   }
 
+  /** Runs the rest of a turn that has no sender, such as a scheduled call, as a new trace. */
+  rootTurn(cell: AgentCell, handle: () => unknown): unknown {
+    const { telemetry } = this;
+    if (telemetry === undefined || this.#turns.has(cell)) return handle();
+    return telemetry.outside(() => this.#inSpan(telemetry, undefined, "consumer", cell, handle));
+  }
+
+  /** The span of an agent's current turn, if it has one. */
+  ofTurn(cell: AgentCell): Span | undefined {
+    return this.telemetry && this.#turns.get(cell);
+  }
+
+  /** Marks that span as failed, for an error that the turn does not throw. */
+  failTurn(cell: AgentCell, error: unknown): void {
+    const span = this.ofTurn(cell);
+    if (span !== undefined) this.telemetry?.fail(span, error);
+  }
+
+  /** The attributes that identify the agent in a row. */
+  attributesOf(row: number): Attributes {
+    const { names, topology } = this.#thread.view;
+    const name = isNamedRow(topology, row) ? names?.nameOf(row) : undefined;
+    return name === undefined ? { "mesh.agent": addressOf(topology, row) } : agentAttributes(name);
+  }
+
   #inSpan(
     telemetry: Telemetry,
-    parent: Context,
+    parent: Context | undefined,
     role: SpanRole,
     cell: AgentCell,
     handle: () => unknown,
   ): unknown {
-    const attributes = { "mesh.agent": cell.address, "mesh.worker": this.#thread.view.thread };
+    const { topology, thread } = this.#thread.view;
+    const agent = isNamedRow(topology, cell.self)
+      ? this.attributesOf(cell.self)
+      : { "mesh.agent": cell.address };
+    const attributes = { ...agent, "mesh.worker": thread };
     const span = telemetry.begin({ name: "mesh receive", role, attributes }, parent);
+    const end = (): void => {
+      if (this.#turns.get(cell) === span) this.#turns.delete(cell);
+      span.end();
+    };
+    const failed = (error: unknown): void => {
+      telemetry.fail(span, error);
+      end();
+    };
+    const settled = (value: unknown): void => {
+      const { state } = (value ?? {}) as { readonly state?: unknown };
+      span.setAttribute("mesh.state", state === -1 ? "CONFLICT" : "READY");
+      end();
+    };
+    this.#turns.set(cell, span);
     let result: unknown;
     try {
       result = telemetry.within(telemetry.contextWith(span, parent), handle);
     } catch (error) {
-      telemetry.fail(span, error);
-      span.end();
+      failed(error);
       throw error;
     }
-    const settled = (value: unknown): void => {
-      const { state } = (value ?? {}) as { readonly state?: unknown };
-      span.setAttribute("mesh.state", state === -1 ? "CONFLICT" : "READY");
-      span.end();
-    };
-    if (typeof (result as PromiseLike<unknown> | undefined)?.then === "function")
-      (result as PromiseLike<unknown>).then(settled, (error: unknown) => {
-        telemetry.fail(span, error);
-        span.end();
-      });
+    if (result instanceof TurnEnd) result.onSettled(settled, failed);
+    else if (typeof (result as PromiseLike<unknown> | undefined)?.then === "function")
+      (result as PromiseLike<unknown>).then(settled, failed);
     else settled(result);
     return result;
   }
@@ -187,10 +213,10 @@ export class Spans {
     this.#asked.delete(id);
     const startMs = doubles[double + FRAME_DEADLINE_F64];
     if (startMs === 0) return;
-    const { placement, topology } = this.#thread.view;
+    const { placement } = this.#thread.view;
     const agent = words[word + FRAME_SOURCE];
     const attributes = {
-      "mesh.agent": addressOf(topology, agent),
+      ...this.attributesOf(agent),
       "mesh.worker": placement[agent],
     };
     const start = { name: "mesh receive", role: "server", attributes, startMs } as const;
@@ -236,4 +262,9 @@ export class Spans {
 /** Whether a frame of this type was sent in a span. */
 export function isTraced(type: number): boolean {
   return (type & TRACED) !== 0;
+}
+
+/** The attributes that identify the agent `kind:key`. */
+export function agentAttributes(name: string): Attributes {
+  return { "mesh.agent": name, "mesh.kind": kindOfName(name), "mesh.key": keyOfName(name) };
 }

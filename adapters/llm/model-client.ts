@@ -1,10 +1,12 @@
 /** The client for language models that agents and the console share. It needs no agent context. */
+
 import type { LlmAnswer, LlmChatMessage, LlmDelta } from "../../api/mesh/llm-api.ts";
 import { setNewest } from "../../coordination/bounded-map.ts";
 import { type ChatRequest, chatRequest } from "./chat-request.ts";
 import { Completion, type ModelCall, type ModelPorts, type ModelTraits } from "./completion.ts";
 import { fieldsOf } from "./json-fields.ts";
 import type { ModelSettings } from "./model-settings.ts";
+import { inModelSpan } from "./model-spans.ts";
 import { OUTPUT_FORMATS, type OutputFormat, refusesFormat, withOutput } from "./output-formats.ts";
 
 export type { ModelCall, ModelPorts } from "./completion.ts";
@@ -53,7 +55,9 @@ export class ModelClient {
     };
     setNewest(this.#traits, model, traits, MAX_MODELS);
     const run = (asked: ChatRequest): Promise<ModelAnswer> =>
-      new Completion(this.settings, this.#ports, traits, asked, call).run();
+      inModelSpan(this.settings, asked, () =>
+        new Completion(this.settings, this.#ports, traits, asked, call).run(),
+      );
     const { output } = call;
     if (output === undefined) return run(request);
     const runAs = (format: OutputFormat): Promise<ModelAnswer> =>

@@ -82,6 +82,8 @@ export interface OperationCounts {
 export interface LiveOperation {
   readonly id: string;
   readonly verb: Verb;
+  /** Present for an operation of `all` or `every`. */
+  readonly call?: { readonly kind: string; readonly action: string };
   /** `wave` confirms by tiers; `broadcast` goes to all at once. */
   readonly strategy: "wave" | "broadcast" | "scatter-gather";
   readonly createdMs: number;

@@ -44,6 +44,28 @@ export interface KindCounts {
   readonly stored: number;
 }
 
+/** The calls of one action on this node. A worker that restarts counts from zero. */
+export interface ActionActivity {
+  readonly name: string;
+  readonly calls: number;
+  /** Calls that threw, timed out while they ran, or whose agent could not be loaded. */
+  readonly errors: number;
+  /** Of a sample of the calls, including what they await, ms. Both are absent until one has ended. */
+  readonly meanMs?: number;
+  readonly maxMs?: number;
+}
+
+/** What the agents of one kind are doing on this node. */
+export interface KindActivity {
+  readonly name: string;
+  /** Calls in the mailboxes of its active agents. */
+  readonly backlog: number;
+  /** Subscriptions that listen on this node. */
+  readonly subscribers: number;
+  /** The actions that have been called; none for a remote kind. */
+  readonly actions: readonly ActionActivity[];
+}
+
 /** What the store has of a named agent. */
 export interface StoredFacts {
   /** The version of the kind that wrote it. */
@@ -112,6 +134,8 @@ export interface NamedAgents extends NamedAccess {
   stored(kind: string, query?: StoredQuery): Promise<readonly string[]>;
   /** By kind, including stored kinds that the module no longer exports. */
   counts(): Promise<Record<string, KindCounts>>;
+  /** In the order of `kinds`. Never rejects: a worker that does not answer counts with its previous figures. */
+  activity(): Promise<KindActivity[]>;
   /** Writes this node's active agents to the store. Durability does not need it: the journal has their changes. */
   flush(): Promise<void>;
 }

@@ -81,6 +81,7 @@ describe("the command table", () => {
       "trace",
       "history",
       "agents",
+      "find",
       "kpis",
       "health",
       "tell",

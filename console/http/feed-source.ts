@@ -106,8 +106,17 @@ export class FeedSource {
   async #countKinds(): Promise<void> {
     if (this.#isCounting) return;
     this.#isCounting = true;
-    this.#kinds = await kindsOf(this.#mesh);
+    const atMs = this.#nowMs();
+    const [counts, activity] = await Promise.all([
+      kindsOf(this.#mesh),
+      this.#mesh.named?.activity(),
+    ]);
+    this.#kinds = counts;
     this.#isCounting = false;
+    if (counts === undefined || activity === undefined) return;
+    this.#say({
+      kinds: { atMs, kinds: activity.map((kind) => ({ ...kind, ...counts[kind.name] })) },
+    });
   }
 
   #onSecond(): void {

@@ -79,6 +79,11 @@ export class Feed {
     const { agents, ...size } = this.#mesh.topology;
     const { sectors, clustersPerSector, startingClusters, agentsPerCluster } = size;
     const version = packageVersion();
+    // Devices are indexed by their tags, whose names are not declared.
+    const kinds = this.#mesh.named?.kinds.map(({ name, index, remote }) => ({
+      name,
+      fields: remote ? [] : index,
+    }));
     const nowMs = this.#nowMs();
     return {
       hello: {
@@ -89,6 +94,7 @@ export class Feed {
         agents,
         version,
         nowMs,
+        ...(kinds && { kinds }),
       },
     };
   }

@@ -29,6 +29,7 @@ export function renderInspection(found: Inspection, style: Style): string {
     ...storedFacts(found),
     ...summaryFacts(found),
     ["own state", ownState(found, style)],
+    ...detailFacts(found),
     ["incidents", incidentLines(found.incidents, style)],
     ...lastErrorFacts(found.incidents),
   ];
@@ -46,6 +47,40 @@ function storedFacts({ named }: Inspection): [string, string][] {
     ["next scheduled call", dueMs === undefined ? "none" : new Date(dueMs).toISOString()],
   ];
   return named.active ? pairs : [["state", "unloaded; its next call activates it"], ...pairs];
+}
+
+/** A named agent's steps, index fields, schedule and tables. */
+function detailFacts({ named }: Inspection): [string, string][] {
+  const { steps = [], fields = {}, schedule = [], tables = [] } = named ?? {};
+  const fact = (label: string, lines: readonly string[]): [string, string][] =>
+    lines.length === 0
+      ? []
+      : [
+          [
+            escapeControls(label),
+            lines.map((line) => escapeControls(line.replaceAll(/\n */g, " "))).join("\n"),
+          ],
+        ];
+  return [
+    ...fact(
+      "current step",
+      steps.map(({ name, action, attempt }) => `${name} of ${action}, attempt ${attempt}`),
+    ),
+    ...fact(
+      "index",
+      Object.entries(fields).map(([name, value]) => `${name} = ${JSON.stringify(value)}`),
+    ),
+    ...fact(
+      "schedule",
+      schedule.map(({ dueMs, action, args }) => `${new Date(dueMs).toJSON()} ${action} ${args}`),
+    ),
+    ...tables.flatMap(({ name, rows, hasMore }) =>
+      fact(`table ${name}`, [
+        ...rows.map(([key, value]) => `${key}: ${value}`),
+        ...(hasMore ? ["and rows with lower keys"] : []),
+      ]),
+    ),
+  ];
 }
 
 /** The newest error that was thrown, with its stack and causes. */

@@ -2,6 +2,7 @@ import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { EventListener, Listening, ListenRequest } from "../../api/named/client-port.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
+import { kindOfName } from "../../thread/names.ts";
 import { Feed, type FeedPorts, type Member } from "./feed.ts";
 import { type JoinRequest, type Posted, SUBSCRIBE, SWEEP_MS, UNSUBSCRIBE } from "./notices.ts";
 
@@ -70,6 +71,18 @@ export class EventHub {
       close: () => this.#leave(feed, member, 0),
       detach: (graceMs) => this.#detach(feed, member, graceMs),
     };
+  }
+
+  /** The number of subscriptions with a connected listener, by kind. */
+  counts(): Map<string, number> {
+    const counts = new Map<string, number>();
+    for (const { agent, members } of this.#feeds.values()) {
+      const kind = kindOfName(agent);
+      let count = counts.get(kind) ?? 0;
+      for (const { listener } of members.values()) if (listener !== undefined) count++;
+      counts.set(kind, count);
+    }
+    return counts;
   }
 
   deliver(notices: readonly Posted[]): void {

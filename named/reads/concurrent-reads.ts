@@ -5,6 +5,7 @@ import { ready } from "../../api/actor/result.ts";
 import { FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
 import { Count, SLOT_DEATHS, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
+import type { ActionCounters } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
 import { type CallHeader, fieldsOf, notFound, withoutHeader } from "../call-header.ts";
 import { CALL_TIMEOUT_MS, type Call, errorReply, isCall, resultReply } from "../calls.ts";
@@ -118,12 +119,21 @@ export class ConcurrentReads {
     const header = call === message ? undefined : (message[2] as CallHeader);
     if (fieldsOf(header).mustExist && !activation.exists) throw notFound(activation.name);
     const read = activation.kind?.reads?.get(call[1] as string) as ActionFunction;
-    const result = await runRead(
-      read,
-      new CommittedContext(this.#parts, activation, header),
-      call.slice(2),
-    );
-    if (isRefusal(result)) throw result;
-    return thread.replyRouter.copyOf(resultReply(result));
+    const counters = activation.kind?.counters.get(call[1] as string) as ActionCounters;
+    const endSample = counters.begin(thread.context);
+    try {
+      const result = await runRead(
+        read,
+        new CommittedContext(this.#parts, activation, header),
+        call.slice(2),
+      );
+      if (isRefusal(result)) throw result;
+      return thread.replyRouter.copyOf(resultReply(result));
+    } catch (error) {
+      counters.errors++;
+      throw error;
+    } finally {
+      endSample?.();
+    }
   }
 }

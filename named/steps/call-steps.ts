@@ -6,6 +6,7 @@ import type { RunningStep, StepContext, StepOptions } from "../../api/named/step
 import { backOffMs } from "../../platform/back-off.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import { type CallHeader, callOf, fieldsOf, withKey, withoutHeader } from "../call-header.ts";
+import { inStepSpan } from "../call-spans.ts";
 import type { Call } from "../calls.ts";
 import { linked } from "../linked-signal.ts";
 import { Verb } from "../protocol.ts";
@@ -178,12 +179,9 @@ export class CallSteps implements StepEnding {
     try {
       for (; ; step.attempt++) {
         try {
-          return await this.#attempt(
-            new StepScope(id, parent, step.attempt),
-            id,
-            step,
-            run,
-            timeoutMs,
+          const scope = new StepScope(id, parent, step.attempt);
+          return await inStepSpan(ctx.address, step, () =>
+            this.#attempt(scope, id, step, run, timeoutMs),
           );
         } catch (error) {
           if (

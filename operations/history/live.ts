@@ -183,6 +183,7 @@ export class LiveMesh implements Live, GatherWatcher {
     return {
       id: facts.messageId,
       verb: facts.verb,
+      ...(plan.call && { call: plan.call }),
       strategy,
       createdMs,
       arrivalMs: plan.arrivalMs || undefined,

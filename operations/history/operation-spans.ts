@@ -1,5 +1,6 @@
 import type { Spans } from "../../actors/messaging/spans.ts";
 import type { AgentPath, ClusterHop, SectorHop } from "../../api/mesh/trace-api.ts";
+import { indexOfAddress } from "../../coordination/address.ts";
 import type { Topology } from "../../coordination/topology.ts";
 import type { Attributes, Context, Span, Telemetry } from "../../platform/telemetry.ts";
 import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
@@ -34,9 +35,12 @@ export class OperationSpans implements GatherWatcher {
     this.#topology = topology;
   }
 
-  began({ operation }: Gather): void {
+  began({ operation, plan: { call } }: Gather): void {
     const context = this.#spans.telemetry?.active();
-    if (context !== undefined) this.#out.set(operation, context);
+    if (context === undefined) return;
+    this.#out.set(operation, context);
+    if (call !== undefined)
+      this.#spans.telemetry?.annotate({ "mesh.kind": call.kind, "mesh.action": call.action });
   }
 
   ended(gather: Gather, end: GatherEnd): void {
@@ -47,7 +51,15 @@ export class OperationSpans implements GatherWatcher {
     const { operation, plan, shares } = gather;
     const { createdMs, arrivalMs } = plan;
     const record = { operation, createdMs, arrivalMs, shares: [...shares.values()] };
-    new TierSpans(telemetry, { ...record, marks: undefined }, this.#topology).add(context, end);
+    const describe = (address: string): Attributes | undefined =>
+      plan.call && {
+        ...this.#spans.attributesOf(indexOfAddress(this.#topology, address)),
+        "mesh.action": plan.call.action,
+      };
+    new TierSpans(telemetry, { ...record, marks: undefined }, this.#topology, describe).add(
+      context,
+      end,
+    );
   }
 }
 
@@ -56,10 +68,18 @@ class TierSpans {
   readonly #telemetry: Telemetry;
   readonly #record: TierRecord;
   readonly #topology: Topology;
+  /** Further attributes of a named agent. */
+  readonly #describe: (address: string) => Attributes | undefined;
   readonly #sectors = new Map<string, Tier>();
   readonly #clusters = new Map<string, Tier>();
 
-  constructor(telemetry: Telemetry, record: TierRecord, topology: Topology) {
+  constructor(
+    telemetry: Telemetry,
+    record: TierRecord,
+    topology: Topology,
+    describe: (address: string) => Attributes | undefined,
+  ) {
+    this.#describe = describe;
     this.#telemetry = telemetry;
     this.#record = record;
     this.#topology = topology;
@@ -114,7 +134,11 @@ class TierSpans {
     const cluster = this.#cluster(path.cluster, path.sector, sector);
     const startMs = path.sentMs ?? path.sector.plannedMs ?? this.#record.createdMs;
     const endMs = Math.max(startMs, actedMs ?? readyMs ?? sector.endMs);
-    const attributes = { "mesh.address": address, "mesh.outcome": outcome };
+    const attributes = {
+      "mesh.address": address,
+      "mesh.outcome": outcome,
+      ...this.#describe(address),
+    };
     const { span } = this.#open("mesh agent", attributes, startMs, cluster.context, endMs);
     if (plannedMs !== undefined) span.setAttribute("mesh.send_error_ms", startMs - plannedMs);
     this.#telemetry.event(span, "ready", readyMs);

@@ -52,6 +52,8 @@ export interface GatherPlan {
   readonly leftOut?: SkipCounts;
   /** Another node began the operation and counts the total; this gather covers only this node's sectors. */
   readonly isPart?: boolean;
+  /** What `all` or `every` calls, for the dashboard and for spans. */
+  readonly call?: { readonly kind: string; readonly action: string } | undefined;
 }
 
 /** One sector's share of an operation, as its coordinator last reported it. */

@@ -39,6 +39,7 @@ export interface ScatterOptions extends Omit<GatherOptions, "select"> {
   readonly select?: Selection;
   /** Called when it is sent, with `Gather.isPending`. Requires `answers`. */
   readonly onScatter?: (isPending: (agent: number) => boolean) => void;
+  readonly call?: Gather["plan"]["call"];
   /** Called before the result is returned, with what it is built from. */
   readonly onGathered?: (gather: Gather, skips: readonly Skip[]) => void;
 }
@@ -66,6 +67,7 @@ export interface GatherSettings {
   readonly oneTruth: boolean;
   readonly onProgress: GatherOptions["onProgress"];
   readonly onScatter?: ScatterOptions["onScatter"];
+  readonly call?: ScatterOptions["call"];
   readonly onGathered?: ScatterOptions["onGathered"];
 }
 
@@ -138,6 +140,7 @@ export function planGather(
     oneTruth: options.oneTruth ?? false,
     onProgress: options.onProgress,
     onScatter: options.onScatter,
+    call: options.call,
     onGathered: options.onGathered,
   };
 }

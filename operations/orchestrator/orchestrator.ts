@@ -521,6 +521,7 @@ export class Orchestrator {
       threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
       requiresLow,
       requiresHigh,
+      ...(settings.call && { call: settings.call }),
       ...(attempt.shut.length > 0 && { leftOut: countSkips(this.#leftOut(attempt)) }),
     };
   }

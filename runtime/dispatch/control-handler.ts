@@ -108,6 +108,8 @@ export class ControlHandler {
         return this.#dispatcher.hooks.named?.syncIndex(request);
       case "inspect-named":
         return this.#dispatcher.hooks.named?.details(request.name);
+      case "count-calls":
+        return this.#dispatcher.hooks.named?.countCalls();
       case "flush-named":
         return this.#dispatcher.hooks.named?.flush(request.isFinal);
       case "renew":

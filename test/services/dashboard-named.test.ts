@@ -40,3 +40,70 @@ testWith("chromium")(
     expect(errors).toEqual([]);
   },
 );
+
+testWith("chromium")(
+  "it opens on the kinds, finds agents by their fields, and names an operation",
+  async () => {
+    const mesh = await startNamed({
+      kinds: new URL("../agents/observed-kinds.mjs", import.meta.url),
+    });
+    onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+    const server = await serveMesh(mesh);
+    onTestFinished(() => server.close());
+    const browser = await openBrowser();
+    onTestFinished(() => browser.close());
+    for (const total of [20, 150, 300])
+      await mesh.get("order", `o-${total}`).place(total, "<img src=x>");
+    await mesh.get("clerk", "ann").greet();
+    await mesh.all("order").touch();
+    await expect(mesh.get("order", "o-20").fail()).rejects.toThrow();
+    await mesh.subscribe("order", "o-20", { placed() {} });
+    for (const action of ["approve", "touch", "touch"])
+      await mesh.get("order", "o-300", { oneWay: true })[action]();
+
+    const page = await browser.newPage({ viewport: { width: 1440, height: 900 } });
+    const errors: string[] = [];
+    page.on("pageerror", ({ message }) => errors.push(message));
+    await page.goto(server.url);
+    const cells = () =>
+      page.locator("#kinds tr", { hasText: "order" }).locator("td").allTextContents();
+    const [text, rate] = [expect.any(String), expect.stringMatching(/\/s$/)];
+    await expect
+      .poll(cells, { timeout: 20_000 })
+      .toEqual(["order", "3", text, rate, "0/s", "1", "2", "1"]);
+    expect(await page.isVisible("#cells")).toBe(false);
+    expect(await page.textContent("#slowest")).toContain("order.place");
+    expect(await page.textContent("#operation")).toContain("all · order.touch");
+    const rateUnderLoad = () =>
+      mesh
+        .get("order", "o-20")
+        .touch()
+        .then(async () => (await cells())[3]);
+    await expect.poll(rateUnderLoad, { timeout: 20_000 }).toMatch(/^[1-9]|^0\./);
+
+    const find = async (where, shown) => {
+      await page.fill("#find-where", where);
+      await page.press("#find-where", "Enter");
+      await page.locator("#found", { hasText: shown }).waitFor();
+    };
+    await find("total", "expected a condition");
+    await find("total>100 'label=<img src=x>'", "order:o-300");
+    expect((await page.locator("#found button").allTextContents()).sort()).toEqual([
+      "order:o-150",
+      "order:o-300",
+    ]);
+    await page.click("#found >> text=order:o-300");
+    await page
+      .locator("#agent", {
+        hasText: /total: 300.*Current step.*manager.*Schedule.*touch.*Table notes.*img/s,
+      })
+      .waitFor();
+    expect(await page.locator("main img").count()).toBe(0);
+    await page.selectOption("#find-kind", "clerk");
+    await page.click("#find button");
+    await page.locator("#found", { hasText: "clerk:ann" }).waitFor();
+    await page.click("#show-map");
+    expect([await page.isVisible("#cells"), await page.isVisible("#kinds")]).toEqual([true, false]);
+    expect(errors).toEqual([]);
+  },
+);

@@ -1,0 +1,45 @@
+import type { ThreadContext } from "../thread/context.ts";
+
+/** An action is timed at most once in this time, ms. The calls in between read no clock and allocate nothing. */
+const SAMPLE_MS = 10;
+
+/** What a worker reports of one action. The durations are those of the `timed` calls. */
+export type ActionReport = readonly [
+  action: string,
+  calls: number,
+  errors: number,
+  timed: number,
+  totalMs: number,
+  maxMs: number,
+];
+
+/** Counts the calls of one action on one worker, and samples their durations. */
+export class ActionCounters {
+  calls = 0;
+  errors = 0;
+  #timed = 0;
+  #totalMs = 0;
+  #maxMs = 0;
+  #nextSampleMs = Number.NEGATIVE_INFINITY;
+
+  /** Counts a call. If it is sampled, returns a function to call once at its end. */
+  begin(thread: ThreadContext): (() => void) | undefined {
+    this.calls++;
+    return thread.nowMs < this.#nextSampleMs ? undefined : this.#sample(thread);
+  }
+
+  #sample({ nowMs, ports: { clock } }: ThreadContext): () => void {
+    this.#nextSampleMs = nowMs + SAMPLE_MS;
+    const sinceMs = clock.nowMs();
+    return () => {
+      const ms = clock.nowMs() - sinceMs;
+      this.#timed++;
+      this.#totalMs += ms;
+      this.#maxMs = Math.max(this.#maxMs, ms);
+    };
+  }
+
+  report(action: string): ActionReport {
+    return [action, this.calls, this.errors, this.#timed, this.#totalMs, this.#maxMs];
+  }
+}

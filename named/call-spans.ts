@@ -1,0 +1,58 @@
+/** OpenTelemetry spans of calls and steps. A key is only an attribute, so that spans have few distinct names. */
+import { agentAttributes } from "../actors/messaging/spans.ts";
+import type { Answer } from "../api/actor/result.ts";
+import type { RunningStep } from "../api/named/steps.ts";
+import {
+  type Attributes,
+  type Span,
+  type Telemetry,
+  threadTelemetry,
+} from "../platform/telemetry.ts";
+import { kindOfName } from "../thread/names.ts";
+import { withoutHeader } from "./call-header.ts";
+import { type Call, resultOf } from "./calls.ts";
+import { Verb } from "./protocol.ts";
+
+/** Names the span of an agent's turn after its action. */
+export function nameTurn(span: Span, name: string, action: string): void {
+  span.updateName(`${kindOfName(name)}.${action}`).setAttributes(attributesOf(name, action));
+}
+
+/** Makes a call from outside the mesh in a span, if there is an active one. It fails if the answer is an error. */
+export function inCallSpan(
+  telemetry: Telemetry,
+  message: Call,
+  ask: () => Promise<Answer>,
+): Promise<Answer> {
+  const call = withoutHeader(message);
+  const [name, verb] = call;
+  const action = verb === Verb.OPEN ? call[4] : verb;
+  if (telemetry.active() === undefined || typeof action !== "string") return ask();
+  const start = {
+    name: `call ${kindOfName(name)}.${action}`,
+    attributes: attributesOf(name, action),
+  };
+  return telemetry.run(start, ask, (span, answer) => {
+    try {
+      resultOf(answer, [name, action]);
+    } catch (error) {
+      telemetry.fail(span, error);
+    }
+  });
+}
+
+/** Runs one attempt of a step in a span, if there is an active one. */
+export function inStepSpan<T>(agent: string, step: RunningStep, run: () => Promise<T>): Promise<T> {
+  const telemetry = threadTelemetry();
+  if (telemetry?.active() === undefined) return run();
+  const attributes = {
+    ...attributesOf(agent, step.action),
+    "mesh.step": step.name,
+    "mesh.attempt": step.attempt,
+  };
+  return telemetry.run({ name: `step ${step.name}`, attributes }, run);
+}
+
+function attributesOf(name: string, action: string): Attributes {
+  return { ...agentAttributes(name), "mesh.action": action };
+}

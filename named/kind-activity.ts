@@ -1,0 +1,81 @@
+import type { ActionActivity, KindActivity, KindOutline } from "../api/named/named-agents.ts";
+import { namedRowsOf } from "../coordination/topology.ts";
+import type { NameTable } from "../thread/name-table.ts";
+import type { ActionReport } from "./action-counters.ts";
+import type { NamedMain } from "./main.ts";
+
+/** Time that a worker gets to report, ms. */
+const REPORT_MS = 800;
+
+/** A worker's actions that have been called, by the index of their kind. */
+export interface WorkerReport {
+  readonly kinds: readonly (readonly ActionReport[])[];
+}
+
+/** Adds up the counters of this node's workers. */
+export class ActivityReader {
+  readonly #main: NamedMain;
+  readonly #table: NameTable;
+  /** A worker that is blocked counts with its latest report. */
+  readonly #reports = new Map<number, WorkerReport>();
+
+  constructor(main: NamedMain, table: NameTable) {
+    this.#main = main;
+    this.#table = table;
+  }
+
+  /** `targets` has an address on each worker. */
+  async read(
+    kinds: readonly KindOutline[],
+    targets: ReadonlyMap<number, number>,
+    subscribers: ReadonlyMap<string, number>,
+  ): Promise<KindActivity[]> {
+    await Promise.all(
+      Array.from(targets, async ([worker, target]) => {
+        const report = await this.#main.requests
+          .ask(target, { verb: "count-calls" }, REPORT_MS)
+          .catch(() => undefined);
+        if (report !== undefined && "kinds" in Object(report))
+          this.#reports.set(worker, report as WorkerReport);
+      }),
+    );
+    const backlogs = this.#backlogs(kinds.length);
+    return kinds.map(({ name, actions }, i) => {
+      const reports = [...this.#reports.values()].flatMap((report) => report.kinds[i] ?? []);
+      return {
+        name,
+        backlog: backlogs[i],
+        subscribers: subscribers.get(name) ?? 0,
+        actions: Object.keys(actions).flatMap((action) => merged(action, reports) ?? []),
+      };
+    });
+  }
+
+  #backlogs(kinds: number): Float64Array {
+    const { topology, registry } = this.#main.thread.view;
+    const backlogs = new Float64Array(kinds);
+    for (let sector = 0; sector < topology.sectors; sector++) {
+      const { from, to } = namedRowsOf(topology, sector);
+      for (let row = from; row < to; row++) {
+        const kind = this.#table.kindOf(row);
+        if (kind >= 0) backlogs[kind] += registry.queueDepth[row];
+      }
+    }
+    return backlogs;
+  }
+}
+
+function merged(name: string, reports: readonly ActionReport[]): ActionActivity | undefined {
+  const sum = { calls: 0, errors: 0, timed: 0, totalMs: 0, maxMs: 0 };
+  for (const [action, calls, errors, timed, totalMs, maxMs] of reports) {
+    if (action !== name) continue;
+    sum.calls += calls;
+    sum.errors += errors;
+    sum.timed += timed;
+    sum.totalMs += totalMs;
+    sum.maxMs = Math.max(sum.maxMs, maxMs);
+  }
+  const { calls, errors, timed, totalMs, maxMs } = sum;
+  if (calls + errors === 0) return undefined;
+  return { name, calls, errors, ...(timed > 0 && { meanMs: totalMs / timed, maxMs }) };
+}
