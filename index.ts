@@ -176,11 +176,11 @@ export * from "./api/named/tables.ts";
 export type * from "./clients/api.ts";
 export { attachMesh } from "./clients/attach-mesh.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/serve-mesh.ts";
-export type { ArrivalTime } from "./coordination/arrival-time.ts";
-export type { Kpi } from "./coordination/kpi.ts";
-export type { Kpis } from "./coordination/kpis.ts";
-export type { QuorumDecision, QuorumOf } from "./coordination/quorum.ts";
-export type { RemoteClockReading } from "./coordination/remote-clocks.ts";
+export type { RemoteClockReading } from "./coordination/clocks/remote-clocks.ts";
+export type { Kpi } from "./coordination/kpis/kpi.ts";
+export type { Kpis } from "./coordination/kpis/kpis.ts";
+export type { ArrivalTime } from "./coordination/planning/arrival-time.ts";
+export type { QuorumDecision, QuorumOf } from "./coordination/planning/quorum.ts";
 export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
 export type { ValueMode } from "./mailbox/value-rewriter.ts";
 export {

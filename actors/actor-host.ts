@@ -3,7 +3,7 @@ import type { AskOptions, Envelope, TellOptions, TokenRequest } from "../api/act
 import { MeshError } from "../api/actor/errors.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { Answer } from "../api/actor/result.ts";
-import { tagOf } from "../coordination/child-ref.ts";
+import { tagOf } from "../coordination/registry/child-ref.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ActorLifecycle } from "./actor-lifecycle.ts";
 

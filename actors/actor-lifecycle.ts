@@ -9,11 +9,11 @@ import {
   STOPPED,
   staysDown,
   VACANT_SLOT,
-} from "../coordination/agent-state.ts";
-import { type CapabilityTable, setCapabilities } from "../coordination/capability.ts";
-import { refOf, rowOfRef } from "../coordination/child-ref.ts";
-import { seedProfile } from "../coordination/profile.ts";
-import { FLAG_LOST, FLAG_UNRESTORED } from "../coordination/registry.ts";
+} from "../coordination/registry/agent-state.ts";
+import { type CapabilityTable, setCapabilities } from "../coordination/registry/capability.ts";
+import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";
+import { seedProfile } from "../coordination/registry/profile.ts";
+import { FLAG_LOST, FLAG_UNRESTORED } from "../coordination/registry/registry.ts";
 import type { ChildResource } from "../mailbox/actor-resource.ts";
 import { FrameFlag, frameFlags, framePriority } from "../mailbox/frame.ts";
 import {

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Behavior } from "../api/actor/behavior.ts";
-import type { CapabilityTable } from "../coordination/capability.ts";
-import { setCapabilities } from "../coordination/capability.ts";
+import type { CapabilityTable } from "../coordination/registry/capability.ts";
+import { setCapabilities } from "../coordination/registry/capability.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { SavedState } from "../thread/control-requests.ts";
 import { noteActs } from "./act-flag.ts";

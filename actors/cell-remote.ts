@@ -1,5 +1,10 @@
 import type { Presence, RemoteSystem } from "../api/actor/remote-system.ts";
-import { ABSENT, PRESENT, type PresenceCode, UNCONFIRMED } from "../coordination/presence.ts";
+import {
+  ABSENT,
+  PRESENT,
+  type PresenceCode,
+  UNCONFIRMED,
+} from "../coordination/registry/presence.ts";
 import type { RemoteSystems } from "../thread/remote-systems.ts";
 
 const CODES: ReadonlyMap<Presence, PresenceCode> = new Map<Presence, PresenceCode>([

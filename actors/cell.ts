@@ -14,9 +14,12 @@ import type { Receipt } from "../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../api/actor/ref.ts";
 import type { RemoteSystem } from "../api/actor/remote-system.ts";
 import type { Answer } from "../api/actor/result.ts";
-import { addressOf } from "../coordination/address.ts";
-import { refOf } from "../coordination/child-ref.ts";
-import { type ImpedanceClass, impedanceClassName } from "../coordination/impedance-class.ts";
+import { refOf } from "../coordination/registry/child-ref.ts";
+import { addressOf } from "../coordination/topology/address.ts";
+import {
+  type ImpedanceClass,
+  impedanceClassName,
+} from "../coordination/topology/impedance-class.ts";
 import { FRAME_SEQUENCE_F64 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { seededRandom } from "../platform/clock.ts";

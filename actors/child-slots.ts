@@ -1,7 +1,7 @@
 import { SpawnLimitError } from "../api/actor/errors.ts";
-import { NOT_STARTED, STOPPED } from "../coordination/agent-state.ts";
-import { firstTag, nextTag } from "../coordination/child-ref.ts";
-import { FLAG_LOST, useRows } from "../coordination/registry.ts";
+import { NOT_STARTED, STOPPED } from "../coordination/registry/agent-state.ts";
+import { firstTag, nextTag } from "../coordination/registry/child-ref.ts";
+import { FLAG_LOST, useRows } from "../coordination/registry/registry.ts";
 import { seededRandom } from "../platform/clock.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";

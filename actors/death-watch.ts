@@ -1,6 +1,11 @@
-import { NOT_STARTED, QUARANTINED, STOPPED, VACANT_SLOT } from "../coordination/agent-state.ts";
-import { refOf, rowOfRef, tagOf } from "../coordination/child-ref.ts";
-import { FLAG_LOST } from "../coordination/registry.ts";
+import {
+  NOT_STARTED,
+  QUARANTINED,
+  STOPPED,
+  VACANT_SLOT,
+} from "../coordination/registry/agent-state.ts";
+import { refOf, rowOfRef, tagOf } from "../coordination/registry/child-ref.ts";
+import { FLAG_LOST } from "../coordination/registry/registry.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { EndReason } from "./actor-lifecycle.ts";
 import type { Outbox } from "./messaging/outbox.ts";

@@ -1,5 +1,5 @@
 import type { Envelope, OperationEnvelope, Priority } from "../api/actor/context.ts";
-import { rowOfRef, senderRefOf } from "../coordination/child-ref.ts";
+import { rowOfRef, senderRefOf } from "../coordination/registry/child-ref.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DEADLINE_F64,

@@ -1,9 +1,9 @@
 /** Turns refs and addresses into registry rows. */
 
 import { UnknownActorError } from "../api/actor/errors.ts";
-import { addressOf, indexOfAddress } from "../coordination/address.ts";
-import { refOf, rowOfRef } from "../coordination/child-ref.ts";
-import type { Topology } from "../coordination/topology.ts";
+import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";
+import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
+import type { Topology } from "../coordination/topology/topology.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** Index of a ref or an address; UnknownActorError when the mesh has no such agent. */

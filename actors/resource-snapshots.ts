@@ -1,6 +1,6 @@
 import type { Behavior } from "../api/actor/behavior.ts";
-import { QUARANTINED, STOPPED } from "../coordination/agent-state.ts";
-import { refOf } from "../coordination/child-ref.ts";
+import { QUARANTINED, STOPPED } from "../coordination/registry/agent-state.ts";
+import { refOf } from "../coordination/registry/child-ref.ts";
 import {
   type ActorResource,
   type ChildResource,

@@ -1,5 +1,5 @@
 /** Checks that can deny a waiting message its turn. */
-import { RouteMark } from "../coordination/routes.ts";
+import { RouteMark } from "../coordination/routing/routes.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DEADLINE_F64,

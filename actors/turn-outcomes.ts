@@ -3,7 +3,7 @@ import { type MeshError, SpawnLimitError } from "../api/actor/errors.ts";
 import { isRefusal, type RefusalError, reasonOf, refuse } from "../api/actor/refusal.ts";
 import { asResult, type Result, ready } from "../api/actor/result.ts";
 import { UnsupportedValueError } from "../api/actor/unsupported-value.ts";
-import { observeOutcome } from "../coordination/profile.ts";
+import { observeOutcome } from "../coordination/registry/profile.ts";
 import {
   FRAME_LENGTH,
   FRAME_TYPE,

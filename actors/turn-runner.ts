@@ -1,8 +1,8 @@
 import { ready } from "../api/actor/result.ts";
 import type { Signal } from "../api/actor/signal.ts";
-import { observeOutcome } from "../coordination/profile.ts";
-import type { Registry } from "../coordination/registry.ts";
-import { RouteMark, type RouteMarks } from "../coordination/routes.ts";
+import { observeOutcome } from "../coordination/registry/profile.ts";
+import type { Registry } from "../coordination/registry/registry.ts";
+import { RouteMark, type RouteMarks } from "../coordination/routing/routes.ts";
 import { AuthorizedMessage } from "../mailbox/authorized-message.ts";
 import type { Custody } from "../mailbox/custody.ts";
 import {

@@ -1,4 +1,4 @@
-import { observeProcessingWithin } from "../coordination/profile.ts";
+import { observeProcessingWithin } from "../coordination/registry/profile.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { LEAST_PAUSE_MS, longestStallMs, stalledMs } from "../thread/stalls.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { TopologyOptions } from "../coordination/topology.ts";
+import type { TopologyOptions } from "../coordination/topology/topology.ts";
 import { startMesh } from "./mesh.ts";
 import { answer, question } from "./processes.ts";
 import { coresOf, usedBy } from "./used.ts";

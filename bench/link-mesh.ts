@@ -1,5 +1,5 @@
 import type { FrameTransport } from "../api/mesh/node-api.ts";
-import type { TopologyOptions } from "../coordination/topology.ts";
+import type { TopologyOptions } from "../coordination/topology/topology.ts";
 import type { Mesh } from "../index.ts";
 import type { TrustLevel } from "../trust/lanes/trust-plan.ts";
 import { startMesh } from "./mesh.ts";

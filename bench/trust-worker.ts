@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { parentPort, workerData } from "node:worker_threads";
-import { placeIndices } from "../coordination/placement.ts";
-import { createTopology, type TopologyOptions } from "../coordination/topology.ts";
+import { placeIndices } from "../coordination/topology/placement.ts";
+import { createTopology, type TopologyOptions } from "../coordination/topology/topology.ts";
 import {
   FRAME_BYTES,
   FRAME_CREATED_F64,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createTopology } from "../coordination/topology.ts";
+import { createTopology } from "../coordination/topology/topology.ts";
 import { lanesBytes } from "../mailbox/lanes.ts";
 import { CONTROL_WORDS } from "../mailbox/layout.ts";
 import { passingConductor, SessionIssuer } from "../trust/authority/session-issuer.ts";

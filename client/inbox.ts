@@ -1,6 +1,6 @@
 /** Handles one agent's messages, each once by its id, and measures the profile that its heartbeats carry. */
 import { MeshError } from "../api/actor/errors.ts";
-import { evictOldest } from "../coordination/bounded-map.ts";
+import { evictOldest } from "../coordination/primitives/bounded-map.ts";
 import type { ActedFrame, DeviceFrame, MessageFrame } from "../protocol/frames.ts";
 import type { HeartbeatRecord } from "../protocol/heartbeat.ts";
 import { reviveValues } from "../protocol/typed-json.ts";

@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import { valueText } from "../client/mesh/values.ts";
-import { setNewest } from "../coordination/bounded-map.ts";
+import { setNewest } from "../coordination/primitives/bounded-map.ts";
 import type { Access } from "./access.ts";
 import { clientError, TransientError } from "./answers.ts";
 import type { ClientLimits } from "./api.ts";

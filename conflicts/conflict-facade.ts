@@ -9,7 +9,7 @@ import {
   type RecordedOperation,
 } from "../api/mesh/conflict-log.ts";
 import type { AuditStore, StoreStatus } from "../api/mesh/store-api.ts";
-import type { OperationEntry } from "../coordination/conflict-entry.ts";
+import type { OperationEntry } from "../coordination/conflicts/conflict-entry.ts";
 import type { Incidents } from "../inspection/incidents.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";

@@ -1,6 +1,6 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { Append, ConflictLog, HeldSums } from "../api/mesh/conflict-log.ts";
-import { whyUnwritable } from "../coordination/written-value.ts";
+import { whyUnwritable } from "../coordination/conflicts/written-value.ts";
 import { backOffMs } from "../platform/back-off.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import { recordableEntry } from "./recordable.ts";

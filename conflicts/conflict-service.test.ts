@@ -2,7 +2,7 @@ import { assert, describe, test } from "vitest";
 import type { Log } from "../api/actor/ports.ts";
 import { ACCEPTED } from "../api/actor/receipt.ts";
 import { type ConflictLog, promised } from "../api/mesh/conflict-log.ts";
-import { createTopology } from "../coordination/topology.ts";
+import { createTopology } from "../coordination/topology/topology.ts";
 import { Incidents } from "../inspection/incidents.ts";
 import { systemLater } from "../platform/scheduler.ts";
 import { conflict, resolved } from "../test/support/conflict-log-contract.ts";

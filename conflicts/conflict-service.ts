@@ -17,7 +17,6 @@ import type {
   Verification,
 } from "../api/mesh/conflict-log.ts";
 import { Listeners } from "../api/mesh/listeners.ts";
-import { addressOf, indexOfAddress, sectorAddress } from "../coordination/address.ts";
 import {
   conflictPriority,
   dueMs,
@@ -25,10 +24,11 @@ import {
   REVIEW_ONLY,
   SECTOR_PRIORITY,
   suggestStrategy,
-} from "../coordination/conflict.ts";
-import type { ConflictRecord, Resolution } from "../coordination/conflict-entry.ts";
-import { kindOf, sectorOf, type Topology } from "../coordination/topology.ts";
-import { readValue, writeValue } from "../coordination/written-value.ts";
+} from "../coordination/conflicts/conflict.ts";
+import type { ConflictRecord, Resolution } from "../coordination/conflicts/conflict-entry.ts";
+import { readValue, writeValue } from "../coordination/conflicts/written-value.ts";
+import { addressOf, indexOfAddress, sectorAddress } from "../coordination/topology/address.ts";
+import { kindOf, sectorOf, type Topology } from "../coordination/topology/topology.ts";
 import type { Incidents } from "../inspection/incidents.ts";
 import { isOutside, messageIdOf } from "../thread/message-id.ts";
 import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";

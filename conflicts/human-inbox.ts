@@ -8,7 +8,7 @@ import type {
 } from "../api/mesh/conflict-api.ts";
 import type { ConflictLog } from "../api/mesh/conflict-log.ts";
 import { Listeners } from "../api/mesh/listeners.ts";
-import type { InboxNote } from "../coordination/conflict-entry.ts";
+import type { InboxNote } from "../coordination/conflicts/conflict-entry.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
 
 /** Maximum open items. */

@@ -9,8 +9,8 @@ import type {
   Release,
 } from "../api/mesh/conflict-api.ts";
 import type { ConflictLog } from "../api/mesh/conflict-log.ts";
-import type { QuarantineNote } from "../coordination/conflict-entry.ts";
-import { readValue, whyUnwritable, writeValue } from "../coordination/written-value.ts";
+import type { QuarantineNote } from "../coordination/conflicts/conflict-entry.ts";
+import { readValue, whyUnwritable, writeValue } from "../coordination/conflicts/written-value.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
 import { ORDERED_PRIORITY } from "./strategies/conflict-resolver.ts";
 

@@ -1,7 +1,7 @@
 /** Makes agent-supplied values safe for the log, so that one unwritable entry cannot block the others. */
-import type { ConflictDetail } from "../coordination/conflict.ts";
-import type { LogEntry } from "../coordination/conflict-entry.ts";
-import { whyUnwritable } from "../coordination/written-value.ts";
+import type { ConflictDetail } from "../coordination/conflicts/conflict.ts";
+import type { LogEntry } from "../coordination/conflicts/conflict-entry.ts";
+import { whyUnwritable } from "../coordination/conflicts/written-value.ts";
 
 /** Nesting levels of an entry around a value in its record or resolution. */
 const AROUND = 2;

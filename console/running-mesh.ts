@@ -4,7 +4,7 @@ import { availableParallelism } from "node:os";
 import { basename, join } from "node:path";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
-import { countNamed } from "../named/cut-counts.ts";
+import { countNamed } from "../named/stores/cut-counts.ts";
 import { countStates } from "../persistence/freeze/cut-states.ts";
 import { defaultDataWaitMs, notifyReady, whenFree } from "../platform/deploys.ts";
 import { renderReload } from "./catalog/reload-command.ts";

@@ -2,8 +2,48 @@
  * `mesh-30k/coordination`: the mesh's pure logic, without threads or clocks. Topology, the impedance registry, profiles
  * and heartbeats, summaries, routing, and the wait-for graph.
  */
-export { addressOf, clusterAddress, indexOfAddress, sectorAddress } from "./address.ts";
-export { type AgentImpedance, readRow } from "./agent-impedance.ts";
+
+export { ClockOffset, type ClockReading } from "./clocks/clock-offset.ts";
+export { NO_EDGE, type WaitGraphSize, waitGraphBytes } from "./deadlocks/wait-edges.ts";
+export { WaitGraph } from "./deadlocks/wait-graph.ts";
+export type { Kpi, RecoveryScope } from "./kpis/kpi.ts";
+export type { ArrivalErrors, KpiSet, RecoveryTimes } from "./kpis/kpi-period.ts";
+export {
+  KpiBook,
+  type KpiBookOptions,
+  KpiStats,
+  type KpiStatsOptions,
+  type Kpis,
+  type OperationKpis,
+  type PeriodKpis,
+} from "./kpis/kpis.ts";
+export type { OperationKind, OperationRecord } from "./kpis/operation-record.ts";
+export {
+  decideQuorum,
+  type QuorumCounts,
+  type QuorumDecision,
+  type QuorumOf,
+  type QuorumThresholds,
+} from "./planning/quorum.ts";
+export {
+  agentsFor,
+  earliestArrivalMs,
+  expectedReady,
+  leadForShareMs,
+  quorumProbability,
+} from "./planning/schedule.ts";
+export {
+  createPredictor,
+  type Load,
+  type Observation,
+  PREDICTOR_KINDS,
+  type Predictor,
+  type PredictorKind,
+  type PredictorOptions,
+  predictorBytes,
+} from "./prediction/prediction.ts";
+export { Histogram, type HistogramJson } from "./primitives/histogram.ts";
+export { type AgentImpedance, readRow } from "./registry/agent-impedance.ts";
 export {
   ACTIVE,
   AGENT_STATES,
@@ -20,8 +60,8 @@ export {
   STOPPED,
   VACANT_SEAT,
   VACANT_SLOT,
-} from "./agent-state.ts";
-export { foldCluster, foldSector } from "./aggregate.ts";
+} from "./registry/agent-state.ts";
+export { foldCluster, foldSector } from "./registry/aggregate.ts";
 export {
   type CapabilityTable,
   capabilitiesOf,
@@ -29,56 +69,15 @@ export {
   hasCapability,
   MAX_CAPABILITIES,
   setCapabilities,
-} from "./capability.ts";
-export { CapableAgents } from "./capable-agents.ts";
-export type { ClassShares } from "./class-mix.ts";
-export { ClockOffset, type ClockReading } from "./clock-offset.ts";
-export { computeScore, heartbeat, heartbeatRange, isBeating } from "./heartbeat.ts";
-export { Histogram, type HistogramJson } from "./histogram.ts";
+} from "./registry/capability.ts";
+export { CapableAgents } from "./registry/capable-agents.ts";
+export { computeScore, heartbeat, heartbeatRange, isBeating } from "./registry/heartbeat.ts";
 export {
-  IMPEDANCE_CLASSES,
-  type ImpedanceClass,
-  type ImpedanceClassProfile,
-  impedanceClassIndex,
-  impedanceClassName,
-} from "./impedance-class.ts";
-export type { Kpi, RecoveryScope } from "./kpi.ts";
-export type { ArrivalErrors, KpiSet, RecoveryTimes } from "./kpi-period.ts";
-export {
-  KpiBook,
-  type KpiBookOptions,
-  KpiStats,
-  type KpiStatsOptions,
-  type Kpis,
-  type OperationKpis,
-  type PeriodKpis,
-} from "./kpis.ts";
-export type { OperationKind, OperationRecord } from "./operation-record.ts";
-export {
-  type IndexRange,
-  placeIndices,
-  placeSectors,
-  sectorsOfShard,
-  spawnRangeOfShard,
-} from "./placement.ts";
-export {
-  createPredictor,
-  type Load,
-  type Observation,
-  PREDICTOR_KINDS,
-  type Predictor,
-  type PredictorKind,
-  type PredictorOptions,
-  predictorBytes,
-} from "./prediction.ts";
-export { observeLatency, observeOutcome, observeProcessing, seedProfile } from "./profile.ts";
-export {
-  decideQuorum,
-  type QuorumCounts,
-  type QuorumDecision,
-  type QuorumOf,
-  type QuorumThresholds,
-} from "./quorum.ts";
+  observeLatency,
+  observeOutcome,
+  observeProcessing,
+  seedProfile,
+} from "./registry/profile.ts";
 export {
   createRegistry,
   FLAG_DEGRADED,
@@ -88,8 +87,31 @@ export {
   FLAG_UNSTABLE,
   type Registry,
   registryBytes,
-} from "./registry.ts";
-export { type AvoidedTarget, RouteMark, RouteMarks, RouteTable, routesBytes } from "./routes.ts";
+} from "./registry/registry.ts";
+export {
+  type ClusterSummary,
+  type GlobalStats,
+  HEALTHY_ACTIVE_RATE,
+  readClusterSummary,
+  readGlobalStats,
+  readSectorSummary,
+  type SectorSummary,
+} from "./registry/summary.ts";
+export {
+  type ClusterSummaries,
+  clusterSummariesBytes,
+  createClusterSummaries,
+  createSectorSummaries,
+  type SectorSummaries,
+  sectorSummariesBytes,
+} from "./registry/summary-columns.ts";
+export {
+  type AvoidedTarget,
+  RouteMark,
+  RouteMarks,
+  RouteTable,
+  routesBytes,
+} from "./routing/routes.ts";
 export {
   bestInCluster,
   type CapableCounts,
@@ -100,31 +122,23 @@ export {
   findBestAgents,
   NoCapableAgentError,
   routeWithinCluster,
-} from "./routing.ts";
+} from "./routing/routing.ts";
+export { addressOf, clusterAddress, indexOfAddress, sectorAddress } from "./topology/address.ts";
+export type { ClassShares } from "./topology/class-mix.ts";
 export {
-  agentsFor,
-  earliestArrivalMs,
-  expectedReady,
-  leadForShareMs,
-  quorumProbability,
-} from "./schedule.ts";
+  IMPEDANCE_CLASSES,
+  type ImpedanceClass,
+  type ImpedanceClassProfile,
+  impedanceClassIndex,
+  impedanceClassName,
+} from "./topology/impedance-class.ts";
 export {
-  type ClusterSummary,
-  type GlobalStats,
-  HEALTHY_ACTIVE_RATE,
-  readClusterSummary,
-  readGlobalStats,
-  readSectorSummary,
-  type SectorSummary,
-} from "./summary.ts";
-export {
-  type ClusterSummaries,
-  clusterSummariesBytes,
-  createClusterSummaries,
-  createSectorSummaries,
-  type SectorSummaries,
-  sectorSummariesBytes,
-} from "./summary-columns.ts";
+  type IndexRange,
+  placeIndices,
+  placeSectors,
+  sectorsOfShard,
+  spawnRangeOfShard,
+} from "./topology/placement.ts";
 export {
   agentIndex,
   clusterOf,
@@ -137,6 +151,4 @@ export {
   sectorOf,
   type Topology,
   type TopologyOptions,
-} from "./topology.ts";
-export { NO_EDGE, type WaitGraphSize, waitGraphBytes } from "./wait-edges.ts";
-export { WaitGraph } from "./wait-graph.ts";
+} from "./topology/topology.ts";

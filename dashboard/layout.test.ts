@@ -1,6 +1,6 @@
 import { assert, describe, test } from "vitest";
-import { addressOf } from "../coordination/address.ts";
-import { createTopology } from "../coordination/topology.ts";
+import { addressOf } from "../coordination/topology/address.ts";
+import { createTopology } from "../coordination/topology/topology.ts";
 import { layCircuits } from "./circuits.ts";
 import { addressOfAgent, clustersOf, layOut, neighbourOf } from "./layout.ts";
 import { fittedScale, Viewport } from "./viewport.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RemoteClocks } from "../coordination/remote-clocks.ts";
+import { RemoteClocks } from "../coordination/clocks/remote-clocks.ts";
 import { ConnectionClock } from "./connection-clock.ts";
 
 test("times that were converted during congestion are wrong once it is over, and not before", () => {

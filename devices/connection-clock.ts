@@ -1,5 +1,5 @@
 import type { DeviceClock } from "../api/named/devices.ts";
-import type { RemoteClocks } from "../coordination/remote-clocks.ts";
+import type { RemoteClocks } from "../coordination/clocks/remote-clocks.ts";
 import type { PingFrame } from "../protocol/frames.ts";
 
 /** A heartbeat that comes this long after the last exchange is paired with that exchange's ping, ms. */

@@ -1,6 +1,6 @@
 // The endpoint in virtual time, with a hub that accepts every agent.
 import { expect, test } from "vitest";
-import { MemoryStore } from "../named/memory-store.ts";
+import { MemoryStore } from "../named/stores/memory-store.ts";
 import { seededRandom } from "../platform/clock.ts";
 import { proofText } from "../protocol/frames.ts";
 import { encodeHeartbeat } from "../protocol/heartbeat.ts";

@@ -7,7 +7,7 @@ import type {
   OnlineDevice,
 } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
-import { RemoteClocks } from "../coordination/remote-clocks.ts";
+import { RemoteClocks } from "../coordination/clocks/remote-clocks.ts";
 import { WallStepDetector } from "../platform/clock.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import type { CloseReason } from "../protocol/frames.ts";

@@ -1,6 +1,6 @@
 import type { Clock } from "../api/actor/ports.ts";
-import { evictOldest } from "../coordination/bounded-map.ts";
-import type { Enrolment } from "../named/kind-selections.ts";
+import { evictOldest } from "../coordination/primitives/bounded-map.ts";
+import type { Enrolment } from "../named/groups/kind-selections.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import type { KeyRegistry } from "./key-registry.ts";
 

@@ -9,7 +9,7 @@
  */
 import { MeshError } from "../api/actor/errors.ts";
 import type { DeviceKey, Tags } from "../api/named/device-access.ts";
-import { type AgentStore, RESERVED_PREFIX } from "../named/store.ts";
+import { type AgentStore, RESERVED_PREFIX } from "../named/stores/store.ts";
 import { Batcher } from "./batcher.ts";
 
 const FORMAT = 1;

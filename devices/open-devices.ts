@@ -1,7 +1,7 @@
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
-import type { KindSelections } from "../named/kind-selections.ts";
+import type { KindSelections } from "../named/groups/kind-selections.ts";
 import { openFileLimit } from "../platform/open-files.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
 import { kindOfName } from "../thread/names.ts";

@@ -5,12 +5,12 @@ import {
   QUARANTINED,
   STOPPED,
   VACANT_SLOT,
-} from "../coordination/agent-state.ts";
-import { PRESENT, reportedState } from "../coordination/presence.ts";
-import { FLAG_DEGRADED } from "../coordination/registry.ts";
-import { CIRCUIT_MARKS, RouteMark } from "../coordination/routes.ts";
-import { HEALTHY_ACTIVE_RATE } from "../coordination/summary.ts";
-import { namedRowsOf } from "../coordination/topology.ts";
+} from "../coordination/registry/agent-state.ts";
+import { PRESENT, reportedState } from "../coordination/registry/presence.ts";
+import { FLAG_DEGRADED } from "../coordination/registry/registry.ts";
+import { HEALTHY_ACTIVE_RATE } from "../coordination/registry/summary.ts";
+import { CIRCUIT_MARKS, RouteMark } from "../coordination/routing/routes.ts";
+import { namedRowsOf } from "../coordination/topology/topology.ts";
 import type { ThreadView } from "../thread/memory.ts";
 
 /** Counts the agents of the rows [from, to). */

@@ -2,7 +2,7 @@ import { childStampAt } from "../actors/messaging/child-stamp.ts";
 import { DEAD_LETTER_REASONS, STORED_LETTER } from "../actors/messaging/dead-letter-code.ts";
 import type { CutDeadLetter } from "../api/mesh/cut.ts";
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../api/mesh/mesh-api.ts";
-import { refWithTag } from "../coordination/child-ref.ts";
+import { refWithTag } from "../coordination/registry/child-ref.ts";
 import {
   FRAME_DATA,
   FRAME_HASH,

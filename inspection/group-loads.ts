@@ -1,10 +1,10 @@
 import type { Clock } from "../api/actor/ports.ts";
 import type { GroupLevel, GroupLoad } from "../api/mesh/live-api.ts";
-import { clusterAddress, sectorAddress } from "../coordination/address.ts";
-import { totalDelayOf } from "../coordination/agent-impedance.ts";
-import { CountRates } from "../coordination/count-rates.ts";
-import { isBeating } from "../coordination/heartbeat.ts";
-import type { Topology } from "../coordination/topology.ts";
+import { CountRates } from "../coordination/primitives/count-rates.ts";
+import { totalDelayOf } from "../coordination/registry/agent-impedance.ts";
+import { isBeating } from "../coordination/registry/heartbeat.ts";
+import { clusterAddress, sectorAddress } from "../coordination/topology/address.ts";
+import type { Topology } from "../coordination/topology/topology.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { countAgents } from "./agent-counts.ts";
 

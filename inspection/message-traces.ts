@@ -1,7 +1,7 @@
 import { MeshError, UnknownActorError } from "../api/actor/errors.ts";
 import type { Hop, Trace, Traces } from "../api/mesh/trace-api.ts";
-import { indexOfAddress } from "../coordination/address.ts";
-import { kindOf } from "../coordination/topology.ts";
+import { indexOfAddress } from "../coordination/topology/address.ts";
+import { kindOf } from "../coordination/topology/topology.ts";
 import type { TracedMessage } from "../mailbox/message-trace.ts";
 import { isName } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";

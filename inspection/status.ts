@@ -2,18 +2,22 @@ import type { Clock } from "../api/actor/ports.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
 import type { AgentFilter, Inspection, MeshStatus, WorkerStatus } from "../api/mesh/mesh-api.ts";
 import type { Peers } from "../api/mesh/peers.ts";
-import { type AgentImpedance, readRow, totalDelayOf } from "../coordination/agent-impedance.ts";
-import { ACTIVE, DEGRADED, operationalState } from "../coordination/agent-state.ts";
-import type { CapabilityTable } from "../coordination/capability.ts";
-import { LastingScores } from "../coordination/lasting-scores.ts";
-import { reportedState } from "../coordination/presence.ts";
-import { FLAG_DEGRADED, type Registry } from "../coordination/registry.ts";
+import {
+  type AgentImpedance,
+  readRow,
+  totalDelayOf,
+} from "../coordination/registry/agent-impedance.ts";
+import { ACTIVE, DEGRADED, operationalState } from "../coordination/registry/agent-state.ts";
+import type { CapabilityTable } from "../coordination/registry/capability.ts";
+import { reportedState } from "../coordination/registry/presence.ts";
+import { FLAG_DEGRADED, type Registry } from "../coordination/registry/registry.ts";
 import {
   type GlobalStats,
   readClusterSummary,
   readSectorSummary,
-} from "../coordination/summary.ts";
-import { clusterOf, kindOf, sectorOf, type Topology } from "../coordination/topology.ts";
+} from "../coordination/registry/summary.ts";
+import { LastingScores } from "../coordination/safeguards/lasting-scores.ts";
+import { clusterOf, kindOf, sectorOf, type Topology } from "../coordination/topology/topology.ts";
 import { readCounts } from "../mailbox/cycle-counters.ts";
 import { controlDoublesOf, controlOf } from "../mailbox/lanes.ts";
 import {

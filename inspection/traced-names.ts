@@ -1,5 +1,5 @@
-import { addressOf } from "../coordination/address.ts";
-import { isNamedRow } from "../coordination/topology.ts";
+import { addressOf } from "../coordination/topology/address.ts";
+import { isNamedRow } from "../coordination/topology/topology.ts";
 import type { TracedMessage } from "../mailbox/message-trace.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { isOutside } from "../thread/message-id.ts";

@@ -3,11 +3,11 @@ import { hashOf, keyOfName } from "../thread/names.ts";
 import type { TimerId } from "../thread/timer-wheel.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { Subscribers } from "./events/subscribers.ts";
-import { copyFlat } from "./flat-states.ts";
 import type { TicketBook } from "./idempotency/ticket-book.ts";
-import { readHead, scheduleIn, stateAt } from "./record.ts";
-import { NO_SCHEDULE, type ScheduleTable } from "./schedule-table.ts";
-import type { StateCodec } from "./state-codec.ts";
+import { NO_SCHEDULE, type ScheduleTable } from "./schedules/schedule-table.ts";
+import { copyFlat } from "./state/flat-states.ts";
+import { readHead, scheduleIn, stateAt } from "./state/record.ts";
+import type { StateCodec } from "./state/state-codec.ts";
 import type { PendingRows } from "./tables/pending-rows.ts";
 
 /** Marks a state that has not been decoded from the record. A state may be any value, undefined included. */

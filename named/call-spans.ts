@@ -9,9 +9,9 @@ import {
   threadTelemetry,
 } from "../platform/telemetry.ts";
 import { kindOfName } from "../thread/names.ts";
-import { withoutHeader } from "./call-header.ts";
-import { type Call, resultOf } from "./calls.ts";
-import { Verb } from "./protocol.ts";
+import { withoutHeader } from "./calls/call-header.ts";
+import { type Call, resultOf } from "./calls/calls.ts";
+import { Verb } from "./calls/protocol.ts";
 
 /** Names the span of an agent's turn after its action. */
 export function nameTurn(span: Span, name: string, action: string): void {

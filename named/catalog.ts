@@ -5,11 +5,11 @@ import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
 import { isKindName, MAX_KIND_BYTES } from "../thread/names.ts";
 import { ActionCounters } from "./action-counters.ts";
+import { streamNeedsReader } from "./calls/stream-reader.ts";
 import { type KindIndex, kindIndexOf } from "./queries/fields.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { issuesText } from "./schema-issues.ts";
-import type { StateCodec } from "./state-codec.ts";
-import { streamNeedsReader } from "./stream-reader.ts";
+import type { StateCodec } from "./state/state-codec.ts";
 
 const DEFAULT_IDLE_MS = 60_000;
 const DEFAULT_DEADLINE_MS = 300_000;

@@ -11,30 +11,30 @@ import type {
   StoredQuery,
 } from "../api/named/named-agents.ts";
 import type { FindOptions } from "../api/named/queries.ts";
-import { sectorsOfShard } from "../coordination/placement.ts";
-import { PRESENT } from "../coordination/presence.ts";
-import { coordinatorOf, namedRowsOf } from "../coordination/topology.ts";
+import { PRESENT } from "../coordination/registry/presence.ts";
+import { sectorsOfShard } from "../coordination/topology/placement.ts";
+import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
 import { threadTelemetry } from "../platform/telemetry.ts";
 import { coordinatorOfName } from "../thread/addresses.ts";
 import { NameTable } from "../thread/name-table.ts";
 import { keyOfName, kindOfName } from "../thread/names.ts";
 import { inCallSpan } from "./call-spans.ts";
-import { CALL_TIMEOUT_MS } from "./calls.ts";
-import type { FeatureRequest } from "./code-features.ts";
+import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
+import type { FeatureRequest } from "./calls/code-features.ts";
+import { OneWayCalls } from "./calls/one-way-calls.ts";
+import { callIds, streamNeedsReader } from "./calls/stream-reader.ts";
+import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./calls/stubs.ts";
 import { type MainEvents, openEvents } from "./events/main-events.ts";
 import type { EventRequest } from "./events/notices.ts";
-import { type GroupCall, groupHandle } from "./group-calls.ts";
-import { type GroupRequest, GroupServer } from "./group-rpc.ts";
-import { GroupRunner } from "./group-runner.ts";
+import { type GroupCall, groupHandle } from "./groups/group-calls.ts";
+import { type GroupRequest, GroupServer } from "./groups/group-rpc.ts";
+import { GroupRunner } from "./groups/group-runner.ts";
+import { KindSelections } from "./groups/kind-selections.ts";
+import { everyHandle } from "./groups/ticker.ts";
 import { ActivityReader } from "./kind-activity.ts";
-import { KindSelections } from "./kind-selections.ts";
 import type { NamedMain } from "./main.ts";
-import { OneWayCalls } from "./one-way-calls.ts";
 import { Finder } from "./queries/finder.ts";
-import { type AgentStore, RESERVED_PREFIX } from "./store.ts";
-import { callIds, streamNeedsReader } from "./stream-reader.ts";
-import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./stubs.ts";
-import { everyHandle } from "./ticker.ts";
+import { type AgentStore, RESERVED_PREFIX } from "./stores/store.ts";
 
 /** Time that a worker gets to write its agents to the store, ms. */
 const FLUSH_MS = 60_000;

@@ -3,9 +3,14 @@ import { DeadLetterCode } from "../actors/messaging/dead-letter-code.ts";
 import { chargeProducer } from "../actors/messaging/producer-pacing.ts";
 import { AskCycleError } from "../api/actor/errors.ts";
 import { ready } from "../api/actor/result.ts";
-import { addressOf } from "../coordination/address.ts";
-import { NOT_STARTED, STOPPED, VACANT_SLOT } from "../coordination/agent-state.ts";
-import { coordinatorOf, isNamedRow, namedRowsOf, sectorOf } from "../coordination/topology.ts";
+import { NOT_STARTED, STOPPED, VACANT_SLOT } from "../coordination/registry/agent-state.ts";
+import { addressOf } from "../coordination/topology/address.ts";
+import {
+  coordinatorOf,
+  isNamedRow,
+  namedRowsOf,
+  sectorOf,
+} from "../coordination/topology/topology.ts";
 import {
   FRAME_HASH,
   FRAME_SEQUENCE_F64,
@@ -22,11 +27,11 @@ import { FULL } from "../mailbox/ring.ts";
 import type { NameTable } from "../thread/name-table.ts";
 import { hashOf, kindOfName, MAX_NAME_BYTES, sectorOfHash } from "../thread/names.ts";
 import { Activation } from "./activation.ts";
-import { errorReply, isCall, isNameAt, peekHash, peekName, quickHashOf } from "./calls.ts";
+import { errorReply, isCall, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
 import type { Catalog } from "./catalog.ts";
-import type { Profiles } from "./profiles.ts";
-import { readHead } from "./record.ts";
-import type { StateCodec } from "./state-codec.ts";
+import type { Profiles } from "./loading/profiles.ts";
+import { readHead } from "./state/record.ts";
+import type { StateCodec } from "./state/state-codec.ts";
 import type { NamedThread } from "./thread.ts";
 
 /** Share of a sector's rows in its reserve. */

@@ -2,8 +2,8 @@ import type { AgentCell } from "../actors/cell.ts";
 import type { NamedRouter } from "../actors/messaging/named-router.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
-import { sectorsOfShard } from "../coordination/placement.ts";
-import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology.ts";
+import { sectorsOfShard } from "../coordination/topology/placement.ts";
+import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/topology.ts";
 import type {
   IndexProgress,
   ListNamedRequest,
@@ -11,36 +11,36 @@ import type {
 } from "../thread/control-requests.ts";
 import { NameTable } from "../thread/name-table.ts";
 import { hashOf, kindOfName, sectorOfHash } from "../thread/names.ts";
-import { ActionRunner, type StateInspector } from "./action-runner.ts";
 import type { Activation } from "./activation.ts";
-import { detailsOf } from "./agent-details.ts";
+import { detailsOf } from "./admin/agent-details.ts";
+import type { FeatureRequest } from "./calls/code-features.ts";
+import { callIds } from "./calls/stream-reader.ts";
+import { Stubs } from "./calls/stubs.ts";
 import { Catalog } from "./catalog.ts";
-import type { FeatureRequest } from "./code-features.ts";
-import { Committer } from "./committer.ts";
 import { Directory } from "./directory.ts";
 import { EventHost } from "./events/event-host.ts";
 import type { EventRequest } from "./events/notices.ts";
-import type { GroupRequest } from "./group-rpc.ts";
+import type { GroupRequest } from "./groups/group-rpc.ts";
+import { KindLeases } from "./groups/listing.ts";
 import type { WorkerReport } from "./kind-activity.ts";
-import { KindLeases } from "./listing.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
-import { LoadHooks } from "./load-hooks.ts";
-import { Loader } from "./loader.ts";
-import { Profiles } from "./profiles.ts";
+import { LoadHooks } from "./loading/load-hooks.ts";
+import { Loader } from "./loading/loader.ts";
+import { Profiles } from "./loading/profiles.ts";
+import { Unloader } from "./loading/unloader.ts";
 import { IndexBuilder } from "./queries/index-builder.ts";
 import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { DeviceHost } from "./remote/device-host.ts";
 import type { DeviceRequest, RemoteKindSettings } from "./remote/protocol.ts";
-import { StateCodec } from "./state-codec.ts";
-import type { StoreAccess } from "./store.ts";
-import type { ClassWarning } from "./stored-classes.ts";
+import { Wakeups } from "./schedules/wakeups.ts";
+import { StateCodec } from "./state/state-codec.ts";
+import type { ClassWarning } from "./state/stored-classes.ts";
 import { StoredContents } from "./stored-contents.ts";
-import { StreamHost } from "./stream-host.ts";
-import { callIds } from "./stream-reader.ts";
-import { Stubs } from "./stubs.ts";
+import type { StoreAccess } from "./stores/store.ts";
 import { type NamedThread, namedThread, type ThreadParts } from "./thread.ts";
-import { Unloader } from "./unloader.ts";
-import { Wakeups } from "./wakeups.ts";
+import { ActionRunner, type StateInspector } from "./turns/action-runner.ts";
+import { Committer } from "./turns/committer.ts";
+import { StreamHost } from "./turns/stream-host.ts";
 import { WriteBehind } from "./write-behind.ts";
 
 /** What one worker needs to run named agents. */

@@ -1,5 +1,5 @@
 import type { ActionActivity, KindActivity, KindOutline } from "../api/named/named-agents.ts";
-import { namedRowsOf } from "../coordination/topology.ts";
+import { namedRowsOf } from "../coordination/topology/topology.ts";
 import type { NameTable } from "../thread/name-table.ts";
 import type { ActionReport } from "./action-counters.ts";
 import type { NamedMain } from "./main.ts";

@@ -1,10 +1,9 @@
 /** The built-in agent module of named rows. It loads the user's kinds, so the journal never sees their file name. */
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { AgentHost } from "../api/mesh/agent-api.ts";
-import type { Topology } from "../coordination/topology.ts";
+import type { Topology } from "../coordination/topology/topology.ts";
 import { importUserModule } from "../platform/user-module.ts";
 import { nameTableBytes } from "../thread/name-table.ts";
-import type { StateInspector } from "./action-runner.ts";
 import { NamedHost } from "./host.ts";
 import {
   checkModel,
@@ -15,7 +14,8 @@ import {
 } from "./llm/thread-model.ts";
 import { withConnectionTableBytes } from "./remote/connection-table.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
-import { remoteStore } from "./store-rpc.ts";
+import { remoteStore } from "./stores/store-rpc.ts";
+import type { StateInspector } from "./turns/action-runner.ts";
 
 /** The module's options. */
 export interface NamedModuleOptions {

@@ -1,12 +1,12 @@
 import { thrownMessage } from "../api/actor/error-details.ts";
 import type { Log } from "../api/actor/ports.ts";
 import type { KindEntry } from "./catalog.ts";
-import { currentState } from "./loader.ts";
+import { currentState } from "./loading/loader.ts";
 import { encodeFields, type KindIndex } from "./queries/fields.ts";
-import { readHead, rowsIn, withBody, withRows } from "./record.ts";
-import type { StateCodec } from "./state-codec.ts";
-import type { StoreAccess, StoredAgent } from "./store.ts";
+import { readHead, rowsIn, withBody, withRows } from "./state/record.ts";
+import type { StateCodec } from "./state/state-codec.ts";
 import { KEEP_ROWS } from "./stores/row-writes.ts";
+import type { StoreAccess, StoredAgent } from "./stores/store.ts";
 
 /** Agents without fields that a thread logs. A wrong `index` fails for all of them. */
 const LOGGED_FAILURES = 10;

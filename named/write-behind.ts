@@ -2,10 +2,10 @@ import { thrownMessage } from "../api/actor/error-details.ts";
 import type { Activation } from "./activation.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { Directory } from "./directory.ts";
-import type { Profiles } from "./profiles.ts";
-import { hasRows, readHead } from "./record.ts";
-import type { StoreAccess, StoredAgent } from "./store.ts";
+import type { Profiles } from "./loading/profiles.ts";
+import { hasRows, readHead } from "./state/record.ts";
 import type { StoredContents } from "./stored-contents.ts";
+import type { StoreAccess, StoredAgent } from "./stores/store.ts";
 import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
 
 /** Limits of one transaction of the store. */

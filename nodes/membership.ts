@@ -5,9 +5,9 @@
 
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { NodeOptions, NodesStatus, SharedConfig } from "../api/mesh/node-api.ts";
-import { addressOf } from "../coordination/address.ts";
-import { coordinatorOf } from "../coordination/topology.ts";
-import { supports } from "../named/code-features.ts";
+import { addressOf } from "../coordination/topology/address.ts";
+import { coordinatorOf } from "../coordination/topology/topology.ts";
+import { supports } from "../named/calls/code-features.ts";
 import type { JournalTail } from "../persistence/journal/journal-tail.ts";
 import { backOffMs } from "../platform/back-off.ts";
 import type { Scheduler } from "../platform/scheduler.ts";

@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { MeshError } from "../api/actor/errors.ts";
 import { INITIAL_CONFIG, type MeshShape, type SharedConfig } from "../api/mesh/node-api.ts";
-import { isSameSize } from "../coordination/spawn-capacity.ts";
-import { sizeInWords, type Topology, topologySize } from "../coordination/topology.ts";
+import { isSameSize } from "../coordination/topology/spawn-capacity.ts";
+import { sizeInWords, type Topology, topologySize } from "../coordination/topology/topology.ts";
 import { MARGIN } from "./leases/lease-records.ts";
 import {
   beginFromCut,

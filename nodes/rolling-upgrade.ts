@@ -1,7 +1,7 @@
 import type { Clock } from "../api/actor/ports.ts";
 import type { JoinedNode, NodeCode } from "../api/mesh/node-api.ts";
+import { type FeatureRequest, isVersion, supports } from "../named/calls/code-features.ts";
 import type { NamedClient } from "../named/client.ts";
-import { type FeatureRequest, isVersion, supports } from "../named/code-features.ts";
 import { nameOf } from "./transport/node-message.ts";
 
 /** How long calls wait for the kinds and actions of a node that has left, ms. */

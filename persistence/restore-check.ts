@@ -1,8 +1,8 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
-import { addressOf } from "../coordination/address.ts";
-import { isUnrestored, STOPPED } from "../coordination/agent-state.ts";
+import { isUnrestored, STOPPED } from "../coordination/registry/agent-state.ts";
+import { addressOf } from "../coordination/topology/address.ts";
 import { type Pause, realPause } from "../platform/scheduler.ts";
 import type { ThreadContext } from "../thread/context.ts";
 

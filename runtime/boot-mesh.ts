@@ -1,7 +1,7 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
-import { createCapabilityTable } from "../coordination/capability.ts";
+import { createCapabilityTable } from "../coordination/registry/capability.ts";
 import { topologyFrom } from "../persistence/freeze/cut-topology.ts";
 import { assertUnlocked, openJournal } from "../persistence/journal/journal.ts";
 import { sizeOfJournal } from "../persistence/journal/journal-size.ts";

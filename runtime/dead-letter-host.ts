@@ -3,7 +3,7 @@ import type { Receipt } from "../api/actor/receipt.ts";
 import type { CutDeadLetter } from "../api/mesh/cut.ts";
 import type { DeadLetter } from "../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
-import type { Topology } from "../coordination/topology.ts";
+import type { Topology } from "../coordination/topology/topology.ts";
 import type { DeadLetterHost } from "../inspection/dead-letters.ts";
 import type { Incidents } from "../inspection/incidents.ts";
 import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../inspection/stored-letters.ts";

@@ -1,7 +1,7 @@
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import type { LocalDevices } from "../devices/hub/hub.ts";
+import { withNames } from "../named/admin/named-access.ts";
 import type { NamedClient } from "../named/client.ts";
-import { withNames } from "../named/named-access.ts";
 import type { LocalServices } from "../nodes/node-layer.ts";
 import { WhyReader } from "../supervisors/healing/why.ts";
 import { isName, rowAddressOf } from "../thread/addresses.ts";

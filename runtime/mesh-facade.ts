@@ -47,12 +47,16 @@ import type { Threats } from "../api/mesh/threat-api.ts";
 import type { Traces } from "../api/mesh/trace-api.ts";
 import type { Why } from "../api/mesh/why-api.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
-import { indexOfAddress } from "../coordination/address.ts";
-import type { AgentImpedance } from "../coordination/agent-impedance.ts";
-import { refOf, rowOfRef } from "../coordination/child-ref.ts";
-import type { Kpis } from "../coordination/kpis.ts";
-import type { ClusterSummary, GlobalStats, SectorSummary } from "../coordination/summary.ts";
-import type { Topology } from "../coordination/topology.ts";
+import type { Kpis } from "../coordination/kpis/kpis.ts";
+import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
+import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";
+import type {
+  ClusterSummary,
+  GlobalStats,
+  SectorSummary,
+} from "../coordination/registry/summary.ts";
+import { indexOfAddress } from "../coordination/topology/address.ts";
+import type { Topology } from "../coordination/topology/topology.ts";
 import type { NamedClient } from "../named/client.ts";
 import { addressIn, isName } from "../thread/addresses.ts";
 import type { MainServices } from "./main-services.ts";

@@ -1,10 +1,8 @@
 import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import type { AgentFilter } from "../api/mesh/mesh-api.ts";
-import { addressOf, indexOfAddress } from "../coordination/address.ts";
-import type { AgentImpedance } from "../coordination/agent-impedance.ts";
-import { VACANT_SLOT } from "../coordination/agent-state.ts";
-import type { CapabilityTable } from "../coordination/capability.ts";
-import { findBestAgents } from "../coordination/routing.ts";
+import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
+import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
+import type { CapabilityTable } from "../coordination/registry/capability.ts";
 import {
   type ClusterSummary,
   type GlobalStats,
@@ -12,8 +10,10 @@ import {
   readGlobalStats,
   readSectorSummary,
   type SectorSummary,
-} from "../coordination/summary.ts";
-import { sectorOf } from "../coordination/topology.ts";
+} from "../coordination/registry/summary.ts";
+import { findBestAgents } from "../coordination/routing/routing.ts";
+import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
+import { sectorOf } from "../coordination/topology/topology.ts";
 import type { StatusReader } from "../inspection/status.ts";
 import { type Selector, selectAgents } from "../operations/orchestrator/selection.ts";
 import type { ThreadView } from "../thread/memory.ts";

@@ -1,7 +1,7 @@
 import { reviveError } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
-import { ACTIVE, DEGRADED, isOver, VACANT_SLOT } from "../coordination/agent-state.ts";
+import { ACTIVE, DEGRADED, isOver, VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import { type Pause, realPause } from "../platform/scheduler.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
 

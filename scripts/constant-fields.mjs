@@ -6,7 +6,7 @@
 import { relative } from "node:path";
 
 const INCLUDED =
-  /^(mailbox|thread|actors|runtime\/dispatch|operations\/sector)\/|^named\/(action-runner|committer|directory|host|operation-turns|state-codec|transaction)\.ts|^persistence\/journal\/(thread-journal|batch-builder)\.ts/;
+  /^(mailbox|thread|actors|runtime\/dispatch|operations\/sector)\/|^named\/(turns\/(action-runner|committer|operation-turns)|state\/state-codec|directory|host|transaction)\.ts|^persistence\/journal\/(thread-journal|batch-builder)\.ts/;
 /** Classes that users see, or that keep the others out of the inspection of what they see. */
 const EXCLUDED =
   /^actors\/(cell|child-context|envelope|actor-host|context-integrity)|^mailbox\/(authorized-message|tagged-values|actor-resource)/;

@@ -1,4 +1,4 @@
-import { addressOf, clusterAddress, sectorAddress } from "../coordination/address.ts";
+import { addressOf, clusterAddress, sectorAddress } from "../coordination/topology/address.ts";
 import type { MainServices } from "../runtime/main-services.ts";
 import type { Failpoint } from "../thread/context.ts";
 import type { AgentFaults } from "./agent-faults.ts";

@@ -1,6 +1,12 @@
 import type { ConflictCounts } from "../api/mesh/conflict-api.ts";
-import { ACTIVE, DEGRADED, NOT_STARTED, OFFLINE, STARTING } from "../coordination/agent-state.ts";
-import { EMPTY_CHAIN } from "../coordination/log-chain.ts";
+import { EMPTY_CHAIN } from "../coordination/conflicts/log-chain.ts";
+import {
+  ACTIVE,
+  DEGRADED,
+  NOT_STARTED,
+  OFFLINE,
+  STARTING,
+} from "../coordination/registry/agent-state.ts";
 import { readCounts } from "../mailbox/cycle-counters.ts";
 import { controlDoublesOf } from "../mailbox/lanes.ts";
 import { COUNT_COUNT, Count } from "../mailbox/layout.ts";

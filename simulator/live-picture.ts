@@ -1,10 +1,10 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { AvoidedRoute } from "../api/mesh/operation-api.ts";
-import { addressOf, indexOfAddress } from "../coordination/address.ts";
-import type { OperationalState } from "../coordination/agent-state.ts";
-import type { OperatingMode } from "../coordination/operating-mode.ts";
-import type { TopologyOptions } from "../coordination/topology.ts";
+import type { OperationalState } from "../coordination/registry/agent-state.ts";
+import type { OperatingMode } from "../coordination/safeguards/operating-mode.ts";
+import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
+import type { TopologyOptions } from "../coordination/topology/topology.ts";
 import { selectRange } from "../operations/orchestrator/selection.ts";
 import type { Measured } from "./replays.ts";
 

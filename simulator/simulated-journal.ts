@@ -1,6 +1,10 @@
 import type { Cut } from "../api/mesh/cut.ts";
-import type { PredictorKind } from "../coordination/prediction.ts";
-import { createTopology, type TopologyOptions, topologySize } from "../coordination/topology.ts";
+import type { PredictorKind } from "../coordination/prediction/prediction.ts";
+import {
+  createTopology,
+  type TopologyOptions,
+  topologySize,
+} from "../coordination/topology/topology.ts";
 import { ringDoorbell } from "../mailbox/doorbell.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { JOURNAL_BATCHES } from "../mailbox/layout.ts";

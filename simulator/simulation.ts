@@ -3,13 +3,20 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import type { Log } from "../api/actor/ports.ts";
 import type { ConflictLog } from "../api/mesh/conflict-log.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
-import { indexOfAddress } from "../coordination/address.ts";
-import { createCapabilityTable } from "../coordination/capability.ts";
-import { type ImpedanceClass, impedanceClassName } from "../coordination/impedance-class.ts";
-import type { Kpis } from "../coordination/kpis.ts";
-import { placeIndices } from "../coordination/placement.ts";
-import { createRegistry } from "../coordination/registry.ts";
-import { createTopology, type Topology, type TopologyOptions } from "../coordination/topology.ts";
+import type { Kpis } from "../coordination/kpis/kpis.ts";
+import { createCapabilityTable } from "../coordination/registry/capability.ts";
+import { createRegistry } from "../coordination/registry/registry.ts";
+import { indexOfAddress } from "../coordination/topology/address.ts";
+import {
+  type ImpedanceClass,
+  impedanceClassName,
+} from "../coordination/topology/impedance-class.ts";
+import { placeIndices } from "../coordination/topology/placement.ts";
+import {
+  createTopology,
+  type Topology,
+  type TopologyOptions,
+} from "../coordination/topology/topology.ts";
 import { DEFAULT_BOUNDS } from "../mailbox/overflow.ts";
 import type { DoneIds, LinkReceiver } from "../nodes/transport/link.ts";
 import { microtasksDone, turnOfEventLoop } from "../platform/scheduler.ts";

@@ -1,8 +1,8 @@
 import type { CircuitEvent } from "../api/mesh/circuit-api.ts";
 import type { ModeEvent } from "../api/mesh/mode-api.ts";
-import { ACTIVE } from "../coordination/agent-state.ts";
-import { MODES, type OperatingMode, rankOf } from "../coordination/operating-mode.ts";
-import { CIRCUIT_MARKS } from "../coordination/routes.ts";
+import { ACTIVE } from "../coordination/registry/agent-state.ts";
+import { CIRCUIT_MARKS } from "../coordination/routing/routes.ts";
+import { MODES, type OperatingMode, rankOf } from "../coordination/safeguards/operating-mode.ts";
 import type { MainServices } from "../runtime/main-services.ts";
 import type { Oracle } from "./oracle.ts";
 import type { VirtualTime } from "./virtual-time.ts";

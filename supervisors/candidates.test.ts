@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { ACTIVE, OFFLINE, QUARANTINED, STOPPED } from "../coordination/agent-state.ts";
+import { ACTIVE, OFFLINE, QUARANTINED, STOPPED } from "../coordination/registry/agent-state.ts";
 import {
   createRegistry,
   FLAG_DEGRADED,
   type Registry,
   registryBytes,
-} from "../coordination/registry.ts";
-import { createTopology } from "../coordination/topology.ts";
+} from "../coordination/registry/registry.ts";
+import { createTopology } from "../coordination/topology/topology.ts";
 import { RoleTable, roleTableBytes, VACANT } from "../thread/role-table.ts";
 import { backupThread, fittestAdopter, fittestLead } from "./candidates.ts";
 

@@ -1,7 +1,7 @@
 /** Pure functions that choose a replacement for a failed lead or coordinator. */
-import { ACTIVE, isOver, NOT_STARTED } from "../coordination/agent-state.ts";
-import { FLAG_DEGRADED, FLAG_SPIKING, type Registry } from "../coordination/registry.ts";
-import type { Topology } from "../coordination/topology.ts";
+import { ACTIVE, isOver, NOT_STARTED } from "../coordination/registry/agent-state.ts";
+import { FLAG_DEGRADED, FLAG_SPIKING, type Registry } from "../coordination/registry/registry.ts";
+import type { Topology } from "../coordination/topology/topology.ts";
 import { type RoleTable, VACANT } from "../thread/role-table.ts";
 
 /**

@@ -1,5 +1,5 @@
 import type { Outbox } from "../actors/messaging/outbox.ts";
-import { foldCluster, foldSector } from "../coordination/aggregate.ts";
+import { foldCluster, foldSector } from "../coordination/registry/aggregate.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../mailbox/layout.ts";
 import type { ThreadContext } from "../thread/context.ts";

@@ -1,4 +1,4 @@
-import { setNewest } from "../coordination/bounded-map.ts";
+import { setNewest } from "../coordination/primitives/bounded-map.ts";
 import { backOffMs } from "../platform/back-off.ts";
 import { failureClass } from "./failure-classes.ts";
 

@@ -1,5 +1,5 @@
 import type { Probes } from "../actors/hooks.ts";
-import { MODES } from "../coordination/operating-mode.ts";
+import { MODES } from "../coordination/safeguards/operating-mode.ts";
 import type { ArrivalPlanner } from "../operations/sector/arrival-planner.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";

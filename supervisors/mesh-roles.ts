@@ -7,8 +7,8 @@ import {
   clusterAddress,
   indexOfAddress,
   sectorAddress,
-} from "../coordination/address.ts";
-import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../coordination/topology.ts";
+} from "../coordination/topology/address.ts";
+import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../coordination/topology/topology.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { VACANT } from "../thread/role-table.ts";
 import { CoordinatorFailover } from "./coordinator-failover.ts";

@@ -1,6 +1,6 @@
 import type { CellTable } from "../actors/cell-table.ts";
 import { CRASHED_AFTER_MS } from "../actors/messaging/silent-agents.ts";
-import { MODES } from "../coordination/operating-mode.ts";
+import { MODES } from "../coordination/safeguards/operating-mode.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { longestStallMs } from "../thread/stalls.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";

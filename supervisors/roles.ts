@@ -1,8 +1,8 @@
 import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
 import type { RoleHooks } from "../actors/hooks.ts";
-import { addressOf, clusterAddress } from "../coordination/address.ts";
-import { OFFLINE } from "../coordination/agent-state.ts";
-import { clusterOf, coordinatorOf, leadOf } from "../coordination/topology.ts";
+import { OFFLINE } from "../coordination/registry/agent-state.ts";
+import { addressOf, clusterAddress } from "../coordination/topology/address.ts";
+import { clusterOf, coordinatorOf, leadOf } from "../coordination/topology/topology.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { VACANT } from "../thread/role-table.ts";
 import { fittestAdopter, fittestLead, mayLead } from "./candidates.ts";

@@ -1,10 +1,10 @@
 import { takesCalls } from "../actors/messaging/call-targets.ts";
 import type { BacklogStatus, StalledAgent } from "../api/mesh/backlog-api.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
-import { ACTIVE, DEGRADED, operationalState } from "../coordination/agent-state.ts";
-import { PRESENT } from "../coordination/presence.ts";
-import { rowsInUse } from "../coordination/registry.ts";
-import { namedRowsOf } from "../coordination/topology.ts";
+import { ACTIVE, DEGRADED, operationalState } from "../coordination/registry/agent-state.ts";
+import { PRESENT } from "../coordination/registry/presence.ts";
+import { rowsInUse } from "../coordination/registry/registry.ts";
+import { namedRowsOf } from "../coordination/topology/topology.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadView } from "../thread/memory.ts";
 

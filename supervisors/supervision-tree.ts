@@ -8,8 +8,8 @@ import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-
 import type { FailureClass } from "../api/mesh/failure-api.ts";
 import { BY_OPERATOR, type Incident } from "../api/mesh/incident-api.ts";
 import type { Supervision } from "../api/mesh/supervision.ts";
-import { isOver, OFFLINE, STARTING } from "../coordination/agent-state.ts";
-import { clusterOf, leadOf } from "../coordination/topology.ts";
+import { isOver, OFFLINE, STARTING } from "../coordination/registry/agent-state.ts";
+import { clusterOf, leadOf } from "../coordination/topology/topology.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import { type ExitReason, wantsRestart } from "./restart.ts";

@@ -1,7 +1,13 @@
 import type { Outbox } from "../actors/messaging/outbox.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
-import { ACTIVE, DEGRADED, OFFLINE, QUARANTINED, STARTING } from "../coordination/agent-state.ts";
+import {
+  ACTIVE,
+  DEGRADED,
+  OFFLINE,
+  QUARANTINED,
+  STARTING,
+} from "../coordination/registry/agent-state.ts";
 import type { Incidents } from "../inspection/incidents.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../mailbox/layout.ts";

@@ -1,8 +1,8 @@
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../api/actor/errors.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
-import { isOccupiedAtStart } from "../coordination/topology.ts";
-import { MemoryStore } from "../named/memory-store.ts";
+import { isOccupiedAtStart } from "../coordination/topology/topology.ts";
+import { MemoryStore } from "../named/stores/memory-store.ts";
 import { readOptions } from "../runtime/config/options.ts";
 import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
 import { withJoinTokens } from "../runtime/join-tokens.ts";

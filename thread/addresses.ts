@@ -1,8 +1,8 @@
 /** Translates between rows and the addresses that users see, which for named agents are `kind:key`. */
 
 import { UnknownActorError } from "../api/actor/errors.ts";
-import { addressOf, indexOfAddress } from "../coordination/address.ts";
-import { isNamedRow, type Topology } from "../coordination/topology.ts";
+import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
+import { isNamedRow, type Topology } from "../coordination/topology/topology.ts";
 import type { NameTable } from "./name-table.ts";
 import { hashOf, kindOfName, sectorOfHash } from "./names.ts";
 

@@ -1,15 +1,10 @@
 import type { RestartType, Supervision } from "../api/mesh/supervision.ts";
-import { VACANT_SLOT } from "../coordination/agent-state.ts";
-import { createEstimateMemory, type EstimateMemory } from "../coordination/estimates.ts";
-import { type PlacedChild, placeIndices, sectorsOfShard } from "../coordination/placement.ts";
-import { type PredictorKind, predictorBytes } from "../coordination/prediction.ts";
-import { createRegistry, type Registry, registryBytes } from "../coordination/registry.ts";
-import {
-  createReportCounts,
-  type ReportCounts,
-  reportCountsBytes,
-} from "../coordination/report-counts.ts";
-import { RouteMarks, routesBytes } from "../coordination/routes.ts";
+import { type WaitGraphSize, waitGraphBytes } from "../coordination/deadlocks/wait-edges.ts";
+import { WaitGraph } from "../coordination/deadlocks/wait-graph.ts";
+import { createEstimateMemory, type EstimateMemory } from "../coordination/prediction/estimates.ts";
+import { type PredictorKind, predictorBytes } from "../coordination/prediction/prediction.ts";
+import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
+import { createRegistry, type Registry, registryBytes } from "../coordination/registry/registry.ts";
 import {
   type ClusterSummaries,
   clusterSummariesBytes,
@@ -17,15 +12,24 @@ import {
   createSectorSummaries,
   type SectorSummaries,
   sectorSummariesBytes,
-} from "../coordination/summary-columns.ts";
+} from "../coordination/registry/summary-columns.ts";
+import { RouteMarks, routesBytes } from "../coordination/routing/routes.ts";
+import {
+  createReportCounts,
+  type ReportCounts,
+  reportCountsBytes,
+} from "../coordination/safeguards/report-counts.ts";
+import {
+  type PlacedChild,
+  placeIndices,
+  sectorsOfShard,
+} from "../coordination/topology/placement.ts";
 import {
   createTopology,
   isOccupiedAtStart,
   type Topology,
   type TopologyOptions,
-} from "../coordination/topology.ts";
-import { type WaitGraphSize, waitGraphBytes } from "../coordination/wait-edges.ts";
-import { WaitGraph } from "../coordination/wait-graph.ts";
+} from "../coordination/topology/topology.ts";
 import { Custody, custodyBytes, MAX_CUSTODY_FRAME_BYTES } from "../mailbox/custody.ts";
 import { FRAME_BYTES } from "../mailbox/frame.ts";
 import {
@@ -125,9 +129,9 @@ export interface MeshMemory {
   readonly gates: SharedArrayBuffer;
   /** The holder of each role: see `thread/role-table.ts`. */
   readonly roleTable: SharedArrayBuffer;
-  /** The targets that traffic is routed around: see `coordination/routes.ts`. */
+  /** The targets that traffic is routed around: see `coordination/routing/routes.ts`. */
   readonly routes: SharedArrayBuffer;
-  /** Agents' self-reported timing: see `coordination/report-counts.ts`. */
+  /** Agents' self-reported timing: see `coordination/safeguards/report-counts.ts`. */
   readonly reports: SharedArrayBuffer;
   /** By thread: the arrival predictor's state for its agents; empty for main. */
   readonly arrivals: readonly SharedArrayBuffer[];

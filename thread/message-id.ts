@@ -1,5 +1,5 @@
-import { addressOf, indexOfAddress } from "../coordination/address.ts";
-import type { Topology } from "../coordination/topology.ts";
+import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
+import type { Topology } from "../coordination/topology/topology.ts";
 import type { TracedMessage } from "../mailbox/message-trace.ts";
 import type { ThreadView } from "./memory.ts";
 

@@ -1,6 +1,6 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
-import { isNamedRow, namedRowsOf, type Topology } from "../coordination/topology.ts";
+import { isNamedRow, namedRowsOf, type Topology } from "../coordination/topology/topology.ts";
 import { hashOf, MAX_NAME_BYTES, sectorOfHash } from "./names.ts";
 
 /** Space for the outline of the kinds as JSON, bytes. */

@@ -1,10 +1,10 @@
-import { PRESENT, type PresenceCode } from "../coordination/presence.ts";
+import { RemoteClocks } from "../coordination/clocks/remote-clocks.ts";
+import { PRESENT, type PresenceCode } from "../coordination/registry/presence.ts";
 import {
   FLAG_LATENCY_REPORTED,
   FLAG_PROCESSING_MEASURED,
   type Registry,
-} from "../coordination/registry.ts";
-import { RemoteClocks } from "../coordination/remote-clocks.ts";
+} from "../coordination/registry/registry.ts";
 
 /** A larger reported queue depth is cut to this. */
 const MAX_QUEUE_DEPTH = 0xffff;

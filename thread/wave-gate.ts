@@ -1,4 +1,4 @@
-import { mapWords, popCount } from "../coordination/bitmap.ts";
+import { mapWords, popCount } from "../coordination/primitives/bitmap.ts";
 
 /**
  * Operation gates in shared memory: the state that all coordinators and the orchestrator must agree on during an

@@ -1,4 +1,4 @@
-import { STARTING } from "../../coordination/agent-state.ts";
+import { STARTING } from "../../coordination/registry/agent-state.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 
 /** Time that the turn of an ask gets to end without awaiting it, ms. */

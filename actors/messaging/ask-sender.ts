@@ -1,8 +1,8 @@
 import type { AskOptions } from "../../api/actor/context.ts";
 import { AskCycleError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import { STARTING } from "../../coordination/agent-state.ts";
-import { NO_EDGE } from "../../coordination/wait-edges.ts";
+import { NO_EDGE } from "../../coordination/deadlocks/wait-edges.ts";
+import { STARTING } from "../../coordination/registry/agent-state.ts";
 import { type AddressView, addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";

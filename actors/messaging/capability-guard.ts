@@ -2,9 +2,13 @@ import type { SendOptions, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { DROPPED, type Receipt } from "../../api/actor/receipt.ts";
 import { type Conflict, type ConflictDetail, conflict } from "../../api/actor/result.ts";
-import { addressOf } from "../../coordination/address.ts";
-import type { CapabilityTable } from "../../coordination/capability.ts";
-import { capabilitiesOf, hasCapability, MAX_CAPABILITIES } from "../../coordination/capability.ts";
+import type { CapabilityTable } from "../../coordination/registry/capability.ts";
+import {
+  capabilitiesOf,
+  hasCapability,
+  MAX_CAPABILITIES,
+} from "../../coordination/registry/capability.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
 import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import { FRAME_SOURCE } from "../../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";

@@ -1,5 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { createRegistry, type Registry, registryBytes } from "../../coordination/registry.ts";
+import {
+  createRegistry,
+  type Registry,
+  registryBytes,
+} from "../../coordination/registry/registry.ts";
 import { DEFAULT_BOUNDS, type MailboxBounds } from "../../mailbox/overflow.ts";
 import { CapacityCache } from "./capacity-cache.ts";
 

@@ -1,4 +1,4 @@
-import type { Registry } from "../../coordination/registry.ts";
+import type { Registry } from "../../coordination/registry/registry.ts";
 import { boundsAcrossNodes, hasRoom, type MailboxBounds } from "../../mailbox/overflow.ts";
 import type { DeferredLoad } from "./deferred-sends.ts";
 

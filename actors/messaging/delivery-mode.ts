@@ -1,7 +1,7 @@
 import type { TellOptions } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { ACCEPTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
-import { isNamedRow } from "../../coordination/topology.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { ThreadContext } from "../../thread/context.ts";

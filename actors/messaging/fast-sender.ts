@@ -1,6 +1,6 @@
-import { QUARANTINED, STOPPED } from "../../coordination/agent-state.ts";
-import type { Registry } from "../../coordination/registry.ts";
-import type { RouteMarks } from "../../coordination/routes.ts";
+import { QUARANTINED, STOPPED } from "../../coordination/registry/agent-state.ts";
+import type { Registry } from "../../coordination/registry/registry.ts";
+import type { RouteMarks } from "../../coordination/routing/routes.ts";
 import { copyWords } from "../../mailbox/copy.ts";
 import type { Custody } from "../../mailbox/custody.ts";
 import {

@@ -1,5 +1,5 @@
 import { PayloadTooLargeError } from "../../api/actor/errors.ts";
-import { sectorOf } from "../../coordination/topology.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
 import {

@@ -1,7 +1,7 @@
-import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/agent-state.ts";
-import { observeHop } from "../../coordination/profile.ts";
-import { FLAG_LATENCY_MEASURED } from "../../coordination/registry.ts";
-import { isNamedRow } from "../../coordination/topology.ts";
+import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/registry/agent-state.ts";
+import { observeHop } from "../../coordination/registry/profile.ts";
+import { FLAG_LATENCY_MEASURED } from "../../coordination/registry/registry.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_LENGTH,

@@ -1,7 +1,7 @@
 import type { Priority } from "../../api/actor/context.ts";
-import { FloodGate } from "../../coordination/flood-gate.ts";
-import { CIRCUIT_MARKS, isSealed, isShut, RouteMark } from "../../coordination/routes.ts";
-import { UrgentShare } from "../../coordination/urgent-share.ts";
+import { CIRCUIT_MARKS, isSealed, isShut, RouteMark } from "../../coordination/routing/routes.ts";
+import { FloodGate } from "../../coordination/safeguards/flood-gate.ts";
+import { UrgentShare } from "../../coordination/safeguards/urgent-share.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { Count } from "../../mailbox/layout.ts";
 import { boundsAcrossNodes, type MailboxBounds } from "../../mailbox/overflow.ts";

@@ -1,6 +1,6 @@
 // Backlogs behind a full lane. Both dispatchers run on one thread, so that main can be arbitrarily slow.
 import { expect, test } from "vitest";
-import { STOPPED } from "../../coordination/agent-state.ts";
+import { STOPPED } from "../../coordination/registry/agent-state.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import { seededRandom } from "../../platform/clock.ts";

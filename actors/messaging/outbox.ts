@@ -7,7 +7,7 @@ import {
   type Receipt,
   WaitingReceipt,
 } from "../../api/actor/receipt.ts";
-import { isNamedRow } from "../../coordination/topology.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind, ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, isMessage, urgency } from "../../mailbox/header.ts";
 import { CONTROL_RESUMED } from "../../mailbox/layout.ts";

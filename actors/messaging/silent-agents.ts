@@ -1,7 +1,7 @@
-import { isDeviceRow } from "../../coordination/device-traffic.ts";
-import type { Registry } from "../../coordination/registry.ts";
-import { RouteMark } from "../../coordination/routes.ts";
-import { isPerson } from "../../coordination/timing-class.ts";
+import { isDeviceRow } from "../../coordination/planning/device-traffic.ts";
+import type { Registry } from "../../coordination/registry/registry.ts";
+import { isPerson } from "../../coordination/registry/timing-class.ts";
+import { RouteMark } from "../../coordination/routing/routes.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_SINCE_F64 } from "../../mailbox/layout.ts";
 import type { ThreadContext } from "../../thread/context.ts";

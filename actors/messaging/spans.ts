@@ -1,5 +1,5 @@
-import { addressOf } from "../../coordination/address.ts";
-import { isNamedRow } from "../../coordination/topology.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_DEADLINE_F64,

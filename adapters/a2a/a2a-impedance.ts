@@ -4,7 +4,7 @@
  * - Card, in `capabilities.extensions[uri].params`: `{ availability, queueDepth, outstandingMs, etaMs, skills }`
  * - Task, in `metadata[uri]`: `{ state, agent, elapsedMs, conflict? }`
  */
-import type { ConflictDetail } from "../../coordination/conflict.ts";
+import type { ConflictDetail } from "../../coordination/conflicts/conflict.ts";
 import type { AgentCard, Task } from "./a2a-sdk.ts";
 
 export const IMPEDANCE_URI = "urn:mesh-30k:a2a:impedance:1";

@@ -2,8 +2,8 @@
 import type { Probe } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
-import { setNewest } from "../../coordination/bounded-map.ts";
-import type { ConflictDetail } from "../../coordination/conflict.ts";
+import type { ConflictDetail } from "../../coordination/conflicts/conflict.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { retryAfterMs } from "../../platform/back-off.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import { detailOf } from "../shared/http-answer.ts";

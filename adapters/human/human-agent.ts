@@ -13,8 +13,8 @@ import type {
 } from "../../api/mesh/agent-api.ts";
 import type { InboxItem } from "../../api/mesh/conflict-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { indexOfAddress } from "../../coordination/address.ts";
-import { evictOldest } from "../../coordination/bounded-map.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { seededRandom, systemClock, systemSeed } from "../../platform/clock.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { createSigner } from "../shared/request-signature.ts";

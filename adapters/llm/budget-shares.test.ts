@@ -1,5 +1,5 @@
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { createLog } from "../../platform/log.ts";
 import { BudgetShares } from "./budget-shares.ts";
 import { BudgetTree, budgetBytes, type Refusal } from "./llm-budget.ts";

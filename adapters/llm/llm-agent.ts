@@ -6,7 +6,7 @@ import { conflict, type Result, ready } from "../../api/actor/result.ts";
 import type { AdapterService, AdapterServiceHost, AgentHost } from "../../api/mesh/agent-api.ts";
 import { type LlmAgentOptions, type LlmAnswer, LlmError } from "../../api/mesh/llm-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { answerChannel, CHANNEL_FIELD } from "../../platform/llm-channel.ts";
 import { BudgetError } from "./completion.ts";
 import { isFields } from "./json-fields.ts";

@@ -11,8 +11,8 @@
  * Money is in billionths of a dollar, because a token can cost less than a millionth. The reservations of a dead thread
  * count as spent, because they may have been billed.
  */
-import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 
 /** The spending limit of each member of a tier. An absent field is unlimited. */
 export interface Limit {

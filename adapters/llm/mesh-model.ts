@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import type { AdapterService, AgentHost } from "../../api/mesh/agent-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { BackoffBroadcast } from "./backoff-broadcast.ts";
 import { shareBudget } from "./budget-shares.ts";
 import { BudgetTree, budgetBytes } from "./llm-budget.ts";

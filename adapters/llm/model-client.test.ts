@@ -2,7 +2,7 @@
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import { afterEach, assert, describe, expect, onTestFinished, test, vi } from "vitest";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { BudgetTree } from "./llm-budget.ts";
 import { attendModel, modelBytes, openModel } from "./mesh-model.ts";

@@ -1,7 +1,7 @@
 /** The client for language models that agents and the console share. It needs no agent context. */
 
 import type { LlmAnswer, LlmChatMessage, LlmDelta } from "../../api/mesh/llm-api.ts";
-import { setNewest } from "../../coordination/bounded-map.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { type ChatRequest, chatRequest } from "./chat-request.ts";
 import { Completion, type ModelCall, type ModelPorts, type ModelTraits } from "./completion.ts";
 import { fieldsOf } from "./json-fields.ts";

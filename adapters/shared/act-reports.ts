@@ -1,6 +1,6 @@
 import type { ActorContext } from "../../api/actor/context.ts";
 import { type Result, ready } from "../../api/actor/result.ts";
-import { setNewest } from "../../coordination/bounded-map.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import type { Exchange, RemoteAgents } from "./remote-agents.ts";
 
 /** Promised reports that are remembered; the oldest is evicted first. An aborted operation never collects its own. */

@@ -1,6 +1,6 @@
 /** Interprets an HTTP response as READY, CONFLICT, pending, retryable or refused. */
 import { conflict, type Result, ready } from "../../api/actor/result.ts";
-import { CONFLICT_TYPES, type ConflictDetail } from "../../coordination/conflict.ts";
+import { CONFLICT_TYPES, type ConflictDetail } from "../../coordination/conflicts/conflict.ts";
 import type { HttpReply } from "./http-pool.ts";
 import { isRetryableStatus } from "./http-retry.ts";
 

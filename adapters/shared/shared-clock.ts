@@ -1,4 +1,4 @@
-import { RemoteClocks } from "../../coordination/remote-clocks.ts";
+import { RemoteClocks } from "../../coordination/clocks/remote-clocks.ts";
 import type { Stamps } from "./http-answer.ts";
 
 /** One contradiction may be a step of the clock. After a second within this time, the estimate is unused as long, ms. */

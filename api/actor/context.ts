@@ -1,4 +1,4 @@
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import type { Behavior } from "./behavior.ts";
 import type { MeshMessage, Verb } from "./message.ts";
 import type { Clock, Log, Random } from "./ports.ts";

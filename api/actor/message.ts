@@ -2,7 +2,7 @@
  * The external representation of mesh messages, for users and other systems. Threads exchange binary frames
  * (`mailbox/frame.ts`), and these objects are built from them on demand. Times are ISO 8601.
  */
-import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
+import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
 import type { Priority } from "./context.ts";
 import type { ConflictDetail, Trinary } from "./result.ts";
 

@@ -1,4 +1,4 @@
-import type { ConflictDetail, ConflictType } from "../../coordination/conflict.ts";
+import type { ConflictDetail, ConflictType } from "../../coordination/conflicts/conflict.ts";
 
 /**
  * The outcome of a message at one agent: READY +1, TRANSIT 0, CONFLICT −1. A handler never returns TRANSIT: it is what

@@ -1,5 +1,5 @@
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import type { Behavior } from "../actor/behavior.ts";
 import type { Clock, Log } from "../actor/ports.ts";
 import type { LlmAgentOptions } from "./llm-api.ts";

@@ -1,5 +1,5 @@
-import type { CircuitState } from "../../coordination/breaker.ts";
-import type { BreakerSettings, CircuitLevel } from "../../coordination/breaker-tree.ts";
+import type { CircuitState } from "../../coordination/safeguards/breaker.ts";
+import type { BreakerSettings, CircuitLevel } from "../../coordination/safeguards/breaker-tree.ts";
 import type { CircuitBreakerMessage } from "../actor/message.ts";
 
 export type { CircuitLevel, CircuitState };

@@ -2,14 +2,14 @@ import type {
   ConflictPriority,
   ConflictType,
   ResolutionMethod,
-} from "../../coordination/conflict.ts";
+} from "../../coordination/conflicts/conflict.ts";
 import type {
   ConflictRecord,
   ConflictState,
   QuarantineNote,
   Resolution,
   ResolutionStep,
-} from "../../coordination/conflict-entry.ts";
+} from "../../coordination/conflicts/conflict-entry.ts";
 import type {
   Conflict,
   ConflictFilter,

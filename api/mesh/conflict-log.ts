@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { ConflictPriority, ConflictType } from "../../coordination/conflict.ts";
+import type { ConflictPriority, ConflictType } from "../../coordination/conflicts/conflict.ts";
 import type {
   ConflictRecord,
   ConflictState,
@@ -9,15 +9,15 @@ import type {
   OperationEntry,
   QuarantineNote,
   Resolution,
-} from "../../coordination/conflict-entry.ts";
-import type { ChainHead } from "../../coordination/log-chain.ts";
-import { writeValue } from "../../coordination/written-value.ts";
+} from "../../coordination/conflicts/conflict-entry.ts";
+import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
+import { writeValue } from "../../coordination/conflicts/written-value.ts";
 import type { StoredAudit } from "./store-api.ts";
 
 /** An entry to be appended, with the quarantined data that goes with a conflict. */
 export interface Append {
   readonly entry: LogEntry;
-  /** Serialized value (`coordination/written-value.ts`) to quarantine under the conflict's id. */
+  /** Serialized value (`coordination/conflicts/written-value.ts`) to quarantine under the conflict's id. */
   readonly data?: string;
 }
 

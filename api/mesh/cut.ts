@@ -1,13 +1,13 @@
-import type { ArrivalShare } from "../../coordination/arrival-move.ts";
-import type { Arrival } from "../../coordination/arrival-time.ts";
-import type { OperatingMode } from "../../coordination/operating-mode.ts";
-import type { OperationKind } from "../../coordination/operation-record.ts";
+import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
+import type { Arrival } from "../../coordination/planning/arrival-time.ts";
+import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
+import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
 import {
   createTopology,
   type Topology,
   type TopologyOptions,
   type TopologySize,
-} from "../../coordination/topology.ts";
+} from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import type { OriginId } from "../../mailbox/origin-id.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
@@ -217,7 +217,7 @@ export interface CutCircuit {
   readonly probeInMs: number;
 }
 
-/** Columns of the registry (`coordination/registry.ts`) by name, as their bytes, little-endian. */
+/** Columns of the registry (`coordination/registry/registry.ts`) by name, as their bytes, little-endian. */
 export interface CutRegistry {
   readonly rows: number;
   readonly columns: Readonly<Record<string, Uint8Array>>;

@@ -1,6 +1,6 @@
 /** Types of `mesh.live`, the data for visualizations. Everything is read from shared memory on demand. */
 
-import type { ArrivalErrorCounts } from "../../coordination/kpis.ts";
+import type { ArrivalErrorCounts } from "../../coordination/kpis/kpis.ts";
 import type { Verb } from "../actor/message.ts";
 import type { ActorRef } from "../actor/ref.ts";
 

@@ -1,10 +1,14 @@
-import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
-import type { Kpis } from "../../coordination/kpis.ts";
-import type { PredictorKind } from "../../coordination/prediction.ts";
-import type { RemoteClockReading } from "../../coordination/remote-clocks.ts";
-import type { ClusterSummary, GlobalStats, SectorSummary } from "../../coordination/summary.ts";
-import type { Topology, TopologyOptions } from "../../coordination/topology.ts";
+import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
+import type { Kpis } from "../../coordination/kpis/kpis.ts";
+import type { PredictorKind } from "../../coordination/prediction/prediction.ts";
+import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
+import type {
+  ClusterSummary,
+  GlobalStats,
+  SectorSummary,
+} from "../../coordination/registry/summary.ts";
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
 import type { ValueMode } from "../../mailbox/value-rewriter.ts";
 import type { AskOptions, SendOptions, TellOptions } from "../actor/context.ts";
 import type { Receipt } from "../actor/receipt.ts";

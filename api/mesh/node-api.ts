@@ -1,5 +1,5 @@
-import type { OperatingMode } from "../../coordination/operating-mode.ts";
-import type { TopologySize } from "../../coordination/topology.ts";
+import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
+import type { TopologySize } from "../../coordination/topology/topology.ts";
 import type { CircuitStatus } from "./circuit-api.ts";
 import type { Frozen } from "./freeze-api.ts";
 import type { MeshStatus, WorkerStatus } from "./mesh-api.ts";

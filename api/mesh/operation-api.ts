@@ -1,8 +1,8 @@
 /** Options and results of multi-agent operations: `mesh.scatterGather`, `mesh.cascade` and related methods. */
 
-import type { ArrivalTime } from "../../coordination/arrival-time.ts";
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
-import type { QuorumDecision, QuorumOf } from "../../coordination/quorum.ts";
+import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
+import type { QuorumDecision, QuorumOf } from "../../coordination/planning/quorum.ts";
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import type { Priority } from "../actor/context.ts";
 import type { MeshMessage, Verb } from "../actor/message.ts";
 import type { RefusalReason } from "../actor/refusal.ts";

@@ -1,4 +1,4 @@
-import type { OperatingMode } from "../../coordination/operating-mode.ts";
+import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
 import type { CircuitFailure } from "./circuit-failure.ts";
 import type { MeshFreezer } from "./mesh-services.ts";
 import type { ToldTasks } from "./task-api.ts";

@@ -1,4 +1,4 @@
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 
 /** A delegated task that is still in progress. */
 export interface OpenTask {

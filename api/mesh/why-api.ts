@@ -1,5 +1,5 @@
-import type { OperationalState } from "../../coordination/agent-state.ts";
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { OperationalState } from "../../coordination/registry/agent-state.ts";
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 
 /** What an agent is processing, and what is blocking it. */
 export interface Why {

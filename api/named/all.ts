@@ -1,7 +1,7 @@
 /** Options and results of `all` and `delegate` for named agents. */
 
-import type { ArrivalTime } from "../../coordination/arrival-time.ts";
-import type { QuorumDecision, QuorumOf } from "../../coordination/quorum.ts";
+import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
+import type { QuorumDecision, QuorumOf } from "../../coordination/planning/quorum.ts";
 import type { Priority } from "../actor/context.ts";
 import type { ErrorSummary, SkipReason } from "../operation/prediction.ts";
 import type { IndexFields, Where } from "./queries.ts";

@@ -1,5 +1,5 @@
 /** Joined agents: named agents whose behavior runs on a device. All times here are of the mesh clock. */
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import type { CallTicket } from "./client-port.ts";
 import type { Kind } from "./kind.ts";
 import type { MqttOptions } from "./mqtt.ts";

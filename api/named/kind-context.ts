@@ -1,4 +1,4 @@
-import type { ArrivalTime } from "../../coordination/arrival-time.ts";
+import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import type { ActorContext, TellOptions } from "../actor/context.ts";
 import type { Target } from "../actor/ref.ts";
 import type { DelegateOptions, DelegationResult } from "../operation/delegation.ts";

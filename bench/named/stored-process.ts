@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { createMesh } from "../../index.ts";
 import type { NamedClient } from "../../named/client.ts";
-import { createRecord } from "../../named/record.ts";
-import { StateCodec } from "../../named/state-codec.ts";
-import type { StoredAgent } from "../../named/store.ts";
+import { createRecord } from "../../named/state/record.ts";
+import { StateCodec } from "../../named/state/state-codec.ts";
+import type { StoredAgent } from "../../named/stores/store.ts";
 import { hashOf } from "../../thread/names.ts";
 import { answer, question } from "../processes.ts";
 import { moduleUrl } from "../threads.ts";

@@ -1,7 +1,7 @@
 // A token round 1,000 agents in one loop, with the runtime's own part for each guarantee. Answers with ns per hop.
 import assert from "node:assert/strict";
-import { observeOutcome, observeProcessing } from "../../coordination/profile.ts";
-import { createRegistry, registryBytes } from "../../coordination/registry.ts";
+import { observeOutcome, observeProcessing } from "../../coordination/registry/profile.ts";
+import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
 import { Custody, custodyBytes } from "../../mailbox/custody.ts";
 import {
   FRAME_BYTES,
@@ -18,8 +18,8 @@ import { DEFAULT_BOUNDS, hasRoom } from "../../mailbox/overflow.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { RunQueue } from "../../mailbox/run-queue.ts";
 import { ShapeTable, shapesBytes } from "../../mailbox/shapes.ts";
-import { copyFlat } from "../../named/flat-states.ts";
-import { StateCodec } from "../../named/state-codec.ts";
+import { copyFlat } from "../../named/state/flat-states.ts";
+import { StateCodec } from "../../named/state/state-codec.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { answer, question } from "../processes.ts";
 import { GUARANTEES, type GuaranteesQuestion } from "./guarantees.ts";

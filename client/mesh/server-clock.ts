@@ -1,4 +1,4 @@
-import { RemoteClocks } from "../../coordination/remote-clocks.ts";
+import { RemoteClocks } from "../../coordination/clocks/remote-clocks.ts";
 import type { SleepWatch } from "../sleep-watch.ts";
 import { at, type Cancel, type Timing } from "../timers.ts";
 

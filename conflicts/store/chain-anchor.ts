@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { closeSync, constants, fdatasyncSync, openSync, readFileSync, writeSync } from "node:fs";
-import { type ChainHead, EMPTY_CHAIN } from "../../coordination/log-chain.ts";
+import { type ChainHead, EMPTY_CHAIN } from "../../coordination/conflicts/log-chain.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import type { Signer } from "../../trust/crypto/signatures.ts";
 import { HEAD_SIGNATURE_LENGTH, headSigner, signHead } from "../../trust/crypto/signed-head.ts";

@@ -15,8 +15,8 @@ import type {
   OperationEntry,
   QuarantineNote,
   Resolution,
-} from "../../coordination/conflict-entry.ts";
-import { readValue } from "../../coordination/written-value.ts";
+} from "../../coordination/conflicts/conflict-entry.ts";
+import { readValue } from "../../coordination/conflicts/written-value.ts";
 
 /** A row with the column names used in `log-queries.ts`. */
 export type LogRow = Readonly<Record<string, unknown>>;

@@ -18,14 +18,14 @@ import type {
   InboxNote,
   QuarantineNote,
   Resolution,
-} from "../../coordination/conflict-entry.ts";
+} from "../../coordination/conflicts/conflict-entry.ts";
 import {
   ChainCheck,
   type ChainHead,
   EMPTY_CHAIN,
   extendChain,
-} from "../../coordination/log-chain.ts";
-import { readValue } from "../../coordination/written-value.ts";
+} from "../../coordination/conflicts/log-chain.ts";
+import { readValue } from "../../coordination/conflicts/written-value.ts";
 import { systemClock } from "../../platform/clock.ts";
 
 /** Maximum entries kept. The oldest are dropped, together with their conflicts and notes. */

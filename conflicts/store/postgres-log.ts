@@ -17,8 +17,12 @@ import {
   type Verification,
 } from "../../api/mesh/conflict-log.ts";
 import type { StoredAudit } from "../../api/mesh/store-api.ts";
-import type { EntryKind, InboxNote } from "../../coordination/conflict-entry.ts";
-import { type ChainHead, EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
+import type { EntryKind, InboxNote } from "../../coordination/conflicts/conflict-entry.ts";
+import {
+  type ChainHead,
+  EMPTY_CHAIN,
+  extendChain,
+} from "../../coordination/conflicts/log-chain.ts";
 import { replaceFile } from "../../platform/atomic-write.ts";
 import { systemClock } from "../../platform/clock.ts";
 import type { PgClient, PgRow, PgValue } from "../../platform/postgres.ts";

@@ -1,4 +1,4 @@
-import { ChainCheck, type ChainHead, EMPTY_CHAIN } from "../../coordination/log-chain.ts";
+import { ChainCheck, type ChainHead, EMPTY_CHAIN } from "../../coordination/conflicts/log-chain.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { headSigner } from "../../trust/crypto/signed-head.ts";
 import type { Anchored } from "./chain-anchor.ts";

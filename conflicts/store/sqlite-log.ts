@@ -16,13 +16,17 @@ import {
   type Verification,
 } from "../../api/mesh/conflict-log.ts";
 import type { StoredAudit } from "../../api/mesh/store-api.ts";
-import type { ConflictRecord, EntryKind, InboxNote } from "../../coordination/conflict-entry.ts";
+import type {
+  ConflictRecord,
+  EntryKind,
+  InboxNote,
+} from "../../coordination/conflicts/conflict-entry.ts";
 import {
   ChainCheck,
   type ChainHead,
   EMPTY_CHAIN,
   extendChain,
-} from "../../coordination/log-chain.ts";
+} from "../../coordination/conflicts/log-chain.ts";
 import { syncFolder } from "../../platform/atomic-write.ts";
 import { systemClock } from "../../platform/clock.ts";
 import {

@@ -5,15 +5,15 @@ import type { Signal } from "../../api/actor/signal.ts";
 import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
 import type { DelegateOptions, DelegationResult } from "../../api/mesh/operation-api.ts";
 import type { Trace } from "../../api/mesh/trace-api.ts";
-import { indexOfAddress } from "../../coordination/address.ts";
-import type { CapabilityTable } from "../../coordination/capability.ts";
-import type { ResolutionMethod } from "../../coordination/conflict.ts";
+import type { ResolutionMethod } from "../../coordination/conflicts/conflict.ts";
 import type {
   ConflictRecord,
   Resolution,
   ResolutionStep,
-} from "../../coordination/conflict-entry.ts";
-import { readValue } from "../../coordination/written-value.ts";
+} from "../../coordination/conflicts/conflict-entry.ts";
+import { readValue } from "../../coordination/conflicts/written-value.ts";
+import type { CapabilityTable } from "../../coordination/registry/capability.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
 import type { Resend } from "../../operations/orchestrator/resends.ts";
 import type { Look, Request } from "../../thread/control-requests.ts";
 import type { ThreadView } from "../../thread/memory.ts";

@@ -1,6 +1,9 @@
-import { addressOf } from "../../coordination/address.ts";
-import { type BranchComparison, compareBranches } from "../../coordination/branch-comparison.ts";
-import { clusterOf } from "../../coordination/topology.ts";
+import {
+  type BranchComparison,
+  compareBranches,
+} from "../../coordination/conflicts/branch-comparison.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import { clusterOf } from "../../coordination/topology/topology.ts";
 import type { Case, Finding } from "./conflict-resolver.ts";
 
 /** Number of agents in which both branches are run, including the reporting one. */

@@ -1,7 +1,7 @@
-import { addressOf, indexOfAddress } from "../../coordination/address.ts";
-import type { ClockReading } from "../../coordination/clock-offset.ts";
-import type { StampedEvent } from "../../coordination/conflict.ts";
-import { type KnownOffset, orderEvents } from "../../coordination/event-order.ts";
+import type { ClockReading } from "../../coordination/clocks/clock-offset.ts";
+import type { StampedEvent } from "../../coordination/conflicts/conflict.ts";
+import { type KnownOffset, orderEvents } from "../../coordination/conflicts/event-order.ts";
+import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import { walkCauses } from "../../inspection/causal-walk.ts";
 import { isOutside } from "../../thread/message-id.ts";
 import type { Case, Finding } from "./conflict-resolver.ts";

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { writeValue } from "../../coordination/written-value.ts";
+import { writeValue } from "../../coordination/conflicts/written-value.ts";
 import type { Case, Finding } from "./conflict-resolver.ts";
 
 /** The id that the runtime gives an operation whose payload is unreadable. */

@@ -1,6 +1,10 @@
-import { addressOf, indexOfAddress } from "../../coordination/address.ts";
-import { type Preference, type Provenance, preferStronger } from "../../coordination/provenance.ts";
-import { writeValue } from "../../coordination/written-value.ts";
+import {
+  type Preference,
+  type Provenance,
+  preferStronger,
+} from "../../coordination/conflicts/provenance.ts";
+import { writeValue } from "../../coordination/conflicts/written-value.ts";
+import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import { walkCauses } from "../../inspection/causal-walk.ts";
 import type { Case, Finding } from "./conflict-resolver.ts";
 
@@ -23,7 +27,7 @@ interface Way {
 
 /**
  * PROVENANCE_TRACE: follows the causation ids of both values to their origins, and prefers the better-supported one by
- * the rule in `coordination/provenance.ts`. Sends the `value-superseded` signal to the other value's origin and to its
+ * the rule in `coordination/conflicts/provenance.ts`. Sends the `value-superseded` signal to the other value's origin and to its
  * holder in this conflict. Agents may safely ignore the signal.
  */
 export async function strategyProvenance(at: Case): Promise<Finding> {

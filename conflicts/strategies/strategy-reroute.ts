@@ -1,4 +1,4 @@
-import { hasCapability } from "../../coordination/capability.ts";
+import { hasCapability } from "../../coordination/registry/capability.ts";
 import type { Case, Finding } from "./conflict-resolver.ts";
 
 /** Timeout for a shard to remove a capability from its agent, ms. */

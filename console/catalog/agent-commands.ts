@@ -2,7 +2,10 @@
 
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { AgentFilter, Inspection, Mesh } from "../../api/mesh/mesh-api.ts";
-import { IMPEDANCE_CLASSES, type ImpedanceClass } from "../../coordination/impedance-class.ts";
+import {
+  IMPEDANCE_CLASSES,
+  type ImpedanceClass,
+} from "../../coordination/topology/impedance-class.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand, type Parameter } from "../command/command.ts";
 import { isNameIn } from "../command/named-call.ts";

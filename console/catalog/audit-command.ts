@@ -2,7 +2,7 @@
 
 import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
 import type { AuditStore } from "../../api/mesh/store-api.ts";
-import type { ChainHead } from "../../coordination/log-chain.ts";
+import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { chainHead, choice, flag, text, wholeNumber } from "../command/values.ts";
 import { readLog } from "../control/offline-data.ts";

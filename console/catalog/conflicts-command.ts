@@ -12,13 +12,13 @@ import {
   CONFLICT_TYPES,
   type ConflictPriority,
   RESOLUTION_METHODS,
-} from "../../coordination/conflict.ts";
+} from "../../coordination/conflicts/conflict.ts";
 import {
   CONFLICT_STATES,
   type ConflictRecord,
   type Resolution,
-} from "../../coordination/conflict-entry.ts";
-import type { ChainHead } from "../../coordination/log-chain.ts";
+} from "../../coordination/conflicts/conflict-entry.ts";
+import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
 import {

@@ -1,9 +1,9 @@
 /** `keys`: creates, lists, renews and revokes the identities of a mesh. */
 
 import { MeshError } from "../../api/actor/errors.ts";
-import { addressOf, indexOfAddress } from "../../coordination/address.ts";
-import type { IndexRange } from "../../coordination/placement.ts";
-import { createTopology, kindOf, type Topology } from "../../coordination/topology.ts";
+import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
+import type { IndexRange } from "../../coordination/topology/placement.ts";
+import { createTopology, kindOf, type Topology } from "../../coordination/topology/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { keptReserve } from "../../runtime/config/reserve.ts";
 import { fingerprintOf } from "../../trust/crypto/identity.ts";

@@ -1,7 +1,7 @@
 /** `mode`: shows or overrides the operating mode and its restrictions. */
 
 import type { ModeStatus } from "../../api/mesh/mode-api.ts";
-import { MODES } from "../../coordination/operating-mode.ts";
+import { MODES } from "../../coordination/safeguards/operating-mode.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";

@@ -6,7 +6,7 @@ import type {
   GatherOptions,
   OperationProgress,
 } from "../../api/mesh/operation-api.ts";
-import type { QuorumOf } from "../../coordination/quorum.ts";
+import type { QuorumOf } from "../../coordination/planning/quorum.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
 import {

@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import type { Document, LineCounter, ParsedNode } from "yaml";
 import { TRACE_PATTERNS, traceFilesAmong } from "../../adapters/trace/trace-names.ts";
 import { didYouMean } from "../../coordination/nearest.ts";
-import { MAX_AGENTS, shapeFor } from "../../coordination/shape.ts";
+import { MAX_AGENTS, shapeFor } from "../../coordination/topology/shape.ts";
 import { namedTopology } from "../../runtime/config/named-topology.ts";
 import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 import { formatNumber } from "../terminal/format.ts";

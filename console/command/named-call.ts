@@ -3,7 +3,7 @@
 import type { AskOptions } from "../../api/actor/context.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { isCall } from "../../named/calls.ts";
+import { isCall } from "../../named/calls/calls.ts";
 import { keyOfName, kindOfName } from "../../thread/names.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { messageOf } from "./message.ts";

@@ -3,8 +3,8 @@
 import type { Priority } from "../../api/actor/context.ts";
 import { VERBS, type Verb } from "../../api/actor/message.ts";
 import type { Operation } from "../../api/mesh/operation-api.ts";
-import type { ArrivalTime } from "../../coordination/arrival-time.ts";
-import { QUORUM_BASES, type QuorumOf } from "../../coordination/quorum.ts";
+import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
+import { QUORUM_BASES, type QuorumOf } from "../../coordination/planning/quorum.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Parameter } from "./command.ts";
 import { callWords, DAY_MS, messageOf, PRIORITY, TTL, timeoutParameter } from "./message.ts";

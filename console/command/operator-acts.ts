@@ -2,8 +2,8 @@
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ActKind, Operator, OperatorAct } from "../../api/mesh/threat-api.ts";
-import { indexOfAddress } from "../../coordination/address.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";
 import { targetOf } from "./blast-radius.ts";
 import type { MeshCommand } from "./command.ts";

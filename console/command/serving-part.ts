@@ -1,5 +1,5 @@
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { clusterFails, isWidespread } from "../../coordination/failing-parts.ts";
+import { clusterFails, isWidespread } from "../../coordination/safeguards/failing-parts.ts";
 
 /**
  * The share (0 to 1) of agents still in service in a sector, a cluster or an agent's cluster. Isolating the rest takes

@@ -3,10 +3,10 @@
  * describes what it expects, and carries a JSON Schema.
  */
 import { z } from "zod";
-import { type ArrivalTime, readArrivalTime } from "../../coordination/arrival-time.ts";
-import { type ClassShares, classCounts } from "../../coordination/class-mix.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
-import type { ChainHead } from "../../coordination/log-chain.ts";
+import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
+import { type ArrivalTime, readArrivalTime } from "../../coordination/planning/arrival-time.ts";
+import { type ClassShares, classCounts } from "../../coordination/topology/class-mix.ts";
+import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import { formatNumber } from "../terminal/format.ts";
 import { isListenAddress, type ListenAddress, readListenAddress } from "./listen-address.ts";
 

@@ -2,7 +2,7 @@
  * Parses spoken addresses (`cluster 7-4`, `the fourth cluster of sector 7`, `agent 12, s7 c4`), workers and agent
  * classes.
  */
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import { rankOf } from "./amounts.ts";
 import type { Token } from "./tokens.ts";
 

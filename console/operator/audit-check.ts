@@ -3,7 +3,7 @@ import { createReadStream, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { readAnchor } from "../../conflicts/store/chain-anchor.ts";
-import { ChainCheck, type ChainHead, EMPTY_CHAIN } from "../../coordination/log-chain.ts";
+import { ChainCheck, type ChainHead, EMPTY_CHAIN } from "../../coordination/conflicts/log-chain.ts";
 import { fingerprintOf } from "../../trust/crypto/identity.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { headSigner } from "../../trust/crypto/signed-head.ts";

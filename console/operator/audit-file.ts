@@ -7,11 +7,11 @@
  *   audit/signer.sealed, signer.pub   the key that signs checkpoints and anchors, also for the conflict log
  *
  * A segment is named after the number of its first entry. Entries are hash-chained across segments
- * (coordination/log-chain.ts). A checkpoint is an entry that signs the count and hash before it.
+ * (coordination/conflicts/log-chain.ts). A checkpoint is an entry that signs the count and hash before it.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { ChainHead } from "../../coordination/log-chain.ts";
+import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import type { AuditEntry } from "./audit-entry.ts";
 

@@ -22,7 +22,11 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { ChainAnchor, readAnchor, readUnsignedAnchor } from "../../conflicts/store/chain-anchor.ts";
-import { type ChainHead, EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
+import {
+  type ChainHead,
+  EMPTY_CHAIN,
+  extendChain,
+} from "../../coordination/conflicts/log-chain.ts";
 import { type FolderLock, lockFolder } from "../../platform/directory-lock.ts";
 import { isDiskFull } from "../../platform/disk-full.ts";
 import { fingerprintOf } from "../../trust/crypto/identity.ts";

@@ -7,7 +7,7 @@
  *   neither exists (a single-person mesh)                          ──▶ lifted by any caller not suspended
  */
 
-import { setNewest } from "../../coordination/bounded-map.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { opensRoot } from "../../trust/keys/root-proof.ts";
 import { readOwnFile } from "../../trust/keys/sealed-file.ts";
 import { ConsoleError } from "../terminal/exit.ts";

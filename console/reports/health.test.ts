@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
-import { KpiStats } from "../../coordination/kpis.ts";
+import { KpiStats } from "../../coordination/kpis/kpis.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { Host } from "../../test/support/host.ts";
 import { type HealthGrade, type HealthReport, healthOf } from "./health.ts";

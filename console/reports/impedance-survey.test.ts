@@ -6,15 +6,19 @@ import traceAgent, {
 } from "../../adapters/trace/trace-agent.ts";
 import type { ActorContext } from "../../api/actor/context.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { readRow } from "../../coordination/agent-impedance.ts";
-import { ACTIVE } from "../../coordination/agent-state.ts";
-import { createCapabilityTable } from "../../coordination/capability.ts";
-import { heartbeat } from "../../coordination/heartbeat.ts";
-import { impedanceClassName } from "../../coordination/impedance-class.ts";
-import { LastingScores } from "../../coordination/lasting-scores.ts";
-import { observeProcessing, reportLatency, seedProfile } from "../../coordination/profile.ts";
-import { createRegistry, registryBytes } from "../../coordination/registry.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { readRow } from "../../coordination/registry/agent-impedance.ts";
+import { ACTIVE } from "../../coordination/registry/agent-state.ts";
+import { createCapabilityTable } from "../../coordination/registry/capability.ts";
+import { heartbeat } from "../../coordination/registry/heartbeat.ts";
+import {
+  observeProcessing,
+  reportLatency,
+  seedProfile,
+} from "../../coordination/registry/profile.ts";
+import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
+import { LastingScores } from "../../coordination/safeguards/lasting-scores.ts";
+import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 
 const probeOf = traceAgent.probe as (state: TraceState, ctx: ActorContext) => TraceSample;

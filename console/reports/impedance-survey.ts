@@ -5,7 +5,7 @@
  */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
+import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
 
 /** A cluster whose mean is far above the mean expected from its agents' classes. */
 export interface HighCluster {

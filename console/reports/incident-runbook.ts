@@ -11,7 +11,11 @@
 import type { Frozen } from "../../api/mesh/freeze-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Why } from "../../api/mesh/why-api.ts";
-import { clusterFails, isWidespread, SILENT_MS } from "../../coordination/failing-parts.ts";
+import {
+  clusterFails,
+  isWidespread,
+  SILENT_MS,
+} from "../../coordination/safeguards/failing-parts.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";

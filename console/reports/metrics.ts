@@ -1,7 +1,7 @@
 /** Prometheus metrics of a mesh. The finest label is the sector, so cardinality does not grow with the agents. */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Kpi } from "../../coordination/kpi.ts";
+import type { Kpi } from "../../coordination/kpis/kpi.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { KindTable } from "./kind-counts.ts";
 import { MetricsText } from "./metrics-text.ts";

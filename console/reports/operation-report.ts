@@ -14,8 +14,8 @@ import type {
   SkipCounts,
   TierReceipt,
 } from "../../api/mesh/operation-api.ts";
-import type { ImpedanceClass } from "../../coordination/impedance-class.ts";
-import type { QuorumDecision } from "../../coordination/quorum.ts";
+import type { QuorumDecision } from "../../coordination/planning/quorum.ts";
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import { addSkipCounts } from "../../operations/orchestrator/skips.ts";
 
 /** Maximum conflicts, and refusals, listed in a document. All of them are counted. */

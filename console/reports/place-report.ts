@@ -1,8 +1,8 @@
 /** Status report of one sector or cluster: figures, anomalies and a recommendation. */
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AgentImpedance } from "../../coordination/agent-impedance.ts";
-import type { ClusterSummary } from "../../coordination/summary.ts";
+import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
+import type { ClusterSummary } from "../../coordination/registry/summary.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";

@@ -1,7 +1,7 @@
 /** The current status of a mesh, as a text box and as a JSON document. */
 
 import type { MeshStatus, WorkerStatus } from "../../api/mesh/mesh-api.ts";
-import { modeOf, type OperatingMode } from "../../coordination/operating-mode.ts";
+import { modeOf, type OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
 import { box } from "../terminal/box.ts";
 import { formatDuration, formatMoment, formatNumber, formatShare } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
-import { SHORTEST_RATE_MS } from "../../coordination/count-rates.ts";
+import { SHORTEST_RATE_MS } from "../../coordination/primitives/count-rates.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";

@@ -1,7 +1,7 @@
 /** Renders rows of the agent registry. */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { totalDelayMs } from "../../coordination/agent-impedance.ts";
+import { totalDelayMs } from "../../coordination/registry/agent-impedance.ts";
 import { formatMs, formatNumber, formatRatio } from "./format.ts";
 import { shownAddress } from "./names.ts";
 import { type Style, styleState } from "./style.ts";

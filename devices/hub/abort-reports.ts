@@ -1,6 +1,6 @@
 import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { KindSelections } from "../../named/kind-selections.ts";
+import type { KindSelections } from "../../named/groups/kind-selections.ts";
 import type { Gather, GatherEnd } from "../../operations/orchestrator/gather.ts";
 import type { GatherWatcher } from "../../operations/orchestrator/scatter-gather.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";

@@ -3,7 +3,7 @@ import { AskCycleError } from "../../api/actor/errors.ts";
 import type { CallOrigin, ClientPort } from "../../api/named/client-port.ts";
 import type { DeviceLink, RemoteKind } from "../../api/named/devices.ts";
 import type { NamedAgents } from "../../api/named/named-agents.ts";
-import { streamNeedsReader } from "../../named/stream-reader.ts";
+import { streamNeedsReader } from "../../named/calls/stream-reader.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadView } from "../../thread/memory.ts";

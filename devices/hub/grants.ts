@@ -1,9 +1,12 @@
 /** What a device may do: the capabilities that it gets, and the kinds that it may call. */
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
-import { indexOfAddress } from "../../coordination/address.ts";
-import { type GrowingCapabilityTable, MAX_CAPABILITIES } from "../../coordination/capability.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import {
+  type GrowingCapabilityTable,
+  MAX_CAPABILITIES,
+} from "../../coordination/registry/capability.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import type { Warn } from "./warnings.ts";
 
 /** No colon and no `CLASS_`, so that a claimed name cannot change the meaning of a selection. */

@@ -7,9 +7,9 @@ import type {
   DeviceSession,
   RemoteKind,
 } from "../../api/named/devices.ts";
-import { bitsOf, type GrowingCapabilityTable } from "../../coordination/capability.ts";
-import { sectorsOfShard } from "../../coordination/placement.ts";
-import { coordinatorOf } from "../../coordination/topology.ts";
+import { bitsOf, type GrowingCapabilityTable } from "../../coordination/registry/capability.ts";
+import { sectorsOfShard } from "../../coordination/topology/placement.ts";
+import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { restoreBuffers } from "../../named/remote/buffers.ts";
 import { ConnectionTable } from "../../named/remote/connection-table.ts";
 import { type DeviceRequest, OUTGOING_ITEMS } from "../../named/remote/protocol.ts";

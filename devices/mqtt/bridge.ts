@@ -1,7 +1,7 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
 import type { MqttOptions } from "../../api/named/mqtt.ts";
-import { evictOldest } from "../../coordination/bounded-map.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import { checkKey } from "../../thread/names.ts";
 import type { LocalDevices } from "../hub/hub.ts";
 import { DEFAULT_MAX_DEVICES, MAX_FRAME_BYTES } from "../limits.ts";

@@ -3,7 +3,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { Delivery, DeviceLink, DeviceSession } from "../../api/named/devices.ts";
 import type { MqttCommand, MqttOptions } from "../../api/named/mqtt.ts";
-import { evictOldest } from "../../coordination/bounded-map.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { encodePayload, isAnswer } from "./payloads.ts";
 import type { TopicTemplate } from "./topic.ts";

@@ -1,7 +1,7 @@
 import type { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { DeviceHub, DeviceLink, DeviceSession, RemoteKind } from "../../api/named/devices.ts";
-import { sectorAddress } from "../../coordination/address.ts";
+import { sectorAddress } from "../../coordination/topology/address.ts";
 import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
 import type { NodeClient } from "../../nodes/services/node-client.ts";
 import { nameOf } from "../../nodes/transport/node-message.ts";

@@ -1,10 +1,10 @@
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { EmitOptions } from "../../api/named/kind-context.ts";
-import { readArrivalTime } from "../../coordination/arrival-time.ts";
+import { readArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
-import { unknownEvent } from "../stubs.ts";
+import { unknownEvent } from "../calls/stubs.ts";
 import { AgentTable, type TableParts } from "../tables/agent-table.ts";
 import { committed, type NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";

@@ -1,7 +1,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentEvent, EventListener } from "../../api/named/client-port.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { DESTROYED } from "../protocol.ts";
+import { DESTROYED } from "../calls/protocol.ts";
 import type { EventNotice, Notice } from "./notices.ts";
 
 /** How long a caller waits for the notices of its call, which may be lost, ms. */

@@ -6,7 +6,7 @@ import type { SubscribeOptions, Subscription } from "../../api/named/events.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { unknownEvent } from "../stubs.ts";
+import { unknownEvent } from "../calls/stubs.ts";
 
 /** A wait for T reads the wall clock this often, because it may step, ms. */
 const CLOCK_CHECK_MS = 1000;

@@ -1,10 +1,10 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
-import { coordinatorOf, sectorOf } from "../../coordination/topology.ts";
+import { coordinatorOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import { fieldsOf } from "../call-header.ts";
+import { fieldsOf } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
-import { withCall } from "../schedule-table.ts";
+import { withCall } from "../schedules/schedule-table.ts";
 import type { Transaction } from "../transaction.ts";
 import { type EventHost, type EventParts, subscribersOf } from "./event-host.ts";
 import { type JoinRequest, SUBSCRIBE, SWEEP, SWEEP_MS, UNSUBSCRIBE } from "./notices.ts";

@@ -6,7 +6,7 @@ import type { CallTicket } from "../../api/named/client-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { ActionFunction } from "../catalog.ts";
-import type { StateCodec } from "../state-codec.ts";
+import type { StateCodec } from "../state/state-codec.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { AgentTable, type TableParts } from "../tables/agent-table.ts";
 import type { NamedThread } from "../thread.ts";

@@ -10,7 +10,7 @@ import type { ModelCall, ModelClient } from "../../adapters/llm/model-client.ts"
 import { readModelSettings } from "../../adapters/llm/model-settings.ts";
 import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
 import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 
 /** The model of `ctx.llm`. */
 export interface ModelPlan {

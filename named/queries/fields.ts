@@ -3,8 +3,8 @@ import { createHash } from "node:crypto";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Kind } from "../../api/named/kind.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
-import { RESERVED_PREFIX } from "../store.ts";
 import type { Scalar } from "../stores/ordered-keys.ts";
+import { RESERVED_PREFIX } from "../stores/store.ts";
 
 const MAX_FIELDS = 16;
 const MAX_TEXT_BYTES = 1024;

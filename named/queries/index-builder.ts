@@ -3,9 +3,9 @@ import type { IndexProgress, SyncIndexRequest } from "../../thread/control-reque
 import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { Directory } from "../directory.ts";
-import { isKnownFormat } from "../record.ts";
-import type { StoreAccess, StoredAgent } from "../store.ts";
+import { isKnownFormat } from "../state/record.ts";
 import type { StoredContents } from "../stored-contents.ts";
+import type { StoreAccess, StoredAgent } from "../stores/store.ts";
 import { type NamedThread, pause, retryDelayMs, thawed } from "../thread.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import { conditionOf, rangesOf } from "./conditions.ts";

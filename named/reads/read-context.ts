@@ -2,9 +2,9 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { CallOrigin, ReadContext } from "../../api/named/kind-context.ts";
 import type { Activation } from "../activation.ts";
-import { type CallHeader, fieldsOf } from "../call-header.ts";
+import { type CallHeader, fieldsOf } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
-import { stateAt } from "../record.ts";
+import { stateAt } from "../state/record.ts";
 import { openTables, type TableParts, type TableScope } from "../tables/agent-table.ts";
 import { agentLog, type NamedThread } from "../thread.ts";
 

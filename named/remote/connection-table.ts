@@ -1,4 +1,4 @@
-import type { Topology } from "../../coordination/topology.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { nameTableBytes } from "../../thread/name-table.ts";
 
 /** Words of a row's entry. */

@@ -11,8 +11,8 @@ import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import { isOutside, messageIdOf } from "../../thread/message-id.ts";
 import type { Activation } from "../activation.ts";
-import { type Call, isCall } from "../calls.ts";
-import { Verb } from "../protocol.ts";
+import { type Call, isCall } from "../calls/calls.ts";
+import { Verb } from "../calls/protocol.ts";
 
 /** Characters of an id (132 bits). */
 const ID_LENGTH = 22;

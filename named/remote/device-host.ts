@@ -1,12 +1,12 @@
 import type { AgentCell } from "../../actors/cell.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
-import { seedProfile } from "../../coordination/profile.ts";
+import { seedProfile } from "../../coordination/registry/profile.ts";
 import type { NameTable } from "../../thread/name-table.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
+import type { Unloader } from "../loading/unloader.ts";
 import { type NamedThread, thawed } from "../thread.ts";
-import type { Unloader } from "../unloader.ts";
 import { buffersIn, restoreBuffers } from "./buffers.ts";
 import { ConnectionTable } from "./connection-table.ts";
 import { DeviceRows } from "./device-rows.ts";

@@ -11,8 +11,8 @@ import type { SectorOperation } from "../../operations/sector/sector-operation.t
 import { keyOfName } from "../../thread/names.ts";
 import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import type { Activation } from "../activation.ts";
-import { errorReply, resultReply } from "../calls.ts";
-import { UNLOADED } from "../protocol.ts";
+import { errorReply, resultReply } from "../calls/calls.ts";
+import { UNLOADED } from "../calls/protocol.ts";
 import type { NamedThread } from "../thread.ts";
 import { isCallOf, isForEarlierAgent, slotDelivery } from "./deliveries.ts";
 import type { DeviceRows } from "./device-rows.ts";

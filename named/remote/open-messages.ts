@@ -1,5 +1,5 @@
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
-import { evictOldest } from "../../coordination/bounded-map.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";

@@ -12,10 +12,10 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import { CutError } from "../../api/mesh/cut.ts";
 import { hashOf } from "../../thread/names.ts";
-import type { StoreAccess, StoredAgent } from "../store.ts";
 import { HIGHEST, type KeyRange, rangeAfter } from "./ordered-keys.ts";
 import { readWrites } from "./row-writes.ts";
 import { bytesOf, textOf } from "./rows.ts";
+import type { StoreAccess, StoredAgent } from "./store.ts";
 
 /** Chunks of whole entries. Each is in memory of its own, so it can be transferred to another thread. */
 export type Dump = readonly Uint8Array[];

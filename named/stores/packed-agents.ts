@@ -1,5 +1,5 @@
 /** A batch of agents on its way to another thread, which copies three objects much faster than three for each agent. */
-import type { StoredAgent } from "../store.ts";
+import type { StoredAgent } from "./store.ts";
 
 /** Numbers of one agent. A missing `dueMs` is NaN, and the length of missing bytes −1. */
 const HASH = 0;

@@ -2,11 +2,11 @@
 
 import type { PgValue } from "../../platform/postgres.ts";
 import { kindOfName, sectorOfHash } from "../../thread/names.ts";
-import type { StoredAgent } from "../store.ts";
 import { entriesOf } from "./index-entries.ts";
 import { blobOf } from "./ordered-keys.ts";
 import { AGENTS } from "./postgres-schema.ts";
 import { PAGE_BYTES, readWrites, replacesRows } from "./row-writes.ts";
+import type { StoredAgent } from "./store.ts";
 
 const CURRENT = "mesh = $1 AND set_aside_at IS NULL";
 const SPACE = `(SELECT id FROM ${AGENTS}.spaces WHERE ${CURRENT})`;

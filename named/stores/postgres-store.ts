@@ -6,8 +6,7 @@ import type { StorePlan } from "../../conflicts/store/store-plan.ts";
 import type { PgClient, PgRow, PgValue } from "../../platform/postgres.ts";
 import { PgPool } from "../../platform/postgres-pool.ts";
 import { hashOf, sectorOfHash } from "../../thread/names.ts";
-import { hasRows } from "../record.ts";
-import type { AgentStore, DueAgent, DueQuery, SharedStore, StoredAgent, Swap } from "../store.ts";
+import { hasRows } from "../state/record.ts";
 import { type Dump, DumpWriter, FIRST_ROWS, readDump } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { blobOf, type KeyRange } from "./ordered-keys.ts";
@@ -22,6 +21,7 @@ import {
   pageOfRows,
   textOf,
 } from "./rows.ts";
+import type { AgentStore, DueAgent, DueQuery, SharedStore, StoredAgent, Swap } from "./store.ts";
 
 /** Timeout of a statement, and the longest wait for the connections to close, ms. */
 const STATEMENT_MS = 60_000;

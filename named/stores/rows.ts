@@ -1,10 +1,10 @@
 /** Conversions that the stores share. The SQL drivers differ in the types of blobs and large integers. */
 
 import { hashOf } from "../../thread/names.ts";
-import type { StoredAgent, Swap } from "../store.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { byteStringOf } from "./ordered-keys.ts";
 import { appendWrites, KEEP_ROWS } from "./row-writes.ts";
+import type { StoredAgent, Swap } from "./store.ts";
 
 /** A blob in memory of its own, so that posting it to a thread does not copy a whole pool. */
 export function bytesOf(blob: unknown): Uint8Array {

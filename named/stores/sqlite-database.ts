@@ -2,8 +2,7 @@ import { closeSync, openSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncFolder } from "../../platform/atomic-write.ts";
 import { openSqlite, type SqliteDatabase, type SqliteStatement } from "../../platform/sqlite.ts";
-import { hasRows } from "../record.ts";
-import type { DueAgent, DueQuery, StoredAgent, Swap } from "../store.ts";
+import { hasRows } from "../state/record.ts";
 import { type Dump, DumpWriter, FIRST_ROWS } from "./dump.ts";
 import { changedEntries, type IndexHit } from "./index-entries.ts";
 import { blobOf, type KeyRange } from "./ordered-keys.ts";
@@ -20,6 +19,7 @@ import {
   pageOfRows,
   textOf,
 } from "./rows.ts";
+import type { DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
 /** The file's format, in `PRAGMA user_version`. */
 const FORMAT = 1;

@@ -3,13 +3,13 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
 import { PendingRequests } from "../../platform/pending-requests.ts";
 import { hashOf } from "../../thread/names.ts";
-import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "../store.ts";
 import type { Dump } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { MAX_FILTERED_NAMES, NameFilter } from "./name-filter.ts";
 import type { KeyRange } from "./ordered-keys.ts";
 import { packAgents } from "./packed-agents.ts";
 import { NO_STORE, type SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
+import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
 /** A method call for the store's thread. */
 export interface SqliteRequest {

@@ -1,5 +1,5 @@
-import { fromStore } from "../store-outages.ts";
 import type { ByteString } from "../stores/ordered-keys.ts";
+import { fromStore } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import type { TableScope } from "./agent-table.ts";

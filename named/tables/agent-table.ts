@@ -1,9 +1,9 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Table, TableKey, TableListOptions } from "../../api/named/tables.ts";
 import type { Activation } from "../activation.ts";
-import type { StateCodec } from "../state-codec.ts";
-import type { StoreAccess } from "../store.ts";
+import type { StateCodec } from "../state/state-codec.ts";
 import { type ByteString, decodeKey, encodeScalar, HIGHEST } from "../stores/ordered-keys.ts";
+import type { StoreAccess } from "../stores/store.ts";
 import type { RowWrites } from "./pending-rows.ts";
 import { readRows, storedRows } from "./row-reader.ts";
 

@@ -1,6 +1,6 @@
 /** The tables' part of a commit. */
 import { MeshError } from "../../api/actor/errors.ts";
-import { rowsIn } from "../record.ts";
+import { rowsIn } from "../state/record.ts";
 import { appendWrites, CLEAR_ROWS } from "../stores/row-writes.ts";
 import type { Transaction } from "../transaction.ts";
 import { PendingRows } from "./pending-rows.ts";

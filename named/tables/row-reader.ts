@@ -1,9 +1,9 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Activation } from "../activation.ts";
-import type { StoreAccess } from "../store.ts";
 import { type KeyRange, rangeAfter } from "../stores/ordered-keys.ts";
 import { PAGE_BYTES, type Row, type RowWrite, readWrites } from "../stores/row-writes.ts";
+import type { StoreAccess } from "../stores/store.ts";
 import type { RowWrites } from "./pending-rows.ts";
 
 /** Rows in one request to the store. */

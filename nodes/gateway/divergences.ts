@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import type { ConflictReporter } from "../../conflicts/conflict-reporter.ts";
-import { clusterOf, isNamedRow, leadOf } from "../../coordination/topology.ts";
+import { clusterOf, isNamedRow, leadOf } from "../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import { readHead } from "../../named/record.ts";
+import { readHead } from "../../named/state/record.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SavedState } from "../../thread/control-requests.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";

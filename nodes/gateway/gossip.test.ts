@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { NodeCounts } from "../../api/mesh/node-api.ts";
-import { KpiStats } from "../../coordination/kpis.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { KpiStats } from "../../coordination/kpis/kpis.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { DeadLetterStore } from "../../inspection/dead-letters.ts";
 import { Incidents } from "../../inspection/incidents.ts";
 import { Gossip } from "./gossip.ts";

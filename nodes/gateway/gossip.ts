@@ -4,8 +4,8 @@ import type { DeadLetter, DeadLetters, MeshStatus } from "../../api/mesh/mesh-ap
 import type { NodeCounts } from "../../api/mesh/node-api.ts";
 import type { ToldTasks } from "../../api/mesh/task-api.ts";
 import type { Threat, ThreatStatus } from "../../api/mesh/threat-api.ts";
-import { type KpiChanges, KpiShares } from "../../coordination/kpi-shares.ts";
-import type { Kpis } from "../../coordination/kpis.ts";
+import { type KpiChanges, KpiShares } from "../../coordination/kpis/kpi-shares.ts";
+import type { Kpis } from "../../coordination/kpis/kpis.ts";
 import type { DeadLetterStore } from "../../inspection/dead-letters.ts";
 import type { Incidents } from "../../inspection/incidents.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";

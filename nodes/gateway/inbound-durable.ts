@@ -1,7 +1,7 @@
 import type { Hooks, JournalHooks } from "../../actors/hooks.ts";
 import { FrameRouter } from "../../actors/messaging/frame-router.ts";
 import type { CutMessage } from "../../api/mesh/cut.ts";
-import { sectorOf } from "../../coordination/topology.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import {
   FRAME_LENGTH,
   FRAME_OPERATION_F64,

@@ -3,7 +3,7 @@ import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
 import type { DeadLetterRouter } from "../../actors/messaging/dead-letter-router.ts";
 import { FrameRouter } from "../../actors/messaging/frame-router.ts";
 import type { Outbox } from "../../actors/messaging/outbox.ts";
-import { sectorOf } from "../../coordination/topology.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import {
   FRAME_BYTES,
   FRAME_DATA,

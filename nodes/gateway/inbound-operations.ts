@@ -1,5 +1,5 @@
 import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
-import { setNewest } from "../../coordination/bounded-map.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { FRAME_LENGTH } from "../../mailbox/frame.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";

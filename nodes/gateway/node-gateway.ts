@@ -7,7 +7,7 @@ import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import type { CutMessage } from "../../api/mesh/cut.ts";
-import { isNamedRow, kindOf, sectorOf } from "../../coordination/topology.ts";
+import { isNamedRow, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 import {
   FRAME_DEADLINE_F64,

@@ -1,5 +1,5 @@
 import type { CutGather } from "../../api/mesh/cut.ts";
-import { evictOldest } from "../../coordination/bounded-map.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import type { Gather, SectorShare } from "../../operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../operations/sector/sector-progress.ts";

@@ -1,6 +1,6 @@
 import type { DepartureQueue } from "../../actors/messaging/gateway.ts";
 import { MAX_WAITING_BYTES } from "../../actors/messaging/send-backlog.ts";
-import { sectorOf } from "../../coordination/topology.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import { FRAME_LENGTH } from "../../mailbox/frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { ThreadContext } from "../../thread/context.ts";

@@ -1,4 +1,4 @@
-import { evictOldest } from "../../coordination/bounded-map.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import { FRAME_CREATED_F64, FRAME_OPERATION_F64 } from "../../mailbox/frame.ts";
 import {
   OperationFlag,

@@ -4,7 +4,7 @@ import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { sectorOf } from "../../coordination/topology.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import {
   FRAME_LENGTH,
   FRAME_OPERATION_F64,
@@ -20,7 +20,7 @@ import {
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
-import { errorReply } from "../../named/calls.ts";
+import { errorReply } from "../../named/calls/calls.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { MAX_MESSAGE_BYTES, NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import type { PendingAcks } from "./pending-acks.ts";

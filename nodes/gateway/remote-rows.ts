@@ -1,15 +1,25 @@
 import { queueRowOf, takesCalls } from "../../actors/messaging/call-targets.ts";
-import { isOver, NOT_STARTED, OFFLINE, VACANT_SLOT } from "../../coordination/agent-state.ts";
-import { foldCluster, foldSector } from "../../coordination/aggregate.ts";
-import { queuedAt } from "../../coordination/heartbeat.ts";
-import { PRESENT } from "../../coordination/presence.ts";
-import { RouteMark } from "../../coordination/routes.ts";
-import { decodeShort, encodeShort } from "../../coordination/short-float.ts";
-import { coordinatorOf, isNamedRow, sectorOf, type Topology } from "../../coordination/topology.ts";
+import { decodeShort, encodeShort } from "../../coordination/primitives/short-float.ts";
+import {
+  isOver,
+  NOT_STARTED,
+  OFFLINE,
+  VACANT_SLOT,
+} from "../../coordination/registry/agent-state.ts";
+import { foldCluster, foldSector } from "../../coordination/registry/aggregate.ts";
+import { queuedAt } from "../../coordination/registry/heartbeat.ts";
+import { PRESENT } from "../../coordination/registry/presence.ts";
+import { RouteMark } from "../../coordination/routing/routes.ts";
+import {
+  coordinatorOf,
+  isNamedRow,
+  sectorOf,
+  type Topology,
+} from "../../coordination/topology/topology.ts";
 import { FRAME_TARGET } from "../../mailbox/frame.ts";
 import { boundsAcrossNodes } from "../../mailbox/overflow.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { peekName } from "../../named/calls.ts";
+import { peekName } from "../../named/calls/calls.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import { hashOf } from "../../thread/names.ts";
 import type { SectorMap } from "./sector-map.ts";

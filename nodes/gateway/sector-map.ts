@@ -1,5 +1,5 @@
-import { placeSectors } from "../../coordination/placement.ts";
-import { coordinatorOf } from "../../coordination/topology.ts";
+import { placeSectors } from "../../coordination/topology/placement.ts";
+import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 
 /** The host of a sector. `node` is the link key of another node. */

@@ -1,7 +1,7 @@
 import { assert, test } from "vitest";
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
-import { RouteMark } from "../../coordination/routes.ts";
+import { RouteMark } from "../../coordination/routing/routes.ts";
 import { twoThreads } from "../../test/support/two-threads.ts";
 import type { Request } from "../../thread/control-requests.ts";
 import { NodeGateway } from "./node-gateway.ts";

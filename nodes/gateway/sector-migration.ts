@@ -1,7 +1,7 @@
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { MeshStoppedError, PayloadTooLargeError } from "../../api/actor/errors.ts";
-import { RouteMark } from "../../coordination/routes.ts";
-import { leadOf } from "../../coordination/topology.ts";
+import { RouteMark } from "../../coordination/routing/routes.ts";
+import { leadOf } from "../../coordination/topology/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";

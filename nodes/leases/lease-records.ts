@@ -39,7 +39,7 @@ export interface LeaseRecord {
    * the sector, and updates it before the agents start.
    */
   readonly states?: string | number;
-  /** A feature of the kinds that a holder has lacked (`named/code-features.ts`). Nodes that have it are preferred. */
+  /** A feature of the kinds that a holder has lacked (`named/calls/code-features.ts`). Nodes that have it are preferred. */
   readonly needs?: string;
 }
 

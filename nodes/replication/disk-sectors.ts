@@ -1,5 +1,5 @@
-import { isSameSize } from "../../coordination/spawn-capacity.ts";
-import type { TopologySize } from "../../coordination/topology.ts";
+import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
+import type { TopologySize } from "../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { JournalFolder } from "../../persistence/journal/journal-files.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";

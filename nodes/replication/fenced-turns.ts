@@ -1,5 +1,5 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import { sectorOf } from "../../coordination/topology.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type {
   LaterMessage,

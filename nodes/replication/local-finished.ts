@@ -1,5 +1,5 @@
 import type { Log } from "../../api/actor/ports.ts";
-import { coordinatorOf } from "../../coordination/topology.ts";
+import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import {
   FinishedMessages,
   type MessageNames,

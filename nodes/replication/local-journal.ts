@@ -1,5 +1,5 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import { topologySize } from "../../coordination/topology.ts";
+import { topologySize } from "../../coordination/topology/topology.ts";
 import type { MessageNames } from "../../persistence/journal/finished-messages.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";

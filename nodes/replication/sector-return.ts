@@ -1,5 +1,5 @@
 import type { Log } from "../../api/actor/ports.ts";
-import { coordinatorOf, type Topology } from "../../coordination/topology.ts";
+import { coordinatorOf, type Topology } from "../../coordination/topology/topology.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import { OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";

@@ -1,5 +1,5 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import { coordinatorOf } from "../../coordination/topology.ts";
+import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { MessageNames } from "../../persistence/journal/finished-messages.ts";
 import { JournalCorruptError } from "../../persistence/journal/journal-segments.ts";

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import type { SharedConfig } from "../../api/mesh/node-api.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import { shapeOf } from "../mesh-start.ts";
 import type { NodeBus } from "../transport/node-bus.ts";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import { sectorOf } from "../../coordination/topology.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import type { JournalFolder } from "../../persistence/journal/journal-files.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";

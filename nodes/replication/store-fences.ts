@@ -1,6 +1,6 @@
 /** A node's use of the store that all nodes share for named agents. Without kinds, these functions do nothing. */
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import type { SharedStore } from "../../named/store.ts";
+import type { SharedStore } from "../../named/stores/store.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import { MARGIN } from "../leases/lease-records.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";

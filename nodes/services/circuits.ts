@@ -1,6 +1,6 @@
 import type { CircuitStatus, Circuits } from "../../api/mesh/circuit-api.ts";
 import type { CircuitFailure } from "../../api/mesh/circuit-failure.ts";
-import { sectorAddress } from "../../coordination/address.ts";
+import { sectorAddress } from "../../coordination/topology/address.ts";
 import type { MeshCircuits } from "../../supervisors/safeguards/circuits.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import type { Args } from "./calls.ts";

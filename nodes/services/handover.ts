@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Log } from "../../api/actor/ports.ts";
 import type { SectorPopulation, SharedConfig } from "../../api/mesh/node-api.ts";
-import { sectorAddress } from "../../coordination/address.ts";
+import { sectorAddress } from "../../coordination/topology/address.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { SectorListener } from "../gateway/sector-migration.ts";
 import type { LocalServices } from "./local-services.ts";

@@ -1,5 +1,5 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import { sectorAddress } from "../../coordination/address.ts";
+import { sectorAddress } from "../../coordination/topology/address.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { SectorShare } from "../../operations/orchestrator/gather.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";

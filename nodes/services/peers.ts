@@ -3,8 +3,8 @@ import type { MeshFreezer } from "../../api/mesh/mesh-services.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
 import type { ToldTasks } from "../../api/mesh/task-api.ts";
 import type { Trace } from "../../api/mesh/trace-api.ts";
-import { sectorAddress } from "../../coordination/address.ts";
-import type { OperatingMode } from "../../coordination/operating-mode.ts";
+import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
+import { sectorAddress } from "../../coordination/topology/address.ts";
 import type { DistributedServices } from "./distributed-services.ts";
 
 /**

@@ -7,8 +7,8 @@ import type {
   ShrinkOptions,
   ShrinkResult,
 } from "../../api/mesh/scale-api.ts";
-import { addressOf } from "../../coordination/address.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import type { Scaling } from "../../supervisors/scaling/scaling.ts";
 import type { Args, Result } from "./calls.ts";
 import type { DistributedHandover } from "./handover.ts";

@@ -2,7 +2,7 @@
  * The link to one other node. Payloads are sent in frames, kept until acknowledged, and delivered once and in order.
  * Does no I/O. The clock offset is measured only by ping exchanges, and no frame is accepted before it is known.
  */
-import { ClockOffset, type ClockReading } from "../../coordination/clock-offset.ts";
+import { ClockOffset, type ClockReading } from "../../coordination/clocks/clock-offset.ts";
 import { type Acknowledgement, type LinkFrame, LinkReceiver, LinkSender } from "./link.ts";
 
 /** Ping interval for measuring the clock offset, ms. */

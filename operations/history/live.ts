@@ -10,8 +10,8 @@ import type {
   LiveOperation,
   OperationCounts,
 } from "../../api/mesh/live-api.ts";
-import { ACTIVE, DEGRADED, VACANT_SLOT } from "../../coordination/agent-state.ts";
-import type { ArrivalErrorCounts } from "../../coordination/kpis.ts";
+import type { ArrivalErrorCounts } from "../../coordination/kpis/kpis.ts";
+import { ACTIVE, DEGRADED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import {
   MARK_ACTED,
   MARK_CONFLICT,
@@ -21,9 +21,9 @@ import {
   MARK_SENT,
   MARK_SKIPPED,
   markIn,
-} from "../../coordination/operation-mark.ts";
-import { reportedState } from "../../coordination/presence.ts";
-import { FLAG_DEGRADED } from "../../coordination/registry.ts";
+} from "../../coordination/registry/operation-mark.ts";
+import { reportedState } from "../../coordination/registry/presence.ts";
+import { FLAG_DEGRADED } from "../../coordination/registry/registry.ts";
 import { GroupLoads } from "../../inspection/group-loads.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { ThreadView } from "../../thread/memory.ts";

@@ -1,5 +1,5 @@
 import { assert, test } from "vitest";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { ROW_FLOATS } from "../../mailbox/operation-frame.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Gather } from "../orchestrator/gather.ts";

@@ -7,7 +7,6 @@
  */
 
 import type { AgentPath, ClusterHop, PathOutcome, SectorHop } from "../../api/mesh/trace-api.ts";
-import { addressOf } from "../../coordination/address.ts";
 import {
   MARK_ACTED,
   MARK_CONFLICT,
@@ -19,8 +18,9 @@ import {
   MARK_SKIPPED,
   markIn,
   type OperationMark,
-} from "../../coordination/operation-mark.ts";
-import { coordinatorOf, leadOf, type Topology } from "../../coordination/topology.ts";
+} from "../../coordination/registry/operation-mark.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import { coordinatorOf, leadOf, type Topology } from "../../coordination/topology/topology.ts";
 import {
   ROW_ACT_ERROR,
   ROW_LEAD,

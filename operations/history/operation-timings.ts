@@ -1,5 +1,5 @@
 import type { MomentQuantiles, OperationMoments } from "../../api/mesh/live-api.ts";
-import { Histogram } from "../../coordination/histogram.ts";
+import { Histogram } from "../../coordination/primitives/histogram.ts";
 import {
   ROW_ACT_ERROR,
   ROW_FLOATS,

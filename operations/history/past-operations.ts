@@ -1,7 +1,7 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { EndedOperation, Live } from "../../api/mesh/live-api.ts";
 import type { RecordedOperation } from "../../api/mesh/trace-api.ts";
-import type { OperationEntry } from "../../coordination/conflict-entry.ts";
+import type { OperationEntry } from "../../coordination/conflicts/conflict-entry.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";
 

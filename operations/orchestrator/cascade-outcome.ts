@@ -7,9 +7,9 @@ import type {
   ResumeOptions,
   TierReceipt,
 } from "../../api/mesh/operation-api.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
-import type { QuorumDecision } from "../../coordination/quorum.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import type { QuorumDecision } from "../../coordination/planning/quorum.ts";
+import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { conclude, type Ended } from "./ended.ts";
 import type { Gather, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";

@@ -1,5 +1,5 @@
 import { assert, test } from "vitest";
-import { FLAG_PROCESSING_MEASURED } from "../../coordination/registry.ts";
+import { FLAG_PROCESSING_MEASURED } from "../../coordination/registry/registry.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
 import { viewMemory } from "../../thread/memory.ts";
 import { Forecasts } from "./forecasts.ts";

@@ -4,19 +4,22 @@ import {
   DEVICE_MARGIN_MS,
   type DeviceConnections,
   deviceSendMs,
-} from "../../coordination/device-traffic.ts";
-import { probabilityAt } from "../../coordination/margin-curve.ts";
-import type { Load, Predictor } from "../../coordination/prediction.ts";
-import { PRESENT, UNCONFIRMED } from "../../coordination/presence.ts";
-import { FLAG_LATENCY_REPORTED, FLAG_PROCESSING_MEASURED } from "../../coordination/registry.ts";
+} from "../../coordination/planning/device-traffic.ts";
 import {
   agentsFor,
   earliestArrivalMs,
   expectedReady,
   quorumProbability,
-} from "../../coordination/schedule.ts";
-import { isPerson } from "../../coordination/timing-class.ts";
-import { isNamedRow } from "../../coordination/topology.ts";
+} from "../../coordination/planning/schedule.ts";
+import { probabilityAt } from "../../coordination/prediction/margin-curve.ts";
+import type { Load, Predictor } from "../../coordination/prediction/prediction.ts";
+import { PRESENT, UNCONFIRMED } from "../../coordination/registry/presence.ts";
+import {
+  FLAG_LATENCY_REPORTED,
+  FLAG_PROCESSING_MEASURED,
+} from "../../coordination/registry/registry.ts";
+import { isPerson } from "../../coordination/registry/timing-class.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import {
   LeadTimes,

@@ -9,9 +9,9 @@ import type {
   ResumeOptions,
   SkipCounts,
 } from "../../api/mesh/operation-api.ts";
-import { addressOf } from "../../coordination/address.ts";
-import { decideQuorum, type QuorumThresholds } from "../../coordination/quorum.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import { decideQuorum, type QuorumThresholds } from "../../coordination/planning/quorum.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import {
   OperationFlag,
   ROW_ACT_ERROR,

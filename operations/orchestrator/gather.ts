@@ -2,7 +2,7 @@ import type { OperationFacts } from "../../actors/messaging/shared-payloads.ts";
 import type { RefusalReason } from "../../api/actor/refusal.ts";
 import type { ConflictDetail, Trinary } from "../../api/actor/result.ts";
 import type { SkipCounts, SkipReason } from "../../api/mesh/operation-api.ts";
-import { mapWords, popCount } from "../../coordination/bitmap.ts";
+import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
 import { FRAME_CREATED_F64 } from "../../mailbox/frame.ts";
 import {
   OperationFlag,

@@ -1,7 +1,7 @@
-import type { RecoveryScope } from "../../coordination/kpi.ts";
-import type { KpiChanges } from "../../coordination/kpi-shares.ts";
-import { type ArrivalErrorCounts, KpiStats, type Kpis } from "../../coordination/kpis.ts";
-import type { OperationKind } from "../../coordination/operation-record.ts";
+import type { RecoveryScope } from "../../coordination/kpis/kpi.ts";
+import type { KpiChanges } from "../../coordination/kpis/kpi-shares.ts";
+import { type ArrivalErrorCounts, KpiStats, type Kpis } from "../../coordination/kpis/kpis.ts";
+import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Ended } from "./ended.ts";
 import { punctualityOf } from "./gather-outcome.ts";

@@ -1,7 +1,7 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { AvoidedRoute, Routes } from "../../api/mesh/operation-api.ts";
-import type { CapabilityTable } from "../../coordination/capability.ts";
-import type { RouteTable } from "../../coordination/routes.ts";
+import type { CapabilityTable } from "../../coordination/registry/capability.ts";
+import type { RouteTable } from "../../coordination/routing/routes.ts";
 
 /** Implements `mesh.route` over the route table, translating capability names to bits. */
 export class MeshRoutes implements Routes {

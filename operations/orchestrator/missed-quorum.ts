@@ -1,5 +1,5 @@
 import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
-import type { OperationKind } from "../../coordination/operation-record.ts";
+import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
 import type { Ended } from "./ended.ts";
 
 /** The event for an operation of which any attempt missed its quorum; undefined when all reached it. */

@@ -7,8 +7,8 @@ import {
   type Arrival,
   type ArrivalTime,
   readArrivalTime,
-} from "../../coordination/arrival-time.ts";
-import { QUORUM_BASES } from "../../coordination/quorum.ts";
+} from "../../coordination/planning/arrival-time.ts";
+import { QUORUM_BASES } from "../../coordination/planning/quorum.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Gather } from "./gather.ts";
 import type { Selection } from "./selection.ts";

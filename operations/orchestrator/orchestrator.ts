@@ -15,10 +15,10 @@ import type {
   ResumeOptions,
   SkipCounts,
 } from "../../api/mesh/operation-api.ts";
-import { deviceTrafficMs } from "../../coordination/device-traffic.ts";
-import { contradicting } from "../../coordination/disagreement.ts";
-import type { OperationKind } from "../../coordination/operation-record.ts";
-import { writeMeaning } from "../../coordination/written-value.ts";
+import { writeMeaning } from "../../coordination/conflicts/written-value.ts";
+import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
+import { deviceTrafficMs } from "../../coordination/planning/device-traffic.ts";
+import { contradicting } from "../../coordination/safeguards/disagreement.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";

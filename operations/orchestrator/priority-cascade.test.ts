@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { MeshError } from "../../api/actor/errors.ts";
-import { impedanceClassIndex } from "../../coordination/impedance-class.ts";
-import { createRegistry, registryBytes } from "../../coordination/registry.ts";
+import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
+import { impedanceClassIndex } from "../../coordination/topology/impedance-class.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { type Attempt, attemptOf, journaledOf } from "./operation-attempt.ts";
 import { planGather, planOperation } from "./operation-plan.ts";

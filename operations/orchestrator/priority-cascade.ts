@@ -1,9 +1,12 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { CutClasses } from "../../api/mesh/cut.ts";
 import type { CascadePhase, GatherResult } from "../../api/mesh/operation-api.ts";
-import { type ImpedanceClass, impedanceClassIndex } from "../../coordination/impedance-class.ts";
-import type { Registry } from "../../coordination/registry.ts";
-import { isPerson } from "../../coordination/timing-class.ts";
+import type { Registry } from "../../coordination/registry/registry.ts";
+import { isPerson } from "../../coordination/registry/timing-class.ts";
+import {
+  type ImpedanceClass,
+  impedanceClassIndex,
+} from "../../coordination/topology/impedance-class.ts";
 import { conclude, type Ended } from "./ended.ts";
 import type { Attempt } from "./operation-attempt.ts";
 import type { Run } from "./priority-phases.ts";

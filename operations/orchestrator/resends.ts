@@ -1,5 +1,5 @@
 import { digestOf, hexOf } from "../../actors/messaging/shared-payloads.ts";
-import { setNewest } from "../../coordination/bounded-map.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";

@@ -3,7 +3,7 @@ import type { Outbox } from "../../actors/messaging/outbox.ts";
 import { digestOf } from "../../actors/messaging/shared-payloads.ts";
 import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
 import type { CutGather } from "../../api/mesh/cut.ts";
-import { coordinatorOf } from "../../coordination/topology.ts";
+import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import {
   FRAME_BYTES,
   FRAME_DATA,

@@ -1,18 +1,22 @@
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import { indexOfAddress } from "../../coordination/address.ts";
-import { VACANT_SLOT } from "../../coordination/agent-state.ts";
-import { bitsOf, type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
-import { CapableAgents } from "../../coordination/capable-agents.ts";
-import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
-import type { Registry } from "../../coordination/registry.ts";
-import type { RouteMarks } from "../../coordination/routes.ts";
+import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import {
+  bitsOf,
+  type CapabilityTable,
+  hasCapability,
+} from "../../coordination/registry/capability.ts";
+import { CapableAgents } from "../../coordination/registry/capable-agents.ts";
+import type { Registry } from "../../coordination/registry/registry.ts";
+import type { RouteMarks } from "../../coordination/routing/routes.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import {
   clusterOf,
   isNamedRow,
   kindOf,
   sectorOf,
   type Topology,
-} from "../../coordination/topology.ts";
+} from "../../coordination/topology/topology.ts";
 import { countSkips, describeSkips, unroutable } from "./skips.ts";
 
 /** Indices [from, to) of agents. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createRegistry, registryBytes } from "../../coordination/registry.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { SectorShare } from "./gather.ts";
 import { SkipStreaks } from "./skip-streaks.ts";
 

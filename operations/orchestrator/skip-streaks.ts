@@ -1,4 +1,4 @@
-import { isPerson } from "../../coordination/timing-class.ts";
+import { isPerson } from "../../coordination/registry/timing-class.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";

@@ -1,12 +1,12 @@
 /** Which agents of a selection an operation left out, and why. */
 
 import type { AgentPlan, SkipCounts, SkipReason } from "../../api/mesh/operation-api.ts";
-import { addressOf } from "../../coordination/address.ts";
-import { isOver, QUARANTINED } from "../../coordination/agent-state.ts";
-import { popCount } from "../../coordination/bitmap.ts";
-import { ABSENT } from "../../coordination/presence.ts";
-import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routes.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import { popCount } from "../../coordination/primitives/bitmap.ts";
+import { isOver, QUARANTINED } from "../../coordination/registry/agent-state.ts";
+import { ABSENT } from "../../coordination/registry/presence.ts";
+import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import {
   ABSENT_LEAD,
   ROW_CONFIDENCE,

@@ -4,18 +4,18 @@ import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
 import type { TurnRunner } from "../../actors/turn-runner.ts";
 import { proportionOf, weightOf } from "../../api/actor/behavior.ts";
-import { ColdStart } from "../../coordination/cold-start.ts";
+import { ColdStart } from "../../coordination/planning/cold-start.ts";
 import {
   DEVICE_MARGIN_MS,
   DEVICES_PER_MS,
   isDeviceRow,
-} from "../../coordination/device-traffic.ts";
-import type { Load, Observation } from "../../coordination/prediction.ts";
-import { FLAG_LATENCY_REPORTED } from "../../coordination/registry.ts";
-import { ReleaseCalendar } from "../../coordination/release-calendar.ts";
-import { StallAllowance } from "../../coordination/stall-allowance.ts";
-import { isPerson } from "../../coordination/timing-class.ts";
-import { isNamedRow } from "../../coordination/topology.ts";
+} from "../../coordination/planning/device-traffic.ts";
+import { ReleaseCalendar } from "../../coordination/planning/release-calendar.ts";
+import { StallAllowance } from "../../coordination/planning/stall-allowance.ts";
+import type { Load, Observation } from "../../coordination/prediction/prediction.ts";
+import { FLAG_LATENCY_REPORTED } from "../../coordination/registry/registry.ts";
+import { isPerson } from "../../coordination/registry/timing-class.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import {
   FRAME_CREATED_F64,
   FRAME_SOURCE,

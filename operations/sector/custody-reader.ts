@@ -1,4 +1,4 @@
-import type { Topology } from "../../coordination/topology.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { Custody } from "../../mailbox/custody.ts";
 import {
   FRAME_OPERATION_F64,

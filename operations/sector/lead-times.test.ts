@@ -1,8 +1,8 @@
 // The work queued ahead of a new message, in units of such a message.
 import { expect, test } from "vitest";
-import { createPredictor } from "../../coordination/prediction.ts";
-import { observeProcessing, reportLatency } from "../../coordination/profile.ts";
-import { createRegistry, registryBytes } from "../../coordination/registry.ts";
+import { createPredictor } from "../../coordination/prediction/prediction.ts";
+import { observeProcessing, reportLatency } from "../../coordination/registry/profile.ts";
+import { createRegistry, registryBytes } from "../../coordination/registry/registry.ts";
 import { queuedWork, waitsOnlyForWorker } from "./lead-times.ts";
 
 const BARE = { tMs: 0, weight: 1, queuedWork: 0 };

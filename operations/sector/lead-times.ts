@@ -1,18 +1,22 @@
 /** Lead times, and the rule for skipping an agent. A worker plans with them, and main forecasts with the same code. */
-import { ActionEstimates, type Estimates, Evidence } from "../../coordination/estimates.ts";
-import { sectorsOfShard } from "../../coordination/placement.ts";
+import {
+  ActionEstimates,
+  type Estimates,
+  Evidence,
+} from "../../coordination/prediction/estimates.ts";
 import {
   createPredictor,
   type Load,
   type Observation,
   type Predictor,
-} from "../../coordination/prediction.ts";
+} from "../../coordination/prediction/prediction.ts";
 import {
   FLAG_LATENCY_REPORTED,
   FLAG_PROCESSING_MEASURED,
   type Registry,
-} from "../../coordination/registry.ts";
-import { isPerson, timingClass } from "../../coordination/timing-class.ts";
+} from "../../coordination/registry/registry.ts";
+import { isPerson, timingClass } from "../../coordination/registry/timing-class.ts";
+import { sectorsOfShard } from "../../coordination/topology/placement.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import type { TimedAction } from "./timed-action.ts";
 

@@ -2,7 +2,7 @@ import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
 import { hexOf } from "../../actors/messaging/shared-payloads.ts";
 import type { OperationEnvelope } from "../../api/actor/context.ts";
 import type { MeshMessage, Verb } from "../../api/actor/message.ts";
-import { addressOf } from "../../coordination/address.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
   DIGEST_WORDS,

@@ -6,7 +6,7 @@ import {
   MARK_READY,
   markByte,
   type OperationMark,
-} from "../../coordination/operation-mark.ts";
+} from "../../coordination/registry/operation-mark.ts";
 import { OperationFlag, ROW_ACT_ERROR } from "../../mailbox/operation-frame.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";

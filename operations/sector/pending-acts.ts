@@ -1,5 +1,5 @@
 import type { CellTable } from "../../actors/cell-table.ts";
-import { FLAG_ACTS } from "../../coordination/registry.ts";
+import { FLAG_ACTS } from "../../coordination/registry/registry.ts";
 import { wallOffsetMs } from "../../platform/clock.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";

@@ -8,16 +8,16 @@ import { isTraced } from "../../actors/messaging/spans.ts";
 import type { TurnRunner } from "../../actors/turn-runner.ts";
 import type { OperationEnvelope } from "../../api/actor/context.ts";
 import type { ConflictDetail, Result } from "../../api/actor/result.ts";
-import { isOver } from "../../coordination/agent-state.ts";
+import { isOver } from "../../coordination/registry/agent-state.ts";
 import {
   MARK_PLANNED,
   MARK_SENT,
   MARK_SKIPPED,
   markByte,
-} from "../../coordination/operation-mark.ts";
-import { ABSENT } from "../../coordination/presence.ts";
-import { SKIP_MARKS } from "../../coordination/routes.ts";
-import { isNamedRow } from "../../coordination/topology.ts";
+} from "../../coordination/registry/operation-mark.ts";
+import { ABSENT } from "../../coordination/registry/presence.ts";
+import { SKIP_MARKS } from "../../coordination/routing/routes.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { FRAME_TYPE } from "../../mailbox/frame.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { CONTROL_ARRIVAL_F64, Count, SLOT_FRAME } from "../../mailbox/layout.ts";

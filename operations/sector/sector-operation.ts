@@ -1,6 +1,6 @@
-import { mapWords } from "../../coordination/bitmap.ts";
-import type { Registry } from "../../coordination/registry.ts";
-import { coordinatorOf, sectorOf } from "../../coordination/topology.ts";
+import { mapWords } from "../../coordination/primitives/bitmap.ts";
+import type { Registry } from "../../coordination/registry/registry.ts";
+import { coordinatorOf, sectorOf } from "../../coordination/topology/topology.ts";
 import {
   FRAME_BYTES,
   FRAME_CREATED_F64,
@@ -116,7 +116,7 @@ export class SectorOperation {
   /** T has come, or there is none, so READY agents act. */
   arrived: boolean;
   hedgeTimer = 0;
-  /** The first agent that has not been read ahead (`named/row-prefetch.ts`). */
+  /** The first agent that has not been read ahead (`named/turns/row-prefetch.ts`). */
   prefetchedBit = 0;
   /** The close time has passed; the part waits only for agents that were READY by then to act. */
   isOverdue = false;

@@ -1,4 +1,4 @@
-import { mapWords, popCount } from "../../coordination/bitmap.ts";
+import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
 
 /** Agent counts by outcome for one sector's part of an operation. */
 export interface Tally {

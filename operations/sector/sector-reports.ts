@@ -1,6 +1,6 @@
 import type { Hooks } from "../../actors/hooks.ts";
 import type { Outbox } from "../../actors/messaging/outbox.ts";
-import { mapWords } from "../../coordination/bitmap.ts";
+import { mapWords } from "../../coordination/primitives/bitmap.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import {
   OperationFlag,

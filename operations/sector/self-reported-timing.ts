@@ -1,8 +1,8 @@
 import type { Probe } from "../../api/actor/behavior.ts";
-import { observeProcessing, reportLatency } from "../../coordination/profile.ts";
-import { FLAG_LATENCY_REPORTED } from "../../coordination/registry.ts";
-import { SelfReports } from "../../coordination/self-reports.ts";
-import { clusterOf } from "../../coordination/topology.ts";
+import { observeProcessing, reportLatency } from "../../coordination/registry/profile.ts";
+import { FLAG_LATENCY_REPORTED } from "../../coordination/registry/registry.ts";
+import { SelfReports } from "../../coordination/safeguards/self-reports.ts";
+import { clusterOf } from "../../coordination/topology/topology.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { longestStallMs } from "../../thread/stalls.ts";
 import type { ArrivalPlanner } from "./arrival-planner.ts";

@@ -14,7 +14,7 @@ export interface TimedAction {
 /** The kinds do not change while a mesh runs, and parsing them takes longer than planning a small operation. */
 const outlines = new WeakMap<NameTable, readonly KindOutline[]>();
 
-/** The action of a call (`named/calls.ts`), which is its first string after the name; undefined for other payloads. */
+/** The action of a call (`named/calls/calls.ts`), which is its first string after the name; undefined for other payloads. */
 export function timedActionOf(
   names: NameTable | undefined,
   payload: unknown,

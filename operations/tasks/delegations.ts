@@ -18,11 +18,15 @@ import type {
   PipelineOptions,
   PipelineResult,
 } from "../../api/mesh/operation-api.ts";
-import { addressOf } from "../../coordination/address.ts";
-import { tagOf } from "../../coordination/child-ref.ts";
-import { contradicting } from "../../coordination/disagreement.ts";
-import { countCapable, earliestToFinish, NoCapableAgentError } from "../../coordination/routing.ts";
-import { writeMeaning } from "../../coordination/written-value.ts";
+import { writeMeaning } from "../../coordination/conflicts/written-value.ts";
+import { tagOf } from "../../coordination/registry/child-ref.ts";
+import {
+  countCapable,
+  earliestToFinish,
+  NoCapableAgentError,
+} from "../../coordination/routing/routing.ts";
+import { contradicting } from "../../coordination/safeguards/disagreement.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";

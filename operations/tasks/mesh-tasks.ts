@@ -10,11 +10,14 @@ import type {
   Tasks,
   ToldTasks,
 } from "../../api/mesh/task-api.ts";
-import { addressOf, indexOfAddress } from "../../coordination/address.ts";
-import { ACTIVE } from "../../coordination/agent-state.ts";
-import { type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
-import { IMPEDANCE_CLASSES, impedanceClassName } from "../../coordination/impedance-class.ts";
-import { reportedState } from "../../coordination/presence.ts";
+import { ACTIVE } from "../../coordination/registry/agent-state.ts";
+import { type CapabilityTable, hasCapability } from "../../coordination/registry/capability.ts";
+import { reportedState } from "../../coordination/registry/presence.ts";
+import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
+import {
+  IMPEDANCE_CLASSES,
+  impedanceClassName,
+} from "../../coordination/topology/impedance-class.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TaskForecaster } from "./task-forecaster.ts";

@@ -1,6 +1,6 @@
-import { ACTIVE } from "../../coordination/agent-state.ts";
-import { PRESENT } from "../../coordination/presence.ts";
-import { isPerson } from "../../coordination/timing-class.ts";
+import { ACTIVE } from "../../coordination/registry/agent-state.ts";
+import { PRESENT } from "../../coordination/registry/presence.ts";
+import { isPerson } from "../../coordination/registry/timing-class.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";
 import { FRESH_HEARTBEATS, outstandingWork, SUPPORT_FACTOR } from "../sector/lead-times.ts";

@@ -1,8 +1,8 @@
 import type { TaskForecast, Tasks } from "../../api/mesh/task-api.ts";
-import { addressOf } from "../../coordination/address.ts";
-import { ACTIVE } from "../../coordination/agent-state.ts";
-import { type CapabilityTable, hasCapability } from "../../coordination/capability.ts";
-import { reportedState } from "../../coordination/presence.ts";
+import { ACTIVE } from "../../coordination/registry/agent-state.ts";
+import { type CapabilityTable, hasCapability } from "../../coordination/registry/capability.ts";
+import { reportedState } from "../../coordination/registry/presence.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Forecasts } from "../orchestrator/forecasts.ts";
 import type { Selector } from "../orchestrator/selection.ts";

@@ -1,5 +1,5 @@
 import type { Cut, CutGather, CutOperation } from "../../api/mesh/cut.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { SectorShare } from "../../operations/orchestrator/gather.ts";
 
 /** An operation to resume, with the progress of its sectors. */

@@ -12,16 +12,16 @@ import {
   type CutSnapshot,
 } from "../../api/mesh/cut.ts";
 import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
-import type { ArrivalShare } from "../../coordination/arrival-move.ts";
-import { mapWords, popCount } from "../../coordination/bitmap.ts";
-import { REGISTRY_LAYOUT, type Registry, rowsInUse } from "../../coordination/registry.ts";
-import { defaultSpawnCapacity } from "../../coordination/spawn-capacity.ts";
+import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
+import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
+import { REGISTRY_LAYOUT, type Registry, rowsInUse } from "../../coordination/registry/registry.ts";
+import { defaultSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts";
 import {
   BASE_SPAWN_CAPACITY,
   sectorOf,
   type Topology,
   topologySize,
-} from "../../coordination/topology.ts";
+} from "../../coordination/topology/topology.ts";
 import { type ActorResource, resourceIn } from "../../mailbox/actor-resource.ts";
 import type { Custody } from "../../mailbox/custody.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";

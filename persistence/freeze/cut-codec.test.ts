@@ -2,7 +2,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Cut, CutGather, CutMessage } from "../../api/mesh/cut.ts";
 import { CutError } from "../../api/mesh/cut.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { cutOf, messageTo, snapshotOf } from "../../test/support/cut.ts";
 import { SMALL } from "../../test/support/mesh.ts";

@@ -1,10 +1,10 @@
 import type { Cut, CutCounts, CutMessage } from "../../api/mesh/cut.ts";
-import { addressOf } from "../../coordination/address.ts";
-import { AGENT_STATES } from "../../coordination/agent-state.ts";
-import { bytesPerRow } from "../../coordination/columns.ts";
-import { REGISTRY_LAYOUT } from "../../coordination/registry.ts";
-import { withSpawnCapacity } from "../../coordination/spawn-capacity.ts";
-import { createTopology, type Topology } from "../../coordination/topology.ts";
+import { bytesPerRow } from "../../coordination/primitives/columns.ts";
+import { AGENT_STATES } from "../../coordination/registry/agent-state.ts";
+import { REGISTRY_LAYOUT } from "../../coordination/registry/registry.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import { withSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts";
+import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Shape } from "../../mailbox/shapes.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { CutGuards } from "../../api/mesh/cut.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
 import { cutOf, messageTo, snapshotOf } from "../../test/support/cut.ts";

@@ -1,8 +1,8 @@
 import { type Cut, type CutCounts, type CutMessage, checkCut } from "../../api/mesh/cut.ts";
-import { arrivalBytes } from "../../coordination/arrival-columns.ts";
-import { moveArrivals } from "../../coordination/arrival-move.ts";
-import { runsOf } from "../../coordination/growth-plan.ts";
-import { createTopology, type Topology } from "../../coordination/topology.ts";
+import { arrivalBytes } from "../../coordination/prediction/arrival-columns.ts";
+import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
+import { runsOf } from "../../coordination/topology/growth-plan.ts";
+import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { Shape } from "../../mailbox/shapes.ts";

@@ -8,11 +8,11 @@ import {
   type CutMessageKind,
   checkCut,
 } from "../../api/mesh/cut.ts";
-import { NOT_STARTED } from "../../coordination/agent-state.ts";
-import { moveArrivals } from "../../coordination/arrival-move.ts";
-import { applyPriors } from "../../coordination/profile.ts";
-import { REGISTRY_LAYOUT, type Registry, useRows } from "../../coordination/registry.ts";
-import { createTopology, topologySize } from "../../coordination/topology.ts";
+import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
+import { NOT_STARTED } from "../../coordination/registry/agent-state.ts";
+import { applyPriors } from "../../coordination/registry/profile.ts";
+import { REGISTRY_LAYOUT, type Registry, useRows } from "../../coordination/registry/registry.ts";
+import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
 import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
 import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
 import { FRAME_BYTES, FRAME_DATA, FrameFlag, FrameKind } from "../../mailbox/frame.ts";

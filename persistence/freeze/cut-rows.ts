@@ -1,5 +1,5 @@
 import type { Cut } from "../../api/mesh/cut.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 
 type Entries = Pick<Cut, "snapshots" | "messages" | "belongings" | "deadLetters">;
 

@@ -1,5 +1,5 @@
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import type { TopologyOptions } from "../../coordination/topology.ts";
+import type { TopologyOptions } from "../../coordination/topology/topology.ts";
 
 /** The topology from the options, or else from the cut that the mesh starts from. */
 export function topologyFrom({ topology, from }: MeshOptions): TopologyOptions {

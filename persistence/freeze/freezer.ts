@@ -12,7 +12,7 @@ import type {
 } from "../../api/mesh/freeze-api.ts";
 import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import { isOver } from "../../coordination/agent-state.ts";
+import { isOver } from "../../coordination/registry/agent-state.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import {

@@ -1,8 +1,8 @@
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { IsolatedPart } from "../../api/mesh/node-api.ts";
-import { indexOfAddress } from "../../coordination/address.ts";
-import { QUARANTINED } from "../../coordination/agent-state.ts";
-import { createTopology, sectorOf } from "../../coordination/topology.ts";
+import { QUARANTINED } from "../../coordination/registry/agent-state.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { createTopology, sectorOf } from "../../coordination/topology/topology.ts";
 
 /** The parts that were isolated for a threat when the cut was taken, excluding agents already replaced. */
 export function isolatedIn({ guards, topology, registry }: Cut): readonly IsolatedPart[] {

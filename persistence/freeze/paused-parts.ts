@@ -1,10 +1,10 @@
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Frozen, LateWorker, ThawResult } from "../../api/mesh/freeze-api.ts";
 import type { PausedPart } from "../../api/mesh/node-api.ts";
-import { indexOfAddress } from "../../coordination/address.ts";
-import { isOver } from "../../coordination/agent-state.ts";
-import { RouteMark, type RouteMarks } from "../../coordination/routes.ts";
-import { sectorOf } from "../../coordination/topology.ts";
+import { isOver } from "../../coordination/registry/agent-state.ts";
+import { RouteMark, type RouteMarks } from "../../coordination/routing/routes.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
 import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 import type { ThreadView } from "../../thread/memory.ts";

@@ -1,4 +1,4 @@
-import { sectorOf, type Topology } from "../../coordination/topology.ts";
+import { sectorOf, type Topology } from "../../coordination/topology/topology.ts";
 import {
   FRAME_OPERATION_F64,
   FRAME_SEQUENCE_F64,

@@ -1,6 +1,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { createTopology, type TopologySize, topologySize } from "../../coordination/topology.ts";
+import {
+  createTopology,
+  type TopologySize,
+  topologySize,
+} from "../../coordination/topology/topology.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { JOURNAL_FOLDER, openJournalFiles } from "./journal-files.ts";
 import { recoverJournal } from "./journal-recovery.ts";

@@ -1,6 +1,6 @@
 /** The journal writer's thread. It can block on the disk without blocking any other thread. */
 import { parentPort, workerData } from "node:worker_threads";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { lieDown, ringDoorbell, standUp } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import {

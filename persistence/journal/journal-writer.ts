@@ -1,4 +1,4 @@
-import type { Topology } from "../../coordination/topology.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { FRAME_TYPE } from "../../mailbox/frame.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
 import { EntryKind, entryMemory } from "../../mailbox/journal-entry.ts";

@@ -9,9 +9,9 @@ import type { Cut, CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { Journal, JournalRestored, JournalStatus } from "../../api/mesh/journal-api.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import type { PredictorKind } from "../../coordination/prediction.ts";
-import type { Topology } from "../../coordination/topology.ts";
-import { createTopology, topologySize } from "../../coordination/topology.ts";
+import type { PredictorKind } from "../../coordination/prediction/prediction.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
+import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import {

@@ -1,4 +1,4 @@
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import type { Custody } from "../../mailbox/custody.ts";
 import {

@@ -1,4 +1,4 @@
-import type { Topology } from "../../coordination/topology.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { FRAME_LENGTH, FRAME_TYPE } from "../../mailbox/frame.ts";
 import { readBatch, SEGMENT_BYTES, visitEntries } from "../../mailbox/journal-batch.ts";
 import { ENTRY_DATA, EntryKind, type EntryMemory } from "../../mailbox/journal-entry.ts";

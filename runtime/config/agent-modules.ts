@@ -5,13 +5,13 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { AgentSource, AgentsByClass } from "../../api/mesh/agent-api.ts";
 import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { addressOf } from "../../coordination/address.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
 import {
   IMPEDANCE_CLASSES,
   type ImpedanceClass,
   impedanceClassName,
-} from "../../coordination/impedance-class.ts";
-import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology.ts";
+} from "../../coordination/topology/impedance-class.ts";
+import { isNamedRow, namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
 import type { ModelPlan } from "../../named/llm/thread-model.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 import { hasKinds, readRemoteKinds, workerSettingsOf } from "./remote-kinds.ts";

@@ -1,4 +1,4 @@
-import { createTopology, type TopologyOptions } from "../../coordination/topology.ts";
+import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 import { createMemory, type MeshPlan, planLanes } from "../../thread/memory.ts";

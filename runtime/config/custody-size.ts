@@ -1,7 +1,7 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
-import { type PlacedChild, placeIndices } from "../../coordination/placement.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import { type PlacedChild, placeIndices } from "../../coordination/topology/placement.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { rowOf } from "../../mailbox/actor-resource.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import { CUSTODY_CHUNK_BYTES, SLOT_HEADER_BYTES } from "../../mailbox/layout.ts";

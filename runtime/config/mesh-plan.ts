@@ -1,5 +1,5 @@
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { createRegistry } from "../../coordination/registry.ts";
+import { createRegistry } from "../../coordination/registry/registry.ts";
 import { topologyFrom } from "../../persistence/freeze/cut-topology.ts";
 import { createMemory, type JournalPlan, type MeshPlan, planLanes } from "../../thread/memory.ts";
 import type { TrustPlan } from "../../trust/lanes/trust-plan.ts";

@@ -1,6 +1,6 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { createTopology, type TopologyOptions } from "../../coordination/topology.ts";
+import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
 import { hasKinds } from "./remote-kinds.ts";
 
 /** Default of `maxActive`, and its upper limit. */

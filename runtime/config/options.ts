@@ -6,10 +6,16 @@ import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { ReloadOptions } from "../../api/mesh/reload-api.ts";
 import type { RestartType, Supervision } from "../../api/mesh/supervision.ts";
 import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
-import { BREAKER_SETTINGS, type BreakerSettings } from "../../coordination/breaker-tree.ts";
-import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction.ts";
-import { defaultSpawnCapacity, withSpawnCapacity } from "../../coordination/spawn-capacity.ts";
-import { createTopology, type Topology } from "../../coordination/topology.ts";
+import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
+import {
+  BREAKER_SETTINGS,
+  type BreakerSettings,
+} from "../../coordination/safeguards/breaker-tree.ts";
+import {
+  defaultSpawnCapacity,
+  withSpawnCapacity,
+} from "../../coordination/topology/spawn-capacity.ts";
+import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import { DEFAULT_BOUNDS, type MailboxBounds, type OverflowPolicy } from "../../mailbox/overflow.ts";
 import {
   MAX_DISK_OVERFLOW_BYTES,

@@ -1,7 +1,7 @@
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { PEOPLE } from "../../coordination/impedance-class.ts";
-import type { Registry } from "../../coordination/registry.ts";
-import type { Topology, TopologyOptions } from "../../coordination/topology.ts";
+import type { Registry } from "../../coordination/registry/registry.ts";
+import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
+import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
 import { type AgentModules, canBePeople } from "./agent-modules.ts";
 
 /**

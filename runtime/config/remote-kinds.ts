@@ -2,7 +2,10 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { RemoteKind, RemoteKindOptions } from "../../api/named/devices.ts";
-import { IMPEDANCE_CLASSES, impedanceClassIndex } from "../../coordination/impedance-class.ts";
+import {
+  IMPEDANCE_CLASSES,
+  impedanceClassIndex,
+} from "../../coordination/topology/impedance-class.ts";
 import { checkMqttOptions } from "../../devices/mqtt/options.ts";
 import type { RemoteKindSettings } from "../../named/remote/protocol.ts";
 import { isKindName, MAX_KIND_BYTES } from "../../thread/names.ts";

@@ -1,5 +1,9 @@
 /** The size of the growth reserve when the user has not chosen one. */
-import { createTopology, MAX_AGENTS, type TopologySize } from "../../coordination/topology.ts";
+import {
+  createTopology,
+  MAX_AGENTS,
+  type TopologySize,
+} from "../../coordination/topology/topology.ts";
 import { sizeOfJournal } from "../../persistence/journal/journal-size.ts";
 import { readIdentities } from "../../trust/keys/identity-file.ts";
 import { hasKeys, keyPaths, readKeys } from "../../trust/keys/key-files.ts";

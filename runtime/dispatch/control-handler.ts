@@ -1,11 +1,11 @@
 import { inspect } from "node:util";
 import { outsideAsk } from "../../actors/messaging/inbox.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
-import { addressOf } from "../../coordination/address.ts";
-import { OFFLINE, staysDown } from "../../coordination/agent-state.ts";
-import { rowOfRef } from "../../coordination/child-ref.ts";
-import type { Topology } from "../../coordination/topology.ts";
-import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
+import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
+import { rowOfRef } from "../../coordination/registry/child-ref.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
+import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { MAX_STATE_TEXT, printed } from "../../inspection/printed.ts";
 import { FRAME_OPERATION_F64, FRAME_SOURCE, FRAME_TARGET } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";

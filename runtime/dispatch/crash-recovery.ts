@@ -1,6 +1,6 @@
 import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
-import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/agent-state.ts";
-import { FLAG_LOST, rowsInUse } from "../../coordination/registry.ts";
+import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/registry/agent-state.ts";
+import { FLAG_LOST, rowsInUse } from "../../coordination/registry/registry.ts";
 import {
   FRAME_SEQUENCE_F64,
   FRAME_TARGET,

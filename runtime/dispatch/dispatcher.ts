@@ -26,8 +26,8 @@ import { Stashes } from "../../actors/stashes.ts";
 import { StopHooks } from "../../actors/stop-hooks.ts";
 import { TurnRunner } from "../../actors/turn-runner.ts";
 import { ConflictReporter } from "../../conflicts/conflict-reporter.ts";
-import type { GrowingCapabilityTable } from "../../coordination/capability.ts";
-import { createCapabilityTable } from "../../coordination/capability.ts";
+import type { GrowingCapabilityTable } from "../../coordination/registry/capability.ts";
+import { createCapabilityTable } from "../../coordination/registry/capability.ts";
 import { FRAME_TYPE, FrameKind, frameFault, frameKind } from "../../mailbox/frame.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
 import {

@@ -2,7 +2,7 @@ import { type BehaviorCatalog, behaviorKey, type Origin } from "../../actors/res
 import { type Behavior, checkOnFailure } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import type { ModelPorts } from "../../named/llm/thread-model.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { loadErrorText } from "../../platform/load-error.ts";

@@ -7,7 +7,7 @@ import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { TopologyOptions } from "../../coordination/topology.ts";
+import type { TopologyOptions } from "../../coordination/topology/topology.ts";
 import { isReadyMade } from "../config/agent-modules.ts";
 import type { Settings } from "../config/options.ts";
 import { type MainModule, readBehavior } from "./behavior-modules.ts";

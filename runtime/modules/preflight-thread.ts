@@ -3,7 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { openTelemetry } from "../../platform/telemetry.ts";
 import { readBehavior } from "./behavior-modules.ts";

@@ -4,7 +4,7 @@ import type { MessagePort } from "node:worker_threads";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { ReloadOptions, ReloadResult } from "../../api/mesh/reload-api.ts";
-import { createTopology, type Topology } from "../../coordination/topology.ts";
+import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import type { SavedState } from "../../thread/control-requests.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
 import { isUsersFile } from "../config/agent-modules.ts";

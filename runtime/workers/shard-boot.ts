@@ -1,5 +1,5 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
-import { sectorsOfShard } from "../../coordination/placement.ts";
+import { sectorsOfShard } from "../../coordination/topology/placement.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import type { NamedBehavior } from "../../named/host.ts";
 import type { SavedState } from "../../thread/control-requests.ts";

@@ -1,7 +1,7 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
-import { addressOf, clusterAddress, sectorAddress } from "../../coordination/address.ts";
-import { ACTIVE } from "../../coordination/agent-state.ts";
-import { clusterOf, sectorOf } from "../../coordination/topology.ts";
+import { ACTIVE } from "../../coordination/registry/agent-state.ts";
+import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SharedContext } from "../../thread/control-requests.ts";
 import type { NoContext } from "./repair-handler.ts";

@@ -1,7 +1,6 @@
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { HealFinding } from "../../api/mesh/heal-api.ts";
 import type { DeadLetters, WorkerStatus } from "../../api/mesh/mesh-api.ts";
-import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
 import {
   ACTIVE,
   DEGRADED,
@@ -9,8 +8,9 @@ import {
   STARTING,
   STOPPED,
   VACANT_SLOT,
-} from "../../coordination/agent-state.ts";
-import { sectorOf } from "../../coordination/topology.ts";
+} from "../../coordination/registry/agent-state.ts";
+import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";

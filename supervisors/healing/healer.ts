@@ -1,7 +1,7 @@
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
-import { clusterAddress } from "../../coordination/address.ts";
-import { clusterOf } from "../../coordination/topology.ts";
+import { clusterAddress } from "../../coordination/topology/address.ts";
+import { clusterOf } from "../../coordination/topology/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";

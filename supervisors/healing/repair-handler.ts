@@ -13,8 +13,8 @@ import {
   QUARANTINED,
   STARTING,
   VACANT_SLOT,
-} from "../../coordination/agent-state.ts";
-import { clusterOf } from "../../coordination/topology.ts";
+} from "../../coordination/registry/agent-state.ts";
+import { clusterOf } from "../../coordination/topology/topology.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { HealRequest, SharedContext } from "../../thread/control-requests.ts";
 import type { Roles } from "../roles.ts";

@@ -1,10 +1,10 @@
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Why } from "../../api/mesh/why-api.ts";
-import { indexOfAddress } from "../../coordination/address.ts";
-import { operationalState } from "../../coordination/agent-state.ts";
-import { impedanceClassName } from "../../coordination/impedance-class.ts";
-import { PRESENT, reportedState } from "../../coordination/presence.ts";
-import { kindOf } from "../../coordination/topology.ts";
+import { operationalState } from "../../coordination/registry/agent-state.ts";
+import { PRESENT, reportedState } from "../../coordination/registry/presence.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
+import { kindOf } from "../../coordination/topology/topology.ts";
 import type { StatusReader } from "../../inspection/status.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_THREAD_ID } from "../../mailbox/layout.ts";

@@ -8,24 +8,24 @@ import type { CircuitEvent, CircuitStatus, Circuits } from "../../api/mesh/circu
 import type { CircuitFailure, Unanswered } from "../../api/mesh/circuit-failure.ts";
 import type { CutCircuit } from "../../api/mesh/cut.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
-import {
-  addressOf,
-  clusterAddress,
-  indexOfAddress,
-  sectorAddress,
-} from "../../coordination/address.ts";
-import { ACTIVE } from "../../coordination/agent-state.ts";
-import type { CircuitState } from "../../coordination/breaker.ts";
+import { ACTIVE } from "../../coordination/registry/agent-state.ts";
+import type { RouteTable } from "../../coordination/routing/routes.ts";
+import type { CircuitState } from "../../coordination/safeguards/breaker.ts";
 import {
   BREAKER_SETTINGS,
   type BreakerSettings,
   BreakerTree,
   type CircuitChange,
   type CircuitPlace,
-} from "../../coordination/breaker-tree.ts";
-import { FailingAgents } from "../../coordination/failing-agents.ts";
-import type { RouteTable } from "../../coordination/routes.ts";
-import { clusterOf, kindOf, sectorOf } from "../../coordination/topology.ts";
+} from "../../coordination/safeguards/breaker-tree.ts";
+import { FailingAgents } from "../../coordination/safeguards/failing-agents.ts";
+import {
+  addressOf,
+  clusterAddress,
+  indexOfAddress,
+  sectorAddress,
+} from "../../coordination/topology/address.ts";
+import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 
 /** Time that a probed agent has to answer, ms. */

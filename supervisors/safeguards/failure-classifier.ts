@@ -3,15 +3,19 @@ import type { Log } from "../../api/actor/ports.ts";
 import type { FailureClass, FailureCount, FailureReport } from "../../api/mesh/failure-api.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
-import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
-import { setNewest } from "../../coordination/bounded-map.ts";
-import { FailureGrowth } from "../../coordination/failure-growth.ts";
-import { isBeating } from "../../coordination/heartbeat.ts";
-import { FLAG_LATENCY_REPORTED, FLAG_SPIKING, type Registry } from "../../coordination/registry.ts";
-import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
-import { SpikeWatch } from "../../coordination/spike-watch.ts";
-import { isPerson } from "../../coordination/timing-class.ts";
-import { clusterOf, isNamedRow, sectorOf } from "../../coordination/topology.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { isBeating } from "../../coordination/registry/heartbeat.ts";
+import {
+  FLAG_LATENCY_REPORTED,
+  FLAG_SPIKING,
+  type Registry,
+} from "../../coordination/registry/registry.ts";
+import { isPerson } from "../../coordination/registry/timing-class.ts";
+import { RouteMark, type RouteTable } from "../../coordination/routing/routes.ts";
+import { FailureGrowth } from "../../coordination/safeguards/failure-growth.ts";
+import { SpikeWatch } from "../../coordination/safeguards/spike-watch.ts";
+import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import { clusterOf, isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";

@@ -3,16 +3,16 @@ import type { Log } from "../../api/actor/ports.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../../api/mesh/mode-api.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
-import { ACTIVE } from "../../coordination/agent-state.ts";
+import { ACTIVE } from "../../coordination/registry/agent-state.ts";
+import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
+import { RouteMark, type RouteTable } from "../../coordination/routing/routes.ts";
 import {
   MODES,
   type ModeLimits,
   ModeWatch,
   type OperatingMode,
   rankOf,
-} from "../../coordination/operating-mode.ts";
-import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
-import { HEALTHY_ACTIVE_RATE } from "../../coordination/summary.ts";
+} from "../../coordination/safeguards/operating-mode.ts";
 import { countExcused, countIsolated, isMember } from "../../inspection/agent-counts.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 

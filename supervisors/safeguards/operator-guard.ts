@@ -1,7 +1,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Enrolment, Operator, OperatorAct, OperatorSign } from "../../api/mesh/trust-types.ts";
-import { evictOldest } from "../../coordination/bounded-map.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { type OperatorAlarm, OperatorWatch } from "../../trust/crypto/operator-watch.ts";
 import type { OperatorBaselineFile } from "./operator-baseline-file.ts";

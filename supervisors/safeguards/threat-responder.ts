@@ -6,18 +6,23 @@ import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { IsolatedPart } from "../../api/mesh/node-api.ts";
 import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
 import type { Enrolment, OperatorAct, OperatorSign } from "../../api/mesh/trust-types.ts";
+import { QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import type { RouteTable } from "../../coordination/routing/routes.ts";
+import { AnomalyTree, type Escalation } from "../../coordination/safeguards/anomaly-tree.ts";
+import { ImpedanceWatch } from "../../coordination/safeguards/impedance-watch.ts";
+import { RateWatch } from "../../coordination/safeguards/rate-watch.ts";
 import {
   addressOf,
   clusterAddress,
   indexOfAddress,
   sectorAddress,
-} from "../../coordination/address.ts";
-import { QUARANTINED, VACANT_SLOT } from "../../coordination/agent-state.ts";
-import { AnomalyTree, type Escalation } from "../../coordination/anomaly-tree.ts";
-import { ImpedanceWatch } from "../../coordination/impedance-watch.ts";
-import { RateWatch } from "../../coordination/rate-watch.ts";
-import type { RouteTable } from "../../coordination/routes.ts";
-import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../../coordination/topology.ts";
+} from "../../coordination/topology/address.ts";
+import {
+  clusterOf,
+  coordinatorOf,
+  leadOf,
+  sectorOf,
+} from "../../coordination/topology/topology.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Accused } from "../../trust/authority/forgery-detector.ts";

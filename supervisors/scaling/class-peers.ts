@@ -1,5 +1,9 @@
-import { IMPEDANCE_CLASSES } from "../../coordination/impedance-class.ts";
-import { FLAG_DEGRADED, FLAG_UNSTABLE, type Registry } from "../../coordination/registry.ts";
+import {
+  FLAG_DEGRADED,
+  FLAG_UNSTABLE,
+  type Registry,
+} from "../../coordination/registry/registry.ts";
+import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 
 /** An agent fits its class while it is at most `CLEARLY` times worse than the `PEERS` quantile of its peers. */
 const PEERS = 0.99;

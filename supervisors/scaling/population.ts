@@ -1,8 +1,12 @@
-import { addressOf } from "../../coordination/address.ts";
-import { NOT_STARTED, VACANT_SLOT } from "../../coordination/agent-state.ts";
-import { runsOf } from "../../coordination/growth-plan.ts";
-import { RouteMark, type RouteTable } from "../../coordination/routes.ts";
-import { isNamedRow, isOccupiedAtStart, topologySize } from "../../coordination/topology.ts";
+import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { RouteMark, type RouteTable } from "../../coordination/routing/routes.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import { runsOf } from "../../coordination/topology/growth-plan.ts";
+import {
+  isNamedRow,
+  isOccupiedAtStart,
+  topologySize,
+} from "../../coordination/topology/topology.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { PopulationFile } from "./population-file.ts";

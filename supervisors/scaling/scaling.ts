@@ -10,15 +10,15 @@ import type {
   ShrinkOptions,
   ShrinkResult,
 } from "../../api/mesh/scale-api.ts";
-import { clusterAddress } from "../../coordination/address.ts";
-import { NOT_STARTED, VACANT_SLOT } from "../../coordination/agent-state.ts";
+import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import { clusterAddress } from "../../coordination/topology/address.ts";
 import {
   type ClusterPlaces,
   type PlacesView,
   planGrowth,
   planShrink,
   runsOf,
-} from "../../coordination/growth-plan.ts";
+} from "../../coordination/topology/growth-plan.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ThreadContext } from "../../thread/context.ts";

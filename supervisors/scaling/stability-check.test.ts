@@ -1,11 +1,11 @@
 import { beforeEach, expect, test } from "vitest";
-import { ACTIVE, QUARANTINED, STARTING } from "../../coordination/agent-state.ts";
+import { ACTIVE, QUARANTINED, STARTING } from "../../coordination/registry/agent-state.ts";
 import {
   createRegistry,
   FLAG_DEGRADED,
   type Registry,
   registryBytes,
-} from "../../coordination/registry.ts";
+} from "../../coordination/registry/registry.ts";
 import { ClassPeers } from "./class-peers.ts";
 import { StabilityCheck } from "./stability-check.ts";
 

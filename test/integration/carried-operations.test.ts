@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import type { Cut, EndedOperation, LiveOperation, Mesh, MeshOptions } from "../../index.ts";
 import { carriedOperations } from "../../persistence/freeze/carried-operations.ts";
 import { readCut } from "../../persistence/freeze/cut-file.ts";

@@ -2,9 +2,9 @@
 import { describe, expect, test } from "vitest";
 import type { Probe } from "../../api/actor/behavior.ts";
 import { ready } from "../../api/actor/result.ts";
-import { QUARANTINED } from "../../coordination/agent-state.ts";
-import { PEOPLE } from "../../coordination/impedance-class.ts";
-import { FLAG_SPIKING } from "../../coordination/registry.ts";
+import { QUARANTINED } from "../../coordination/registry/agent-state.ts";
+import { FLAG_SPIKING } from "../../coordination/registry/registry.ts";
+import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
 import { Guarded } from "../support/guarded.ts";
 
 const ONE = "sector-1/cluster-1/agent-1";

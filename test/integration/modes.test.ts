@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import type { ApprovalRequest } from "../../api/mesh/mode-api.ts";
-import { OFFLINE } from "../../coordination/agent-state.ts";
+import { OFFLINE } from "../../coordination/registry/agent-state.ts";
 import type { CascadeStrategy, Envelope, Mesh } from "../../index.ts";
 import { Guarded } from "../support/guarded.ts";
 import { call, startMesh } from "../support/mesh.ts";

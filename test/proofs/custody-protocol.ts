@@ -53,7 +53,7 @@ const LOADED = [
   "mailbox/copy.js",
   "mailbox/slabs.js",
   "mailbox/custody.js",
-  "coordination/agent-state.js",
+  "coordination/registry/agent-state.js",
   "thread/commit-size.js",
   "thread/context.js",
   "runtime/dispatch/dispatcher.js",
@@ -79,8 +79,8 @@ export function custodyProtocol(
     "actors/messaging/closed-mailboxes.js": { ClosedMailboxes: Object },
     "mailbox/overflow-store.js": { isOverflowed: () => false },
     "api/actor/errors.js": { MeshError: Error },
-    "coordination/profile.js": { observeHop: () => {} },
-    "coordination/registry.js": { rowsInUse: ({ rows }: { rows: number }) => rows },
+    "coordination/registry/profile.js": { observeHop: () => {} },
+    "coordination/registry/registry.js": { rowsInUse: ({ rows }: { rows: number }) => rows },
   };
   const load = steppedCode(stepper, LOADED, [...SMALLER, ...mutant], stubs);
   const code: Module = Object.assign({}, ...LOADED.map((file) => load(file)));

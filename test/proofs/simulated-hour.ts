@@ -1,5 +1,5 @@
 // Checks the performance targets over an hour of virtual time, and measures the cost of simulating that hour.
-import type { Kpi } from "../../coordination/kpi.ts";
+import type { Kpi } from "../../coordination/kpis/kpi.ts";
 import type { FaultProfile } from "../../simulator/faults.ts";
 import type { SimulationOutcome } from "../../simulator/simulation.ts";
 import type { Load } from "../../simulator/workload.ts";

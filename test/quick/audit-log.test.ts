@@ -26,7 +26,7 @@ import {
   writeLine,
 } from "../../console/operator/audit-file.ts";
 import { AuditLog } from "../../console/operator/audit-log.ts";
-import { EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
+import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
 import { seededRandom, systemSeed } from "../../platform/clock.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import type { Signer } from "../../trust/crypto/signatures.ts";

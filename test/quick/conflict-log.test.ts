@@ -7,7 +7,7 @@ import { type LogExpectation, promised, type Verification } from "../../api/mesh
 import { ChainAnchor } from "../../conflicts/store/chain-anchor.ts";
 import { MemoryLog } from "../../conflicts/store/memory-log.ts";
 import { adoptLog, logFiles, SqliteLog } from "../../conflicts/store/sqlite-log.ts";
-import { EMPTY_CHAIN, extendChain } from "../../coordination/log-chain.ts";
+import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
 import { openSqlite } from "../../platform/sqlite.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { signHead } from "../../trust/crypto/signed-head.ts";

@@ -2,7 +2,7 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { JOURNAL_BATCHES, JOURNAL_CONTROL_WORDS, JOURNAL_COPIED } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";

@@ -3,7 +3,7 @@ import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { BlastRadius } from "../../console/command/blast-radius.ts";
 import { runOnMesh } from "../../console/command/line.ts";
 import { COMMANDS } from "../../console/commands.ts";
-import { OPERATION_MARKS } from "../../coordination/operation-mark.ts";
+import { OPERATION_MARKS } from "../../coordination/registry/operation-mark.ts";
 import type { GroupLoad, LiveOperation, Mesh } from "../../index.ts";
 import { SMALL, startMesh, until } from "../support/mesh.ts";
 

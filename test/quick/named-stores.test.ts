@@ -2,7 +2,7 @@ import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSyn
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { MemoryStore } from "../../named/memory-store.ts";
+import { MemoryStore } from "../../named/stores/memory-store.ts";
 import { SqliteStore } from "../../named/stores/sqlite-store.ts";
 import { recordsOf, storeContract, stored } from "../support/store-contract.ts";
 

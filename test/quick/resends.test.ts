@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { Case, Finding } from "../../conflicts/strategies/conflict-resolver.ts";
 import { strategyHold } from "../../conflicts/strategies/strategy-hold.ts";
-import { conflictPriority, suggestStrategy } from "../../coordination/conflict.ts";
+import { conflictPriority, suggestStrategy } from "../../coordination/conflicts/conflict.ts";
 import { FRAME_DATA } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { Gather } from "../../operations/orchestrator/gather.ts";

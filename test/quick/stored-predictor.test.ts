@@ -2,9 +2,13 @@
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
-import { moveArrivals } from "../../coordination/arrival-move.ts";
-import { createPredictor, type Predictor, predictorBytes } from "../../coordination/prediction.ts";
-import { Profiles } from "../../named/profiles.ts";
+import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
+import {
+  createPredictor,
+  type Predictor,
+  predictorBytes,
+} from "../../coordination/prediction/prediction.ts";
+import { Profiles } from "../../named/loading/profiles.ts";
 import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import { viewMemory } from "../../thread/memory.ts";

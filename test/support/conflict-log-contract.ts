@@ -1,8 +1,8 @@
 // The contract tests that every conflict log backend must pass.
 import { assert, describe, test } from "vitest";
 import type { Append, ConflictLog } from "../../api/mesh/conflict-log.ts";
-import { suggestStrategy } from "../../coordination/conflict.ts";
-import type { ConflictRecord, Resolution } from "../../coordination/conflict-entry.ts";
+import { suggestStrategy } from "../../coordination/conflicts/conflict.ts";
+import type { ConflictRecord, Resolution } from "../../coordination/conflicts/conflict-entry.ts";
 
 export function recordOf(n: number, about: Partial<ConflictRecord> = {}): ConflictRecord {
   return {

@@ -1,7 +1,7 @@
 // A constructed snapshot of the small mesh, for the tests that start from a mesh snapshot.
 
 import { CUT_VERSION, type Cut, type CutMessage, type CutSnapshot } from "../../api/mesh/cut.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
 import { SMALL } from "./mesh.ts";
 

@@ -9,8 +9,8 @@ import type {
   Live,
   LiveOperation,
 } from "../../api/mesh/live-api.ts";
-import { clusterAddress, sectorAddress } from "../../coordination/address.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 
 /** A configurable fake of `mesh.live`. */
 export class FakeLive implements Live {

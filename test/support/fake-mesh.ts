@@ -38,10 +38,10 @@ import type {
 import type { ReloadOptions, ReloadResult } from "../../api/mesh/reload-api.ts";
 import type { Tasks } from "../../api/mesh/task-api.ts";
 import type { Threats } from "../../api/mesh/threat-api.ts";
-import { addressOf, indexOfAddress } from "../../coordination/address.ts";
-import { impedanceClassName } from "../../coordination/impedance-class.ts";
-import { KpiStats, type Kpis } from "../../coordination/kpis.ts";
-import { createTopology, type Topology } from "../../coordination/topology.ts";
+import { KpiStats, type Kpis } from "../../coordination/kpis/kpis.ts";
+import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
+import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
+import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import { selectRange } from "../../operations/orchestrator/selection.ts";
 import { gatherOf } from "./fake-gather.ts";
 import { nothingHealed } from "./fake-healing.ts";

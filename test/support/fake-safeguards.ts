@@ -3,7 +3,7 @@
 import type { CircuitStatus, Circuits } from "../../api/mesh/circuit-api.ts";
 import type { ModeStatus, Modes } from "../../api/mesh/mode-api.ts";
 import type { Threat, Threats } from "../../api/mesh/threat-api.ts";
-import { MODES, type OperatingMode, rankOf } from "../../coordination/operating-mode.ts";
+import { MODES, type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";
 
 const SINCE_MS = 1_700_000_000_000;
 

@@ -4,7 +4,7 @@
  */
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import { ready } from "../../api/actor/result.ts";
-import type { ArrivalTime } from "../../coordination/arrival-time.ts";
+import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import type { Violation } from "../../simulator/oracle.ts";
 import { SeededRandom } from "../../simulator/random.ts";
 import { Watchdog } from "../../supervisors/watchdog.ts";

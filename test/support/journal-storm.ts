@@ -3,7 +3,7 @@ import type { ActorContext } from "../../api/actor/context.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { type Ready, ready } from "../../api/actor/result.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import { restoreCut } from "../../persistence/freeze/cut-restorer.ts";

@@ -1,6 +1,6 @@
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import { ready } from "../../api/actor/result.ts";
-import { createTopology, sectorOf } from "../../coordination/topology.ts";
+import { createTopology, sectorOf } from "../../coordination/topology/topology.ts";
 import type { Membership } from "../../nodes/membership.ts";
 import type { MainServices } from "../../runtime/main-services.ts";
 import { JournalDisk } from "../../simulator/journal-disk.ts";

@@ -6,7 +6,7 @@ import { type Command, changesWith } from "../../console/command/command.ts";
 import { wordsOf } from "../../console/command/words.ts";
 import { COMMANDS } from "../../console/commands.ts";
 import { understand } from "../../console/grammar/understand.ts";
-import { readArrivalTime } from "../../coordination/arrival-time.ts";
+import { readArrivalTime } from "../../coordination/planning/arrival-time.ts";
 
 /**
  * A sentence and its equivalent command line. A line that ends in ` …` states only the decisive arguments. Further

@@ -1,7 +1,11 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
-import { createCapabilityTable } from "../../coordination/capability.ts";
-import { placeSectors } from "../../coordination/placement.ts";
-import { createTopology, sectorOf, type TopologyOptions } from "../../coordination/topology.ts";
+import { createCapabilityTable } from "../../coordination/registry/capability.ts";
+import { placeSectors } from "../../coordination/topology/placement.ts";
+import {
+  createTopology,
+  sectorOf,
+  type TopologyOptions,
+} from "../../coordination/topology/topology.ts";
 import { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { MainServices } from "../../runtime/main-services.ts";

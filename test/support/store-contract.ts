@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { MemoryStore } from "../../named/memory-store.ts";
 import { readDump, restoreDump } from "../../named/stores/dump.ts";
 import { fieldPrefix } from "../../named/stores/index-entries.ts";
+import { MemoryStore } from "../../named/stores/memory-store.ts";
 import { appendWrites, CLEAR_ROWS, KEEP_ROWS, readWrites } from "../../named/stores/row-writes.ts";
 import { hashOf } from "../../thread/names.ts";
 

@@ -3,8 +3,8 @@
 
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ConflictReport } from "../../conflicts/conflict-reporter.ts";
-import { sectorsOfShard } from "../../coordination/placement.ts";
-import { createTopology, type TopologyOptions } from "../../coordination/topology.ts";
+import { sectorsOfShard } from "../../coordination/topology/placement.ts";
+import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { GatherPlan } from "../../operations/orchestrator/gather.ts";

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, expect, test } from "vitest";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { KeyStore } from "../keys/key-store.ts";
 import { SessionKeys } from "../lanes/session-keys.ts";

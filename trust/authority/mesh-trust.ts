@@ -3,7 +3,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { ReadToken, TrustStatus } from "../../api/mesh/trust-api.ts";
 import { EVIDENCE_FORMAT, type Evidence, type KeyOrder } from "../../api/mesh/trust-types.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FRAME_SOURCE, FRAME_TYPE } from "../../mailbox/frame.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";
 import { LIFETIME_MS } from "../crypto/certificate-chain.ts";

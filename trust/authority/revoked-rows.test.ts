@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import type { KeyOrder } from "../../api/mesh/trust-types.ts";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { keyPaths } from "../keys/key-files.ts";
 import { KeyStore } from "../keys/key-store.ts";

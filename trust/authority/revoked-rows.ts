@@ -1,5 +1,5 @@
 import type { KeyOrder } from "../../api/mesh/trust-types.ts";
-import type { RouteMarks } from "../../coordination/routes.ts";
+import type { RouteMarks } from "../../coordination/routing/routes.ts";
 import { believedFromMs, hasKeyOrders, joinKeyOrders } from "../crypto/key-orders.ts";
 import type { TrustMemory } from "../lanes/trust-plan.ts";
 

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { wholeNumber } from "../../coordination/check.ts";
+import { wholeNumber } from "../../coordination/primitives/check.ts";
 import { PUBLIC_KEY_BYTES, type Signer } from "./signatures.ts";
 
 /**

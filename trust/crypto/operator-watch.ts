@@ -15,7 +15,7 @@ import type {
   OperatorRule,
   OperatorSign,
 } from "../../api/mesh/trust-types.ts";
-import { setNewest } from "../../coordination/bounded-map.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { ActBaseline, type KeptBaseline } from "./act-baseline.ts";
 import { ActWindow } from "./act-window.ts";
 

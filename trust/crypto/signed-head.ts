@@ -4,7 +4,7 @@
  *
  *     KEY:SIGNATURE      hexadecimal, 64 and 128 digits, over the log's name, count and hash
  */
-import type { ChainHead } from "../../coordination/log-chain.ts";
+import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
 import { fingerprintOf } from "./identity.ts";
 import type { Signatures, Signer } from "./signatures.ts";
 

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, describe, test } from "vitest";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { MeshTrust } from "../authority/mesh-trust.ts";
 import { CERTIFICATE_BYTES } from "../crypto/certificate.ts";

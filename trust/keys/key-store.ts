@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KeyOrder } from "../../api/mesh/trust-types.ts";
-import type { IndexRange } from "../../coordination/placement.ts";
+import type { IndexRange } from "../../coordination/topology/placement.ts";
 import { replaceFile } from "../../platform/atomic-write.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { lockFolder } from "../../platform/directory-lock.ts";

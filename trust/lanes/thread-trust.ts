@@ -1,5 +1,5 @@
-import { type PlacedChild, placeIndices } from "../../coordination/placement.ts";
-import type { Topology } from "../../coordination/topology.ts";
+import { type PlacedChild, placeIndices } from "../../coordination/topology/placement.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import type { Lanes } from "../../mailbox/lanes.ts";
 import { type GuardedReader, LaneGuard } from "./lane-guard.ts";
 import { LaneSigner } from "./lane-signer.ts";

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { createTopology } from "../../coordination/topology.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { MeshTrust } from "../authority/mesh-trust.ts";
 import { KeyStore } from "../keys/key-store.ts";

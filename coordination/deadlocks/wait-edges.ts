@@ -1,0 +1,216 @@
+/**
+ * The edges of the wait-for graph in shared memory: which actor awaits which actor's answer. Each thread allocates and
+ * frees edges in its own region, and is the only writer of its own actors' edge lists.
+ *
+ *     heads: one word an actor: its first edge + 1, or 0     edges: 4 words each, a region a thread
+ *     ├─ 0 ─┼─ 1 ─┼─ … ─┼─ rows ─┤                           ├─ version ─┼─ asker + 1 ─┼─ target ─┼─ next + 1 ─┤
+ *
+ * An edge's version is odd while the edge is live. It is the only word that two threads write: the asker's thread adds
+ * and removes the edge, and the target's thread settles it. Every change to an edge changes its version, so a reader
+ * that sees the same version before and after has a consistent read (a seqlock).
+ */
+import { wholeNumber } from "../primitives/check.ts";
+
+/** Returned by {@link WaitEdges.add} when the thread's region is full. The ask proceeds without cycle detection. */
+export const NO_EDGE = -1;
+
+/** Size of a wait graph; the same on every thread. */
+export interface WaitGraphSize {
+  /** Actors: topology.rows. */
+  readonly rows: number;
+  /** Threads, the main thread (0) included: 1–256. */
+  readonly threads: number;
+  /** Asks that one thread can have open and watched at once: 1–1,048,576. */
+  readonly edgesPerThread: number;
+}
+
+const EDGE_WORDS = 4;
+const VERSION = 0;
+const ASKER = 1;
+const TARGET = 2;
+const NEXT = 3;
+
+/** Bytes of a wait graph's shared buffer. Throws RangeError for an invalid size. */
+export function waitGraphBytes(size: WaitGraphSize): number {
+  wholeNumber("rows", size.rows, 1, 0x3fff_ffff);
+  wholeNumber("threads", size.threads, 1, 256);
+  wholeNumber("edgesPerThread", size.edgesPerThread, 1, 1 << 20);
+  return 4 * (size.rows + EDGE_WORDS * size.threads * size.edgesPerThread);
+}
+
+/** One thread's view of the edges. */
+export class WaitEdges {
+  readonly rows: number;
+  /** The fields of the edge last read by {@link read}. */
+  version = 0;
+  target = 0;
+  next: number = NO_EDGE;
+
+  readonly #words: Int32Array;
+  readonly #edges: number;
+  /** Stack of the freed edges in this thread's region. */
+  readonly #free: Int32Array;
+  #freeCount = 0;
+  /** The first edge of the region that was never used. Memory is not touched until it is needed. */
+  #fresh: number;
+  /** Each local edge's predecessor in its asker's list, for O(1) removal: an agent may wait for a thousand others. */
+  readonly #before: Int32Array;
+  /** Marks the local edges that {@link endAll} has ended, so that it visits each only once. */
+  readonly #isDetached: Uint8Array;
+  readonly #firstEdge: number;
+
+  /**
+   * Takes over `thread`'s region and clears the edges of its previous incarnation, whose asks died with it. Throws
+   * RangeError if the buffer is too small or there is no such thread.
+   */
+  constructor(buffer: ArrayBufferLike, size: WaitGraphSize, thread: number) {
+    const needed = waitGraphBytes(size);
+    if (buffer.byteLength < needed) {
+      throw new RangeError(`buffer: expected at least ${needed} bytes, got ${buffer.byteLength}`);
+    }
+    wholeNumber("thread", thread, 0, size.threads - 1);
+    this.rows = size.rows;
+    this.#words = new Int32Array(buffer, 0, needed / 4);
+    this.#edges = size.threads * size.edgesPerThread;
+    this.#free = new Int32Array(size.edgesPerThread);
+    this.#before = new Int32Array(size.edgesPerThread);
+    this.#isDetached = new Uint8Array(size.edgesPerThread);
+    this.#firstEdge = thread * size.edgesPerThread;
+    this.#fresh = this.#firstEdge;
+    while (this.#fresh < this.#firstEdge + size.edgesPerThread && !this.#isFresh(this.#fresh))
+      this.#fresh++;
+    for (let edge = this.#fresh - 1; edge >= this.#firstEdge; edge--) this.#reclaim(edge);
+  }
+
+  /** Whether an edge was never used. Unused edges are allocated in order, so all after the first are unused too. */
+  #isFresh(edge: number): boolean {
+    const at = this.#wordOf(edge);
+    const words = this.#words;
+    return (
+      Atomics.load(words, at + VERSION) === 0 && words[at + TARGET] === 0 && words[at + ASKER] === 0
+    );
+  }
+
+  /** Edges of this thread in use. */
+  get open(): number {
+    return this.#fresh - this.#firstEdge - this.#freeCount;
+  }
+
+  /** Adds an edge from `asker`, which this thread owns. Returns NO_EDGE if the region is full. */
+  add(asker: number, target: number): number {
+    const edge = this.#take();
+    if (edge === NO_EDGE) return NO_EDGE;
+    const words = this.#words;
+    const at = this.#wordOf(edge);
+    // The edge must be complete before its version marks it live, and live before the head points to it. The two atomic
+    // writes order the plain ones.
+    words[at + ASKER] = asker + 1;
+    words[at + TARGET] = target;
+    const head = words[asker];
+    if (head !== 0) this.#before[head - 1 - this.#firstEdge] = edge;
+    this.#before[edge - this.#firstEdge] = NO_EDGE;
+    this.#isDetached[edge - this.#firstEdge] = 0;
+    words[at + NEXT] = head;
+    Atomics.add(words, at + VERSION, 1);
+    Atomics.store(words, asker, edge + 1);
+    return edge;
+  }
+
+  #take(): number {
+    if (this.#freeCount > 0) return this.#free[--this.#freeCount];
+    return this.#fresh < this.#firstEdge + this.#free.length ? this.#fresh++ : NO_EDGE;
+  }
+
+  /** Removes an edge returned by {@link add} from its asker's list. An edge that is not in the list is ignored. */
+  remove(asker: number, edge: number): void {
+    const words = this.#words;
+    const place = edge - this.#firstEdge;
+    if (place < 0 || place >= this.#before.length) return;
+    // Only this thread writes these words, so plain reads are safe.
+    if (words[this.#wordOf(edge) + ASKER] !== asker + 1) return;
+    const before = this.#before[place];
+    const after = words[this.#wordOf(edge) + NEXT];
+    Atomics.store(words, before === NO_EDGE ? asker : this.#wordOf(before) + NEXT, after);
+    if (after !== 0) this.#before[after - 1 - this.#firstEdge] = before;
+    this.#release(edge);
+  }
+
+  /** Ends all edges of `asker`, which this thread owns. They stay in its list until they are removed. */
+  endAll(asker: number): void {
+    const words = this.#words;
+    for (
+      let edge = words[asker] - 1;
+      edge !== NO_EDGE;
+      edge = words[this.#wordOf(edge) + NEXT] - 1
+    ) {
+      // The list has its newest edge first.
+      if (this.#isDetached[edge - this.#firstEdge] !== 0) return;
+      this.#isDetached[edge - this.#firstEdge] = 1;
+      const version = this.versionOf(edge);
+      if (version & 1) this.#end(edge, version);
+    }
+  }
+
+  /** Ends the live edge `edge` from `asker` to `target`, which this thread owns. False if there is no such edge. */
+  settle(asker: number, target: number, edge: number): boolean {
+    if (this.#checked(edge) === NO_EDGE || !this.read(asker, edge)) return false;
+    return this.target === target && (this.version & 1) === 1 && this.#end(edge, this.version);
+  }
+
+  /** Points the live edge from `asker` to `from` at `to`; this thread owns both. False if there is no such edge. */
+  retarget(asker: number, edge: number, from: number, to: number): boolean {
+    if (this.#checked(edge) === NO_EDGE || !this.read(asker, edge) || (this.version & 1) === 0)
+      return false;
+    return Atomics.compareExchange(this.#words, this.#wordOf(edge) + TARGET, from, to) === from;
+  }
+
+  /** First edge of an actor's list, or NO_EDGE. */
+  first(actor: number): number {
+    return this.#checked(Atomics.load(this.#words, actor) - 1);
+  }
+
+  /** Reads an edge of `actor`'s list into `version`, `target` and `next`. False if it changed or left the list. */
+  read(actor: number, edge: number): boolean {
+    const words = this.#words;
+    const at = this.#wordOf(edge);
+    this.version = Atomics.load(words, at + VERSION);
+    const asker = Atomics.load(words, at + ASKER) - 1;
+    this.target = Atomics.load(words, at + TARGET);
+    this.next = this.#checked(Atomics.load(words, at + NEXT) - 1);
+    return asker === actor && Atomics.load(words, at + VERSION) === this.version;
+  }
+
+  /** The version of an edge now. */
+  versionOf(edge: number): number {
+    return Atomics.load(this.#words, this.#wordOf(edge) + VERSION);
+  }
+
+  /** Ends the edge if it is still the one with this (odd) version. */
+  #end(edge: number, version: number): boolean {
+    const at = this.#wordOf(edge) + VERSION;
+    return Atomics.compareExchange(this.#words, at, version, version + 1) === version;
+  }
+
+  /** Frees an edge that is no longer linked. */
+  #release(edge: number): void {
+    const version = this.versionOf(edge);
+    // If another thread settles it between these two lines, the edge has ended either way.
+    if (version & 1) this.#end(edge, version);
+    this.#words[this.#wordOf(edge) + ASKER] = 0;
+    this.#free[this.#freeCount++] = edge;
+  }
+
+  #reclaim(edge: number): void {
+    const asker = Atomics.load(this.#words, this.#wordOf(edge) + ASKER) - 1;
+    if (asker >= 0 && asker < this.rows) Atomics.store(this.#words, asker, 0);
+    this.#release(edge);
+  }
+
+  #checked(edge: number): number {
+    return edge >= 0 && edge < this.#edges ? edge : NO_EDGE;
+  }
+
+  #wordOf(edge: number): number {
+    return this.rows + EDGE_WORDS * edge;
+  }
+}

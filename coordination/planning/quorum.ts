@@ -1,0 +1,130 @@
+/**
+ * Decides whether enough agents are READY to proceed: enough +1, few −1 and few 0. Rates are shares of the agents
+ * *addressed* or *selected*, not of those that answered, so a silent agent counts as TRANSIT instead of being left out.
+ */
+import { share } from "../primitives/check.ts";
+
+/** Outcomes of the addressed agents. Those neither READY nor in CONFLICT are in TRANSIT. */
+export interface QuorumCounts {
+  readonly addressed: number;
+  readonly ready: number;
+  readonly conflict: number;
+  /** Of those in TRANSIT, the agents that failed or refused. It changes only the reason and the recommendation. Default 0. */
+  readonly failed?: number;
+  /** Agents that were selected and not addressed. Default 0. */
+  readonly skipped?: number;
+}
+
+/** The values of {@link QuorumOf}, the default first. */
+export const QUORUM_BASES = ["addressed", "selected"] as const;
+/** The agents that a quorum is a share of. With "selected", a skipped agent counts against the quorum. */
+export type QuorumOf = (typeof QUORUM_BASES)[number];
+
+/** Shares from 0 to 1. */
+export interface QuorumThresholds {
+  /** Minimum share READY. Default 0.95. */
+  readonly requiredReadyRate?: number;
+  /** Maximum share in CONFLICT. Default 0.05. */
+  readonly maxConflictRate?: number;
+  /** Share in TRANSIT above which the decision is to wait. Default 0.1. */
+  readonly maxTransitRate?: number;
+  /** The agents that `requiredReadyRate` is a share of. Default "addressed". */
+  readonly quorumOf?: QuorumOf;
+}
+
+interface Counted {
+  readonly readyCount: number;
+  readonly conflictCount: number;
+  readonly transitCount: number;
+  /** 0 to 1: the READY share minus half the CONFLICT share. */
+  readonly confidence: number;
+}
+
+/** The decision, with a reason unless it is to proceed. */
+export type QuorumDecision =
+  | (Counted & { readonly achieved: true; readonly decision: "PROCEED" })
+  | (Counted & {
+      readonly achieved: false;
+      readonly decision: "WAIT" | "RESOLVE_CONFLICTS" | "RETRY";
+      readonly reason: string;
+      readonly recommendation: string;
+    });
+
+/**
+ * Decides an operation's quorum. Throws RangeError if no agent was addressed, there are more outcomes than agents, or a
+ * threshold is outside 0 to 1.
+ */
+export function decideQuorum(
+  counts: QuorumCounts,
+  thresholds: QuorumThresholds = {},
+): QuorumDecision {
+  const { addressed, ready, conflict } = counts;
+  const requiredReadyRate = share("requiredReadyRate", thresholds.requiredReadyRate ?? 0.95);
+  const maxConflictRate = share("maxConflictRate", thresholds.maxConflictRate ?? 0.05);
+  const maxTransitRate = share("maxTransitRate", thresholds.maxTransitRate ?? 0.1);
+  if (!(addressed > 0)) throw new RangeError(`addressed: expected at least 1, got ${addressed}`);
+  const transit = addressed - ready - conflict;
+  if (!(ready >= 0 && conflict >= 0 && transit >= 0)) {
+    throw new RangeError(
+      `ready and conflict: expected 0 or more and at most ${addressed} together, got ${ready} and ${conflict}`,
+    );
+  }
+  const skipped = thresholds.quorumOf === "selected" ? (counts.skipped ?? 0) : 0;
+  const readyRate = ready / (addressed + skipped);
+  const conflictRate = conflict / addressed;
+  const counted: Counted = {
+    readyCount: ready,
+    conflictCount: conflict,
+    transitCount: transit,
+    confidence: Math.max(0, readyRate - conflictRate * 0.5),
+  };
+  const enough = readyRate >= requiredReadyRate;
+  if (enough && conflictRate <= maxConflictRate)
+    return { ...counted, achieved: true, decision: "PROCEED" };
+  if (!enough && skipped > 0 && skipped >= addressed - ready) {
+    return {
+      ...counted,
+      achieved: false,
+      decision: "RETRY",
+      reason: `${percent(readyRate)} of the selected agents are ready, ${percent(requiredReadyRate)} are required; ${skipped} skipped`,
+      recommendation: "see why they were skipped, and retry with a later T or when they are back",
+    };
+  }
+  const { failed = 0 } = counts;
+  // Neither more time nor better timing would help these.
+  const ofFailures = 2 * failed > addressed - ready && {
+    reason: `${percent(failed / addressed)} of the agents failed or refused`,
+    recommendation: "fix the cause of their errors first",
+  };
+  if (!enough && transit / addressed > maxTransitRate) {
+    return {
+      ...counted,
+      achieved: false,
+      decision: "WAIT",
+      reason: `${percent(transit / addressed)} of the agents are still in transit`,
+      recommendation: "extend the arrival window",
+      ...ofFailures,
+    };
+  }
+  if (conflictRate > maxConflictRate) {
+    return {
+      ...counted,
+      achieved: false,
+      decision: "RESOLVE_CONFLICTS",
+      reason: `the conflict rate ${percent(conflictRate)} exceeds ${percent(maxConflictRate)}`,
+      recommendation: "run conflict resolution before proceeding",
+    };
+  }
+  return {
+    ...counted,
+    achieved: false,
+    decision: "RETRY",
+    reason: `${percent(readyRate)} of the agents are ready, ${percent(requiredReadyRate)} are required`,
+    recommendation: "retry with adjusted impedance compensation",
+    ...ofFailures,
+  };
+}
+
+function percent(rate: number): string {
+  return `${(rate * 100).toFixed(1)}%`;
+}

@@ -1,0 +1,73 @@
+/**
+ * Refs of spawned children. A child's row is reused after it ends, so its ref also carries a tag that the row's other
+ * children do not have. The ref is still one number, and does not depend on the mesh's `spawnCapacity`:
+ *
+ *     ref = 2³² + tag × 2²⁵ + (row − spawnBase)
+ *
+ * Tag 0 is the bare row: the ref of every other actor, and of a child stored by 0.1.0.
+ */
+
+import { MAX_SPAWN_CAPACITY, type Topology } from "../topology/topology.ts";
+import type { Registry } from "./registry.ts";
+
+/** Refs with a tag start here, above every row. */
+const TAGGED = 2 ** 32;
+const SLOTS = MAX_SPAWN_CAPACITY;
+/** No child is given this tag, so a ref with it reaches none. */
+const ENDED_TAG = 1;
+const FIRST_TAG = 2;
+/** The end of the tags that fit into a safe integer: about 2²⁸ for each row. */
+const TAGS_END = (2 ** 53 - TAGGED) / SLOTS;
+
+/**
+ * The tag for the first child of a row, given by the clock (ms) and by `random` (0 to 1). It differs between processes,
+ * so that a stored ref does not reach a child of a later one.
+ */
+export function firstTag(nowMs: number, random: number): number {
+  const count = TAGS_END - FIRST_TAG;
+  return FIRST_TAG + ((Math.floor(nowMs * 1000) + Math.floor(random * count)) % count);
+}
+
+/** The tag for the child that follows the one with `tag` in a row. */
+export function nextTag(tag: number): number {
+  return tag + 1 < TAGS_END ? tag + 1 : FIRST_TAG;
+}
+
+/** The ref of the child with `tag` in a row of the spawn range. */
+export function refWithTag({ spawnBase }: Topology, row: number, tag: number): number {
+  return tag === 0 ? row : TAGGED + tag * SLOTS + (row - spawnBase);
+}
+
+/** The ref of the actor that is in a row now, or was last. */
+export function refOf(topology: Topology, registry: Registry, row: number): number {
+  return row < topology.spawnBase ? row : refWithTag(topology, row, registry.childTag[row]);
+}
+
+/** The ref of the actor in `row` that sent the message numbered `sequence`, even if the row has been reused since. */
+export function senderRefOf(
+  topology: Topology,
+  registry: Registry,
+  row: number,
+  sequence: number,
+): number {
+  // Read before `bornAfter`, which a spawn writes first.
+  const ref = refOf(topology, registry, row);
+  return sequence > registry.bornAfter[row] || row < topology.spawnBase
+    ? ref
+    : refWithTag(topology, row, ENDED_TAG);
+}
+
+/** The row of a ref. An untagged or invalid number is returned unchanged. */
+export function rowOfRef({ spawnBase, spawnCapacity }: Topology, ref: number): number {
+  if (ref < TAGGED || !Number.isSafeInteger(ref) || spawnCapacity === 0) return ref;
+  const slot = ref & (SLOTS - 1);
+  // A ref that a larger mesh stored is that of a child that has ended: any row with another tag will do.
+  return spawnBase + (slot < spawnCapacity ? slot : slot % spawnCapacity);
+}
+
+/** The tag of a ref; undefined for an address, which names whichever child is in the row. */
+export function tagOf({ spawnCapacity }: Topology, target: number | string): number | undefined {
+  if (typeof target !== "number") return undefined;
+  if (target < TAGGED) return 0;
+  return (target & (SLOTS - 1)) < spawnCapacity ? Math.floor((target - TAGGED) / SLOTS) : ENDED_TAG;
+}

@@ -1,0 +1,132 @@
+/**
+ * Escalates misbehavior from agents to clusters and sectors. An agent becomes rogue through its own anomalies. Several
+ * rogue agents within a time window compromise their cluster, regardless of its lead, and several compromised clusters
+ * compromise their sector.
+ *
+ * An anomaly is behavior that no fault explains: contradicting peers, self-reporting what measurements refute, or
+ * sending without permission. Crashes, silence and slowness are not anomalies; the failure classes cover them.
+ */
+
+import { evictOldest } from "../primitives/bounded-map.ts";
+import type { Topology } from "../topology/topology.ts";
+
+/** Thresholds of the anomaly tree; tests may override them. */
+export interface AnomalySettings {
+  /** Weak anomalies, each possibly a mistake, that make an agent rogue within the window. */
+  readonly weakToRogue: number;
+  /** Rogue agents that compromise a cluster, and compromised clusters that compromise a sector. */
+  readonly agents: number;
+  readonly clusters: number;
+  /** How long an anomaly counts, ms. */
+  readonly windowMs: number;
+}
+
+export const ANOMALY_SETTINGS: AnomalySettings = Object.freeze({
+  weakToRogue: 3,
+  agents: 3,
+  clusters: 3,
+  windowMs: 60_000,
+});
+
+/** A new finding. Findings are listed narrowest first, and each is reported once until it expires. */
+export interface Escalation {
+  readonly level: "agent" | "cluster" | "sector";
+  /** Mesh-wide index of the agent, cluster or sector, from 0. */
+  readonly index: number;
+}
+
+/** Most agents tracked. Beyond this, the oldest is dropped. */
+const MOST_AGENTS = 10_000;
+
+/** When each index was last flagged, oldest first. */
+type Since = Map<number, number>;
+
+/** Tracks the anomalies of all agents. Reads no clock. */
+export class AnomalyTree {
+  readonly #topology: Topology;
+  readonly #settings: AnomalySettings;
+  /** Times of the weak anomalies of agents that are not rogue. */
+  readonly #weak = new Map<number, number[]>();
+  readonly #rogues: Since = new Map();
+  readonly #clusters: Since = new Map();
+  readonly #sectors: Since = new Map();
+
+  constructor(topology: Topology, settings: AnomalySettings = ANOMALY_SETTINGS) {
+    this.#topology = topology;
+    this.#settings = settings;
+  }
+
+  /** Records an agent's anomaly. A single strong one makes it rogue. Spawned children are ignored. */
+  note(agent: number, isStrong: boolean, nowMs: number): readonly Escalation[] {
+    const { agents, agentsPerCluster, clustersPerSector } = this.#topology;
+    if (!(agent >= 0 && agent < agents)) return [];
+    this.#forget(nowMs);
+    if (!isStrong && !this.#isWorn(agent, nowMs)) return [];
+    const found: Escalation[] = [];
+    if (this.#become(this.#rogues, agent, nowMs)) found.push({ level: "agent", index: agent });
+    const cluster = Math.floor(agent / agentsPerCluster);
+    // A cluster of two agents is compromised when both are.
+    const mostAgents = Math.min(this.#settings.agents, agentsPerCluster);
+    if (countWithin(this.#rogues, cluster, agentsPerCluster) < mostAgents) return found;
+    if (this.#become(this.#clusters, cluster, nowMs))
+      found.push({ level: "cluster", index: cluster });
+    const sector = Math.floor(cluster / clustersPerSector);
+    const mostClusters = Math.min(this.#settings.clusters, clustersPerSector);
+    if (countWithin(this.#clusters, sector, clustersPerSector) < mostClusters) return found;
+    if (this.#become(this.#sectors, sector, nowMs)) found.push({ level: "sector", index: sector });
+    return found;
+  }
+
+  /** Clears the findings for an agent, cluster or sector after a person has reviewed them. */
+  forgive({ level, index }: Escalation): void {
+    const { agentsPerCluster, agentsPerSector, clustersPerSector } = this.#topology;
+    const size = { agent: 1, cluster: agentsPerCluster, sector: agentsPerSector }[level];
+    for (let agent = index * size; agent < (index + 1) * size; agent++) {
+      this.#rogues.delete(agent);
+      this.#weak.delete(agent);
+    }
+    if (level === "cluster") this.#clusters.delete(index);
+    if (level !== "sector") return;
+    this.#sectors.delete(index);
+    for (
+      let cluster = index * clustersPerSector;
+      cluster < (index + 1) * clustersPerSector;
+      cluster++
+    )
+      this.#clusters.delete(cluster);
+  }
+
+  /** Records a weak anomaly and returns whether it reaches the threshold. */
+  #isWorn(agent: number, nowMs: number): boolean {
+    const { windowMs, weakToRogue } = this.#settings;
+    const times = (this.#weak.get(agent) ?? []).filter((atMs) => nowMs - atMs <= windowMs);
+    times.push(nowMs);
+    this.#weak.delete(agent);
+    if (times.length >= weakToRogue) return true;
+    this.#weak.set(agent, times);
+    evictOldest(this.#weak, MOST_AGENTS);
+    return false;
+  }
+
+  #become(since: Since, index: number, nowMs: number): boolean {
+    const isNew = !since.has(index);
+    since.delete(index);
+    since.set(index, nowMs);
+    evictOldest(since, MOST_AGENTS);
+    return isNew;
+  }
+
+  #forget(nowMs: number): void {
+    for (const since of [this.#rogues, this.#clusters, this.#sectors])
+      for (const [index, atMs] of since) {
+        if (nowMs - atMs <= this.#settings.windowMs) break;
+        since.delete(index);
+      }
+  }
+}
+
+function countWithin(since: Since, parent: number, size: number): number {
+  let count = 0;
+  for (const index of since.keys()) if (Math.floor(index / size) === parent) count++;
+  return count;
+}

@@ -1,0 +1,66 @@
+/**
+ * Which agents were used recently and which of those are failing: the evidence that a circuit breaker with default
+ * thresholds needs besides its count of failures.
+ */
+import { VACANT_SLOT } from "../registry/agent-state.ts";
+import type { Registry } from "../registry/registry.ts";
+
+/** Share of a region's recently used agents that must be failing. */
+const FAILING_OF_USED = 1 / 2;
+/** The failing agents must also be more than this share of all: a few that alone were used say little of the rest. */
+const FAILING_OF_ALL = 1 / 4;
+
+/** Whether enough of a region fails to isolate it. The three counts are of agents, or of sectors. */
+export function isMostlyFailing(failing: number, used: number, all: number): boolean {
+  return failing >= FAILING_OF_USED * used && failing > FAILING_OF_ALL * all;
+}
+
+/** Tracks a topology's agents in constant memory. Reads no clock: the caller passes times in ms. */
+export class FailingAgents {
+  readonly #registry: Pick<Registry, "handled" | "state">;
+  readonly #seenHandled: Uint32Array;
+  readonly #usedMs: Float64Array;
+  readonly #failedMs: Float64Array;
+  readonly #handledAtFailure: Uint32Array;
+
+  constructor(registry: Pick<Registry, "handled" | "state">, agents: number) {
+    this.#registry = registry;
+    this.#seenHandled = registry.handled.slice(0, agents);
+    this.#usedMs = new Float64Array(agents).fill(Number.NEGATIVE_INFINITY);
+    this.#failedMs = new Float64Array(agents).fill(Number.NEGATIVE_INFINITY);
+    this.#handledAtFailure = new Uint32Array(agents);
+  }
+
+  /** Notes which agents have had a turn since the last call. Call it about once a second. */
+  sample(nowMs: number): void {
+    const { handled } = this.#registry;
+    const seen = this.#seenHandled;
+    for (let agent = 0; agent < seen.length; agent++) {
+      if (handled[agent] === seen[agent]) continue;
+      seen[agent] = handled[agent];
+      this.#usedMs[agent] = nowMs;
+    }
+  }
+
+  /** Records a failure at `handled` finished turns. The agent counts as failing until it finishes another turn. */
+  failed(agent: number, nowMs: number, handled: number = this.#registry.handled[agent]): void {
+    if (agent >= this.#failedMs.length) return;
+    this.#failedMs[agent] = nowMs;
+    this.#handledAtFailure[agent] = handled;
+  }
+
+  /** Counts the agents of the rows [from, to): all, those used since `sinceMs`, and those of them that are failing. */
+  count(from: number, to: number, sinceMs: number): { failing: number; used: number; all: number } {
+    const { handled, state } = this.#registry;
+    const counts = { failing: 0, used: 0, all: 0 };
+    for (let agent = from; agent < to; agent++) {
+      if (state[agent] === VACANT_SLOT) continue;
+      counts.all++;
+      const hasFailed = this.#failedMs[agent] >= sinceMs;
+      const hadTurn = this.#usedMs[agent] >= sinceMs || handled[agent] !== this.#seenHandled[agent];
+      if (hasFailed || hadTurn) counts.used++;
+      if (hasFailed && handled[agent] === this.#handledAtFailure[agent]) counts.failing++;
+    }
+    return counts;
+  }
+}

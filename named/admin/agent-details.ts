@@ -1,0 +1,52 @@
+/** What `inspect` shows of a named agent besides its state. It has to fit into one reply. */
+import type { AgentDetails, KindOutline } from "../../api/named/named-agents.ts";
+import { printed } from "../../inspection/printed.ts";
+import type { Activation } from "../activation.ts";
+import { decodeFields } from "../queries/fields.ts";
+import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
+import { scheduleIn } from "../state/record.ts";
+import { AgentTable, type TableParts } from "../tables/agent-table.ts";
+
+/** Items of each list, and characters of each value. */
+const ITEMS = 10;
+const TEXT = 160;
+
+/** Leaves out what the agent does not have, and the tables while the store fails. */
+export async function detailsOf(
+  parts: TableParts,
+  { tables: names = [] }: Pick<KindOutline, "tables">,
+  agent: Pick<Activation, "name" | "rows" | "record" | "fields" | "awaiting">,
+): Promise<AgentDetails> {
+  const { record, fields, awaiting } = agent;
+  if (record === undefined) return {};
+  const bytes = scheduleIn(record);
+  const { calls } = bytes.length === 0 ? NO_SCHEDULE : (parts.codec.decode(bytes) as ScheduleTable);
+  const schedule = calls
+    .filter(({ id }) => id > 0)
+    .slice(0, ITEMS)
+    .map(({ id, action, dueMs, args }) => ({
+      id,
+      action,
+      dueMs,
+      args: printed(parts.codec.decode(args), TEXT),
+    }));
+  const steps = [...(awaiting?.steps?.running ?? [])].slice(0, ITEMS);
+  const tables = await Promise.all(
+    names.slice(0, ITEMS).map(async (name) => {
+      const last = await new AgentTable(parts, { activation: agent }, name).list({
+        reverse: true,
+        limit: ITEMS + 1,
+      });
+      const rows = last
+        .slice(0, ITEMS)
+        .map(([key, value]) => [printed(key, TEXT), printed(value, TEXT)] as const);
+      return { name, rows, hasMore: last.length > ITEMS };
+    }),
+  ).catch(() => []);
+  return {
+    ...(fields !== undefined && { fields: decodeFields(fields) }),
+    ...(tables.length > 0 && { tables }),
+    ...(schedule.length > 0 && { schedule }),
+    ...(steps.length > 0 && { steps }),
+  };
+}

@@ -1,0 +1,92 @@
+/** Makes `kind:key` an address of `tell`, `ask`, `inspect`, `why`, `restart` and `kill`. */
+
+import { describeError, summaryOf } from "../../api/actor/error-details.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { type Answer, ready } from "../../api/actor/result.ts";
+import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
+import type { AskGroups } from "../../api/mesh/operation-api.ts";
+import { coordinatorOfName, isName, rowIn } from "../../thread/addresses.ts";
+import { checkKey, keyOfName, kindOfName } from "../../thread/names.ts";
+import { type Call, isCall, resultOf, withName } from "../calls/calls.ts";
+import { Verb } from "../calls/protocol.ts";
+import { unknownAction, unknownKind } from "../calls/stubs.ts";
+import { NamedAdmin, type NamedAdminParts } from "./named-admin.ts";
+
+/**
+ * `parts.rows` with names as addresses. A message to a name is `"action"` or `["action", ...args]`. A joined agent
+ * takes any other value too.
+ */
+export function withNames(parts: NamedAdminParts): ActorAccess {
+  const { view, client, rows } = parts;
+  const admin = new NamedAdmin(parts);
+
+  const callOf = (name: string, message: unknown): Call => {
+    const kind = client.kinds.find((each) => each.name === kindOfName(name));
+    if (kind === undefined)
+      throw unknownKind(
+        kindOfName(name),
+        client.kinds.map((each) => each.name),
+      );
+    checkKey(keyOfName(name));
+    if (kind.remote === true)
+      return isCall(message) ? [name, ...message] : [name, Verb.MESSAGE, message];
+    const [action, ...args] = Array.isArray(message) ? message : [message];
+    if (typeof action !== "string" || !Object.hasOwn(kind.actions, action))
+      throw unknownAction(kind, action);
+    if (kind.actions[action].stream)
+      throw new InvalidOptionError(
+        "action",
+        action,
+        "one that is no stream; use mesh.get for those",
+      );
+    return [name, action, ...args];
+  };
+  const targetOf = (name: string): number => coordinatorOfName(view.topology, name);
+
+  const askOne: ActorAccess["ask"] = async (target, message, options) => {
+    const call = callOf(target as string, message);
+    const { timeoutMs } = client.kinds.find(({ name }) => name === kindOfName(call[0])) ?? {};
+    const answer = (await rows
+      .ask(targetOf(call[0]), call, timeoutMs === undefined ? options : { timeoutMs, ...options })
+      .catch((error) => Promise.reject(withName(error, call[0])))) as Answer;
+    return answer.state === 1 ? ready(resultOf(answer, call)) : answer;
+  };
+  const askSample: ActorAccess["ask"] = async (selection, message, options) => {
+    const [name, ...rest] = callOf((selection as { select: string }).select, message);
+    const call: Call = [kindOfName(name), ...rest];
+    const sample = (await rows.ask(selection, call, options)) as AskGroups;
+    const groups = sample.groups.map((group) => ({
+      ...group,
+      agents: group.agents.map((agent) => view.names?.nameOf(rowIn(view, agent)) ?? agent),
+      outcome: unwrapped(group.outcome, call),
+    }));
+    return { ...sample, groups };
+  };
+
+  return {
+    tell: (target, message, options) =>
+      isName(view, target)
+        ? rows.tell(targetOf(target), callOf(target, message), options)
+        : rows.tell(target, message, options),
+    ask: (target, message, options) => {
+      if (isName(view, target)) return askOne(target, message, options);
+      const isSample = typeof target === "object" && isName(view, target?.select);
+      return isSample ? askSample(target, message, options) : rows.ask(target, message, options);
+    },
+    inspect: (address) => admin.inspect(address),
+    why: (address) => admin.why(address),
+    restart: (address, options) => admin.restart(address, options),
+    kill: (target) => admin.kill(target),
+  };
+}
+
+type Outcome = AskGroups["groups"][number]["outcome"];
+
+function unwrapped(outcome: Outcome, call: Call): Outcome {
+  if ("error" in outcome || outcome.state !== 1) return outcome;
+  try {
+    return ready(resultOf(outcome, call));
+  } catch (error) {
+    return { error: summaryOf(describeError(error)) };
+  }
+}

@@ -1,0 +1,292 @@
+import { randomUUID } from "node:crypto";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { Inspection } from "../../api/mesh/mesh-api.ts";
+import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
+import type { RestartOptions, RestartResult } from "../../api/mesh/restart-api.ts";
+import type { Why } from "../../api/mesh/why-api.ts";
+import type { DeviceClock } from "../../api/named/devices.ts";
+import type { AgentDetails, StoredFacts } from "../../api/named/named-agents.ts";
+import { addressOf, sectorAddress } from "../../coordination/topology/address.ts";
+import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
+import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
+import { MAX_STATE_TEXT, printed } from "../../inspection/printed.ts";
+import type { StatusReader } from "../../inspection/status.ts";
+import { restartOrder } from "../../supervisors/healing/admin-actions.ts";
+import { coordinatorOfName, isName, rowAddressOf, rowIn } from "../../thread/addresses.ts";
+import type { ThreadView } from "../../thread/memory.ts";
+import { checkKey, hashOf, keyOfName, kindOfName, sectorOfHash } from "../../thread/names.ts";
+import { NOT_LOADED } from "../activation.ts";
+import { CALL_TIMEOUT_MS, type Call, resultOf } from "../calls/calls.ts";
+import { unknownKind } from "../calls/stubs.ts";
+import type { NamedClient } from "../client.ts";
+import { readHead, withBody } from "../state/record.ts";
+import { StateCodec } from "../state/state-codec.ts";
+import { KEEP_ROWS } from "../stores/row-writes.ts";
+import { PendingRows } from "../tables/pending-rows.ts";
+import { MAX_RESETS, RESET, UNDO_RESET } from "../turns/state-resets.ts";
+import { detailsOf } from "./agent-details.ts";
+
+/** Agents of a kind that are restarted at once. */
+const BATCH = 256;
+
+/** The dependencies of {@link NamedAdmin}. */
+export interface NamedAdminParts {
+  readonly view: ThreadView;
+  readonly client: NamedClient;
+  /** Only in a mesh with remote kinds. */
+  readonly devices?: { clockOf(name: string): DeviceClock | undefined } | undefined;
+  /** The same actions by the addresses of rows. */
+  readonly rows: ActorAccess;
+  readonly status: StatusReader;
+  incidentsOf(address: string): readonly Incident[];
+  /** Throws while the mesh is frozen. */
+  mustGo(what: string): void;
+}
+
+/**
+ * An operator's actions on `kind:key`. An active agent is found by its row and an unloaded one in the store. Looking at
+ * an agent neither activates nor creates it.
+ */
+export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restart" | "kill"> {
+  readonly #parts: NamedAdminParts;
+  readonly #codec = new StateCodec();
+  /** The agents of the latest resets, by reset id. */
+  readonly #resets = new Map<string, readonly string[]>();
+
+  constructor(parts: NamedAdminParts) {
+    this.#parts = parts;
+  }
+
+  async inspect(address: string): Promise<Inspection> {
+    const name = this.#nameAt(address);
+    if (name === undefined) return this.#parts.rows.inspect(address);
+    const live = await this.#atRow(name, (row) => this.#parts.rows.inspect(row));
+    const found = live ?? this.#unloaded(name);
+    const named = { kind: kindOfName(name), key: keyOfName(name), active: live !== undefined };
+    const isLoaded =
+      live !== undefined && !("value" in live.state && live.state.value === NOT_LOADED);
+    // While the store is down, the row still shows what the agent waits for.
+    const unread = (error: unknown): Partial<StoredView> => {
+      if (live === undefined) throw error;
+      return { state: { unavailable: thrownMessage(error, 500) } };
+    };
+    const stored = isLoaded ? undefined : await this.#read(name).catch(unread);
+    if (live === undefined && stored === undefined) throw this.#missing(name);
+    const details =
+      isLoaded && "value" in found.state ? await this.#parts.client.details(name) : stored?.details;
+    // Clusters and leads say nothing about an agent that takes any free row.
+    const { cluster, sector, lead, coordinator, ...own } = found;
+    const clock = this.#parts.devices?.clockOf(name);
+    return {
+      ...own,
+      address: name,
+      incidents: this.#parts.incidentsOf(name),
+      ...(clock && { clock }),
+      state: this.#isRemote(name)
+        ? { unavailable: "it is on the device" }
+        : (stored?.state ?? found.state),
+      named: { ...named, ...details, ...(stored?.facts && { stored: stored.facts }) },
+    };
+  }
+
+  async why(address: string): Promise<Why> {
+    const name = this.#nameAt(address);
+    if (name === undefined) return this.#parts.rows.why(address);
+    const live = await this.#atRow(name, (row) => this.#parts.rows.why(row));
+    if (live !== undefined) return { ...live, address: name };
+    await this.#mustExist(name);
+    const { impedance, worker } = this.#unloaded(name);
+    return {
+      ...{ address: name, agentClass: impedance.agentClass, state: impedance.operationalState },
+      ...{ worker, workerAnswers: true, queue: { depth: 0 }, unloaded: true },
+    };
+  }
+
+  async kill(target: string): Promise<void> {
+    const { view, rows } = this.#parts;
+    return rows.kill(isName(view, target) ? rowAddressOf(view, target) : target);
+  }
+
+  async restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
+    const name = this.#nameAt(address);
+    if (name === undefined) return this.#parts.rows.restart(address, options);
+    const order = restartOrder(options);
+    this.#parts.mustGo("restart");
+    if (order.verb === "undo-restart") return this.#undo(name, order.restore);
+    const names = await this.#selected(name);
+    const restarted = await countOf(names, (each) => this.#restartRow(each));
+    if (order.verb !== "restart" || names.length === 0 || this.#isRemote(name))
+      return { restarted };
+    const resetId = `reset-${randomUUID().slice(0, 13)}`;
+    this.#resets.set(resetId, names);
+    if (this.#resets.size > MAX_RESETS) this.#resets.delete([...this.#resets.keys()][0]);
+    const statesReset = await countOf(names, (each) => this.#send([each, RESET, resetId])).catch(
+      (cause) => {
+        const text = `${thrownMessage(cause, 500)}; the reset id is ${resetId}`;
+        throw new MeshError(cause instanceof MeshError ? cause.code : "MESH_REQUEST", text, {
+          cause,
+        });
+      },
+    );
+    return { restarted: names.length, statesReset, resetId };
+  }
+
+  async #undo(address: string, resetId: string): Promise<RestartResult> {
+    const isMeant = (name: string): boolean => [name, `${kindOfName(name)}:*`].includes(address);
+    const names = this.#resets.get(resetId)?.filter(isMeant) ?? [];
+    const restored = await countOf(names, (name) => this.#send([name, UNDO_RESET, resetId]));
+    if (restored > 0 && restored === names.length)
+      return { restarted: restored, statesRestored: restored };
+    throw new MeshError(
+      "MESH_NO_RESET",
+      `restore: no states of ${JSON.stringify(resetId)} are kept for ${address}: the id is wrong, or the ` +
+        `copies are gone. ${restored} states were restored; use a backup for the rest`,
+    );
+  }
+
+  /** The active agents of `kind:*`, or the one agent of a name. */
+  async #selected(name: string): Promise<readonly string[]> {
+    const { table, kinds } = this.#parts.client;
+    const known = kinds.map((kind) => kind.name);
+    if (!known.includes(kindOfName(name))) throw unknownKind(kindOfName(name), known);
+    if (keyOfName(name) === "*")
+      return (table.rowsOfKind(kindOfName(name)) ?? []).flatMap((row) => table.nameOf(row) ?? []);
+    if (table.rowOf(name) < 0) await this.#mustExist(name);
+    return [name];
+  }
+
+  async #restartRow(name: string): Promise<boolean> {
+    const { view, rows } = this.#parts;
+    const row = rowIn(view, name);
+    if (row < 0) return false;
+    return (await rows.restart(addressOf(view.topology, row), { keepState: true })).restarted > 0;
+  }
+
+  async #send(call: Call): Promise<boolean> {
+    const target = coordinatorOfName(this.#parts.view.topology, call[0]);
+    const options = { timeoutMs: CALL_TIMEOUT_MS, priority: 2 } as const;
+    return resultOf((await this.#parts.rows.ask(target, call, options)) as Answer, call) === true;
+  }
+
+  /** The name that an address stands for; undefined outside the named rows. Throws for an unused row or a bad key. */
+  #nameAt(address: string): string | undefined {
+    const { view, client } = this.#parts;
+    if (isName(view, address)) {
+      checkKey(keyOfName(address));
+      return address;
+    }
+    const row = rowIn(view, address);
+    if (row < 0 || !isNamedRow(view.topology, row)) return undefined;
+    const name = client.nameOf(row);
+    if (name !== undefined) return name;
+    throw new UnknownActorError(address, "an agent: this is an unused row for named agents");
+  }
+
+  /** Undefined unless the agent had the same row before and after the look. */
+  async #atRow<T>(name: string, look: (row: string) => Promise<T>): Promise<T | undefined> {
+    const { view } = this.#parts;
+    const row = rowIn(view, name);
+    if (row < 0) return undefined;
+    const found = await look(addressOf(view.topology, row));
+    return rowIn(view, name) === row ? found : undefined;
+  }
+
+  /** An agent without a row has no measurements. */
+  #unloaded(name: string): Inspection {
+    const { view, status } = this.#parts;
+    const sector = this.#sectorOf(name);
+    const { from } = namedRowsOf(view.topology, sector);
+    return {
+      ...{ address: name, kind: "agent", worker: status.workerOf(from) },
+      ...{ restarts: 0, generation: 0, handled: 0, failed: 0, incidents: [] },
+      queue: { depth: 0, bytes: 0 },
+      state: { unavailable: "it is not active" },
+      impedance: {
+        ...{ agentId: name, sectorId: sectorAddress(sector), clusterId: "", isPerson: false },
+        ...{ currentLatencyMs: 0, currentProcessingMs: 0, currentQueueDepth: 0 },
+        ...{ impedanceScore: 0, lastingScore: 0, usualScore: 0, lastHeartbeat: null },
+        ...{ reliabilityScore: 1, driftCoefficient: 0, currentContextHash: "", capabilities: [] },
+        agentClass: impedanceClassName(view.topology.classOf[from]),
+        operationalState: "offline",
+      },
+    };
+  }
+
+  async #read(name: string): Promise<StoredView | undefined> {
+    const { store } = this.#parts.client;
+    const { record, fields } = (await store.load([name]))[0] ?? {};
+    if (record === undefined) return undefined;
+    const { version, revision, dueMs, isBodyInStore, stateAt } = readHead(record);
+    const body = isBodyInStore ? await store.loadBody(name, revision) : undefined;
+    const whole = body === undefined ? Buffer.from(record) : withBody(record, body);
+    const bytes = whole.subarray(stateAt);
+    const facts = { version, revision, stateBytes: bytes.length };
+    let state: Inspection["state"];
+    try {
+      state = { value: printed(this.#codec.decode(bytes), MAX_STATE_TEXT) };
+    } catch (error) {
+      state = { unavailable: `the stored state cannot be decoded: ${thrownMessage(error, 200)}` };
+    }
+    const outline = this.#parts.client.kinds.find((kind) => kind.name === kindOfName(name)) ?? {};
+    const agent = {
+      name,
+      fields,
+      record: whole,
+      rows: new PendingRows(KEEP_ROWS, revision),
+      awaiting: undefined,
+    };
+    const details = await detailsOf({ store, codec: this.#codec }, outline, agent).catch(
+      () => ({}),
+    );
+    return { state, details, facts: { ...facts, ...(Number.isFinite(dueMs) && { dueMs }) } };
+  }
+
+  async #mustExist(name: string): Promise<void> {
+    const [stored] = await this.#parts.client.store.load([name]);
+    if (stored?.record === undefined) throw this.#missing(name);
+  }
+
+  #missing(name: string): MeshError {
+    const known = this.#parts.client.kinds.map((kind) => kind.name);
+    if (!known.includes(kindOfName(name))) return unknownKind(kindOfName(name), known);
+    if (keyOfName(name) === "*")
+      return new InvalidOptionError("address", name, "one agent; `agents` lists those of a kind");
+    if (this.#isRemote(name))
+      return new UnknownActorError(
+        name,
+        "a device that has joined, and has not been away for idleMs",
+      );
+    return new UnknownActorError(
+      name,
+      "an agent that is active or stored; its first call creates it",
+    );
+  }
+
+  #isRemote(name: string): boolean {
+    return this.#parts.client.kinds.some((kind) => kind.remote && kind.name === kindOfName(name));
+  }
+
+  #sectorOf(name: string): number {
+    return sectorOfHash(hashOf(name), this.#parts.view.topology.sectors);
+  }
+}
+
+interface StoredView {
+  readonly state: Inspection["state"];
+  readonly details: AgentDetails;
+  readonly facts: StoredFacts;
+}
+
+/** The number of names for which `act` resolves to true. */
+async function countOf(
+  names: readonly string[],
+  act: (name: string) => Promise<boolean>,
+): Promise<number> {
+  let count = 0;
+  for (let from = 0; from < names.length; from += BATCH)
+    count += (await Promise.all(names.slice(from, from + BATCH).map(act))).filter(Boolean).length;
+  return count;
+}

@@ -1,0 +1,76 @@
+/** What a call says about its caller. A call without any such information has no header. */
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { CallOrigin } from "../../api/named/client-port.ts";
+import type { Call } from "./calls.ts";
+import { Verb } from "./protocol.ts";
+
+/** Longest idempotency key, bytes. */
+const MAX_KEY_BYTES = 512;
+
+/** The code of the error for a call with `mustExist`. */
+export const NOT_FOUND = "MESH_NOT_FOUND";
+
+/** The long form of a {@link CallHeader}. */
+export interface HeaderFields extends CallOrigin {
+  readonly idempotencyKey?: string | undefined;
+  /** The call must not create its agent. */
+  readonly mustExist?: boolean;
+}
+
+/** Between agents it is just the caller's address, which keeps the call a small value. */
+export type CallHeader = string | HeaderFields;
+
+/** The header in its long form. */
+export function fieldsOf(header: CallHeader | undefined): HeaderFields {
+  return typeof header === "object" ? header : { address: header };
+}
+
+/** The header with an idempotency key. Throws InvalidOptionError unless that is text of 1 to 512 bytes. */
+export function withKey(header: CallHeader | undefined, key: unknown): CallHeader {
+  const isText = typeof key === "string" && key !== "" && key.isWellFormed();
+  if (!isText || Buffer.byteLength(key) > MAX_KEY_BYTES)
+    throw new InvalidOptionError("idempotencyKey", key, `text of 1 to ${MAX_KEY_BYTES} bytes`);
+  return { ...fieldsOf(header), idempotencyKey: key };
+}
+
+/** The header for the option `create`. Throws InvalidOptionError. */
+export function withCreate(
+  header: CallHeader | undefined,
+  create: unknown,
+): CallHeader | undefined {
+  if (typeof create !== "boolean") throw new InvalidOptionError("create", create, "true or false");
+  return create ? header : { ...fieldsOf(header), mustExist: true };
+}
+
+/** The error for a call with `mustExist`. */
+export function notFound(name: string): MeshError {
+  return new MeshError(NOT_FOUND, `${name} does not exist, and the call has create: false`);
+}
+
+/** The message for a call. A spread grows its array item by item, so the usual lengths are written out. */
+export function callOf(
+  name: string,
+  header: CallHeader | undefined,
+  action: string | number,
+  args: readonly unknown[],
+): Call {
+  if (header === undefined) {
+    if (args.length === 0) return [name, action];
+    if (args.length === 1) return [name, action, args[0]];
+    return args.length === 2 ? [name, action, args[0], args[1]] : [name, action, ...args];
+  }
+  if (args.length === 0) return [name, Verb.HEADER, header, action];
+  if (args.length === 1) return [name, Verb.HEADER, header, action, args[0]];
+  if (args.length === 2) return [name, Verb.HEADER, header, action, args[0], args[1]];
+  return [name, Verb.HEADER, header, action, ...args];
+}
+
+/** A message as the plain `[name, action, ...args]`. */
+export function withoutHeader(call: Call): Call {
+  if (call[1] !== Verb.HEADER) return call;
+  const action = call[3] as string;
+  if (call.length === 4) return [call[0], action];
+  if (call.length === 5) return [call[0], action, call[4]];
+  if (call.length === 6) return [call[0], action, call[4], call[5]];
+  return [call[0], action, ...call.slice(4)];
+}

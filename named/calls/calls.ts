@@ -1,0 +1,119 @@
+/** A call of a named agent, and its reply, as the payloads of an ordinary ask or tell. */
+import { describeError, reviveError } from "../../api/actor/error-details.ts";
+import { MeshError, UndeliverableError } from "../../api/actor/errors.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import { FRAME_DATA, FRAME_PAYLOAD } from "../../mailbox/frame.ts";
+
+/**
+ * `[name, action, ...args]`. Without an action, it wakes the agent to run a scheduled call. With only a kind in place
+ * of the name, it is for whichever agent of that kind has the row that it is sent to. A number in place of the
+ * action is a verb of `protocol.ts`.
+ */
+export type Call = readonly [name: string, action?: string | number, ...args: unknown[]];
+
+/** Default timeout of a call, ms. */
+export const CALL_TIMEOUT_MS = 30_000;
+/** Largest description of an error in a reply, bytes. */
+const MAX_ERROR_BYTES = 8192;
+
+/** Whether a message has the form of a call. */
+export function isCall(message: unknown): message is Call {
+  return Array.isArray(message) && typeof message[0] === "string";
+}
+
+/**
+ * The name in the frame at `word`, read without decoding the arguments. Undefined unless the payload is a plain
+ * MessagePack array that begins with a short string.
+ */
+export function peekName(words: Int32Array, bytes: Buffer, word: number): string | undefined {
+  const at = (word + FRAME_DATA) * 4;
+  if (words[word + FRAME_PAYLOAD] < 3 || (bytes[at] & 0xf0) !== 0x90) return undefined;
+  const marker = bytes[at + 1];
+  if ((marker & 0xe0) === 0xa0) return bytes.toString(undefined, at + 2, at + 2 + (marker & 31));
+  return marker === 0xd9 ? bytes.toString(undefined, at + 3, at + 3 + bytes[at + 2]) : undefined;
+}
+
+/** The verb of the call in the frame at `word`, read without decoding it; −1 if it has none. */
+export function peekVerb(words: Int32Array, bytes: Uint8Array, word: number): number {
+  const at = (word + FRAME_DATA) * 4;
+  if (words[word + FRAME_PAYLOAD] < 3 || (bytes[at] & 0xf0) !== 0x90 || bytes[at] < 0x92) return -1;
+  const marker = bytes[at + 1];
+  let next: number;
+  if ((marker & 0xe0) === 0xa0) next = at + 2 + (marker & 31);
+  else if (marker === 0xd9) next = at + 3 + bytes[at + 2];
+  else if (marker === 0xda) next = at + 4 + bytes[at + 2] * 256 + bytes[at + 3];
+  else return -1;
+  return bytes[next] < 0x20 ? bytes[next] : -1;
+}
+
+/** A hash of that name for {@link isNameAt} to confirm, without making a string; −1 unless it is short and ASCII. */
+export function peekHash(words: Int32Array, bytes: Uint8Array, word: number): number {
+  const at = (word + FRAME_DATA) * 4;
+  const marker = bytes[at + 1];
+  if (words[word + FRAME_PAYLOAD] < 3 || (bytes[at] & 0xf0) !== 0x90) return -1;
+  if ((marker & 0xe0) !== 0xa0 && marker !== 0xd9) return -1;
+  const from = marker === 0xd9 ? at + 3 : at + 2;
+  const to = from + (marker === 0xd9 ? bytes[at + 2] : marker & 31);
+  let hash = 0;
+  let bits = 0;
+  for (let i = from; i < to; i++) {
+    bits |= bytes[i];
+    hash = (Math.imul(hash, 257) + bytes[i]) | 0;
+  }
+  return bits < 0x80 ? hash & 0x3fffffff : -1;
+}
+
+/** What {@link peekHash} gives for a call to this name, if it gives anything. */
+export function quickHashOf(name: string): number {
+  let hash = 0;
+  for (let i = 0; i < name.length; i++) hash = (Math.imul(hash, 257) + name.charCodeAt(i)) | 0;
+  return hash & 0x3fffffff;
+}
+
+/** Whether the frame at `word`, which has a {@link peekHash}, is a call to `name`. */
+export function isNameAt(name: string, bytes: Uint8Array, word: number): boolean {
+  const at = (word + FRAME_DATA) * 4;
+  const isLong = bytes[at + 1] === 0xd9;
+  if ((isLong ? bytes[at + 2] : bytes[at + 1] & 31) !== name.length) return false;
+  const from = isLong ? at + 3 : at + 2;
+  for (let i = 0; i < name.length; i++) if (bytes[from + i] !== name.charCodeAt(i)) return false;
+  return true;
+}
+
+/**
+ * The reply for a result. Objects are wrapped, so that no result can be taken for an error. `position` is that of the
+ * action's last event.
+ */
+export function resultReply(result: unknown, position?: number): unknown {
+  if (position !== undefined) return { result, position };
+  return typeof result === "object" && result !== null ? { result } : result;
+}
+
+/** The reply for what an action threw, within `maxBytes`. */
+export function errorReply(thrown: unknown, maxBytes: number): unknown {
+  const room = Math.min(MAX_ERROR_BYTES, maxBytes - 64);
+  return { error: JSON.stringify(describeError(thrown, room)) };
+}
+
+/** The result in the answer to a call. Throws the action's error, or MESH_TIMEOUT. */
+export function resultOf(answer: Answer, [name, action]: Call): unknown {
+  if (answer.state === 1) {
+    const reply = answer.value as { result?: unknown; error?: string } | null;
+    if (typeof reply !== "object" || reply === null) return reply;
+    if (reply.error === undefined) return reply.result;
+    const details = JSON.parse(reply.error);
+    if (details.code !== "MESH_DEADLINE") throw reviveError(details);
+    // The action saw the call's deadline before the caller's own timer did.
+    throw new MeshError("MESH_TIMEOUT", `${name} did not finish ${action} within timeoutMs`);
+  }
+  if (answer.state === -1) throw new UndeliverableError(name, answer.conflict.type);
+  const text = `${name} did not answer ${action} within ${Math.round(answer.waitedMs)} ms (timeoutMs); it may still have run`;
+  throw new MeshError("MESH_TIMEOUT", text);
+}
+
+/** An error of the runtime with the agent's name in place of the address of its row or sector. */
+export function withName(error: unknown, name: string): unknown {
+  if (error instanceof MeshError)
+    error.message = error.message.replace(/^sector-\d\S*/, () => name);
+  return error;
+}

@@ -1,0 +1,36 @@
+/** Calls that the runtime makes of a named agent. They have a number where a user's call has the action's name. */
+import { HEADER_VERB } from "../../thread/names.ts";
+
+/** The second element of such a call, with the elements that follow it. */
+export const Verb = {
+  /** `id, idleMs, action, ...args`: starts a stream, and replies with its first {@link StreamReply}. */
+  OPEN: 1,
+  /** `id`: replies with the next one. */
+  NEXT: 2,
+  /** `id`: cancels a stream. */
+  CLOSE: 3,
+  /** `id`: cancels a stream, unless its caller has come back since this was sent. */
+  EXPIRE: 4,
+  /** Loads the agent without creating it, and replies whether it exists. */
+  LOAD: 5,
+  /**
+   * `listedMs, action, ...args`: an operation for the agents that had their rows at `listedMs[sector]`. Its `CallHeader`
+   * follows the last sector's time, where nodes of earlier releases ignore it.
+   */
+  LISTED: 6,
+  /** `message`: a message for a joined agent that is no call of an action. */
+  MESSAGE: 7,
+  /** `header, action or verb, ...args`: a call with a `CallHeader`. */
+  HEADER: HEADER_VERB as typeof HEADER_VERB,
+} as const;
+
+/** How one step of a generator ended. */
+export const Step = { YIELDED: 0, RETURNED: 1, CANCELLED: 2 } as const;
+
+/** The reply to one step of a stream. */
+export type StreamReply = readonly [step: number, value?: unknown];
+
+/** Refusal of an operation by an agent that got its row after the selection: the selected one was unloaded. */
+export const UNLOADED = "MESH_UNLOADED";
+/** Refusal of an operation or a delegated task by an agent that has been destroyed. */
+export const DESTROYED = "MESH_DESTROYED";

@@ -1,0 +1,259 @@
+/** The handles that `get` returns. */
+
+import type { AskOptions } from "../../api/actor/context.ts";
+import {
+  InvalidOptionError,
+  MeshError,
+  MeshStoppedError,
+  UndeliverableError,
+} from "../../api/actor/errors.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import type { CallOptions, OneWayOptions } from "../../api/named/handle.ts";
+import { displayAs, NOT_ACTIONS } from "../../api/named/handle-display.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
+import { declareTuple } from "../../mailbox/small-writer.ts";
+import type { NameTable } from "../../thread/name-table.ts";
+import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../../thread/names.ts";
+import {
+  type CallHeader,
+  callOf,
+  fieldsOf,
+  withCreate,
+  withKey,
+  withoutHeader,
+} from "./call-header.ts";
+import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
+import { Verb } from "./protocol.ts";
+import { readStream, type StreamOptions, streamNeedsReader } from "./stream-reader.ts";
+
+/** The options of either form of `get`. */
+export type GetOptions = CallOptions | OneWayOptions;
+
+/** Sends the calls of handles: from main, or from one action. `target` is the coordinator of the agent's sector. */
+export interface Caller {
+  ask(target: number, call: Call, options: AskOptions): Promise<Answer>;
+  oneWay(target: number, call: Call, options: Omit<OneWayOptions, "oneWay">): unknown;
+  /** Whether the caller's own mesh has begun to stop. */
+  isStopping?(): boolean;
+  /** Resolves when the subscribers in the caller's process have the agent's events up to `position`. */
+  caughtUp?(agent: string, position: number): Promise<void> | undefined;
+  /** An id that no other stream has. */
+  newId(): string;
+  /** Cancels the streams that have no signal of their own. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+const OPTIONS: readonly string[] = [
+  "timeoutMs",
+  "signal",
+  "priority",
+  "oneWay",
+  "streamIdleMs",
+  "idempotencyKey",
+  "create",
+];
+
+/** Losses of a node that one repeatable call outlasts. */
+const UNCERTAIN_RETRIES = 3;
+
+type StubOptions = StreamOptions & { readonly oneWay?: boolean };
+
+class Stub {
+  readonly #caller: Caller;
+  readonly #name: string;
+  readonly #target: number;
+  readonly #options: StubOptions;
+  readonly #header: CallHeader | undefined;
+
+  constructor(
+    caller: Caller,
+    name: string,
+    target: number,
+    options: StubOptions,
+    header: CallHeader | undefined,
+  ) {
+    this.#header = header;
+    this.#caller = caller;
+    this.#name = name;
+    this.#target = target;
+    this.#options = options;
+  }
+
+  /** A class with a method for each action. A Proxy would cost more than the rest of a call. */
+  static classFor({ name, actions, remote }: KindOutline): typeof Stub {
+    class AgentHandle extends Stub {}
+    if (remote === true) {
+      const method = (action: string) =>
+        function (this: Stub, ...args: unknown[]): unknown {
+          return this.#send([this.#name, action, ...args]);
+        };
+      Object.setPrototypeOf(AgentHandle.prototype, anyActions(method));
+    }
+    for (const action of Object.keys(actions)) {
+      function value(this: Stub, ...args: unknown[]): unknown {
+        return this.#send(callOf(this.#name, this.#header, action, args));
+      }
+      function stream(this: Stub, ...args: unknown[]): unknown {
+        if (this.#options.oneWay === true) throw streamNeedsReader(name, action);
+        const call: Call = [this.#name, action, ...args];
+        return readStream(this.#caller, this.#target, call, this.#header, this.#options);
+      }
+      const method = actions[action].stream ? stream : value;
+      Object.defineProperty(AgentHandle.prototype, action, { value: method, configurable: true });
+    }
+    const { toJSON } = AgentHandle.prototype as { toJSON?: (...args: unknown[]) => unknown };
+    displayAs<Stub>(
+      AgentHandle.prototype,
+      (stub) => (#name in stub ? stub.#name : name),
+      toJSON && ((stub, args) => toJSON.apply(stub, args)),
+    );
+    // A stream runs only when it is read.
+    if (toJSON !== undefined && actions.toJSON.stream)
+      Object.defineProperty(AgentHandle.prototype, "toJSON", { value: toJSON });
+    return AgentHandle;
+  }
+
+  #send(call: Call): unknown {
+    const header = call[1] === Verb.HEADER ? this.#header : undefined;
+    const mayRepeat =
+      typeof header === "object" && (header.idempotencyKey ?? header.ticket) !== undefined;
+    return mayRepeat ? this.#sendUntilCertain(call, UNCERTAIN_RETRIES) : this.#sendOnce(call);
+  }
+
+  /** The agent's next node knows whether the call has run. */
+  #sendUntilCertain(call: Call, retries: number): unknown {
+    const sent = this.#sendOnce(call);
+    if (retries === 0 || !(sent instanceof Promise)) return sent;
+    return sent.catch((error) => {
+      if (error?.code !== "MESH_CALL_UNCERTAIN") throw error;
+      return this.#sendUntilCertain(call, retries - 1);
+    });
+  }
+
+  #resultOf(answer: Answer, call: Call): unknown {
+    const reply = answer.state === 1 ? answer.value : null;
+    if (typeof reply !== "object") return reply;
+    const result = resultOf(answer, withoutHeader(call));
+    const position = (reply as { position?: number } | null)?.position;
+    return position === undefined
+      ? result
+      : (this.#caller.caughtUp?.(this.#name, position)?.then(() => result) ?? result);
+  }
+
+  #sendOnce(call: Call): unknown {
+    declareTuple(call);
+    if (this.#options.oneWay === true)
+      return this.#caller.oneWay(this.#target, call, this.#options);
+    return this.#caller.ask(this.#target, call, this.#options).then(
+      (answer) => this.#resultOf(answer, call),
+      (error) => {
+        const isCutOff =
+          error instanceof UndeliverableError && this.#caller.isStopping?.() === true;
+        throw isCutOff ? new MeshStoppedError() : withName(error, call[0]);
+      },
+    );
+  }
+}
+
+/** An object with a method for any action: only a device knows its own. */
+export function anyActions(methodOf: (action: string) => unknown, target: object = {}): object {
+  return new Proxy(target, {
+    get: (plain, action) =>
+      typeof action === "string" && !NOT_ACTIONS.includes(action)
+        ? methodOf(action)
+        : Reflect.get(plain, action),
+  });
+}
+
+/** A reader of a stream may itself be waiting for the model, so it gets as long as a call. */
+function defaultsOf({ timeoutMs }: KindOutline): StubOptions {
+  if (timeoutMs === undefined) return { timeoutMs: CALL_TIMEOUT_MS };
+  return { timeoutMs, streamIdleMs: timeoutMs };
+}
+
+function withDefaults(options: GetOptions | undefined, defaults: StubOptions): StubOptions {
+  if (options === undefined) return defaults;
+  if (typeof options !== "object" || options === null)
+    throw new InvalidOptionError("options", options, `an object with ${OPTIONS.join(", ")}`);
+  for (const field in options)
+    if (field !== "oneWay" && !OPTIONS.includes(field))
+      throw new InvalidOptionError("options", field, `one of ${OPTIONS.join(", ")}`);
+  const { timeoutMs = defaults.timeoutMs as number, oneWay = false } = options as CallOptions;
+  if (typeof oneWay !== "boolean") throw new InvalidOptionError("oneWay", oneWay, "true or false");
+  return oneWay ? options : { ...defaults, ...options, timeoutMs };
+}
+
+interface StubKind {
+  readonly Handle: typeof Stub;
+  readonly defaults: StubOptions;
+  readonly isRemote: boolean;
+  readonly prefix: string;
+  readonly prefixHash: number;
+}
+
+/** Makes the handles of one thread. */
+export class Stubs {
+  readonly #kinds = new Map<string, StubKind>();
+  readonly #topology: Topology;
+  readonly #table: NameTable;
+
+  constructor(outline: readonly KindOutline[], topology: Topology, table: NameTable) {
+    this.#table = table;
+    this.#topology = topology;
+    for (const kind of outline) {
+      const prefix = `${kind.name}:`;
+      this.#kinds.set(kind.name, {
+        Handle: Stub.classFor(kind),
+        defaults: defaultsOf(kind),
+        isRemote: kind.remote === true,
+        prefix,
+        prefixHash: hashPrefix(prefix),
+      });
+    }
+  }
+
+  /** A handle of `kind:key`. Throws MESH_UNKNOWN_KIND, and InvalidOptionError for a key or option. */
+  get(
+    caller: Caller,
+    kind: string,
+    key: string,
+    options?: GetOptions,
+    origin?: CallHeader,
+  ): object {
+    const found = this.#kinds.get(kind);
+    if (found === undefined) throw unknownKind(kind, this.#kinds.keys());
+    checkKey(key);
+    const { coordinatorBase, sectors } = this.#topology;
+    const target = coordinatorBase + sectorOfHash(hashOf(key, found.prefixHash), sectors);
+    const settings = withDefaults(options, found.defaults);
+    const once = options?.idempotencyKey;
+    if (once !== undefined && found.isRemote)
+      throw new InvalidOptionError("idempotencyKey", once, "none: a device stores no results");
+    // Calls that version 0.1.0 could make must work on its nodes too.
+    const isPlain =
+      origin !== undefined && this.#table.hasOldPeers && fieldsOf(origin).address !== undefined;
+    let header = once !== undefined ? withKey(origin, once) : isPlain ? undefined : origin;
+    if (options?.create !== undefined) header = withCreate(header, options.create);
+    return new found.Handle(caller, found.prefix + key, target, settings, header);
+  }
+}
+
+/** The error for a kind that the module does not export. */
+export function unknownKind(kind: unknown, known: Iterable<string>): MeshError {
+  const got = typeof kind === "string" ? JSON.stringify(kind) : "a kind that it does not export";
+  const text = `kind: expected one that the kinds' module exports (${[...known].join(", ")}), got ${got}`;
+  return new MeshError("MESH_UNKNOWN_KIND", text);
+}
+
+/** The error for an action that a kind does not have. */
+export function unknownAction({ name, actions }: KindOutline, action: unknown): MeshError {
+  const text = `action: expected one of ${name} (${Object.keys(actions).join(", ")}), got ${JSON.stringify(action)}`;
+  return new MeshError("MESH_UNKNOWN_ACTION", text);
+}
+
+/** The error for an event that a kind does not declare. */
+export function unknownEvent({ name, events = [] }: KindOutline, event: unknown): MeshError {
+  const text = `event: expected one in the \`events\` of ${name} (${events.join(", ")}), got ${JSON.stringify(event)}`;
+  return new MeshError("MESH_UNKNOWN_EVENT", text);
+}

@@ -1,0 +1,176 @@
+/** Builds the result of `all`, by key, from that of its operation, which is by row. */
+import { inspect } from "node:util";
+import type { GatherResult, SkipReason } from "../../api/mesh/operation-api.ts";
+import type { AllOutcome, AllResult, AllSkipReason } from "../../api/named/all.ts";
+import {
+  decideQuorum,
+  type QuorumDecision,
+  type QuorumThresholds,
+} from "../../coordination/planning/quorum.ts";
+import { ROW_ACT_ERROR, ROW_FLOATS } from "../../mailbox/operation-frame.ts";
+import type { AgentValues } from "../../operations/orchestrator/agent-values.ts";
+import { summarizeErrors } from "../../operations/orchestrator/error-summary.ts";
+import type { Gather, SectorShare } from "../../operations/orchestrator/gather.ts";
+import type { Skip } from "../../operations/orchestrator/skips.ts";
+import { ProgressMap } from "../../operations/sector/sector-progress.ts";
+import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
+import type { Roster } from "./roster.ts";
+
+/** Outcomes by key. */
+export type Outcomes = Map<string, AllOutcome<unknown>>;
+
+const NO_AGENTS: QuorumDecision = Object.freeze({
+  ...{ achieved: true, decision: "PROCEED", confidence: 1 },
+  ...{ readyCount: 0, conflictCount: 0, transitCount: 0 },
+} as const);
+
+/** The outcomes of the agents that an operation was for. Nothing is built for a ready agent until it is read. */
+export class RowOutcomes {
+  readonly #roster: Roster;
+  readonly #gather: Gather;
+  readonly #values: AgentValues;
+  /** Of the agents that are not ready, by row; undefined for one that turned out to be destroyed. */
+  readonly #others = new Map<number, AllOutcome<unknown> | undefined>();
+
+  /** `gather` has ended, and has gathered answers. */
+  constructor(roster: Roster, gather: Gather, skips: readonly Skip[]) {
+    this.#roster = roster;
+    this.#gather = gather;
+    this.#values = gather.values as AgentValues;
+    const isAllReady = this.#values.size === roster.size && gather.counts.failed === 0;
+    if (isAllReady && skips.length === 0) return;
+    const reasons = new Map(skips.map(({ agent, reason }) => [agent, reason]));
+    for (const [sector, { rows }] of roster.sectors.entries()) {
+      const share = gather.shares.get(sector);
+      for (const row of rows) this.#classify(row, share, reasons.get(row));
+    }
+  }
+
+  /** Number of agents that are ready. */
+  get ready(): number {
+    return this.#roster.size - this.#others.size;
+  }
+
+  /** The outcomes of the rest. */
+  get others(): Iterable<AllOutcome<unknown> | undefined> {
+    return this.#others.values();
+  }
+
+  #classify(row: number, share: SectorShare | undefined, reason: SkipReason | undefined): void {
+    const has = (map: number): boolean => share?.has(map, row % share.agents) === true;
+    const refusal = has(ProgressMap.FAILED) ? this.#gather.refusals.get(row) : undefined;
+    const others = this.#others;
+    if (refusal?.code === DESTROYED) others.set(row, undefined);
+    // An empty row counts as a stopped agent.
+    else if (refusal?.code === UNLOADED || reason === "stopped")
+      others.set(row, { status: "skipped", reason: "unloaded" });
+    else if (reason !== undefined) others.set(row, { status: "skipped", reason });
+    else if (refusal !== undefined) others.set(row, { status: "failed", error: refusal });
+    // A READY agent without a value is prepared, but has not finished the action.
+    else if (!this.#values.has(row)) {
+      const message = "the agent crashed or could not be given the call";
+      others.set(
+        row,
+        has(ProgressMap.FAILED) || has(ProgressMap.CONFLICT)
+          ? { status: "failed", error: { code: "MESH_AGENT_FAILED", message } }
+          : { status: "transit" },
+      );
+    }
+  }
+
+  /** Adds the results of the agents that are ready, by key. */
+  addValues(values: Map<string, unknown>): void {
+    const others = this.#others;
+    this.#roster.forEach((row, key) => {
+      if (others.size === 0 || !others.has(row)) values.set(key, this.#values.get(row));
+    });
+  }
+
+  /** Adds all outcomes, by key. */
+  addOutcomes(outcomes: Outcomes): void {
+    const { shares, plan } = this.#gather;
+    for (const [sector, { rows, keys }] of this.#roster.sectors.entries()) {
+      const share = shares.get(sector);
+      const times = plan.arrivalMs > 0 ? share?.rows : undefined;
+      // Timing rows are by place among the agents addressed.
+      let place = 0;
+      for (const [i, row] of rows.entries()) {
+        const isAddressed = share?.addresses(row % share.agents) === true;
+        const lateMs = isAddressed ? times?.[place++ * ROW_FLOATS + ROW_ACT_ERROR] : undefined;
+        const outcome = this.#others.has(row) ? this.#others.get(row) : this.#readyAt(row, lateMs);
+        if (outcome !== undefined) outcomes.set(keys[i], outcome);
+      }
+    }
+  }
+
+  #readyAt(row: number, lateMs = Number.NaN): AllOutcome<unknown> {
+    const value = this.#values.get(row);
+    return Number.isNaN(lateMs) ? { status: "ready", value } : { status: "ready", value, lateMs };
+  }
+}
+
+/**
+ * Counts the outcomes and decides the quorum. `unsent` has the agents that the operation was not for.
+ * `rows` and `operation` are undefined if there was no agent to send to.
+ */
+export function allResult(
+  unsent: Outcomes,
+  rows: RowOutcomes | undefined,
+  operation: GatherResult | undefined,
+  thresholds: QuorumThresholds,
+  elapsedMs: number,
+): AllResult<unknown> {
+  const counts = { ready: rows?.ready ?? 0, failed: 0, transit: 0, skipped: 0 };
+  const skippedBy: Partial<Record<AllSkipReason, number>> = {};
+  for (const outcome of [...unsent.values(), ...(rows?.others ?? [])]) {
+    if (outcome !== undefined) counts[outcome.status]++;
+    if (outcome?.status === "skipped")
+      skippedBy[outcome.reason] = (skippedBy[outcome.reason] ?? 0) + 1;
+  }
+  const selected = counts.ready + counts.failed + counts.transit + counts.skipped;
+  const addressed = Math.max(1, selected - counts.skipped);
+  const quorum =
+    selected === 0
+      ? NO_AGENTS
+      : decideQuorum(
+          {
+            addressed,
+            ready: counts.ready,
+            conflict: 0,
+            failed: counts.failed,
+            skipped: counts.skipped,
+          },
+          thresholds,
+        );
+  let values: Map<string, unknown> | undefined;
+  let outcomes: Outcomes | undefined;
+  let acting: AllResult<unknown>["acting"] | undefined;
+  const result: AllResult<unknown> = {
+    status: quorum.achieved ? "SUCCESS" : "PARTIAL",
+    coverage: selected === 0 ? 1 : counts.ready / selected,
+    quorum,
+    get values() {
+      if (values !== undefined) return values;
+      values = new Map();
+      for (const [key, outcome] of unsent)
+        if (outcome.status === "ready") values.set(key, outcome.value);
+      rows?.addValues(values);
+      return values;
+    },
+    get outcomes() {
+      if (outcomes !== undefined) return outcomes;
+      outcomes = unsent;
+      rows?.addOutcomes(outcomes);
+      return outcomes;
+    },
+    ...{ selected, ...counts, skippedBy, elapsedMs },
+    operationId: operation?.operationId,
+    arrivalMs: operation?.arrivalMs,
+    get acting() {
+      acting ??= operation?.acting ?? summarizeErrors(new Float64Array(0), 0);
+      return acting;
+    },
+  };
+  // Otherwise `console.log` would print `[Getter]`.
+  return Object.defineProperty(result, inspect.custom, { value: () => ({ ...result }) });
+}

@@ -1,0 +1,91 @@
+/** The handles of `all`, `every` and `delegate`, and the requests that their calls become. Only main can carry those out. */
+
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { CallOrigin } from "../../api/named/client-port.ts";
+import { AnonymousHandle, displayAs } from "../../api/named/handle-display.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import { streamNeedsReader } from "../calls/stream-reader.ts";
+import { anyActions } from "../calls/stubs.ts";
+
+type Verb = "all" | "every" | "delegate";
+
+const OPTIONS: Readonly<Record<Verb, readonly string[]>> = {
+  all: "at where stored quorum quorumOf windowMs timeoutMs readyBy priority signal forecast".split(
+    " ",
+  ),
+  every: "quorum quorumOf windowMs readyBy priority signal onTick onOverrun onError".split(" "),
+  delegate: "timeoutMs signal priority idempotent".split(" "),
+};
+const BOOLEANS: readonly string[] = ["stored", "forecast", "idempotent"];
+const CALLBACKS: readonly string[] = ["onTick", "onOverrun", "onError"];
+
+/** What makes a call of `all` one tick of `every`. */
+export interface TickCall {
+  /** T, ms of the mesh clock. */
+  readonly dueMs: number;
+  /** Whether the agent in a row has not finished an earlier tick, and is left out. */
+  isBehind(row: number): boolean;
+  /** Gets the keys of those agents, if there are any. */
+  onBehind(keys: readonly string[]): void;
+  /** Called when the tick is sent, with a test for the rows that have yet to finish it. */
+  onScatter(isPending: (row: number) => boolean): void;
+}
+
+/** A call of all agents of a kind, or of the best one. */
+export interface GroupCall {
+  readonly verb: "all" | "delegate";
+  readonly kind: string;
+  readonly action: string;
+  readonly args: readonly unknown[];
+  readonly options: { readonly signal?: AbortSignal };
+  /** The calling agent. It is left out, because it cannot take a turn while it waits. */
+  readonly caller?: string;
+  /** The client or device that calls. */
+  readonly origin?: CallOrigin;
+  readonly tick?: TickCall;
+}
+
+/** `mesh.delegate` on behalf of an agent. */
+export interface TaskCall {
+  readonly verb: "task";
+  readonly task: unknown;
+  readonly options: { readonly signal?: AbortSignal };
+}
+
+/** A handle with a method for each action. Throws InvalidOptionError for an unknown option. */
+export function groupHandle(
+  verb: Verb,
+  { name: kind, actions, remote, timeoutMs }: KindOutline,
+  options: object = {},
+  send: (call: GroupCall) => unknown,
+): object {
+  const known = OPTIONS[verb].join(", ");
+  if (typeof options !== "object" || options === null)
+    throw new InvalidOptionError("options", options, `an object with ${known}`);
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  for (const [field, value] of given) {
+    if (!OPTIONS[verb].includes(field))
+      throw new InvalidOptionError("options", field, `one of ${known}`);
+    if (BOOLEANS.includes(field) && typeof value !== "boolean")
+      throw new InvalidOptionError(field, value, "true or false");
+    if (CALLBACKS.includes(field) && typeof value !== "function")
+      throw new InvalidOptionError(field, value, "a function");
+  }
+  const own = Object.fromEntries(given);
+  // With a T, the time after it is limited by `windowMs`.
+  const hasT = verb === "every" || (own.at ?? "now") !== "now";
+  if (!hasT && timeoutMs !== undefined) own.timeoutMs ??= timeoutMs;
+  const call = (action: string, args: unknown[]): unknown => {
+    if (remote !== true && actions[action].stream) throw streamNeedsReader(kind, action);
+    return send({ verb: verb === "every" ? "all" : verb, kind, action, args, options: own });
+  };
+  const method = (action: string): ((...args: unknown[]) => unknown) =>
+    verb === "every" ? (...args) => call(action, args) : async (...args) => call(action, args);
+  const methods = Object.fromEntries(Object.keys(actions).map((each) => [each, method(each)]));
+  const handle = displayAs(
+    Object.assign(new AnonymousHandle(), methods),
+    () => `${kind}:*`,
+    methods.toJSON && ((_, args) => methods.toJSON(...args)),
+  );
+  return remote === true ? anyActions(method, handle) : handle;
+}

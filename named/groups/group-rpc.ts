@@ -1,0 +1,60 @@
+/** Carries `ctx.all` and `ctx.delegate` from a worker to main, with their errors and aborts. */
+import { describeError, type ErrorDetails, reviveError } from "../../api/actor/error-details.ts";
+import type { GroupCall, TaskCall } from "./group-calls.ts";
+
+type Call = GroupCall | TaskCall;
+type Reply = { readonly value?: unknown; readonly error?: ErrorDetails };
+
+/** A call under an id, or without `call` the abort of the one with that id. */
+export interface GroupRequest {
+  readonly id: string;
+  readonly call?: Call;
+}
+
+/** The worker's end, over a function that calls {@link GroupServer.serve}. Rejects with the reason of an abort. */
+export async function callMain(
+  send: (request: GroupRequest) => Promise<unknown>,
+  id: string,
+  call: Call,
+): Promise<unknown> {
+  const { signal, ...options } = call.options;
+  const abort = (): unknown => send({ id }).catch(() => {});
+  signal?.throwIfAborted();
+  signal?.addEventListener("abort", abort, { once: true });
+  try {
+    const { value, error } = (await send({ id, call: { ...call, options } })) as Reply;
+    if (error === undefined) return value;
+    signal?.throwIfAborted();
+    throw reviveError(error);
+  } finally {
+    signal?.removeEventListener("abort", abort);
+  }
+}
+
+/** Main's end. */
+export class GroupServer {
+  readonly #run: (call: Call) => Promise<unknown>;
+  readonly #running = new Map<string, AbortController>();
+
+  constructor(run: (call: Call) => Promise<unknown>) {
+    this.#run = run;
+  }
+
+  /** Never rejects: an error is part of the reply. */
+  async serve({ id, call }: GroupRequest): Promise<Reply> {
+    if (call === undefined) {
+      this.#running.get(id)?.abort();
+      return {};
+    }
+    const controller = new AbortController();
+    this.#running.set(id, controller);
+    try {
+      const options = { ...call.options, signal: controller.signal };
+      return { value: await this.#run({ ...call, options }) };
+    } catch (error) {
+      return { error: describeError(error) };
+    } finally {
+      this.#running.delete(id);
+    }
+  }
+}

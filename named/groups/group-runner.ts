@@ -1,0 +1,311 @@
+import { describeError } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import type { Forecast, GatherOptions, Operation } from "../../api/mesh/operation-api.ts";
+import type { AllForecastOptions, AllOptions, AllResult } from "../../api/named/all.ts";
+import type { FindOptions, Match } from "../../api/named/queries.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import {
+  planGather,
+  planOperation,
+  type ScatterOptions,
+} from "../../operations/orchestrator/operation-plan.ts";
+import { RowSelection } from "../../operations/orchestrator/selection.ts";
+import { hashOf, keyOfName, kindOfName, sectorOfHash } from "../../thread/names.ts";
+import { callOf } from "../calls/call-header.ts";
+import { CALL_TIMEOUT_MS, type Call, resultOf } from "../calls/calls.ts";
+import { Verb } from "../calls/protocol.ts";
+import type { NamedMain } from "../main.ts";
+import type { AgentStore } from "../stores/store.ts";
+import { allResult, type Outcomes, RowOutcomes } from "./all-result.ts";
+import type { GroupCall, TaskCall, TickCall } from "./group-calls.ts";
+import type { KindSelections } from "./kind-selections.ts";
+import { callMatches } from "./matched-calls.ts";
+import { Roster } from "./roster.ts";
+
+const QUORUM = 0.95;
+/** Longer than for other operations: an agent that has not begun by its end never runs the action. */
+export const WINDOW_MS = 5000;
+/** With less time than this, a T could pass while its operation is planned, ms. */
+const LEAST_LEAD_MS = 1;
+/** Names in one page of the store, which are also loaded together. */
+const PAGE = 1000;
+/** How long `stored` keeps a kind loaded if its caller dies, ms. */
+const LEASE_MS = 120_000;
+
+const OFFLINE = Object.freeze({ status: "skipped", reason: "offline" } as const);
+const OVERRUN = Object.freeze({ status: "skipped", reason: "overrun" } as const);
+
+type Find = (kind: string, where: unknown, options: FindOptions) => AsyncIterable<Match>;
+
+/** Carries out `all` as a scatter-gather and `delegate` as a delegation, on main. */
+export class GroupRunner {
+  readonly #main: NamedMain;
+  readonly #store: AgentStore;
+  readonly #selections: KindSelections;
+  readonly #find: Find;
+  readonly #newId: () => string;
+
+  constructor(
+    main: NamedMain,
+    store: AgentStore,
+    selections: KindSelections,
+    newId: () => string,
+    find: Find,
+  ) {
+    this.#find = find;
+    this.#main = main;
+    this.#store = store;
+    this.#selections = selections;
+    this.#newId = newId;
+  }
+
+  run(call: GroupCall | TaskCall): Promise<unknown> {
+    if (call.verb === "task") return this.#main.ingress.delegate(call.task, call.options);
+    return call.verb === "all" ? this.#all(call) : this.#delegate(call);
+  }
+
+  async #all(call: GroupCall): Promise<unknown> {
+    const { kind, caller, tick } = call;
+    const options = call.options as AllOptions | AllForecastOptions;
+    const startedMs = this.#nowMs();
+    // Checked now, so that a wrong option loads no agent and is reported for a kind without agents too.
+    checkAllOptions(options, startedMs);
+    const hasT = tick !== undefined || (options.at ?? "now") !== "now";
+    options.signal?.throwIfAborted();
+    const isRemote = this.#selections.isRemote(kind);
+    const keys = options.where === undefined ? undefined : await this.#keysOf(kind, options);
+    if (keys !== undefined && !isRemote && !hasT && options.forecast !== true) {
+      const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
+      const outcomes = await callMatches(this.#main, call, keys);
+      return allResult(outcomes, undefined, undefined, thresholds, this.#nowMs() - startedMs);
+    }
+    const isMeant = (name: string): boolean => keys?.has(keyOfName(name)) !== false;
+    // With `where`, other agents of the kind must be able to give up their rows until the matches are loaded.
+    if (keys !== undefined && !isRemote)
+      await this.#load(
+        await this.#inactive(kind, new Roster(kind, [], []), keys),
+        new Map(),
+        options,
+      );
+    const lease =
+      (options.stored === true || keys !== undefined) && !isRemote
+        ? { id: this.#newId(), ms: LEASE_MS }
+        : undefined;
+    const outcomes: Outcomes = new Map();
+    try {
+      // With the lease first, every agent is in this roster or already in the store.
+      const fleet = isRemote
+        ? await this.#selections.devices(kind, (name) => hasT && isMeant(name))
+        : undefined;
+      let roster = fleet?.roster ?? (await this.#selections.roster(kind, lease));
+      for (const name of fleet?.offline.filter(isMeant) ?? [])
+        outcomes.set(keyOfName(name), OFFLINE);
+      if (lease !== undefined) {
+        await this.#load(await this.#inactive(kind, roster, keys), outcomes, options);
+        roster = await this.#selections.roster(kind, lease);
+        roster.forEach((_, key) => void outcomes.delete(key));
+      }
+      roster = withoutCaller(roster, caller);
+      if (keys !== undefined) roster = roster.without((_, key) => !keys.has(key));
+      if (tick !== undefined) roster = withoutBehind(roster, tick, outcomes);
+      if (options.forecast === true) return await this.#forecast(call, roster);
+      return await this.#scatter(call, roster, outcomes, startedMs);
+    } finally {
+      if (lease !== undefined) this.#selections.roster(kind, { ...lease, ms: 0 }).catch(() => {});
+    }
+  }
+
+  async #keysOf(
+    kind: string,
+    { where, signal }: Omit<AllOptions, "forecast">,
+  ): Promise<Set<string>> {
+    const keys = new Set<string>();
+    for await (const { key } of this.#find(kind, where, signal ? { signal } : {})) keys.add(key);
+    return keys;
+  }
+
+  /** The stored agents, or those of `keys`, that are not active. Throws MESH_TOO_MANY_AGENTS if a sector has too few rows for its agents. */
+  async #inactive(
+    kind: string,
+    roster: Roster,
+    keys: ReadonlySet<string> | undefined,
+  ): Promise<string[]> {
+    const { sectors, named } = this.#main.thread.view.topology;
+    const active = new Set(roster.names().values());
+    const needed = new Int32Array(sectors);
+    const count = (name: string): void => {
+      if (++needed[sectorOfHash(hashOf(name), sectors)] <= named / sectors) return;
+      const text = `stored: the agents of ${kind} cannot all be active at once; raise maxActive, or call them one by one`;
+      throw new MeshError("MESH_TOO_MANY_AGENTS", text);
+    };
+    for (const name of active) count(name);
+    const inactive: string[] = [];
+    let page: readonly string[] = [];
+    do {
+      page = keys
+        ? Array.from(keys, (key) => `${kind}:${key}`)
+        : await this.#store.names(kind, page.at(-1), PAGE);
+      for (const name of page) {
+        if (active.has(name)) continue;
+        count(name);
+        inactive.push(name);
+      }
+    } while (keys === undefined && page.length === PAGE);
+    return inactive;
+  }
+
+  /** Gives each agent the outcome that it has unless the operation reaches it. */
+  async #load(
+    names: string[],
+    outcomes: Outcomes,
+    given: Pick<AllOptions, "signal" | "priority">,
+  ): Promise<void> {
+    const { topology } = this.#main.thread.view;
+    const { signal, priority = 1 } = given;
+    const load = async (name: string): Promise<void> => {
+      const target = coordinatorOf(topology, sectorOfHash(hashOf(name), topology.sectors));
+      const options = { priority, timeoutMs: CALL_TIMEOUT_MS };
+      try {
+        const answer = await this.#main.ingress.ask(target, [name, Verb.LOAD], options);
+        const exists = resultOf(answer as Answer, [name, "a request to load it"]);
+        if (exists === true)
+          outcomes.set(keyOfName(name), { status: "skipped", reason: "unloaded" });
+      } catch (thrown) {
+        const { code, name: type, message } = describeError(thrown);
+        const error = { code: String(code ?? type), message };
+        outcomes.set(keyOfName(name), { status: "failed", error });
+      }
+    };
+    for (let from = 0; from < names.length; from += PAGE) {
+      await Promise.all(names.slice(from, from + PAGE).map(load));
+      signal?.throwIfAborted();
+    }
+  }
+
+  async #scatter(
+    { kind, action, args, options, tick, caller, origin }: GroupCall,
+    roster: Roster,
+    outcomes: Outcomes,
+    startedMs: number,
+  ): Promise<AllResult<unknown>> {
+    const [operation, settings] = settingsOf(
+      tick ? dueIn(tick.dueMs - this.#nowMs(), options) : options,
+    );
+    let rows: RowOutcomes | undefined;
+    const gather: ScatterOptions = {
+      ...settings,
+      ...(tick && { onScatter: tick.onScatter }),
+      select: selectionOf(roster),
+      call: { kind, action },
+      onGathered: (ended, skips) => {
+        rows = new RowOutcomes(roster, ended, skips);
+      },
+    };
+    const header = origin ?? caller;
+    const listed = header === undefined ? roster.listedMs : [...roster.listedMs, header];
+    const payload: Call = [kind, Verb.LISTED, listed, action, ...args];
+    const result =
+      roster.size === 0
+        ? undefined
+        : await this.#main.ingress
+            .scatterGather({ ...operation, payload }, gather)
+            .catch((error) => {
+              // A fleet that is offline is a result, as a part of it is.
+              if (error?.skippedBy?.offline !== roster.size) throw error;
+              return undefined;
+            });
+    const { thresholds } = planGather(gather, QUORUM);
+    return allResult(outcomes, rows, result, thresholds, this.#nowMs() - startedMs);
+  }
+
+  async #forecast({ kind, action, options }: GroupCall, roster: Roster): Promise<Forecast> {
+    const { topology } = this.#main.thread.view;
+    const [operation, gather] = settingsOf(options);
+    if (roster.size === 0)
+      throw new MeshError("MESH_NOBODY", `forecast: ${kind} has no active agent`);
+    const forecast = await this.#main.orchestrator.forecast(
+      { ...operation, payload: [kind, action] },
+      { ...gather, select: selectionOf(roster) },
+    );
+    const names = roster.names();
+    const skips = forecast.skips.map((skip) => ({
+      ...skip,
+      address: names.get(indexOfAddress(topology, skip.address)) as string,
+    }));
+    return { ...forecast, skips };
+  }
+
+  async #delegate({ kind, action, args, options, caller }: GroupCall): Promise<unknown> {
+    const { topology } = this.#main.thread.view;
+    const roster = withoutCaller(await this.#selections.roster(kind), caller);
+    if (roster.size === 0) {
+      const text = `delegate: ${kind} has no active agent besides the caller; call some first, and give the kind a long idleMs`;
+      throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
+    }
+    const isPlain = this.#selections.isRemote(kind) || this.#main.thread.view.names?.hasOldPeers;
+    const task = callOf(kind, isPlain ? undefined : caller, action, args);
+    const { agent, answer } = await this.#main.ingress.delegate(task, {
+      timeoutMs: CALL_TIMEOUT_MS,
+      ...options,
+      to: selectionOf(roster),
+    });
+    return resultOf(answer, [roster.nameAt(indexOfAddress(topology, agent)) ?? kind, action]);
+  }
+
+  #nowMs(): number {
+    return this.#main.thread.ports.clock.nowMs();
+  }
+}
+
+/** Throws InvalidOptionError if an option of `all` has a wrong value. */
+export function checkAllOptions(options: Omit<AllOptions, "forecast">, nowMs: number): void {
+  const [operation, gather] = settingsOf(options);
+  planOperation(operation, nowMs);
+  planGather(gather, QUORUM);
+}
+
+/** The options of a tick. Its T is a delay, so that it does not follow the wall clock. A late tick runs at once. */
+function dueIn(leftMs: number, options: AllOptions): AllOptions {
+  if (leftMs >= LEAST_LEAD_MS) return { ...options, at: `in ${leftMs.toFixed(3)}ms` };
+  return { ...options, timeoutMs: options.windowMs ?? WINDOW_MS };
+}
+
+function selectionOf(roster: Roster): RowSelection {
+  return new RowSelection(`${roster.kind}:*`, roster.rows());
+}
+
+function withoutCaller(roster: Roster, caller: string | undefined): Roster {
+  if (caller === undefined || kindOfName(caller) !== roster.kind) return roster;
+  const own = keyOfName(caller);
+  return roster.without((_, key) => key === own);
+}
+
+/** Moves the agents that have not finished an earlier tick from the roster to the outcomes. */
+function withoutBehind(roster: Roster, tick: TickCall, outcomes: Outcomes): Roster {
+  const keys: string[] = [];
+  const rest = roster.without((row, key) => {
+    if (!tick.isBehind(row)) return false;
+    keys.push(key);
+    outcomes.set(key, OVERRUN);
+    return true;
+  });
+  if (keys.length > 0) tick.onBehind(keys);
+  return rest;
+}
+
+/** The options of `all` as those of a scatter-gather, which still lacks its payload and selection. */
+function settingsOf(options: Omit<AllOptions, "forecast">): [Operation, GatherOptions] {
+  const { at = "now", readyBy = 0.95, priority = 1, quorum = QUORUM, quorumOf, signal } = options;
+  const { windowMs = WINDOW_MS, timeoutMs = at === "now" ? CALL_TIMEOUT_MS : undefined } = options;
+  return [
+    { payload: undefined, at, readyBy, priority },
+    {
+      ...{ quorum, windowMs, answers: true },
+      ...(quorumOf !== undefined && { quorumOf }),
+      ...(timeoutMs !== undefined && { timeoutMs }),
+      ...(signal !== undefined && { signal }),
+    },
+  ];
+}

@@ -1,0 +1,203 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import type { NamedSelections } from "../../operations/orchestrator/selection.ts";
+import type { ListNamedRequest, ListUnreachedRequest } from "../../thread/control-requests.ts";
+import type { NameTable } from "../../thread/name-table.ts";
+import { hashOf, keyOfName, kindOfName, sectorOfHash } from "../../thread/names.ts";
+import type { NamedMain } from "../main.ts";
+import { fittingNames, KindRows, type Listed, type Listing } from "./listing.ts";
+import { Roster } from "./roster.ts";
+
+/** Time that a sector gets to list its agents, ms. */
+const LIST_MS = 5000;
+/** Time that it gets to give rows to offline devices, ms. The operation can do without them. */
+const LOAD_MS = 1000;
+
+/** The devices of a remote kind that have keys, by name. */
+export interface Enrolment {
+  readonly valid: ReadonlySet<string>;
+  /** Revoked or forgotten. Their rows may outlast their keys. */
+  readonly removed: ReadonlySet<string>;
+}
+
+/** The enrolled devices of a kind. */
+export interface Fleet {
+  readonly roster: Roster;
+  /** The names of those that have no row, and so are offline. */
+  readonly offline: readonly string[];
+}
+
+/** Finds the rows of named agents for operations and delegations, and resolves `kind:*` and `kind:key`. */
+export class KindSelections implements NamedSelections {
+  readonly #main: NamedMain;
+  readonly #rows: KindRows;
+  readonly #kinds: () => readonly KindOutline[];
+  /** By kind, its latest roster. Only the rows on other nodes are used. */
+  readonly #rosters = new Map<string, Roster>();
+  /** By remote kind, as of its latest selection. */
+  readonly #removed = new Map<string, ReadonlySet<string>>();
+  /** The devices without rows, as of a roster. An enrolment is a new object after each change. */
+  readonly #offline = new WeakMap<Enrolment, { roster: Roster; names: string[] }>();
+  /** Set in a mesh with remote kinds. */
+  enrolmentOf: ((kind: string) => Promise<Enrolment>) | undefined;
+
+  constructor(main: NamedMain, table: NameTable, kinds: () => readonly KindOutline[]) {
+    this.#main = main;
+    this.#rows = new KindRows(table, main.thread.view.topology, main.thread.ports.clock);
+    this.#kinds = kinds;
+  }
+
+  rowsOf(selection: string, isLocal: boolean): Int32Array | undefined {
+    const kind = this.#kindIn(selection);
+    if (kind === undefined) return undefined;
+    const wanted = keyOfName(selection);
+    const removed = this.#removed.get(kind);
+    const isMeant = (key: string): boolean =>
+      wanted === "*" ? removed?.has(`${kind}:${key}`) !== true : key === wanted;
+    const rows: number[] = [];
+    const elsewhere = isLocal ? undefined : this.#rosters.get(kind);
+    for (const sector of this.#sectors()) {
+      const agents = this.#isHere(sector)
+        ? this.#listHere(sector, kind).agents
+        : elsewhere?.sectors[sector];
+      if (agents !== undefined)
+        for (const [i, key] of agents.keys.entries()) if (isMeant(key)) rows.push(agents.rows[i]);
+    }
+    return Int32Array.from(rows);
+  }
+
+  refresh(selection: string): Promise<void> | undefined {
+    const kind = this.#kindIn(selection);
+    if (kind === undefined) return undefined;
+    const isLocal = this.#sectors().every((sector) => this.#isHere(sector));
+    if (isLocal && !this.isRemote(kind)) return undefined;
+    const isMeant = (name: string): boolean => keyOfName(selection) === "*" || name === selection;
+    const listed = this.isRemote(kind)
+      ? this.devices(kind, isMeant).then(({ roster }) => roster)
+      : this.roster(kind);
+    return listed.then((roster) => {
+      this.#rosters.set(kind, roster);
+    });
+  }
+
+  /**
+   * Lists a kind. With a `lease`, no agent of it is unloaded until the lease ends. Rejects with MESH_SECTOR_SILENT if
+   * a sector does not answer, because its agents could not even be counted.
+   */
+  async roster(kind: string, lease?: ListNamedRequest["lease"]): Promise<Roster> {
+    const listings = await Promise.all(
+      this.#sectors().map((sector) =>
+        lease === undefined && this.#isHere(sector)
+          ? this.#listHere(sector, kind)
+          : this.#listThere({ verb: "list-named", kind, sector, from: 0, ...(lease && { lease }) }),
+      ),
+    );
+    return new Roster(
+      kind,
+      listings.map(({ agents }) => agents),
+      listings.map(({ listedMs }) => listedMs),
+    );
+  }
+
+  /** Whether the kind's agents are devices. */
+  isRemote(kind: string): boolean {
+    return this.#kinds().some(({ name, remote }) => name === kind && remote === true);
+  }
+
+  /**
+   * Lists a remote kind with all its enrolled devices. Offline ones that `needsRow` get one if their sector can spare
+   * it, so that they take part if they return. Rejects like {@link roster}, and with MESH_STORE.
+   */
+  async devices(kind: string, needsRow: (name: string) => boolean): Promise<Fleet> {
+    const enrolment = await this.enrolmentOf?.(kind);
+    let roster = await this.roster(kind);
+    if (enrolment === undefined) return { roster, offline: [] };
+    const withoutRow = (active: Roster): string[] => {
+      const last = this.#offline.get(enrolment);
+      if (last?.roster.sectors.every((each, i) => each === active.sectors[i])) return last.names;
+      const listed = new Set(active.names().values());
+      const names = [...enrolment.valid].filter((name) => !listed.has(name));
+      this.#offline.set(enrolment, { roster: active, names });
+      return names;
+    };
+    let offline = withoutRow(roster);
+    const wanted = offline.filter(needsRow);
+    if (wanted.length > 0) {
+      await this.#load(wanted);
+      roster = await this.roster(kind);
+      offline = withoutRow(roster);
+    }
+    this.#removed.set(kind, enrolment.removed);
+    const { removed } = enrolment;
+    if (removed.size > 0) roster = roster.without((_, key) => removed.has(`${kind}:${key}`));
+    return { roster, offline };
+  }
+
+  async #load(all: readonly string[]): Promise<void> {
+    const { view, plan } = this.#main.thread;
+    const bySector = this.#sectors().map((): string[] => []);
+    for (const name of all) bySector[sectorOfHash(hashOf(name), bySector.length)].push(name);
+    await Promise.all(
+      bySector.map(async (left, sector) => {
+        const target = coordinatorOf(view.topology, sector);
+        while (left.length > 0) {
+          const names = left.splice(0, fittingNames(left, plan.maxPayloadBytes));
+          const request = { verb: "load-devices", sector, names } as const;
+          if ((await this.#main.requests.ask(target, request, LOAD_MS)) === undefined) return;
+        }
+      }),
+    );
+  }
+
+  /** The devices of a sector that may act on an aborted operation. Rejects with MESH_SECTOR_SILENT. */
+  async unreached(operationId: string, sector: number): Promise<string[]> {
+    const { agents } = await this.#request({
+      verb: "list-unreached",
+      operationId,
+      sector,
+      from: 0,
+    });
+    return agents.map(([, name]) => name);
+  }
+
+  async #listThere(request: ListNamedRequest): Promise<Listed> {
+    const { agents, listedMs } = await this.#request(request);
+    const rows = agents.map(([row]) => row);
+    return { agents: { rows, keys: agents.map(([, name]) => keyOfName(name)) }, listedMs };
+  }
+
+  async #request(request: ListNamedRequest | ListUnreachedRequest): Promise<Listing> {
+    const { topology } = this.#main.thread.view;
+    const target = coordinatorOf(topology, request.sector);
+    const page = (await this.#main.requests.ask(target, request, LIST_MS)) as Listing | undefined;
+    if (page === undefined) {
+      const what = request.verb === "list-named" ? `agents of ${request.kind}` : "devices";
+      const text = `${addressOf(topology, target)} did not list its ${what} within ${LIST_MS} ms, so nothing was sent; retry when its worker or node is back`;
+      throw new MeshError("MESH_SECTOR_SILENT", text);
+    }
+    if (page.next === undefined) return page;
+    const rest = await this.#request({ ...request, from: page.next });
+    return { agents: [...page.agents, ...rest.agents], listedMs: page.listedMs };
+  }
+
+  #listHere(sector: number, kind: string): Listed {
+    const index = this.#kinds().findIndex(({ name }) => name === kind);
+    return this.#rows.list(sector, index);
+  }
+
+  #kindIn(selection: string): string | undefined {
+    const kind = kindOfName(selection);
+    return kind !== selection && this.#kinds().some(({ name }) => name === kind) ? kind : undefined;
+  }
+
+  #sectors(): number[] {
+    return Array.from({ length: this.#main.thread.view.topology.sectors }, (_, i) => i);
+  }
+
+  #isHere(sector: number): boolean {
+    const { topology, placement } = this.#main.thread.view;
+    return placement[coordinatorOf(topology, sector)] !== 0;
+  }
+}

@@ -1,0 +1,151 @@
+/** Lists the active agents of a kind, one sector at a time. */
+import type { Clock } from "../../api/actor/ports.ts";
+import { namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
+import type { ListNamedRequest } from "../../thread/control-requests.ts";
+import type { NameTable } from "../../thread/name-table.ts";
+import { keyOfName } from "../../thread/names.ts";
+import type { Activation } from "../activation.ts";
+import type { NamedThread } from "../thread.ts";
+import { type SectorAgents, withoutAgents } from "./roster.ts";
+
+/** Upper bound of the bytes that a reply needs besides its names, for the whole and for each agent. */
+const REPLY_BYTES = 64;
+const ENTRY_BYTES = 12;
+
+/** The agents of one kind in one sector, as a reply carries them. */
+export interface Listing {
+  readonly agents: readonly (readonly [row: number, name: string])[];
+  /** A time at which they all had these rows, ms of their own node's clock. */
+  readonly listedMs: number;
+  /** The row to continue from, if a reply could not hold them all. */
+  readonly next?: number;
+}
+
+/** A sector's agents of one kind, and {@link Listing.listedMs}. */
+export interface Listed {
+  readonly agents: SectorAgents;
+  readonly listedMs: number;
+}
+
+/** What has been read of a sector's named rows. The arrays are by place among them. */
+interface KnownSector {
+  readonly versions: Int32Array;
+  readonly keys: (string | undefined)[];
+  readonly byKind: Map<number, SectorAgents>;
+}
+
+/**
+ * Reads local sectors from shared memory, so it works on any thread and while a sector's worker hangs. A key is
+ * decoded once for as long as its agent keeps the row, and a sector that has not changed is not listed again.
+ */
+export class KindRows {
+  readonly #table: NameTable;
+  readonly #topology: Topology;
+  readonly #clock: Clock;
+  readonly #sectors = new Map<number, KnownSector>();
+
+  constructor(table: NameTable, topology: Topology, clock: Clock) {
+    this.#table = table;
+    this.#topology = topology;
+    this.#clock = clock;
+  }
+
+  /** `kind` is an index in the outline. */
+  list(sector: number, kind: number): Listed {
+    const table = this.#table;
+    const { from, to } = namedRowsOf(this.#topology, sector);
+    const { versions, keys, byKind } = this.#known(sector, to - from);
+    const checkedMs = this.#clock.nowMs();
+    table.readVersions(sector, versions, (place) => {
+      keys[place] = undefined;
+      if (byKind.size > 0) byKind.clear();
+    });
+    const unchanged = byKind.get(kind);
+    if (unchanged !== undefined) return { agents: unchanged, listedMs: checkedMs };
+    const seen = { rows: [] as number[], keys: [] as string[] };
+    for (let row = from; row < to; row++) {
+      if (table.kindOf(row) !== kind) continue;
+      const key = keys[row - from] ?? this.#keyOf(row);
+      if (key === undefined) continue;
+      keys[row - from] = key;
+      seen.rows.push(row);
+      seen.keys.push(key);
+    }
+    const listedMs = this.#clock.nowMs();
+    // A row that has changed hands meanwhile may have done so before that time.
+    const agents = withoutAgents(seen, (row) => table.versionOf(row) !== versions[row - from]);
+    byKind.set(kind, agents);
+    return { agents, listedMs };
+  }
+
+  #keyOf(row: number): string | undefined {
+    const name = this.#table.nameOf(row);
+    return name === undefined ? undefined : keyOfName(name);
+  }
+
+  #known(sector: number, rows: number): KnownSector {
+    const known = this.#sectors.get(sector) ?? {
+      versions: new Int32Array(rows),
+      keys: new Array(rows),
+      byKind: new Map(),
+    };
+    this.#sectors.set(sector, known);
+    return known;
+  }
+}
+
+/** The part of a listing from the row `from` on that fits in a reply. */
+export function pageOf(whole: Listing, from: number, maxBytes: number): Listing {
+  const agents = whole.agents.filter(([row]) => row >= from);
+  const count = fittingNames(
+    agents.map(([, name]) => name),
+    maxBytes,
+  );
+  if (count === agents.length) return { ...whole, agents };
+  return { ...whole, agents: agents.slice(0, count), next: agents[count][0] };
+}
+
+/** How many of the first names fit in one request or reply; at least one, if there are any. */
+export function fittingNames(names: readonly string[], maxBytes: number): number {
+  let bytes = REPLY_BYTES;
+  for (const [i, name] of names.entries()) {
+    bytes += ENTRY_BYTES + Buffer.byteLength(name);
+    if (bytes > maxBytes && i > 0) return i;
+  }
+  return names.length;
+}
+
+/** A worker's answers to `list-named` requests, and the leases by which they keep a kind's agents loaded. */
+export class KindLeases {
+  readonly #thread: NamedThread;
+  readonly #rows: KindRows;
+  readonly #leases = new Map<string, { readonly kind: number; readonly untilMs: number }>();
+
+  constructor(thread: NamedThread, table: NameTable) {
+    this.#thread = thread;
+    this.#rows = new KindRows(table, thread.view.topology, thread.ports.clock);
+  }
+
+  /** Whether a lease keeps the agent loaded. */
+  has({ kind }: Activation): boolean {
+    for (const [id, lease] of this.#leases) {
+      if (lease.untilMs <= this.#thread.context.nowMs) this.#leases.delete(id);
+      else if (lease.kind === kind?.index) return true;
+    }
+    return false;
+  }
+
+  /** One page of a sector's listing. `kind` is the index of the request's kind on this node. */
+  list({ sector, from, lease, kind: name }: ListNamedRequest, kind: number): Listing {
+    const { ports, plan } = this.#thread;
+    if (lease?.ms === 0) {
+      this.#leases.delete(lease.id);
+      return { agents: [], listedMs: 0 };
+    }
+    if (lease !== undefined)
+      this.#leases.set(lease.id, { kind, untilMs: ports.clock.nowMs() + lease.ms });
+    const { agents, listedMs } = this.#rows.list(sector, kind);
+    const named = agents.rows.map((row, i) => [row, `${name}:${agents.keys[i]}`] as const);
+    return pageOf({ agents: named, listedMs }, from, plan.maxPayloadBytes);
+  }
+}

@@ -1,0 +1,56 @@
+/** `all({ where })` without a T: plain calls, a limited number at a time, so the matches need not fit into memory. */
+import { describeError } from "../../api/actor/error-details.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import type { AllOptions, AllOutcome } from "../../api/named/all.ts";
+import { coordinatorOfName } from "../../thread/addresses.ts";
+import { callOf, fieldsOf, NOT_FOUND } from "../calls/call-header.ts";
+import { CALL_TIMEOUT_MS, resultOf } from "../calls/calls.ts";
+import type { NamedMain } from "../main.ts";
+import type { Outcomes } from "./all-result.ts";
+import type { GroupCall } from "./group-calls.ts";
+
+const OPEN_CALLS = 512;
+
+/** Calls the agents with these keys, unless they have been destroyed. Rejects with the reason of the call's signal. */
+export async function callMatches(
+  main: NamedMain,
+  call: GroupCall,
+  keys: ReadonlySet<string>,
+): Promise<Outcomes> {
+  const { kind, action, args, caller, origin } = call;
+  const { priority = 1, signal, timeoutMs: totalMs } = call.options as AllOptions;
+  const { view, ports } = main.thread;
+  const startedMs = ports.clock.nowMs();
+  const header = { ...fieldsOf(origin ?? caller), mustExist: true };
+  const outcomeOf = async (name: string): Promise<AllOutcome<unknown> | undefined> => {
+    const timeoutMs =
+      totalMs === undefined ? CALL_TIMEOUT_MS : startedMs + totalMs - ports.clock.nowMs();
+    if (timeoutMs < 1) return { status: "skipped", reason: "unloaded" };
+    try {
+      const options = { priority, timeoutMs, ...(signal && { signal }) };
+      const answer = (await main.ingress.ask(
+        coordinatorOfName(view.topology, name),
+        callOf(name, header, action, args),
+        options,
+      )) as Answer;
+      return answer.state === 0
+        ? { status: "transit" }
+        : { status: "ready", value: resultOf(answer, [name, action]) };
+    } catch (thrown) {
+      signal?.throwIfAborted();
+      const { code, name: type, message } = describeError(thrown);
+      if (code === NOT_FOUND && message.startsWith(`${name} `)) return undefined;
+      return { status: "failed", error: { code: String(code ?? type), message } };
+    }
+  };
+  const outcomes: Outcomes = new Map();
+  const rest = keys.values();
+  const work = async (): Promise<void> => {
+    for (const key of rest) {
+      const outcome = `${kind}:${key}` === caller ? undefined : await outcomeOf(`${kind}:${key}`);
+      if (outcome !== undefined) outcomes.set(key, outcome);
+    }
+  };
+  await Promise.all(Array.from({ length: Math.min(OPEN_CALLS, keys.size) }, work));
+  return outcomes;
+}

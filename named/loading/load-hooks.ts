@@ -1,0 +1,84 @@
+import type { AgentCell } from "../../actors/cell.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { coordinatorOfName } from "../../thread/addresses.ts";
+import type { Activation } from "../activation.ts";
+import { unknownAction } from "../calls/stubs.ts";
+import type { ActionFunction, KindEntry } from "../catalog.ts";
+import { CommittedContext, type ReadParts, runRead } from "../reads/read-context.ts";
+import { thawed, within } from "../thread.ts";
+
+/** The longest that a hook is awaited, ms. */
+const HOOK_MS = 30_000;
+
+/** Runs `onLoad` and `onUnload`. */
+export class LoadHooks {
+  readonly #parts: ReadParts;
+  /** The agents whose `onLoad` has succeeded. */
+  readonly #loaded = new Set<Activation>();
+  /** By name. The agent's next `onLoad` waits for it. */
+  readonly #unloading = new Map<string, Promise<void>>();
+
+  constructor(parts: ReadParts) {
+    this.#parts = parts;
+  }
+
+  has(activation: Activation): boolean {
+    return this.#loaded.has(activation);
+  }
+
+  /** Rejects with what `onLoad` throws. */
+  async load(activation: Activation, kind: KindEntry, cell: AgentCell): Promise<void> {
+    const { thread } = this.#parts;
+    const { name } = activation;
+    const send = (action: string, ...args: unknown[]): boolean => {
+      if (!kind.actions.has(action)) throw unknownAction(kind.outline, action);
+      if (!cell.alive) return false;
+      const { status } = cell.tell(coordinatorOfName(thread.view.topology, name), [
+        name,
+        action,
+        ...args,
+      ]);
+      thread.context.nudge();
+      return status !== "rejected";
+    };
+    cell.waitsFor("onLoad");
+    await this.#unloading.get(name);
+    await this.#run("onLoad", activation, { send });
+    this.#loaded.add(activation);
+    if (!cell.alive) this.unload(activation);
+  }
+
+  /** Begins `onUnload`, whose error is logged. */
+  unload(activation: Activation): void {
+    if (!this.#loaded.delete(activation)) return;
+    const { thread } = this.#parts;
+    const { name: actor } = activation;
+    const ended = thawed(thread)
+      .then(() => this.#run("onUnload", activation, {}))
+      .catch((error) =>
+        thread.ports.log.warn({ actor, error: thrownMessage(error, 500) }, "onUnload failed"),
+      )
+      .finally(() => this.#unloading.delete(actor));
+    this.#unloading.set(actor, ended);
+  }
+
+  /** Resolves when every agent's `onUnload` has ended. */
+  async unloadAll(): Promise<void> {
+    for (const activation of this.#loaded) this.unload(activation);
+    await Promise.all(this.#unloading.values());
+  }
+
+  async #run(which: "onLoad" | "onUnload", activation: Activation, more: object): Promise<void> {
+    const hook = activation.kind?.definition[which] as ActionFunction | undefined;
+    if (hook === undefined) return;
+    const result = runRead(
+      hook,
+      Object.assign(new CommittedContext(this.#parts, activation), more),
+      [],
+    );
+    const late = (): Error =>
+      new MeshError("MESH_TIMEOUT", `${which} of ${activation.name} took more than ${HOOK_MS} ms`);
+    await within(this.#parts.thread, HOOK_MS, Promise.resolve(result), late);
+  }
+}

@@ -1,0 +1,218 @@
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { kindOfName } from "../../thread/names.ts";
+import type { Activation } from "../activation.ts";
+import { NewerStateError } from "../calls/code-features.ts";
+import type { KindEntry } from "../catalog.ts";
+import {
+  createRecord,
+  ownCopy,
+  type RecordHead,
+  readHead,
+  rowsIn,
+  scheduleIn,
+  withBody,
+} from "../state/record.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import { NameFilter } from "../stores/name-filter.ts";
+import type { StoreAccess, StoredAgent } from "../stores/store.ts";
+import { PendingRows } from "../tables/pending-rows.ts";
+import type { Profiles } from "./profiles.ts";
+
+/** Loads that find nothing before the store is asked for its filter, which costs it a scan of all names. */
+const MISSES_FOR_FILTER = 256;
+/** Agents in one request to the store. */
+const BATCH = 512;
+const NOTHING = new Uint8Array(0);
+
+interface Wanted {
+  readonly name: string;
+  readonly resolve: (stored: StoredAgent | undefined) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+/** Gives activations their records: from the row's snapshot, the store, a migration, or the kind's `state`. */
+export class Loader {
+  readonly #store: StoreAccess;
+  readonly #codec: StateCodec;
+  readonly #profiles: Profiles;
+  #wanted: Wanted[] = [];
+  #filter: NameFilter | undefined;
+  #misses = 0;
+
+  constructor(store: StoreAccess, codec: StateCodec, profiles: Profiles) {
+    this.#store = store;
+    this.#codec = codec;
+    this.#profiles = profiles;
+  }
+
+  /** Takes over the row's snapshot. The agent is loaded later if it has a body in the store or needs a migration. */
+  restore(activation: Activation, snapshot: Uint8Array): void {
+    const head = this.#adopt(activation, snapshot);
+    if (head.isBodyInStore || head.version !== activation.kind?.version) return;
+    activation.setRecord(head.isDestroyed ? undefined : activation.snapshot);
+    activation.isLoaded = true;
+  }
+
+  /** Loads an agent that is known never to have been stored, without waiting. False for any other. */
+  loadNew(activation: Activation): boolean {
+    if (activation.snapshot !== undefined || this.#filter?.mayHave(activation.hash) !== false)
+      return false;
+    activation.dueMs = Number.POSITIVE_INFINITY;
+    activation.isLoaded = true;
+    return true;
+  }
+
+  /**
+   * Loads an agent. Rejects with MESH_STORE if the store fails, and with MESH_STATE_UNREADABLE if its record cannot be
+   * used. Nothing stored is changed, and the load can be repeated.
+   */
+  async load(activation: Activation, kind: KindEntry): Promise<void> {
+    const { name } = activation;
+    const failed = (cause: unknown): never => {
+      const text = `${name} could not be loaded from the store: ${thrownMessage(cause, 500)}`;
+      throw new MeshError("MESH_STORE", text, { cause });
+    };
+    const isStored = activation.snapshot === undefined;
+    if (isStored) {
+      const stored = await this.#fetch(name).catch(failed);
+      activation.dueMs = Number.POSITIVE_INFINITY;
+      if (stored === undefined && ++this.#misses === MISSES_FOR_FILTER) void this.#getFilter();
+      if (stored?.record !== undefined) {
+        readable(name, () => this.#adopt(activation, stored.record as Uint8Array));
+        activation.profile = stored.profile;
+        activation.fields = stored.fields;
+        this.#profiles.apply(activation.row, stored.profile);
+      }
+    }
+    const { snapshot } = activation;
+    const head = snapshot && readHead(snapshot);
+    if (snapshot !== undefined && head?.isDestroyed === false) {
+      const body = head.isBodyInStore
+        ? await this.#store.loadBody(name, head.revision).catch(failed)
+        : NOTHING;
+      readable(name, () => {
+        if (body === undefined)
+          throw new Error(`the store has no body of revision ${head.revision}`);
+        this.#open(
+          activation,
+          kind,
+          head,
+          head.isBodyInStore ? withBody(snapshot, body) : snapshot,
+        );
+      });
+      if (isStored) activation.rows?.trim(head.revision);
+    }
+    activation.isLoaded = true;
+  }
+
+  /** Gives a new or destroyed agent its first state. Throws what `state` throws. */
+  create(activation: Activation, kind: KindEntry): void {
+    const { name, key, revision } = activation;
+    const length = this.#codec.encode(kind.definition.state(key), "state");
+    const head = { name, revision, version: kind.version, dueMs: Number.POSITIVE_INFINITY };
+    activation.setRecord(createRecord(head, NOTHING, this.#codec.view(length)));
+    // Decoded from the record, so that agents share no object even if `state` returns the same one.
+    activation.rollBack();
+    const isUsual = kind.usualState !== undefined && this.#codec.equals(length, kind.usualState, 0);
+    // After a destruction, the snapshot says that the agent does not exist.
+    activation.mustCommit = !isUsual || activation.snapshot !== undefined;
+  }
+
+  #adopt(activation: Activation, snapshot: Uint8Array): RecordHead {
+    const head = readHead(snapshot);
+    activation.snapshot = ownCopy(snapshot);
+    activation.revision = head.revision;
+    activation.dueMs = head.dueMs;
+    if (!head.isBodyInStore) adoptRows(activation, activation.snapshot);
+    return head;
+  }
+
+  #open(activation: Activation, kind: KindEntry, head: RecordHead, record: Buffer): void {
+    const { version } = kind;
+    if (head.isBodyInStore) adoptRows(activation, record);
+    const state = currentState(this.#codec, kind, record);
+    if (head.version === version) {
+      activation.setRecord(record);
+      activation.state = state;
+      return;
+    }
+    const bytes = this.#codec.view(this.#codec.encode(state, "state"));
+    activation.setRecord(
+      createRecord({ ...head, version }, scheduleIn(record), bytes, rowsIn(record)),
+    );
+    activation.rollBack();
+    activation.mustCommit = true;
+  }
+
+  async #getFilter(): Promise<void> {
+    try {
+      const memory = await this.#store.nameFilter?.();
+      this.#filter = memory && new NameFilter(memory);
+    } catch {
+      // Loads report the store's error. It is asked again after as many more misses.
+      this.#misses = 0;
+    }
+  }
+
+  /** The turns of one cycle share a request. */
+  #fetch(name: string): Promise<StoredAgent | undefined> {
+    return new Promise((resolve, reject) => {
+      if (this.#wanted.push({ name, resolve, reject }) === 1) queueMicrotask(() => this.#request());
+    });
+  }
+
+  #request(): void {
+    const wanted = this.#wanted;
+    this.#wanted = [];
+    for (let from = 0; from < wanted.length; from += BATCH) {
+      const batch = wanted.slice(from, from + BATCH);
+      const request = async (): ReturnType<StoreAccess["load"]> =>
+        this.#store.load(batch.map(({ name }) => name));
+      request().then(
+        (found) => {
+          for (const [i, { resolve }] of batch.entries()) resolve(found[i]);
+        },
+        (error) => {
+          for (const { reject } of batch) reject(error);
+        },
+      );
+    }
+  }
+}
+
+/** The state in a whole record, migrated to the kind's version. Throws if that is impossible. */
+export function currentState(
+  codec: StateCodec,
+  { version, definition }: KindEntry,
+  record: Buffer,
+): unknown {
+  const head = readHead(record);
+  const stored = codec.decode(record.subarray(head.stateAt));
+  if (head.version === version) return stored;
+  const versions = `it has version ${head.version}, and the kind has version ${version}`;
+  if (head.version > version)
+    throw new NewerStateError(
+      `${versions}; run the release that wrote it`,
+      kindOfName(head.name),
+      head.version,
+    );
+  if (definition.migrate === undefined) throw new Error(`${versions} but no migrate`);
+  const state = definition.migrate(stored, head.version);
+  if (state === undefined) throw new Error("migrate returned nothing; return the new state");
+  return state;
+}
+
+function adoptRows(activation: Activation, record: Buffer): void {
+  const rows = rowsIn(record);
+  activation.rows = rows && new PendingRows(rows, activation.revision);
+}
+
+function readable(name: string, read: () => void): void {
+  try {
+    read();
+  } catch (cause) {
+    const text = `the stored state of ${name} cannot be used, and is kept: ${thrownMessage(cause, 500)}`;
+    throw new MeshError("MESH_STATE_UNREADABLE", text, { cause });
+  }
+}

@@ -1,0 +1,145 @@
+import {
+  arrivalColumns,
+  BINS,
+  COUNT,
+  FLOATS,
+} from "../../coordination/prediction/arrival-columns.ts";
+import { OLD_AGENT_FLOATS, upgradeAgent } from "../../coordination/prediction/arrival-upgrade.ts";
+import { ActionEstimates, Evidence } from "../../coordination/prediction/estimates.ts";
+import {
+  FLAG_LATENCY_MEASURED,
+  FLAG_LATENCY_REPORTED,
+  FLAG_PROCESSING_MEASURED,
+} from "../../coordination/registry/registry.ts";
+import { sectorsOfShard } from "../../coordination/topology/placement.ts";
+import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
+
+/** Changes with the layout below. A profile of another format is ignored, and learned again. */
+const FORMAT = 1;
+const MEASURED = FLAG_LATENCY_MEASURED | FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED;
+const COLUMNS = [
+  "processingMs",
+  "processingSpreadMs",
+  "latencyMs",
+  "latencySpreadMs",
+  "ownDelayMs",
+  "reliability",
+] as const;
+/** A profile is 32-bit floats: format, flags, the columns, and then the predictor's state if it has any samples. */
+const COLUMNS_AT = 2;
+const PREDICTOR_AT = COLUMNS_AT + COLUMNS.length;
+const VOTES_AT = PREDICTOR_AT + FLOATS;
+const ALL_FLOATS = VOTES_AT + BINS / 4;
+/** The length with the predictor's earlier layout. */
+const OLD_FLOATS = PREDICTOR_AT + OLD_AGENT_FLOATS;
+
+/** Scratch for a profile without predictor samples: V8 keeps so short an array in its heap until `buffer` is read. */
+const shortFloats = new Float32Array(PREDICTOR_AT);
+const shortBytes = new Uint8Array(shortFloats.buffer);
+
+/** New predictor samples, or a change of the processing time (a factor, and ms), that are worth a write. */
+const NEW_SAMPLES = 4;
+const CHANGE = 1.25;
+const NOISE_MS = 2;
+
+/** Moves an agent's learned timing between its row and the store. */
+export class Profiles {
+  readonly #view: ThreadView;
+  readonly #firstRow: number;
+  /** Only the default predictor's layout is known. */
+  readonly #predictor: ReturnType<typeof arrivalColumns> | undefined;
+  readonly #evidence: Evidence;
+  readonly #actions: ActionEstimates;
+
+  constructor(plan: MeshPlan, view: ThreadView) {
+    const { sectors, agentsPerSector } = view.topology;
+    const { from, to } = sectorsOfShard(sectors, plan.threads - 1, view.thread);
+    this.#view = view;
+    this.#firstRow = from * agentsPerSector;
+    const agents = (to - from) * agentsPerSector;
+    const estimates = plan.memory.estimates[view.thread];
+    this.#evidence = new Evidence(estimates.evidence, agents);
+    this.#actions = new ActionEstimates(estimates, agents);
+    if (plan.predictor === "arrival")
+      this.#predictor = arrivalColumns(plan.memory.arrivals[view.thread], agents);
+  }
+
+  /** Forgets what the predictor has learned of the row's previous agent. */
+  clear(row: number): void {
+    this.#view.registry.ownDelayMs[row] = 0;
+    this.#evidence.forget(row - this.#firstRow);
+    this.#actions.forget(row - this.#firstRow);
+    if (this.#samples(row) > 0) for (const part of this.#predictorParts(row)) part.fill(0);
+  }
+
+  /** The profile of the agent in a row. */
+  read(row: number): Uint8Array {
+    const { registry } = this.#view;
+    const floats = this.#samples(row) > 0 ? new Float32Array(ALL_FLOATS) : shortFloats;
+    floats[0] = FORMAT;
+    floats[1] = registry.flags[row] & MEASURED;
+    for (let i = 0; i < COLUMNS.length; i++) floats[COLUMNS_AT + i] = registry[COLUMNS[i]][row];
+    if (floats === shortFloats) return shortBytes.slice();
+    copyParts(this.#predictorParts(row), partsOf(floats));
+    return new Uint8Array(floats.buffer);
+  }
+
+  /** Puts a stored profile into a row. */
+  apply(row: number, profile: Uint8Array | undefined): void {
+    const floats = floatsOf(profile);
+    if (floats === undefined) return;
+    const { registry } = this.#view;
+    registry.flags[row] = (registry.flags[row] & ~MEASURED) | (floats[1] & MEASURED);
+    for (const [i, column] of COLUMNS.entries()) registry[column][row] = floats[COLUMNS_AT + i];
+    if (floats.length === ALL_FLOATS) copyParts(partsOf(floats), this.#predictorParts(row));
+  }
+
+  /** Whether the row has learned enough since `stored` to write an agent that has not changed otherwise. */
+  hasLearned(row: number, stored: Uint8Array | undefined): boolean {
+    const floats = floatsOf(stored);
+    if (floats === undefined) return true;
+    const [now, then] = [this.#view.registry.processingMs[row], floats[COLUMNS_AT]];
+    if (Math.max(now, then) > CHANGE * Math.min(now, then) + NOISE_MS) return true;
+    return this.#samples(row) - (floats[PREDICTOR_AT + COUNT] ?? 0) >= NEW_SAMPLES;
+  }
+
+  #samples(row: number): number {
+    return this.#predictor?.floats[(row - this.#firstRow) * FLOATS + COUNT] ?? 0;
+  }
+
+  #predictorParts(row: number): Part[] {
+    if (this.#predictor === undefined) return [];
+    const { floats, votes } = this.#predictor;
+    const index = row - this.#firstRow;
+    const slice = (column: Part, width: number): Part =>
+      column.subarray(index * width, (index + 1) * width);
+    return [slice(floats, FLOATS), slice(votes, BINS)];
+  }
+}
+
+type Part = Float32Array | Uint8Array;
+
+function partsOf(floats: Float32Array): Part[] {
+  return [floats.subarray(PREDICTOR_AT, VOTES_AT), new Uint8Array(floats.buffer, VOTES_AT * 4)];
+}
+
+function copyParts(from: readonly Part[], to: readonly Part[]): void {
+  for (let i = 0; i < Math.min(from.length, to.length); i++) to[i].set(from[i]);
+}
+
+/** Valid until the next call. */
+function floatsOf(profile: Uint8Array | undefined): Float32Array | undefined {
+  if (profile === undefined) return undefined;
+  if (profile.length === shortBytes.length) {
+    shortBytes.set(profile);
+    return shortFloats[0] === FORMAT ? shortFloats : undefined;
+  }
+  if (![ALL_FLOATS, OLD_FLOATS].includes(profile.length / 4)) return undefined;
+  const floats = new Float32Array(new Uint8Array(profile).buffer);
+  if (floats[0] !== FORMAT) return undefined;
+  if (floats.length !== OLD_FLOATS) return floats;
+  const upgraded = new Float32Array(ALL_FLOATS);
+  upgraded.set(floats.subarray(0, PREDICTOR_AT));
+  upgradeAgent(floats.subarray(PREDICTOR_AT), upgraded.subarray(PREDICTOR_AT));
+  return upgraded;
+}

@@ -1,0 +1,182 @@
+import { ACTIVE, DEGRADED, STOPPED } from "../../coordination/registry/agent-state.ts";
+import { namedRowsOf, sectorOf } from "../../coordination/topology/topology.ts";
+import type { TimerTarget } from "../../thread/timer-wheel.ts";
+import type { Activation } from "../activation.ts";
+import type { Catalog } from "../catalog.ts";
+import type { Directory, SectorRows } from "../directory.ts";
+import { HORIZON_MS, type Wakeups } from "../schedules/wakeups.ts";
+import type { NamedThread } from "../thread.ts";
+import type { WriteBehind } from "../write-behind.ts";
+
+/** One timer visits all agents, a few times per idle period: a timer for each would keep the thread awake. */
+const SWEEPS_PER_IDLE = 4;
+const LEAST_SWEEP_MS = 5;
+/** Delay between attempts to free rows for waiting calls, ms. */
+const EVICT_MS = 1;
+/** Share of a full sector that is unloaded beyond the need, so that each new agent does not cost a scan and a write. */
+const SPARE_SHARE = 1 / 32;
+const Timer = { SWEEP: 0, EVICT: 1 } as const;
+
+/** What a sector keeps between evictions, so that only one in many scans and sorts its rows. */
+interface Evictions {
+  /** Agents that give up their row once they are saved. */
+  readonly leaving: Set<Activation>;
+  /** The rows whose agents were idle at the last scan, least recently used last. */
+  readonly candidates: number[];
+  /** A candidate with a later `usedMs` has been used since that scan. */
+  lastUsedMs: number;
+}
+
+/** The dependencies of {@link Unloader}. */
+export interface UnloaderParts {
+  readonly thread: NamedThread;
+  readonly catalog: Catalog;
+  readonly directory: Directory;
+  readonly writeBehind: WriteBehind;
+  readonly wakeups: Wakeups;
+  /** Whether a stream, an operation or a device needs the agent to stay in its row. */
+  readonly isNeeded: (activation: Activation) => boolean;
+}
+
+/** Makes the rows a cache: unloads idle agents, and the least recently used ones when a sector has no free row. */
+export class Unloader implements TimerTarget {
+  readonly #parts: UnloaderParts;
+  readonly #thread: NamedThread;
+  readonly #sweepMs: number;
+  readonly #isScheduled = [false, false];
+  /** By sector. */
+  readonly #evictions: (Evictions | undefined)[] = [];
+
+  constructor(parts: UnloaderParts) {
+    this.#parts = parts;
+    this.#thread = parts.thread;
+    const idleMs = Math.min(...parts.catalog.entries.map((kind) => kind.idleMs));
+    this.#sweepMs = Math.min(HORIZON_MS / 2, Math.max(LEAST_SWEEP_MS, idleMs / SWEEPS_PER_IDLE));
+  }
+
+  /** Starts the timers that are needed: there are active agents, and with `isWaiting` calls that wait for a row. */
+  watch(isWaiting: boolean): void {
+    this.#schedule(Timer.SWEEP, this.#sweepMs);
+    if (isWaiting) this.#schedule(Timer.EVICT, EVICT_MS);
+  }
+
+  #schedule(timer: number, delayMs: number): void {
+    if (this.#isScheduled[timer]) return;
+    this.#isScheduled[timer] = true;
+    this.#thread.wheel.schedule(this.#thread.context.nowMs + delayMs, this, timer);
+  }
+
+  onTimer(timer: number, nowMs: number): void {
+    const { directory } = this.#parts;
+    this.#isScheduled[timer] = false;
+    if (timer === Timer.SWEEP) this.#sweep(nowMs);
+    let isWaiting = false;
+    for (const rows of directory.sectors) {
+      if (rows.waiting.size > rows.free.length) this.#evict(rows, rows.waiting.size);
+      directory.admit(rows);
+      isWaiting ||= rows.waiting.size > 0;
+    }
+    if (directory.size > 0) this.watch(isWaiting);
+  }
+
+  /** Unloads the agents that were only waiting to be saved. */
+  onSaved(saved: readonly Activation[]): void {
+    const { directory, writeBehind } = this.#parts;
+    for (const activation of saved) {
+      this.#evictionsOf(sectorOf(this.#thread.view.topology, activation.row)).leaving.delete(
+        activation,
+      );
+      if (!activation.isLeaving || directory.at(activation.row) !== activation) continue;
+      activation.isLeaving = false;
+      if (this.#isIdle(activation) && !writeBehind.isBehind(activation)) this.#unload(activation);
+    }
+    for (const rows of directory.sectors) directory.admit(rows);
+    this.#thread.context.nudge();
+  }
+
+  #sweep(nowMs: number): void {
+    const { directory, wakeups } = this.#parts;
+    for (const activation of directory.activations) {
+      const idleMs = activation.kind?.idleMs ?? 0;
+      if (nowMs - activation.usedMs >= idleMs && !activation.isLeaving && this.#isIdle(activation))
+        this.#release(activation);
+      else wakeups.armIfUnset(activation);
+    }
+  }
+
+  /** Frees a row for an agent that has no waiting call. That takes until later if its occupant has to be saved. */
+  makeRoom(rows: SectorRows): void {
+    this.#evict(rows, rows.waiting.size + 1);
+  }
+
+  #evict({ sector, free }: SectorRows, needed: number): void {
+    const { directory } = this.#parts;
+    const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
+    const evictions = this.#evictionsOf(sector);
+    const { leaving, candidates } = evictions;
+    for (const activation of leaving)
+      if (!activation.isLeaving || directory.at(activation.row) !== activation)
+        leaving.delete(activation);
+    let wanted = needed - free.length - leaving.size;
+    if (wanted <= 0) return;
+    wanted += Math.floor((to - from) * SPARE_SHARE);
+    for (let isFresh = false; wanted > 0; ) {
+      if (candidates.length === 0) {
+        if (isFresh) return;
+        this.#findCandidates(evictions, from, to);
+        isFresh = true;
+      }
+      const activation = directory.at(candidates.pop() ?? -1);
+      if (this.#mayLeave(activation) && activation.usedMs <= evictions.lastUsedMs) {
+        this.#release(activation);
+        wanted--;
+      }
+    }
+  }
+
+  #evictionsOf(sector: number): Evictions {
+    this.#evictions[sector] ??= { leaving: new Set(), candidates: [], lastUsedMs: 0 };
+    return this.#evictions[sector];
+  }
+
+  #findCandidates(evictions: Evictions, from: number, to: number): void {
+    const idle: Activation[] = [];
+    for (let row = to - 1; row >= from; row--) {
+      const activation = this.#parts.directory.at(row);
+      if (this.#mayLeave(activation)) idle.push(activation);
+    }
+    idle.sort((a, b) => b.usedMs - a.usedMs);
+    for (const { row } of idle) evictions.candidates.push(row);
+    evictions.lastUsedMs = idle[0]?.usedMs ?? 0;
+  }
+
+  #mayLeave(activation: Activation | undefined): activation is Activation {
+    return activation !== undefined && !activation.isLeaving && this.#isIdle(activation);
+  }
+
+  /** A quarantined agent keeps its row, so that it stays quarantined. */
+  #isIdle(activation: Activation): boolean {
+    const { row, pins } = activation;
+    const { view, mailboxes, turnRunner } = this.#thread;
+    const state = view.registry.state[row];
+    if (pins > 0 || mailboxes.depth[row] > 0 || this.#parts.isNeeded(activation)) return false;
+    return (
+      state === STOPPED || ((state === ACTIVE || state === DEGRADED) && !turnRunner.isBusy(row))
+    );
+  }
+
+  #release(activation: Activation): void {
+    if (!this.#parts.writeBehind.isBehind(activation)) {
+      this.#unload(activation);
+      return;
+    }
+    activation.isLeaving = true;
+    this.#evictionsOf(sectorOf(this.#thread.view.topology, activation.row)).leaving.add(activation);
+    this.#parts.writeBehind.save(activation);
+  }
+
+  #unload(activation: Activation): void {
+    this.#parts.directory.unload(activation);
+    this.#parts.wakeups.onUnloaded(activation);
+  }
+}

@@ -1,0 +1,60 @@
+import { createRequire } from "node:module";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+
+/** When a cron call runs. */
+export interface CronTimes {
+  readonly expression: string;
+  readonly timeZone: string;
+}
+
+const MAX_EXPRESSION = 1000;
+const EXPECTED = 'a cron expression, such as "0 9 * * MON-FRI"';
+const require = createRequire(import.meta.url);
+
+/** The first matching time after `afterMs`, ms since the epoch; undefined if there is none. */
+export function nextCronMs(
+  { expression, timeZone }: CronTimes,
+  afterMs: number,
+): number | undefined {
+  // Loaded on first use: every worker would otherwise pay for it at its start.
+  const { Cron } = require("croner") as typeof import("croner");
+  return new Cron(expression, { timezone: timeZone }).nextRun(new Date(afterMs))?.getTime();
+}
+
+/** Like {@link nextCronMs}, for a user's input. Throws InvalidOptionError, also if no time matches. */
+export function firstCronMs(times: CronTimes, afterMs: number): number {
+  const { expression, timeZone } = times;
+  if (!isTimeZone(timeZone))
+    throw new InvalidOptionError(
+      "schedule.cron: timeZone",
+      timeZone,
+      'an IANA name, such as "Europe/Berlin"',
+    );
+  const invalid = (expected: string): Error =>
+    new InvalidOptionError("schedule.cron: expression", expression, expected);
+  // The library takes text with a colon for a date.
+  if (
+    typeof expression !== "string" ||
+    expression.length > MAX_EXPRESSION ||
+    expression.includes(":")
+  )
+    throw invalid(EXPECTED);
+  let firstMs: number | undefined;
+  try {
+    firstMs = nextCronMs(times, afterMs);
+  } catch (error) {
+    throw invalid(`${EXPECTED} (${thrownMessage(error, 200).replace(/^CronPattern: /, "")})`);
+  }
+  if (firstMs === undefined) throw invalid("one that matches a future date");
+  return firstMs;
+}
+
+function isTimeZone(timeZone: unknown): boolean {
+  try {
+    new Intl.DateTimeFormat("en", { timeZone: timeZone as string });
+    return typeof timeZone === "string";
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,35 @@
+import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { coordinatorOfName } from "../../thread/addresses.ts";
+import type { Call } from "../calls/calls.ts";
+import type { NamedThread } from "../thread.ts";
+
+/** Whether a call can be a dead letter. A schedule takes larger arguments than a message does. */
+export function fitsDeadLetter({ codec, plan }: NamedThread, call: Call): boolean {
+  try {
+    return codec.encodeKeyed(call, "arguments") <= plan.maxPayloadBytes;
+  } catch {
+    return false;
+  }
+}
+
+/** Lists a call that the agent in `row` had scheduled as a dead letter, as if it had been a one-way call that failed. */
+export function deadLetterScheduled(thread: NamedThread, row: number, call: Call): void {
+  const { codec, context, journal, view, deadLetterRouter } = thread;
+  const length = codec.encodeKeyed(call, "arguments");
+  const header = {
+    kind: FrameKind.TELL,
+    priority: 1,
+    flags: journal === undefined ? 0 : FrameFlag.DURABLE,
+    target: coordinatorOfName(view.topology, call[0]),
+    source: row,
+    operation: journal?.origin ?? 0,
+    sequence: ++context.sequence,
+    createdMs: context.nowMs,
+    deadlineMs: 0,
+    release: 0,
+    payload: length,
+    hash: 0,
+  };
+  deadLetterRouter.deadLetterUnsent(header, length, DeadLetterCode.REFUSED);
+}

@@ -1,0 +1,130 @@
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { Clock } from "../../api/actor/ports.ts";
+import type { CronOptions, Schedule, ScheduledCall } from "../../api/named/kind-context.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import { unknownAction } from "../calls/stubs.ts";
+import type { KindEntry } from "../catalog.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import type { Transaction } from "../transaction.ts";
+import { firstCronMs } from "./cron.ts";
+import { isPeriodic, MAX_SCHEDULED, type ScheduleEntry, withCall } from "./schedule-table.ts";
+
+/** The latest time that a Date can hold, ms. */
+const LAST_MS = 8.64e15;
+const CRON_OPTIONS: readonly string[] = ["timeZone", "args"];
+
+type Timing = Pick<ScheduleEntry, "dueMs" | "isDelay" | "cron"> & { readonly everyMs?: number };
+
+/** `ctx.schedule`: edits the schedule of one transaction. */
+export class Scheduler implements Schedule {
+  readonly #transaction: Transaction;
+  readonly #kind: KindEntry;
+  readonly #codec: StateCodec;
+  readonly #clock: Clock;
+
+  constructor(transaction: Transaction, codec: StateCodec) {
+    this.#transaction = transaction;
+    this.#kind = transaction.kind;
+    this.#codec = codec;
+    this.#clock = transaction.cell.clock;
+  }
+
+  after(delayMs: number, action: string, ...args: unknown[]): number {
+    checkMs("schedule.after: delayMs", delayMs, 0);
+    return this.#add({ dueMs: wallNowMs(this.#clock) + delayMs, isDelay: true }, action, args);
+  }
+
+  at(time: Date | number, action: string, ...args: unknown[]): number {
+    const dueMs = time instanceof Date ? time.getTime() : time;
+    if (!isMs(dueMs, 0))
+      throw new InvalidOptionError("schedule.at: time", time, "a Date, or ms since the epoch");
+    return this.#add({ dueMs }, action, args);
+  }
+
+  every(periodMs: number, action: string, ...args: unknown[]): number {
+    checkMs("schedule.every: periodMs", periodMs, 1);
+    return this.#add({ dueMs: wallNowMs(this.#clock) + periodMs, everyMs: periodMs }, action, args);
+  }
+
+  cron(expression: string, action: string, options: CronOptions = {}): number {
+    const expected = `an object with ${CRON_OPTIONS.join(", ")}`;
+    if (typeof options !== "object" || options === null)
+      throw new InvalidOptionError("schedule.cron: options", options, expected);
+    const unknown = Object.keys(options).find((field) => !CRON_OPTIONS.includes(field));
+    if (unknown !== undefined)
+      throw new InvalidOptionError("schedule.cron: options", unknown, expected);
+    const { timeZone = "UTC", args = [] } = options;
+    if (!Array.isArray(args))
+      throw new InvalidOptionError(
+        "schedule.cron: args",
+        args,
+        "an array of the action's arguments",
+      );
+    const cron = { expression, timeZone };
+    return this.#add({ dueMs: firstCronMs(cron, wallNowMs(this.#clock)), cron }, action, args);
+  }
+
+  cancel(idOrAction: number | string): number {
+    const table = this.#transaction.schedule;
+    const calls = table.calls.filter(
+      ({ id, action }) => id < 0 || (id !== idOrAction && action !== idOrAction),
+    );
+    const cancelled = table.calls.length - calls.length;
+    if (cancelled > 0) this.#transaction.schedule = { ...table, calls };
+    // Only now: the schedule may have calls of an action that has been renamed since.
+    else if (typeof idOrAction === "string") this.#checkAction(idOrAction);
+    return cancelled;
+  }
+
+  list(): ScheduledCall[] {
+    // The runtime's own calls have negative ids.
+    const calls = this.#transaction.schedule.calls.filter(({ id }) => id > 0);
+    return calls.map(({ id, action, args, dueMs, everyMs, cron }) => ({
+      id,
+      action,
+      args: this.#codec.decode(args) as unknown[],
+      dueMs,
+      ...(everyMs > 0 && { everyMs }),
+      ...(cron && { cron: cron.expression, timeZone: cron.timeZone }),
+    }));
+  }
+
+  #add(timing: Timing, action: string, given: unknown[]): number {
+    this.#checkAction(action);
+    const table = this.#transaction.schedule;
+    const args = this.#codec.copyOf(given, "arguments");
+    const id = table.lastId + 1;
+    const createdMs = wallNowMs(this.#clock);
+    const call = { id, action, args, everyMs: 0, failures: 0, createdMs, ...timing };
+    const same = isPeriodic(call) ? table.calls.find((each) => isSame(each, call)) : undefined;
+    if (same !== undefined) return same.id;
+    if (table.calls.length >= MAX_SCHEDULED) {
+      const text = `${this.#transaction.activation.name} has ${MAX_SCHEDULED} scheduled calls, which is the limit; cancel some`;
+      throw new MeshError("MESH_SCHEDULE_LIMIT", text);
+    }
+    this.#transaction.schedule = withCall(table, call);
+    return id;
+  }
+
+  #checkAction(action: string): void {
+    if (!this.#kind.actions.has(action)) throw unknownAction(this.#kind.outline, action);
+  }
+}
+
+function isSame(one: ScheduleEntry, other: ScheduleEntry): boolean {
+  return (
+    one.action === other.action &&
+    one.everyMs === other.everyMs &&
+    one.cron?.expression === other.cron?.expression &&
+    one.cron?.timeZone === other.cron?.timeZone &&
+    Buffer.compare(one.args, other.args) === 0
+  );
+}
+
+function isMs(value: unknown, least: number): boolean {
+  return typeof value === "number" && value >= least && value <= LAST_MS;
+}
+
+function checkMs(field: string, value: unknown, least: number): void {
+  if (!isMs(value, least)) throw new InvalidOptionError(field, value, `ms from ${least} up`);
+}

@@ -1,0 +1,83 @@
+/** Decides what happens to an instance of a class in a state, which is stored without its class. */
+import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
+import { isHandle } from "../../api/named/handle-display.ts";
+import type { ValuePolicy } from "../../mailbox/value-rewriter.ts";
+import { emitConversionWarning } from "../../platform/conversion-warning.ts";
+
+/** Classes that a mesh warns of. A program may make new ones without end. */
+const MAX_WARNINGS = 1000;
+
+const COMMENTS_AND_STRINGS = /\/\*[\s\S]*?\*\/|\/\/.*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'/g;
+/** What TypeScript, esbuild, Babel and SWC make of a private field for an older target. */
+const COMPILED_FIELD =
+  /__classPrivateField[GS]et\b|__private[GS]et\(|_classPrivateFieldInitSpec\(|_class_private_field_init\(/;
+
+/** A worker's request that main warn of a class. */
+export interface ClassWarning {
+  readonly className: string;
+  readonly path: string;
+}
+
+/**
+ * The check of a state's instances. It throws UnsupportedValueError for one that would lose data, and calls `warn` for
+ * the first of any other class.
+ */
+export function instanceCheck(warn?: (warning: ClassWarning) => void): ValuePolicy["onInstance"] {
+  const accepted = new WeakSet<object>();
+  return (value, pathOf) => {
+    const prototype: object | null = Object.getPrototypeOf(value);
+    if (prototype === null || accepted.has(prototype)) return;
+    if (isHandle(value)) {
+      const problem =
+        "is a handle, which cannot be stored; store the key, and call ctx.get with it";
+      throw new UnsupportedValueError(pathOf(), problem);
+    }
+    const classes = classesOf(prototype);
+    const className = classes[0]?.name || "an unnamed class";
+    if (classes.some(({ source }) => hasPrivateField(source))) {
+      const problem = `is an instance of ${className}, whose private fields cannot be stored; store its data as a plain object`;
+      throw new UnsupportedValueError(pathOf(), problem);
+    }
+    accepted.add(prototype);
+    if (classes.length > 0) warn?.({ className, path: pathOf() });
+  };
+}
+
+/** The classes of a prototype chain that are not built in. */
+function classesOf(first: object): { name: string; source: string }[] {
+  const classes = [];
+  for (let each: object | null = first; each !== null; each = Object.getPrototypeOf(each)) {
+    const type: unknown = Object.getOwnPropertyDescriptor(each, "constructor")?.value;
+    if (typeof type !== "function") continue;
+    const source = Function.prototype.toString.call(type);
+    if (!/\{\s*\[native code\]\s*\}$/.test(source)) classes.push({ name: type.name, source });
+  }
+  return classes;
+}
+
+/** The language has no reflection for private fields, so this reads the source. Methods and static fields lose nothing. */
+function hasPrivateField(source: string): boolean {
+  const code = source.replace(COMMENTS_AND_STRINGS, "");
+  for (const [, name] of code.matchAll(/\.#([\p{ID_Continue}$]+)/gu)) {
+    const member = `#${name.replaceAll("$", "\\$")}(?![\\p{ID_Continue}$])`;
+    if (!new RegExp(`\\bstatic\\s*${member}|(?<!\\.)${member}\\s*\\(`, "u").test(code)) return true;
+  }
+  return COMPILED_FIELD.test(code);
+}
+
+/** Main's end: answers the workers' {@link ClassWarning}s with one warning for each class, and passes on other requests. */
+export function withClassWarnings(
+  serve: (request: unknown) => Promise<unknown>,
+): (request: unknown) => Promise<unknown> {
+  const warned = new Set<string>();
+  return (request) => {
+    const { className, path } = Object(request) as Partial<ClassWarning>;
+    if (className === undefined) return serve(request);
+    if (!warned.has(className) && warned.size < MAX_WARNINGS) {
+      warned.add(className);
+      const text = `${path}: an instance of ${className} is stored without its class, so later actions get its own properties and none of its methods. Store plain data.`;
+      emitConversionWarning(text);
+    }
+    return Promise.resolve();
+  };
+}

@@ -1,0 +1,31 @@
+import type { Cut } from "../../api/mesh/cut.ts";
+import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
+import { kindOfName } from "../../thread/names.ts";
+import { readHead } from "../state/record.ts";
+import { StateCodec } from "../state/state-codec.ts";
+import { readDump } from "./dump.ts";
+import { RESERVED_PREFIX } from "./store.ts";
+
+/** The number of named agents in a cut, by kind; undefined if its mesh has no kinds. Throws CutError. */
+export function countNamed(cut: Cut): Record<string, number> | undefined {
+  if (cut.stored === undefined) return undefined;
+  const topology = createTopology(cut.topology);
+  const codec = new StateCodec();
+  const counts = new Map<string, number>();
+  const count = (name: string): void => {
+    const kind = kindOfName(name);
+    counts.set(kind, (counts.get(kind) ?? 0) + 1);
+  };
+  // A snapshot is newer than the store's entry of the same agent.
+  const inSnapshots = new Set<string>();
+  for (const { agent, bytes } of cut.snapshots) {
+    if (!isNamedRow(topology, agent)) continue;
+    const { name, isDestroyed } = readHead(codec.decode(bytes) as Uint8Array);
+    inSnapshots.add(name);
+    if (!isDestroyed) count(name);
+  }
+  for (const { agents } of readDump(cut.stored))
+    for (const { name } of agents)
+      if (!inSnapshots.has(name) && !name.startsWith(RESERVED_PREFIX)) count(name);
+  return Object.fromEntries([...counts].sort(([one], [other]) => (one < other ? -1 : 1)));
+}

@@ -1,0 +1,28 @@
+import type { AgentCell } from "../../actors/cell.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { type NamedThread, pause, retryDelayMs } from "../thread.ts";
+
+/** Whether the agent's present turn is that of a one-way or scheduled call. */
+export function isOneWay({ view }: NamedThread, { slot }: AgentCell): boolean {
+  return frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]) === FrameKind.TELL;
+}
+
+/** Uses the store during a turn. A caller gets its error. A one-way call has none, and waits until the store is back. */
+export async function fromStore<T>(
+  thread: NamedThread,
+  cell: AgentCell,
+  work: () => Promise<T>,
+): Promise<T> {
+  for (let failures = 0; ; failures++) {
+    try {
+      return await work();
+    } catch (error) {
+      const isOutage = error instanceof MeshError && error.code === "MESH_STORE";
+      if (!isOutage || !cell.alive || !isOneWay(thread, cell)) throw error;
+      cell.waitsFor(error.message);
+      await pause(thread, retryDelayMs(failures));
+    }
+  }
+}

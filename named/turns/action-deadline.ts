@@ -1,0 +1,102 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import { extendedDeadline } from "../../thread/debugger-pauses.ts";
+import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
+import type { NamedThread } from "../thread.ts";
+import type { Transaction } from "../transaction.ts";
+
+/** Time that an action gets to end after its signal has aborted, ms. */
+export const GRACE_MS = 2000;
+
+/**
+ * The deadline of an action that awaits something. When it passes, the action's signal aborts and an incident names
+ * it. An action that continues regardless is abandoned, so that its agent answers again.
+ */
+export class ActionDeadline implements TimerTarget {
+  readonly #thread: NamedThread;
+  readonly #transaction: Transaction;
+  readonly #abandon: (error: MeshError) => void;
+  readonly #sinceMs: number;
+  #timer: TimerId = 0;
+  #isReported = false;
+  #isEnded = false;
+  #error: MeshError | undefined;
+
+  /** `leastMs` is the time until which a caller waits: the deadline is never earlier. Infinity for none at all. */
+  constructor(
+    thread: NamedThread,
+    transaction: Transaction,
+    leastMs: number,
+    abandon: (error: MeshError) => void,
+  ) {
+    this.#thread = thread;
+    this.#transaction = transaction;
+    this.#abandon = abandon;
+    this.#sinceMs = thread.context.nowMs;
+    this.#wakeAt(Math.max(leastMs, this.#sinceMs + transaction.kind.deadlineMs));
+  }
+
+  /** Stops the timer. False if that was done before: the action was abandoned, and its outcome must be ignored. */
+  end(): boolean {
+    if (this.#isEnded) return false;
+    this.#isEnded = true;
+    if (this.#timer !== 0) this.#thread.wheel.cancel(this.#timer);
+    return true;
+  }
+
+  onTimer(dueMs: number, nowMs: number): void {
+    const transaction = this.#transaction;
+    this.#timer = 0;
+    if (!transaction.cell.alive) return;
+    const resumedMs = extendedDeadline(this.#thread.view.threadDoubles[0], this.#sinceMs, dueMs);
+    if (resumedMs > nowMs) {
+      this.#wakeAt(resumedMs, dueMs);
+    } else if (this.#error !== undefined) {
+      transaction.isAbandoned = true;
+      this.#abandon(this.#error);
+    } else if (!this.#isPostponed(nowMs)) {
+      this.#abort(nowMs);
+    }
+  }
+
+  /** A sleep or a call has a limit that the program chose, and the default deadline does not overrule it. */
+  #isPostponed(nowMs: number): boolean {
+    const { kind, waitsUntilMs, openWaits } = this.#transaction;
+    const dueMs = (openWaits > 0 ? Math.max(nowMs, waitsUntilMs) : waitsUntilMs) + kind.deadlineMs;
+    if (kind.definition.deadlineMs !== undefined || dueMs <= nowMs) return false;
+    if (!this.#isReported) {
+      const text = `${this.#describe(nowMs)}, and continues because it sleeps or calls; set the kind's deadlineMs to limit that`;
+      this.#report(text, "watch");
+    }
+    this.#isReported = true;
+    this.#wakeAt(dueMs);
+    return true;
+  }
+
+  #abort(nowMs: number): void {
+    const { cell, kind } = this.#transaction;
+    const text = `${this.#describe(nowMs)}, and is aborted; if it needs longer, raise the kind's deadlineMs (${kind.deadlineMs})`;
+    const error = new MeshError("MESH_DEADLINE", text);
+    this.#error = error;
+    this.#report(text, "abort");
+    // Reading `signal` creates it, for an action that reads it only later.
+    if (!cell.signal.aborted) cell.more.controller?.abort(error);
+    cell.extras?.timers?.rejectSleeps(error);
+    this.#wakeAt(nowMs + GRACE_MS);
+  }
+
+  #describe(nowMs: number): string {
+    const { action, activation, cell } = this.#transaction;
+    const waitsFor = cell.extras?.waitsFor === undefined ? "" : ` (${cell.extras.waitsFor})`;
+    return `the action ${action} of ${activation.name} has run for ${Math.round(nowMs - this.#sinceMs)} ms${waitsFor}`;
+  }
+
+  #report(text: string, decision: "watch" | "abort"): void {
+    const { row } = this.#transaction.activation;
+    this.#thread.supervisor.found(row, text, decision, undefined, false);
+  }
+
+  #wakeAt(atMs: number, dueMs = atMs): void {
+    if (atMs < Number.MAX_SAFE_INTEGER)
+      this.#timer = this.#thread.wheel.schedule(atMs, this, dueMs);
+  }
+}

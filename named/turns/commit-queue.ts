@@ -1,0 +1,40 @@
+import { Fifo } from "../../mailbox/fifo.ts";
+import type { TimerTarget } from "../../thread/timer-wheel.ts";
+import type { NamedThread } from "../thread.ts";
+
+/**
+ * The commits that wait for the disk, in order, so that small ones do not keep a large one out. The journal drains
+ * without any turn, so this wait cannot be part of a deadlock.
+ */
+export class CommitQueue implements TimerTarget {
+  readonly #thread: NamedThread;
+  #attempts = new Fifo<() => boolean>();
+
+  constructor(thread: NamedThread) {
+    this.#thread = thread;
+  }
+
+  /** Calls `attempt` now, and then when it is first in line, until it returns true. */
+  add(attempt: () => boolean): void {
+    if (attempt()) return;
+    this.#attempts.push(attempt);
+    if (this.#attempts.length === 1) this.#pollLater();
+  }
+
+  onTimer(): void {
+    const attempts = this.#attempts;
+    while (attempts.at(0)?.() === true) attempts.shift();
+    // Callers learn of a failing disk at once, wherever they are in the line.
+    if (this.#thread.journal?.fault !== undefined) {
+      this.#attempts = new Fifo();
+      for (const attempt of attempts.toArray()) if (!attempt()) this.#attempts.push(attempt);
+    }
+    if (this.#attempts.length > 0) this.#pollLater();
+  }
+
+  #pollLater(): void {
+    const { wheel, ports, context } = this.#thread;
+    wheel.schedule(ports.clock.nowMs() + 1, this, 0);
+    context.nudge();
+  }
+}

@@ -1,0 +1,327 @@
+import { Commit, type PendingSend, type SnapshotListener } from "../../actors/commit.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { hashOf } from "../../thread/names.ts";
+import type { Activation } from "../activation.ts";
+import type { EventHost } from "../events/event-host.ts";
+import { dueOf } from "../schedules/schedule-table.ts";
+import type { Wakeups } from "../schedules/wakeups.ts";
+import {
+  bodyAt,
+  createRecord,
+  hasRows,
+  MAX_STATE_BYTES,
+  resized,
+  setRevision,
+  stateAt,
+  withoutBody,
+  withRows,
+} from "../state/record.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import type { StoreAccess } from "../stores/store.ts";
+import { fromStore, isOneWay } from "../stores/store-outages.ts";
+import { adoptWrites, nextRows } from "../tables/row-commits.ts";
+import { type NamedThread, pause } from "../thread.ts";
+import type { Transaction } from "../transaction.ts";
+import type { WriteBehind } from "../write-behind.ts";
+
+/** MessagePack's header of the binary that a record is in a snapshot, bytes. */
+const BINARY_HEADER_BYTES = 5;
+/** Records up to this size use slots so small that custody's reserve always has one, bytes. */
+const SMALL_RECORD_BYTES = 256;
+const NOTHING = new Uint8Array(0);
+
+/** A commit that has to wait for the store or the disk. */
+export class PendingCommit {
+  readonly transaction: Transaction;
+  /** The new whole record, and the snapshot that stands for it; undefined if there are only sends. */
+  readonly record: Buffer | undefined;
+  readonly snapshot: Buffer | undefined;
+
+  constructor(transaction: Transaction, record: Buffer | undefined, snapshot: Buffer | undefined) {
+    this.transaction = transaction;
+    this.record = record;
+    this.snapshot = snapshot;
+  }
+}
+
+/** The dependencies of {@link Committer}. */
+export interface CommitterParts {
+  readonly thread: NamedThread;
+  readonly codec: StateCodec;
+  readonly store: StoreAccess;
+  readonly writeBehind: WriteBehind;
+  readonly wakeups: Wakeups;
+  readonly events: EventHost;
+}
+
+/**
+ * Turns transactions into the {@link Commit} that their turn returns. A change has the record as its snapshot; a read
+ * writes nothing.
+ *
+ * A commit never waits for another agent: sends overflow, and a state that does not fit into custody goes to the store.
+ */
+export class Committer implements SnapshotListener {
+  readonly #parts: CommitterParts;
+  readonly #thread: NamedThread;
+  readonly #codec: StateCodec;
+  readonly #maxSnapshotBytes: number;
+  readonly #isDurable: boolean;
+  /** The latest cycle whose snapshots are on disk, and the latest for which that is being watched. */
+  #syncedCycle = 0;
+  #watchedCycle = 0;
+
+  constructor(parts: CommitterParts) {
+    const { thread } = parts;
+    this.#parts = parts;
+    this.#thread = thread;
+    this.#codec = parts.codec;
+    this.#maxSnapshotBytes = thread.plan.maxPayloadBytes - BINARY_HEADER_BYTES;
+    this.#isDurable = thread.journal !== undefined;
+  }
+
+  /** What a turn that changes nothing returns. Its answer waits for a change that it may have seen to reach the disk. */
+  read(activation: Activation, answer: unknown): unknown {
+    if (activation.writtenIn <= this.#syncedCycle) return answer;
+    return new Commit(answer, undefined, undefined, true, undefined);
+  }
+
+  onSnapshot(state: unknown): void {
+    const activation = state as Activation;
+    this.watchDisk(activation);
+    if (activation.subscribers !== undefined) this.#parts.events.publish(activation.subscribers);
+  }
+
+  /** Notes that the journal may not have the agent's snapshot on disk yet. */
+  watchDisk(activation: Activation): void {
+    const { journal, counters } = this.#thread;
+    if (journal === undefined) return;
+    const { cycle } = counters;
+    activation.writtenIn = cycle;
+    if (this.#watchedCycle === cycle) return;
+    this.#watchedCycle = cycle;
+    journal.onDisk(() => {
+      this.#syncedCycle = Math.max(this.#syncedCycle, cycle);
+    });
+  }
+
+  /**
+   * Gives what the turn must return without yielding, or a {@link PendingCommit} if it has to wait. Throws, with nothing
+   * committed, if the state cannot be encoded or is too large, or with MESH_OVERFLOW_FULL.
+   */
+  commit(transaction: Transaction): unknown {
+    const { activation, hasState, newSchedule, isDestroying } = transaction;
+    if (transaction.sends !== undefined) this.#checkOverflow(activation, transaction.sends);
+    if (transaction.kind.fields !== undefined) this.#index(transaction);
+    const before = activation.record as Buffer;
+    const isRewritten =
+      isDestroying ||
+      newSchedule !== undefined ||
+      activation.mustCommit ||
+      transaction.rowWrites !== undefined;
+    let isChanged = isRewritten;
+    if (hasState && !isRewritten) {
+      const at = stateAt(before);
+      const length = this.#codec.encode(activation.state, "state");
+      isChanged = !this.#codec.equals(length, before, at);
+      // The usual change keeps the rest of the record as it is.
+      const keepsRest = length <= MAX_STATE_BYTES && activation.rows?.isTrimmed !== true;
+      if (isChanged && keepsRest && this.#fits(transaction, at + length)) {
+        const record = at + length === before.length ? before : resized(before, at + length);
+        this.#codec.copyTo(length, record, at);
+        setRevision(record, activation.revision + 1);
+        return this.#apply(transaction, record, record);
+      }
+      if (isChanged) return this.#change(transaction, activation.scheduleBytes, length);
+    }
+    if (isChanged) return this.#rewrite(transaction);
+    if (transaction.sends === undefined || this.#fits(transaction, 0))
+      return this.#apply(transaction, undefined, undefined);
+    return new PendingCommit(transaction, undefined, undefined);
+  }
+
+  /** Throws if `index` fails for a state that the action has made. A stored one must remain readable. */
+  #index(transaction: Transaction): void {
+    const { activation, kind, hasState, isDestroying } = transaction;
+    transaction.fields = isDestroying ? undefined : activation.fields;
+    if (isDestroying || (!hasState && activation.fields !== undefined)) return;
+    try {
+      transaction.fields = kind.fields?.encode(activation.state);
+    } catch (error) {
+      if (!activation.exists || transaction.hasChangedState(this.#codec)) throw error;
+    }
+  }
+
+  #checkOverflow({ row, name }: Activation, sends: readonly PendingSend[]): void {
+    const { outbox, view } = this.#thread;
+    if (view.overflow.hasRoom && !outbox.exceedsOverflow(row, sends)) return;
+    const text =
+      `${name} was rolled back, because its one-way calls would add to a backlog that is at its limit; ` +
+      "let it drain, or raise overflowBytes";
+    throw new MeshError("MESH_OVERFLOW_FULL", text);
+  }
+
+  #rewrite(transaction: Transaction): unknown {
+    const { activation, newSchedule, isDestroying } = transaction;
+    if (isDestroying) return this.#change(transaction, NOTHING, undefined);
+    const schedule =
+      newSchedule === undefined
+        ? activation.scheduleBytes
+        : this.#codec.copyOf(newSchedule, "schedule");
+    return this.#change(transaction, schedule, this.#codec.encode(activation.state, "state"));
+  }
+
+  /** The state's `length` bytes are in the codec's scratch buffer; undefined destroys the agent. */
+  #change(transaction: Transaction, schedule: Uint8Array, length: number | undefined): unknown {
+    const { activation, kind, newSchedule } = transaction;
+    const { name } = activation;
+    for (const [part, bytes = 0] of [
+      ["state", length],
+      ["schedule", schedule.length],
+    ] as const) {
+      if (bytes <= MAX_STATE_BYTES) continue;
+      const text = `the ${part} of ${name} would be ${bytes} bytes, at most ${MAX_STATE_BYTES}; the earlier one is kept`;
+      throw new MeshError("MESH_STATE_TOO_LARGE", text);
+    }
+    const head = {
+      name,
+      version: kind.version,
+      revision: activation.revision + 1,
+      dueMs: length === undefined ? Number.POSITIVE_INFINITY : dueAfter(activation, newSchedule),
+    };
+    const record = createRecord(
+      head,
+      schedule,
+      length === undefined ? length : this.#codec.view(length),
+      nextRows(transaction),
+    );
+    if (this.#fits(transaction, record.length)) return this.#apply(transaction, record, record);
+    const snapshot = this.#fitsCustody(record.length) ? record : withoutBody(record);
+    return new PendingCommit(transaction, record, snapshot);
+  }
+
+  /**
+   * Commits the row writes of `rows` in the middle of a turn, without the changes of its action. Call it between cycles.
+   * Rejects with MESH_ACTION_ENDED, and unless the call is one-way with the error of the store or the disk.
+   */
+  async commitRows(rows: Transaction, during: Transaction): Promise<void> {
+    const thread = this.#thread;
+    const { activation, cell } = rows;
+    during.checkOpen();
+    rows.fields = activation.fields;
+    const record = withRows(activation.record as Buffer, nextRows(rows) as Uint8Array);
+    setRevision(record, activation.revision + 1);
+    let pending = new PendingCommit(rows, record, record);
+    for (
+      let next = this.retry(pending);
+      next instanceof PendingCommit;
+      next = this.retry(pending)
+    ) {
+      if (next !== pending) {
+        pending = next;
+        await fromStore(thread, cell, () => {
+          during.checkOpen();
+          return this.saveBody(pending);
+        });
+      } else if (thread.journal?.fault !== undefined && !isOneWay(thread, cell))
+        throw thread.journal.fault;
+      else await pause(thread, 1);
+      during.checkOpen();
+    }
+    const { checkpoints } = thread;
+    checkpoints.commit(
+      activation.row,
+      checkpoints.prepareBinary(activation.row, pending.snapshot as Buffer),
+      true,
+    );
+    this.watchDisk(activation);
+  }
+
+  /** Writes the body of a record that is not its own snapshot to the store. Nothing refers to it until the commit. Rejects with MESH_STORE. */
+  async saveBody({ transaction, record, snapshot }: PendingCommit): Promise<void> {
+    if (record === undefined || record === snapshot) return;
+    const { name, revision } = transaction.activation;
+    try {
+      await this.#parts.store.saveBody(
+        name,
+        hashOf(name),
+        revision + 1,
+        record.subarray(bodyAt(record)),
+      );
+    } catch (cause) {
+      const text = `the state of ${name} could not be written to the store: ${thrownMessage(cause, 500)}`;
+      throw new MeshError("MESH_STORE", text, { cause });
+    }
+  }
+
+  /** Like {@link commit}, for what had to wait and has its body saved. Returns `pending` itself while the disk is busy. */
+  retry(pending: PendingCommit): unknown {
+    const { transaction, record, snapshot } = pending;
+    if (record !== undefined && snapshot === record && !this.#fitsCustody(record.length))
+      return new PendingCommit(transaction, record, withoutBody(record));
+    if (!this.#fits(transaction, snapshot?.length ?? 0)) return pending;
+    return this.#apply(transaction, record, snapshot);
+  }
+
+  /** Whether a snapshot of `length` bytes, 0 for none, and the sends can be taken now. */
+  #fits({ sends }: Transaction, length: number): boolean {
+    const { journal, inbox, freezeBarrier } = this.#thread;
+    if (freezeBarrier.stands || !this.#fitsCustody(length)) return false;
+    if (journal === undefined) return true;
+    if (journal.fault !== undefined) return false;
+    if (sends === undefined) return journal.hasRoom;
+    const lengths = [length + BINARY_HEADER_BYTES, ...sends.map(({ bytes }) => bytes)];
+    return !inbox.overflow.isFailing && journal.hasRoomFor(lengths);
+  }
+
+  #fitsCustody(length: number): boolean {
+    const bytes = length + BINARY_HEADER_BYTES;
+    if (length > this.#maxSnapshotBytes) return false;
+    if (bytes <= SMALL_RECORD_BYTES || this.#thread.checkpoints.hasRoomFor(bytes)) return true;
+    this.#parts.writeBehind.saveSnapshots();
+    return false;
+  }
+
+  #apply(
+    transaction: Transaction,
+    record: Buffer | undefined,
+    snapshot: Buffer | undefined,
+  ): unknown {
+    const { activation, sends, answer } = transaction;
+    if (record !== undefined) this.#adopt(transaction, record, snapshot);
+    if (activation.snapshot === undefined) activation.isUnsaved = true;
+    if (activation.subscribers !== undefined) this.#parts.events.apply(transaction);
+    if (transaction.fields !== activation.fields || transaction.isDestroying) {
+      activation.fields = transaction.fields;
+      this.#parts.writeBehind.noteFields(activation);
+    }
+    transaction.onCommit?.();
+    if (record === undefined && sends === undefined) return this.read(activation, answer);
+    return new Commit(answer, snapshot, sends, this.#isDurable, this);
+  }
+
+  #adopt(transaction: Transaction, record: Buffer, snapshot: Buffer | undefined): void {
+    const { activation, newSchedule, isDestroying } = transaction;
+    const { writeBehind, wakeups } = this.#parts;
+    if (record !== activation.record) activation.setRecord(isDestroying ? undefined : record);
+    activation.snapshot = snapshot;
+    activation.revision++;
+    activation.mustCommit = false;
+    activation.isUnsaved = false;
+    if (hasRows(record) && adoptWrites(transaction, record)) writeBehind.save(activation);
+    if (isDestroying || newSchedule !== undefined) {
+      activation.dueMs = isDestroying
+        ? Number.POSITIVE_INFINITY
+        : dueAfter(activation, newSchedule);
+      wakeups.arm(activation);
+    }
+    // The store then deletes the agent's earlier bodies, or the agent.
+    if (isDestroying || snapshot !== record) writeBehind.save(activation);
+    if (isDestroying) activation.isLeaving = true;
+    writeBehind.checkPressure();
+  }
+}
+
+function dueAfter(activation: Activation, schedule: Transaction["newSchedule"]): number {
+  return schedule === undefined ? activation.dueMs : dueOf(schedule);
+}

@@ -1,0 +1,338 @@
+import type { PendingSend } from "../../actors/commit.ts";
+import { DEFAULT_PRIORITY } from "../../actors/messaging/fast-sender.ts";
+import { checkTellOptions } from "../../actors/messaging/send-options.ts";
+import type { AskOptions, Envelope, TellOptions } from "../../api/actor/context.ts";
+import { InvalidOptionError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import type { Clock, Log, Random } from "../../api/actor/ports.ts";
+import type { Target } from "../../api/actor/ref.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import type { OneWayOptions } from "../../api/named/handle.ts";
+import { isKind } from "../../api/named/kind.ts";
+import type { EmitOptions, KindContext, Schedule } from "../../api/named/kind-context.ts";
+import type { Llm } from "../../api/named/llm.ts";
+import type { StepContext, StepOptions } from "../../api/named/steps.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { fieldsOf } from "../calls/call-header.ts";
+import type { Call } from "../calls/calls.ts";
+import type { FeatureRequest } from "../calls/code-features.ts";
+import { type Caller, type GetOptions, type Stubs, unknownKind } from "../calls/stubs.ts";
+import type { Catalog, KindEntry } from "../catalog.ts";
+import type { EventHost } from "../events/event-host.ts";
+import type { EventRequest } from "../events/notices.ts";
+import { type GroupCall, groupHandle, type TaskCall } from "../groups/group-calls.ts";
+import { callMain, type GroupRequest } from "../groups/group-rpc.ts";
+import { actionLlm } from "../llm/action-llm.ts";
+import type { ThreadModel } from "../llm/thread-model.ts";
+import { originIdOf } from "../schedules/schedule-table.ts";
+import { Scheduler } from "../schedules/scheduler.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import { isRepeatable, stepsOf } from "../steps/call-steps.ts";
+import type { StepParts } from "../steps/step-log.ts";
+import type { StoreAccess } from "../stores/store.ts";
+import { ActionScope } from "../tables/action-scope.ts";
+import { openTables } from "../tables/agent-table.ts";
+import { agentLog, type NamedThread } from "../thread.ts";
+import type { Transaction } from "../transaction.ts";
+
+/** What all contexts of a thread share. */
+export interface ContextParts extends StepParts {
+  readonly thread: NamedThread;
+  readonly catalog: Catalog;
+  readonly stubs: Stubs;
+  readonly codec: StateCodec;
+  readonly store: StoreAccess;
+  readonly events: EventHost;
+  /** See `NamedHostOptions.callMain`. */
+  readonly callMain: (request: GroupRequest | EventRequest | FeatureRequest) => Promise<unknown>;
+  readonly newId: () => string;
+  readonly model: ThreadModel | undefined;
+}
+
+/** The `ctx` of one run of an action. */
+export class ActionContext implements KindContext {
+  readonly #parts: ContextParts;
+  readonly #transaction: Transaction;
+
+  constructor(parts: ContextParts, transaction: Transaction) {
+    this.#parts = parts;
+    this.#transaction = transaction;
+  }
+
+  get isUnchanged(): boolean {
+    return this.#transaction.isUnchanged(this.#parts.codec);
+  }
+
+  get kind(): string {
+    return this.#transaction.kind.name;
+  }
+
+  get key(): string {
+    return this.#transaction.activation.key;
+  }
+
+  get address(): string {
+    return this.#transaction.activation.name;
+  }
+
+  get state(): unknown {
+    return this.#openState().activation.state;
+  }
+
+  set state(state: unknown) {
+    const { activation } = this.#openState();
+    // Copied, or a module's constant would become the state of every agent that assigns it.
+    if (!activation.isLiveState(state)) activation.state = this.#parts.codec.clone(state);
+  }
+
+  get schedule(): Schedule {
+    return new Scheduler(this.#transaction, this.#parts.codec);
+  }
+
+  get tables(): object {
+    const scope = new ActionScope(this.#parts.thread, this.#transaction);
+    return openTables(this.#parts, scope, this.#transaction.kind.definition.tables);
+  }
+
+  get local(): KindContext["local"] {
+    return this.#transaction.activation.local;
+  }
+
+  set local(local: KindContext["local"]) {
+    this.#transaction.activation.local = local;
+  }
+
+  step(name: string, run: (step: StepContext) => unknown, options?: StepOptions): never {
+    const result = stepsOf(this.#parts, this.#transaction, this).run(name, run, options);
+    // A step that the action has not awaited is cancelled at its end, which must not be an unhandled rejection.
+    result.catch(() => {});
+    return result as never;
+  }
+
+  get llm(): Llm {
+    const [parts, transaction] = [this.#parts, this.#transaction];
+    const steps = isRepeatable(parts, transaction) ? stepsOf(parts, transaction, this) : undefined;
+    return actionLlm(this, transaction, parts.model, steps);
+  }
+
+  get caller(): KindContext["caller"] {
+    const { header, events } = this.#transaction;
+    const { user, address } = fieldsOf(header);
+    const subscription = (events?.joining ?? events?.leaving)?.id;
+    return {
+      user,
+      ...(address !== undefined && { address }),
+      ...(subscription !== undefined && { subscription }),
+    };
+  }
+
+  emit(name: string, value?: unknown, options?: EmitOptions): void {
+    this.#parts.events.emit(this.#transaction, name, value, options);
+  }
+
+  get envelope(): Envelope {
+    this.#transaction.checkOpen();
+    const { cell, scheduled, header } = this.#transaction;
+    const { envelope } = cell;
+    const { address } = fieldsOf(header);
+    if (address !== undefined) return Object.assign(envelope, { senderName: address });
+    if (scheduled === undefined) return envelope;
+    // The turn's message is only a wake, of which one call may get many.
+    return {
+      ...envelope,
+      originId: originIdOf(this.address, scheduled.call),
+      redelivered: envelope.redelivered || scheduled.mayRepeat,
+      causationId: undefined,
+      granted: [],
+    };
+  }
+
+  get signal(): AbortSignal {
+    if (this.#transaction.signal !== undefined) return this.#transaction.signal;
+    this.#transaction.checkOpen();
+    return this.#transaction.cell.signal;
+  }
+
+  get clock(): Clock {
+    return this.#transaction.cell.clock;
+  }
+
+  get random(): Random {
+    return this.#transaction.cell.random;
+  }
+
+  get log(): Log {
+    return agentLog(this.#parts.thread, this.address);
+  }
+
+  get(kind: unknown, key: string, options?: GetOptions): never {
+    const caller = new ActionCaller(this, this.#parts, this.#transaction);
+    return this.#parts.stubs.get(
+      caller,
+      this.#entryOf(kind).name,
+      key,
+      options,
+      this.address,
+    ) as never;
+  }
+
+  all(kind: unknown, options?: object): never {
+    return this.#group("all", kind, options) as never;
+  }
+
+  delegate(task: unknown, options: object = {}): never {
+    if (isKind(task)) return this.#group("delegate", task, options) as never;
+    return this.#callMain({ verb: "task", task, options }, "a delegated task") as never;
+  }
+
+  #group(verb: GroupCall["verb"], kind: unknown, options: object | undefined): object {
+    return groupHandle(verb, this.#entryOf(kind).outline, options, (call) =>
+      this.#callMain({ ...call, caller: this.address }, `${verb}(${call.kind}).${call.action}`),
+    );
+  }
+
+  async #callMain(call: GroupCall | TaskCall, what: string): Promise<unknown> {
+    this.#transaction.checkOpen();
+    this.waitsFor(what);
+    return this.#waitFor(callMain(this.#parts.callMain, this.#parts.newId(), call));
+  }
+
+  async #waitFor<T>(call: Promise<T>): Promise<T> {
+    this.#transaction.openWaits++;
+    try {
+      return await call;
+    } finally {
+      this.#transaction.endWait();
+    }
+  }
+
+  #entryOf(kind: unknown): KindEntry {
+    const { catalog } = this.#parts;
+    const entry = catalog.find(kind);
+    if (entry !== undefined) return entry;
+    throw unknownKind(
+      kind,
+      catalog.entries.map(({ name }) => name),
+    );
+  }
+
+  ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
+    try {
+      this.#transaction.checkOpen();
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    return this.#waitFor(this.#transaction.cell.ask(target, message, options));
+  }
+
+  tell<M>(target: Target<M>, message: M, given?: TellOptions): void {
+    const { journal, view } = this.#parts.thread;
+    this.#transaction.checkOpen();
+    // Everything that could make the send fail is checked now, while the action can still be rolled back.
+    const options = { durable: journal !== undefined && given?.volatile !== true, ...given };
+    checkTellOptions(options);
+    if (options.durable && journal === undefined)
+      throw new InvalidOptionError("durable", true, "a mesh with a dataDir");
+    const ref = typeof target === "number" ? target : indexOfAddress(view.topology, target);
+    if (!(Number.isSafeInteger(ref) && ref >= 0))
+      throw new InvalidOptionError("target", target, "the ref or address of an agent");
+    this.#transaction.addSend(pendingSend(this.#parts.thread, ref, message, options, false));
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    this.#transaction.checkOpen();
+    const { cell, signal, isCleaningUp, waitsUntilMs } = this.#transaction;
+    const sleep = cell.timers.sleep(delayMs);
+    this.#transaction.waitsUntilMs = Math.max(waitsUntilMs, cell.host.thread.nowMs + delayMs);
+    if (signal === undefined || isCleaningUp) return sleep;
+    // A cancelled stream must not keep its agent waiting.
+    return new Promise((resolve, reject) => {
+      const abort = (): void => reject(signal.reason);
+      if (signal.aborted) abort();
+      else signal.addEventListener("abort", abort, { once: true });
+      sleep.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
+    });
+  }
+
+  destroy(): void {
+    this.#transaction.checkOpen();
+    this.#transaction.isDestroying = true;
+  }
+
+  waitsFor(what: string): void {
+    if (!this.#transaction.isOver) this.#transaction.cell.waitsFor(what);
+  }
+
+  measured(rttMs: number, processingMs: number): void {
+    if (!this.#transaction.isOver) this.#transaction.cell.measured(rttMs, processingMs);
+  }
+
+  #openState(): Transaction {
+    const transaction = this.#transaction;
+    transaction.checkOpen();
+    transaction.hasState = true;
+    return transaction;
+  }
+}
+
+/** Sends the calls of the handles that an action gets. */
+class ActionCaller implements Caller {
+  readonly signal: AbortSignal | undefined;
+  readonly #context: ActionContext;
+  readonly #parts: ContextParts;
+  readonly #transaction: Transaction;
+
+  constructor(context: ActionContext, parts: ContextParts, transaction: Transaction) {
+    this.signal = transaction.signal;
+    this.#context = context;
+    this.#parts = parts;
+    this.#transaction = transaction;
+  }
+
+  newId(): string {
+    return this.#parts.newId();
+  }
+
+  ask(target: number, call: Call, options: AskOptions): Promise<Answer> {
+    const parts = this.#parts;
+    const isStep = parts.thread.journal !== undefined && isRepeatable(parts, this.#transaction);
+    return this.#context.ask(
+      target,
+      isStep ? stepsOf(parts, this.#transaction, this.#context).keyed(call) : call,
+      options,
+    );
+  }
+
+  oneWay(target: number, call: Call, given: Omit<OneWayOptions, "oneWay">): void {
+    const { thread } = this.#parts;
+    const { priority = DEFAULT_PRIORITY, signal } = given;
+    signal?.throwIfAborted();
+    this.#transaction.checkOpen();
+    const durable = thread.journal !== undefined;
+    // The fast path does not look at the agent's own mailbox, which any other overflow policy must.
+    const isPlain =
+      priority === DEFAULT_PRIORITY &&
+      !durable &&
+      thread.plan.bounds.overflow[priority] === "block";
+    const options = isPlain ? undefined : { durable, priority };
+    checkTellOptions(options);
+    this.#transaction.addSend(pendingSend(thread, target, call, options, true));
+  }
+}
+
+/** Throws if the message cannot be sent. A handle's own array of primitives needs no copy: nothing can change it. */
+function pendingSend(
+  { codec, plan }: NamedThread,
+  target: number,
+  given: unknown,
+  options: TellOptions | undefined,
+  isTuple: boolean,
+): PendingSend {
+  const bytes = codec.encode(given, "message");
+  if (bytes > plan.maxPayloadBytes) throw new PayloadTooLargeError(bytes, plan.maxPayloadBytes);
+  const message = isTuple && (given as Call).every(isPrimitive) ? given : codec.decodeOwn(bytes);
+  return { target, message, options, bytes, isTuple };
+}
+
+function isPrimitive(value: unknown): boolean {
+  return typeof value === "string" || typeof value === "number" || typeof value === "boolean";
+}

@@ -1,0 +1,228 @@
+import { isThenable } from "../../actors/awaiting-turns.ts";
+import { TurnEnd } from "../../actors/turn-end.ts";
+import { refuse } from "../../api/actor/refusal.ts";
+import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import type { DeferredEnd } from "../../operations/sector/act-batch.ts";
+import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
+import type { Activation } from "../activation.ts";
+import type { CallHeader } from "../calls/call-header.ts";
+import type { Call } from "../calls/calls.ts";
+import { DESTROYED, UNLOADED, Verb } from "../calls/protocol.ts";
+import type { NamedThread } from "../thread.ts";
+import type { Steps, Transaction } from "../transaction.ts";
+import { ActionContext, type ContextParts } from "./context.ts";
+import { RowPrefetch } from "./row-prefetch.ts";
+
+/** A record up to this size is decoded without a turn of its agent, bytes. */
+const SMALL_RECORD_BYTES = 1024;
+/** The flags of an operation that lets one agent stand in for another. */
+const STANDS_IN = OperationFlag.HEDGE | OperationFlag.LOOKS;
+
+/** An operation's payload, taken apart once for all agents of the thread. */
+interface SharedCall {
+  readonly payload: Call;
+  /** By sector: when its agents were listed, ms; undefined if they were not. */
+  readonly listedMs: readonly number[] | undefined;
+  readonly header: CallHeader | undefined;
+  /** The payload as a plain call. Its name may be just the kind. */
+  readonly call: Call;
+  readonly action: string;
+  readonly args: readonly unknown[];
+}
+
+/**
+ * Runs a named agent's turns of an operation. An agent that holds for T gets two. The first loads it and runs `prepare`,
+ * and changes nothing; it is left out if it has neither to do. The second, at T, is the action's transaction. It commits
+ * after the other agents' actions.
+ */
+export class OperationTurns {
+  readonly #parts: ContextParts;
+  /** What `prepare` returned, by row. After a worker's death it runs again, at T. */
+  readonly #prepared = new WeakMap<SectorOperation, Map<number, unknown>>();
+  readonly #prefetch: RowPrefetch;
+  #latest: SharedCall | undefined;
+
+  constructor(parts: ContextParts) {
+    this.#parts = parts;
+    this.#prefetch = new RowPrefetch(parts.thread.cells);
+    parts.thread.sectorCoordinator.isPrepared = (part, state) =>
+      this.#prepareAtOnce(part, state as Activation);
+  }
+
+  /** Does what the first turn of a plain action would. False if that needs a turn: to load the agent, or to refuse. */
+  #prepareAtOnce(part: SectorOperation, activation: Activation): boolean {
+    const { kind, record } = activation;
+    const { sectorCoordinator, context } = this.#parts.thread;
+    if (!activation.isLoaded || record === undefined || record.length > SMALL_RECORD_BYTES)
+      return false;
+    let payload: Call;
+    try {
+      payload = sectorCoordinator.payloadOf(part) as Call;
+    } catch {
+      // The turn reports a payload that is gone.
+      return false;
+    }
+    const shared = this.#shared(payload);
+    if (kind === undefined || shared.call[0] !== kind.name || kind.phases.has(shared.action))
+      return false;
+    if (part.has(STANDS_IN) || isNewerThanList(activation, shared, part)) return false;
+    activation.usedMs = context.nowMs;
+    activation.isLeaving = false;
+    decodeState(activation);
+    return true;
+  }
+
+  #shared(payload: Call): SharedCall {
+    if (this.#latest?.payload !== payload) this.#latest = sharedCall(payload);
+    return this.#latest;
+  }
+
+  /** `message` is the operation's payload: a call, or one behind {@link Verb.LISTED}. */
+  run(steps: Steps, transaction: Transaction, message: Call): unknown {
+    const { activation, kind, cell } = transaction;
+    const { sectorCoordinator } = this.#parts.thread;
+    const part = sectorCoordinator.partIn(cell.slot) as SectorOperation;
+    const shared = this.#shared(message);
+    transaction.header = shared.header;
+    if (isNewerThanList(activation, shared, part))
+      return refuse(UNLOADED, "the agent was unloaded after it was selected");
+    if (activation.isDestroyed) return refuse(DESTROYED, `${activation.name} does not exist`);
+    if (part.has(STANDS_IN)) {
+      const text = "no other agent can stand in for a named one: omit `verb` and `idempotent`";
+      return refuse("MESH_INVALID_OPTION", text);
+    }
+    const bit = activation.row - part.firstAgent;
+    const isActing = part.isActing(bit);
+    if (isActing || !part.holds) this.#prefetch.after(part, bit);
+    if (!part.holds) return steps.runAction(transaction, shared.call);
+    const plain = kind.phases.has(shared.action) ? undefined : kind.actions.get(shared.action);
+    if (plain === undefined) return this.#runPhase(steps, transaction, shared, part, isActing);
+    if (!isActing) return decodeState(activation);
+    // A step would release the state that another operation's `prepare` still refers to.
+    if (activation.isPrepared) return steps.runAction(transaction, shared.call);
+    return this.#act(steps, transaction, shared.call, plain, shared.args);
+  }
+
+  /** A turn of an action with a `prepare`, or of one that the kind does not have. */
+  #runPhase(
+    steps: Steps,
+    transaction: Transaction,
+    { call, action, args }: SharedCall,
+    part: SectorOperation,
+    isActing: boolean,
+  ): unknown {
+    const { activation, kind } = transaction;
+    const phases = kind.phases.get(action);
+    if (!isActing) {
+      if (phases === undefined) return undefined;
+      return steps.runStep(transaction, call, async () => {
+        const value = await phases.prepare(new ActionContext(this.#parts, transaction), ...args);
+        const values = this.#prepared.get(part) ?? new Map();
+        this.#prepared.set(part, values.set(activation.row, value));
+      });
+    }
+    const values = this.#prepared.get(part);
+    if (phases !== undefined && values?.has(activation.row) === true) {
+      const act: Action = (ctx, value) => phases.act(ctx, value);
+      return this.#act(steps, transaction, call, act, [values.get(activation.row)]);
+    }
+    const whole = kind.actions.get(action);
+    if (whole === undefined || activation.isPrepared) return steps.runAction(transaction, call);
+    return this.#act(steps, transaction, call, whole, args);
+  }
+
+  /** Runs an action at T. In a batch, its commit or rollback waits for the batch's last action. */
+  #act(
+    steps: Steps,
+    transaction: Transaction,
+    call: Call,
+    action: Action,
+    args: readonly unknown[],
+  ): unknown {
+    const { thread } = this.#parts;
+    const { batch } = thread.sectorCoordinator;
+    const ctx = new ActionContext(this.#parts, transaction);
+    if (!batch.isOpen || transaction.activation.record === undefined)
+      return steps.runStep(transaction, call, stepOf(action, ctx, args));
+    const end = new DeferredCommit(thread, steps, transaction, call);
+    transaction.action = call[1] as string;
+    transaction.count();
+    try {
+      end.result = args.length === 0 ? action(ctx) : action(ctx, ...args);
+    } catch (error) {
+      end.result = error;
+      end.hasThrown = true;
+    }
+    // The rest of the batch is not this action's time.
+    if (!isThenable(end.result)) transaction.endSample();
+    batch.defer(end);
+    return end;
+  }
+}
+
+type Action = (ctx: ActionContext, ...args: unknown[]) => unknown;
+
+/** Apart from its caller, where the closure would cost every action an allocation. */
+function stepOf(action: Action, ctx: ActionContext, args: readonly unknown[]): () => unknown {
+  return () => action(ctx, ...args);
+}
+
+/** What an action in a batch has returned or thrown. Thousands wait at once, so it is a single object. */
+class DeferredCommit extends TurnEnd implements DeferredEnd {
+  result: unknown = undefined;
+  hasThrown = false;
+  readonly #thread: NamedThread;
+  readonly #steps: Steps;
+  readonly #transaction: Transaction;
+  readonly #call: Call;
+
+  constructor(thread: NamedThread, steps: Steps, transaction: Transaction, call: Call) {
+    super();
+    this.#thread = thread;
+    this.#steps = steps;
+    this.#transaction = transaction;
+    this.#call = call;
+  }
+
+  finish(): void {
+    const { activation, cell } = this.#transaction;
+    const { view, context } = this.#thread;
+    const replay = (): unknown => {
+      if (this.hasThrown) throw this.result;
+      return this.result;
+    };
+    // The other agents' actions must not be learned as this one's processing time.
+    if (cell.alive) view.registry.currentSinceMs[activation.row] = context.nowMs;
+    this.settleWith(() =>
+      cell.alive ? this.#steps.runStep(this.#transaction, this.#call, replay) : undefined,
+    );
+  }
+}
+
+/** Whether the agent has taken its row since the operation's agents were listed. */
+function isNewerThanList(
+  { boundMs }: Activation,
+  { listedMs }: SharedCall,
+  { sector }: SectorOperation,
+): boolean {
+  return listedMs !== undefined && boundMs > listedMs[sector];
+}
+
+/** The arrays are copied because the payload is frozen, and V8 reads frozen arrays slowly. */
+function sharedCall(payload: Call): SharedCall {
+  const isListed = payload[1] === Verb.LISTED;
+  const [action, ...args] = payload.slice(isListed ? 3 : 1) as [string, ...unknown[]];
+  const listedMs = isListed ? [...(payload[2] as number[])] : undefined;
+  const header =
+    typeof listedMs?.at(-1) === "number" ? undefined : (listedMs?.pop() as unknown as CallHeader);
+  return { payload, listedMs, header, call: [payload[0], action, ...args], action, args };
+}
+
+/** Decodes the state now, so that the action need not at T. */
+function decodeState(activation: Activation): void {
+  try {
+    if (activation.record !== undefined) void activation.state;
+  } catch {
+    // The action gets the same error, and it becomes the agent's outcome.
+  }
+}
