@@ -1,5 +1,5 @@
 // Trains the plain-language model on console/grammar/phrasebook.txt and writes it into the build, for `say` and the
-// REPL. Training takes twenty seconds, so it runs only when the phrasebook or the training code has changed. The result
+// REPL. Training takes most of a minute, so it runs only when the phrasebook or the training code has changed. The result
 // is cached with the installed packages, so a clean build reuses it.
 import { createHash } from "node:crypto";
 import {
@@ -30,6 +30,7 @@ export async function learnWords() {
   const before = new URL(`words-${from}.json.gz`, kept);
   if (existsSync(before)) copyFileSync(before, learned);
   else {
+    console.error("Training the model for plain-language commands, which takes about a minute");
     writeFileSync(learned, gzipSync(JSON.stringify(await learn(book))));
     rmSync(kept, { recursive: true, force: true });
     mkdirSync(kept, { recursive: true });
