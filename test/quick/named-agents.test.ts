@@ -256,12 +256,12 @@ describe("a mesh with only kinds", () => {
 
   test("keeps an agent's learned timing while it is unloaded", async () => {
     const isSlow = async (key) => {
+      await run(mesh, key, (ctx) => ctx.key);
       const { impedance } = await mesh.inspect(mesh.address(mesh.named.rowOf(`puppet:${key}`)));
       return impedance.currentProcessingMs > 3000;
     };
     await run(mesh, "slow", (ctx) => ctx.measured(0, 5000));
     await unloaded(mesh, "puppet:slow");
-    for (const key of ["fast", "slow"]) await run(mesh, key, (ctx) => ctx.key);
     expect([await isSlow("fast"), await isSlow("slow")]).toEqual([false, true]);
   });
 

@@ -1,9 +1,10 @@
 // Several nodes whose shared store is PostgreSQL.
 import { execFile } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { schemaSql } from "../../conflicts/store/postgres-schema.ts";
@@ -53,9 +54,17 @@ async function newMesh(hasJetStream = false) {
   ];
   postgres.sql(`CREATE DATABASE ${database}`);
   for (const version of [1, 2]) writeFileSync(join(root, `${version}.mjs`), kindsOf(version));
-  async function start(name, { version = 1, url = postgres.url(database), ...nodes } = {}) {
+  async function start(
+    name,
+    {
+      version = 1,
+      kinds = join(root, `${version}.mjs`),
+      url = postgres.url(database),
+      ...nodes
+    } = {},
+  ) {
     const mesh = await createMesh({
-      kinds: join(root, `${version}.mjs`),
+      kinds,
       maxActive: 600,
       workers: 1,
       watchdogMs: 60_000,
@@ -74,7 +83,7 @@ async function newMesh(hasJetStream = false) {
     onTestFinished(() => mesh.stop());
     return mesh;
   }
-  return { start, database };
+  return { start, database, root };
 }
 
 const each = (mesh, action, options, kind = "account") =>
@@ -83,6 +92,24 @@ const expectSums = (mesh, sum, kind) =>
   expect
     .poll(() => each(mesh, "sum", undefined, kind), { timeout: 90_000 })
     .toEqual(KEYS.map(() => sum));
+
+test(
+  "opens the database of a killed node: nodes schema 1, agents schema 2",
+  async () => {
+    const { start, database, root } = await newMesh();
+    const fixture = (name) => new URL(`../fixtures/postgres-nodes/${name}`, import.meta.url);
+    postgres.sql(gunzipSync(readFileSync(fixture("database.sql.gz"))).toString(), database);
+    cpSync(fixture("mesh-id"), join(root, "two/journal/mesh-id"));
+    const mesh = await start("two", { kinds: fixture("kinds.mjs") });
+    const room = mesh.get("room", "a", { timeoutMs: 90_000 });
+    expect([await room.line(1), await room.line(2)]).toEqual([
+      "stored ".repeat(400),
+      "only in the journal",
+    ]);
+    await expect.poll(() => room.left(), { timeout: 90_000 }).toEqual(["reader"]);
+  },
+  LONG_MS,
+);
 
 test(
   "runs through PgBouncer without JetStream, whatever the server's defaults, and needs no node's disk",
