@@ -25,6 +25,7 @@ import { healthCommand } from "./catalog/health-command.ts";
 import { historyCommand } from "./catalog/history-command.ts";
 import { inboxCommand } from "./catalog/inbox-command.ts";
 import { incidentCommand } from "./catalog/incident-command.ts";
+import { initCommand } from "./catalog/init-command.ts";
 import { keysCommand } from "./catalog/keys-command.ts";
 import { kpisCommand } from "./catalog/kpis-command.ts";
 import { logsCommand } from "./catalog/logs-command.ts";
@@ -58,7 +59,7 @@ import { startCommand } from "./start.ts";
 
 /** Commands grouped by task, in the order that `help` lists them. */
 const GROUPS: Readonly<Record<string, readonly Command[]>> = {
-  "Run a mesh": [startCommand, stopCommand, attachCommand, mcpCommand, doctorCommand],
+  "Run a mesh": [startCommand, stopCommand, attachCommand, mcpCommand, doctorCommand, initCommand],
   "See how it is doing": [
     statusCommand,
     healthCommand,

@@ -69,6 +69,8 @@ export class RunningMesh {
   readonly #clients: ClientPlan | undefined;
   /** Number of `--run` commands that failed. */
   #failed = 0;
+  /** A stop request or a change ended the run, rather than the REPL, `--for` or the last command. */
+  #wasInterrupted = false;
   /** The REPL is interactive, so leaving it stops the mesh. */
   readonly #typed: boolean;
   /** Handles sentences that the grammar does not understand. */
@@ -100,8 +102,8 @@ export class RunningMesh {
     this.#typed = settings.repl && frontEnd.stdin.isTTY === true;
   }
 
-  /** Boots the mesh, runs until it is stopped, then drains it. */
-  async run(): Promise<StartOutcome> {
+  /** Boots the mesh, runs until it is stopped or `changed` aborts, then drains it. */
+  async run(changed?: AbortSignal): Promise<StartOutcome> {
     using stops = new StopSignals(this.#frontEnd);
     const ready = new Deferred<Mesh>();
     // Consoles that connect during the boot await this promise. Avoid an unhandled rejection if none does.
@@ -128,8 +130,10 @@ export class RunningMesh {
       onStopRequest(mesh, () => stops.request());
       ready.resolve(mesh);
       authorizer.shareWith(mesh.audits);
-      const status = await this.#serve(mesh, { control, http, clients, authorizer }, stops.signal);
-      return this.#outcome(this.#failed > 0 ? EXIT.failure : EXIT.ok, status);
+      const end = changed ? AbortSignal.any([stops.signal, changed]) : stops.signal;
+      const status = await this.#serve(mesh, { control, http, clients, authorizer }, end);
+      const restarts = this.#wasInterrupted && !stops.signal.aborted;
+      return { ...this.#outcome(this.#failed > 0 ? EXIT.failure : EXIT.ok, status), restarts };
     } catch (error) {
       ready.reject(error);
       if (stops.signal.aborted && error === stops.signal.reason) {
@@ -160,7 +164,7 @@ export class RunningMesh {
   }
 
   #outcome(exitCode: number, status: StatusDocument | undefined): StartOutcome {
-    return { exitCode, status, seen: this.#typed, ran: this.#lines.length > 0 };
+    return { exitCode, status, seen: this.#typed, ran: this.#lines.length > 0, restarts: false };
   }
 
   #createAuthorizer(): Authorizer {
@@ -265,6 +269,7 @@ export class RunningMesh {
     let failed: unknown;
     try {
       await this.#untilEnd(mesh, repl, ran, stop);
+      this.#wasInterrupted = stop.aborted;
     } catch (error) {
       failed = error;
     }

@@ -16,6 +16,7 @@ import { renderStatus, type StatusDocument } from "./reports/status.ts";
 import { readRun } from "./run-lines.ts";
 import { RunningMesh } from "./running-mesh.ts";
 import { ConfigError } from "./terminal/exit.ts";
+import { watchKinds } from "./watch-kinds.ts";
 
 /** Settings that are boolean flags. */
 const FLAGS: readonly string[] = ["repl", "watch", "httpPlain", "requireLogin", "logBodies"];
@@ -28,6 +29,8 @@ export interface StartOutcome {
   readonly seen: boolean;
   /** `--run` has printed its own output. */
   readonly ran: boolean;
+  /** The mesh stopped only because its kinds have changed. */
+  readonly restarts: boolean;
 }
 
 /** `start [--config FILE] [--sectors N] …`. */
@@ -88,10 +91,18 @@ async function start(
   const { settings, sources, variables } = config;
   const http = httpPlan(settings, sources.http !== "default", typed.length > 0);
   const begin = { fresh: fresh === true, http, clients: clientPlan(config), variables };
-  if (settings.thaw === undefined)
-    return new RunningMesh(frontEnd, withReserve(settings, begin.fresh), typed, begin).run();
-  const from = await readCut(settings.thaw);
-  return new RunningMesh(frontEnd, sizedLike(from, config), typed, { ...begin, from }).run();
+  const from = settings.thaw === undefined ? undefined : await readCut(settings.thaw);
+  const sized = from === undefined ? withReserve(settings, begin.fresh) : sizedLike(from, config);
+  const first = { ...begin, ...(from && { from }) };
+  if (settings.watch !== true || settings.kinds === undefined)
+    return new RunningMesh(frontEnd, sized, typed, first).run();
+  // The mesh itself watches only agent modules.
+  const watched = { ...sized, watch: settings.agent !== undefined };
+  return watchKinds(frontEnd, settings.kinds, (changed, isFirst) =>
+    new RunningMesh(frontEnd, watched, typed, isFirst ? first : { ...begin, fresh: false }).run(
+      changed,
+    ),
+  );
 }
 
 /** The HTTP settings. With `--run`, HTTP is off unless an address is given or devices have to join. */

@@ -125,6 +125,7 @@ describe("the command table", () => {
       "undo",
       "say",
       "doctor",
+      "init",
       "simulate",
       "what-if",
       "bench",

@@ -207,7 +207,11 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "N",
     wholeNumber(1, 1_000_000),
   ),
-  watch: setting("reload agents' modules when their files change", "true|false", flag()),
+  watch: setting(
+    "when their files change, reload agent modules, or restart with the new kinds",
+    "true|false",
+    flag(),
+  ),
   traces: {
     ...setting("folder of latency traces to replay", "dir", text("the path of a folder")),
     path: "folder",

@@ -11,7 +11,7 @@ export class ModuleWatch {
   readonly #watchers: FSWatcher[] = [];
   readonly #timers = new Map<string, NodeJS.Timeout>();
 
-  constructor(urls: readonly string[], log: Log, changed: (url: string) => void) {
+  constructor(urls: readonly string[], log: Pick<Log, "warn">, changed: (url: string) => void) {
     const folders = new Map<string, Map<string, string>>();
     for (const url of urls) {
       const file = fileURLToPath(url);

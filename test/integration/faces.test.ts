@@ -116,6 +116,7 @@ const TOLD: Readonly<Record<string, Told>> = {
   stop: { lines: ["stop --dry-run"] },
   say: { lines: ["say how is the mesh"], only: "with a person" },
   doctor: { lines: ["doctor"], only: "with a person" },
+  init: { lines: ["init lamps"], only: "on the command line" },
   simulate: { lines: ["simulate --agents 2 --for 1s --faults none"], only: "on the command line" },
   bench: { lines: ["bench workload.ping-pong --smoke"], only: "on the command line" },
   help: { lines: ["help", "help status"], only: "with a person" },

@@ -53,6 +53,19 @@ async function browse() {
   };
 }
 
+testWith("chromium")("the starter's lamps change in all windows, and survive a kill", async () => {
+  const [server, open] = await Promise.all([startExample("starter"), browse()]);
+  const [one, two] = [await open(server.port), await open(server.port)];
+  await one.getByText("attic").click();
+  await textOf(two, "#lamps").toContain("attic: gold (1)");
+  await server.kill();
+  await startExample("starter", server.cwd, server.port);
+  const three = await open(server.port);
+  await textOf(three, "#lamps").toContain("attic: gold (1)");
+  await three.click("#all");
+  await textOf(two, "#lamps").toBe("porch: green (1)hall: green (1)attic: green (2)");
+});
+
 testWith("chromium")(
   "the chat has a login, rooms, history and presence, and survives a kill",
   async () => {

@@ -209,6 +209,14 @@ describe("the package, installed in an empty project", () => {
     assert.match(mcp.stderr, /not installed: npm install @modelcontextprotocol\/sdk@/);
   });
 
+  test("`init` writes a project whose tests pass", () => {
+    // A subdirectory finds the installed package, and has none of the other tests' files.
+    const cwd = join(project, "lamps");
+    mkdirSync(cwd);
+    const { typed } = consoleOf("docs/first-mesh.md", "npx mesh-30k init");
+    assert.match(run("sh", ["-c", typed.join(" && ")], cwd), /pass 2\b/);
+  });
+
   test("it ships its license and changelog, but not its own tests", () => {
     const installed = join(project, "node_modules/mesh-30k");
     const files = readdirSync(installed, { recursive: true, encoding: "utf8" });

@@ -1,0 +1,21 @@
+import { readFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import { attachMesh, createMesh } from "mesh-30k";
+// The workers load the kinds. This import lets `node --watch` see their changes.
+import "./kinds.js";
+
+const mesh = await createMesh({
+  kinds: new URL("./kinds.js", import.meta.url),
+  dataDir: ".mesh-30k",
+  log: "warn",
+});
+const server = createServer(async (_request, response) => {
+  response.setHeader("content-type", "text/html; charset=utf-8");
+  response.end(await readFile(new URL("./index.html", import.meta.url)));
+}).listen(Number(process.env.PORT ?? 3000), "127.0.0.1");
+// Every visitor may use every lamp. Add `authenticate` before you serve other machines.
+await attachMesh(mesh, server, { allow: ({ kind }) => kind === "lamp" });
+
+for (const signal of ["SIGINT", "SIGTERM"])
+  process.once(signal, () => mesh.stop().then(() => process.exit()));
+console.log(`Open http://127.0.0.1:${server.address().port}/ in two windows`);
