@@ -19,9 +19,25 @@ const written = (name: string): string => readFileSync(join(ROOT, "docs", name),
 
 test("docs/api.md matches the doc comments", () => {
   const now = run(["scripts/api-reference.mjs", "--print"]);
-  assert.isTrue(now === written("api.md"), "docs/api.md is out of date: npm run api");
+  assert.isTrue(
+    now === written("api.md") + written("api-types.md"),
+    "docs/api.md is out of date: npm run api",
+  );
   for (const name of ["createMesh", "defineAgent", "MeshOptions", "CircuitEvent", "readCut"])
     assert.include(now, `\n### ${name}\n`);
+});
+
+test("the values that docs/api.md lists for mesh-30k are exactly its exports", async () => {
+  const [main] = written("api.md").split("\n## mesh-30k/");
+  const listed = [...main.matchAll(/^export (?:function|const|class) (\w+)/gm)]
+    .map(([, name]) => name)
+    .filter((name) => main.includes(`\n### ${name}\n`));
+  assert.sameMembers([...new Set(listed)], Object.keys(await import("../../dist/index.js")));
+});
+
+test("docs/errors.md describes every error code in the source", () => {
+  const now = run(["scripts/error-index.mjs", "--print"]);
+  assert.isTrue(now === written("errors.md"), "docs/errors.md is out of date: npm run errors");
 });
 
 test("docs/cli.md matches the command table and lists every command of --help", () => {

@@ -28,14 +28,14 @@ const all = PAGES.flatMap((page) => blocksOf(page).map((block) => ({ page, block
 const ofLanguage = (wanted: string): typeof all =>
   all.filter(({ block }) => block.language === wanted);
 
-/** The test that handles each language's snippets, and its page if it does not cover all pages. */
-const TAKEN_BY: Readonly<Record<string, { readonly test: string; readonly page?: string }>> = {
+/** The test that handles each language's snippets, and its pages if it does not cover all pages. */
+const TAKEN_BY: Readonly<Record<string, { readonly test: string; readonly pages?: string[] }>> = {
   sh: { test: "docs.test.ts" },
   js: { test: "docs.test.ts" },
   ts: { test: "docs.test.ts" },
   ini: { test: "deploy.test.ts" },
-  json: { test: "mcp-config.test.ts", page: "docs/dashboard.md" },
-  typescript: { test: "generated-docs.test.ts", page: "docs/api.md" },
+  json: { test: "mcp-config.test.ts", pages: ["docs/dashboard.md"] },
+  typescript: { test: "generated-docs.test.ts", pages: ["docs/api.md", "docs/api-types.md"] },
   // These are checked below.
   yaml: { test: "snippets.test.ts" },
   console: { test: "snippets.test.ts" },
@@ -44,7 +44,6 @@ const TAKEN_BY: Readonly<Record<string, { readonly test: string; readonly page?:
 
 /** Commands that have already run before any test: cloning, installing and building, by `.ci/run` or by hand. */
 const BEFORE_TESTS: ReadonlySet<string> = new Set([
-  "git clone <this repository> mesh-30k && cd mesh-30k",
   "npm ci",
   "npm ci && node runtime start",
   "npm cit",
@@ -88,7 +87,7 @@ describe("the snippets of README and docs/", () => {
   test("are each of a kind that a test handles", () => {
     const left = all.filter(({ page, block: { language } }) => {
       const taken = TAKEN_BY[language];
-      return taken === undefined || (taken.page ?? page) !== page;
+      return taken === undefined || taken.pages?.includes(page) === false;
     });
     assert.deepEqual(
       left.map(({ page, block }) => `${page}:${block.line}: ${block.language}`),
