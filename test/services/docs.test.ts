@@ -33,14 +33,13 @@ const BIN = join(ROOT, "runtime/index.js");
 const folder = mkdtempSync(join(tmpdir(), "mesh-30k-docs-"));
 /** Defaults for settings that a page omits. Flags override variables, so the page's own settings apply. */
 const SMALL: Readonly<Record<string, string>> = {
-  MESH_SECTORS: "3",
-  MESH_CLUSTERS: "2",
-  MESH_AGENTS: "5",
   MESH_WORKERS: "1",
   MESH_HTTP: "127.0.0.1:0",
   MESH_HEARTBEAT: "500ms",
   MESH_LOG: "silent",
 };
+/** A mesh of only named agents refuses a topology. */
+const TOPOLOGY = { MESH_SECTORS: "3", MESH_CLUSTERS: "2", MESH_AGENTS: "5" };
 /**
  * Commands that run as separate processes. All others are typed into the mesh that the page started, or that was
  * already running.
@@ -57,7 +56,8 @@ function start(
   args: readonly string[],
   cwd: string,
 ): ChildProcessWithoutNullStreams {
-  const env = { ...process.env, ...SMALL, NO_COLOR: "1", MESH_SOURCE: "0" };
+  const topology = args.includes("--kinds") ? {} : TOPOLOGY;
+  const env = { ...process.env, ...SMALL, ...topology, NO_COLOR: "1", MESH_SOURCE: "0" };
   return spawn(command, args, { cwd, env });
 }
 
