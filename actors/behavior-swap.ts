@@ -56,7 +56,7 @@ export class BehaviorSwap {
   /** Rollback data for the latest switch, by agent. */
   readonly #before = new Map<number, Turned>();
   /** Agents whose rollback is pending until their restart or the end of their turn. */
-  readonly #owed = new Map<number, Before>();
+  readonly #pendingRollbacks = new Map<number, Before>();
   /** The old version can read the new version's snapshots: they contain everything that its own did. */
   #isReadable = true;
 
@@ -74,7 +74,7 @@ export class BehaviorSwap {
     this.#before.clear();
     this.#isReadable = true;
     try {
-      for (const agent of agents) this.#turnOver(agent, next);
+      for (const agent of agents) this.#swapAgent(agent, next);
     } catch (error) {
       for (const { cell, behavior, state, timer } of this.#before.values()) {
         if (cell.extras !== undefined) cell.extras.nextBehavior = undefined;
@@ -111,7 +111,7 @@ export class BehaviorSwap {
     const inherited = { cell: undefined, behavior: old, state: undefined, isSaved: true };
     for (const [agent, snapshot] of unreadable)
       if (!befores.has(agent)) befores.set(agent, { ...inherited, snapshot });
-    for (const agent of agents) this.#turnBack(agent, old, befores.get(agent));
+    for (const agent of agents) this.#rollBackAgent(agent, old, befores.get(agent));
     return befores.size;
   }
 
@@ -122,13 +122,13 @@ export class BehaviorSwap {
 
   /** Whether the agent must start with its state from before the switch; see {@link owed}. */
   isOwed(agent: number): boolean {
-    return this.#owed.has(agent);
+    return this.#pendingRollbacks.has(agent);
   }
 
   /** Takes that state; call it once. */
   owed(cell: AgentCell): unknown {
-    const before = this.#owed.get(cell.self) as Before;
-    this.#owed.delete(cell.self);
+    const before = this.#pendingRollbacks.get(cell.self) as Before;
+    this.#pendingRollbacks.delete(cell.self);
     cell.state = kept(before, cell);
     this.#save(cell, before);
     return cell.state;
@@ -140,13 +140,13 @@ export class BehaviorSwap {
     if (next === undefined || cell.extras === undefined) return;
     cell.extras.nextBehavior = undefined;
     if (!cell.alive) return;
-    const before = this.#owed.get(cell.self);
-    this.#owed.delete(cell.self);
+    const before = this.#pendingRollbacks.get(cell.self);
+    this.#pendingRollbacks.delete(cell.self);
     const timer = cell.extras.timers?.last ?? 0;
     const { behavior, state } = cell;
     try {
       if (before !== undefined) this.#return(cell, next, before);
-      else if (this.#before.has(cell.self)) this.#turnOver(cell.self, next);
+      else if (this.#before.has(cell.self)) this.#swapAgent(cell.self, next);
       else this.#set(cell, next, converted(cell, next));
       cell.extras.timers?.replace(timer);
     } catch (error) {
@@ -166,7 +166,7 @@ export class BehaviorSwap {
     this.#stopHooks.cleanUp(cell, behavior, state, { reason: "reloaded" });
   }
 
-  #turnOver(agent: number, next: Behavior): void {
+  #swapAgent(agent: number, next: Behavior): void {
     const cell = this.#cells.cellOf(agent);
     if (cell === undefined || !cell.alive) return;
     const { behavior, state } = cell;
@@ -183,11 +183,12 @@ export class BehaviorSwap {
       this.#isReadable &&= holds(structuredClone(next.snapshot(cell.state)), snapshot);
   }
 
-  #turnBack(agent: number, old: Behavior, before: Before | undefined): void {
+  #rollBackAgent(agent: number, old: Behavior, before: Before | undefined): void {
     const cell = this.#cells.cellOf(agent);
     if (cell?.extras !== undefined) cell.extras.nextBehavior = undefined;
     if (cell === undefined || !cell.alive) {
-      if (before !== undefined && !this.#continues(agent, cell, before)) this.#owe(agent, before);
+      if (before !== undefined && !this.#continues(agent, cell, before))
+        this.#deferRollback(agent, before);
       return;
     }
     if (cell.behavior === (before?.behavior ?? old)) return;
@@ -199,8 +200,8 @@ export class BehaviorSwap {
     }
     cell.more.nextBehavior = old;
     if (before === undefined) return;
-    if (this.#isSpoilt(cell, before)) this.#owe(agent, before);
-    else this.#owed.set(agent, before);
+    if (this.#isSpoilt(cell, before)) this.#deferRollback(agent, before);
+    else this.#pendingRollbacks.set(agent, before);
   }
 
   /** Whether the current state is unusable for a rollback: it was reinitialized, or the old version cannot read it. */
@@ -216,8 +217,8 @@ export class BehaviorSwap {
   }
 
   /** Marks the agent to start with its earlier state, and saves that in custody in case the thread dies first. */
-  #owe(agent: number, before: Before): void {
-    this.#owed.set(agent, before);
+  #deferRollback(agent: number, before: Before): void {
+    this.#pendingRollbacks.set(agent, before);
     const { snapshot, isSaved } = before;
     if (isSaved && snapshot !== undefined)
       this.#checkpoints.adoptStates(agent, agent + 1, [[agent, snapshot]]);

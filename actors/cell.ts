@@ -255,13 +255,13 @@ export class AgentCell implements ActorContext {
   }
 
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
-    this.#mustLive();
+    this.#assertAlive();
     return this.host.tell(this, target, message, options);
   }
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
     try {
-      this.#mustLive();
+      this.#assertAlive();
       return this.host.ask(this, target, message, options) as Promise<Answer<A>>;
     } catch (error) {
       return Promise.reject(error);
@@ -269,12 +269,12 @@ export class AgentCell implements ActorContext {
   }
 
   spawn<S, M, A>(behavior: Behavior<S, M, A>): ActorRef<M, A> {
-    this.#mustLive();
+    this.#assertAlive();
     return this.host.spawn(this, behavior as Behavior) as ActorRef<M, A>;
   }
 
   stop(child?: ActorRef): void {
-    this.#mustLive();
+    this.#assertAlive();
     this.host.stop(this, child);
   }
 
@@ -308,7 +308,7 @@ export class AgentCell implements ActorContext {
   }
 
   async passOn(given: Uint8Array | string, tokenRequest: TokenRequest): Promise<Uint8Array> {
-    this.#mustLive();
+    this.#assertAlive();
     return await this.host.passOn(this, given, tokenRequest);
   }
 
@@ -333,7 +333,7 @@ export class AgentCell implements ActorContext {
     return more.effects;
   }
 
-  #mustLive(): void {
+  #assertAlive(): void {
     if (!this.alive) throw endedError(this);
   }
 }

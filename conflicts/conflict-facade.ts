@@ -68,14 +68,14 @@ export class ConflictFacade {
     const log = this.#deferredLog();
     const newId = (): string => this.#newId();
     this.#recorder = new ConflictRecorder(log, nowMs, ports.later, {
-      onTrouble: (error) => this.#trouble(`cannot be written: ${error.message}`),
+      onTrouble: (error) => this.#markBroken(`cannot be written: ${error.message}`),
       onRecovery: (lost) => {
         this.#broken = undefined;
         ports.lines.warn({ lost }, "the conflict log can be written again");
         // If the log is not readable yet, it is recounted when the quarantine is nearly full.
         this.#store.resetCounts().catch(() => {});
       },
-      onRefusal: (error) => this.#tell(error.message),
+      onRefusal: (error) => this.#reportError(error.message),
     });
     const recorder = this.#recorder;
     this.#questions = new QuestionInbox({ log, recorder, nowMs, newId });
@@ -130,7 +130,7 @@ export class ConflictFacade {
           this.#node = node;
           if (takenOver === undefined) return;
           const message = "unsigned and adopted without verification; later entries are signed";
-          this.#tell(`entries up to ${takenOver}: ${message}`);
+          this.#reportError(`entries up to ${takenOver}: ${message}`);
         },
         onLink: (error) => {
           this.#unreachable = error === undefined ? undefined : { sinceMs: nowMs(), error };
@@ -207,12 +207,12 @@ export class ConflictFacade {
     );
   }
 
-  #trouble(message: string): void {
+  #markBroken(message: string): void {
     this.#broken = { sinceMs: this.#ports.nowMs(), error: message };
-    this.#tell(message);
+    this.#reportError(message);
   }
 
-  #tell(message: string): void {
+  #reportError(message: string): void {
     const { incidents, nowMs } = this.#ports;
     incidents.add({
       atMs: nowMs(),

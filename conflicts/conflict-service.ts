@@ -166,7 +166,7 @@ export class ConflictService implements Conflicts {
    */
   async adopt(): Promise<void> {
     const { log, reviews } = this.#ports;
-    await this.#holdAgain();
+    await this.#restoreHolds();
     const reviewed = await log.list({ state: "review", own: true, limit: MAX_QUEUED });
     const left = [...reviewed, ...(await this.#queueOpen())];
     for (const item of await reviews.notCarriedOut(left)) this.onReviewed(item);
@@ -191,7 +191,7 @@ export class ConflictService implements Conflicts {
   }
 
   /** Holds the sources of unresolved conflicts again. Spawned children no longer exist, so they are skipped. */
-  async #holdAgain(): Promise<void> {
+  async #restoreHolds(): Promise<void> {
     const { log, holds, topology } = this.#ports;
     for (const state of ["review", "open"] as const) {
       const held = { type: "HASH_MISMATCH", state, own: true, limit: MAX_QUEUED } as const;
@@ -270,7 +270,10 @@ export class ConflictService implements Conflicts {
     return resolution !== undefined;
   }
 
-  async #resolveAsTold({ record, state }: Conflict, options: ResolveOptions): Promise<Resolution> {
+  async #resolveManually(
+    { record, state }: Conflict,
+    options: ResolveOptions,
+  ): Promise<Resolution> {
     const { conflictId, strategy } = record;
     const { by = "operator", outcome = "the operator chose the value" } = options;
     if (isWord(options)) {
@@ -342,18 +345,18 @@ export class ConflictService implements Conflicts {
     const given = "value" in options ? { value: readValue(writeValue(options.value)) } : {};
     const order = { ...options, ...given };
     // An automatic strategy in progress finishes first, then the operator's resolution follows.
-    return this.#inTurn(conflictId, () => this.#resolveAsTold(conflict, order));
+    return this.#inTurn(conflictId, () => this.#resolveManually(conflict, order));
   }
 
   /** Applies a human review. Approval accepts the received value, and denial keeps the agent's expected value. */
   onReviewed(item: InboxItem): void {
-    this.#carryOut(item).catch((error: Error) => {
+    this.#applyReview(item).catch((error: Error) => {
       const { lines } = this.#ports;
       lines.warn({ item: item.itemId, error: error.message }, "a review was not recorded");
     });
   }
 
-  async #carryOut(item: InboxItem): Promise<void> {
+  async #applyReview(item: InboxItem): Promise<void> {
     const conflictId = item.state === "closed" ? undefined : reviewedConflict(item);
     const conflict = conflictId === undefined ? undefined : await this.get(conflictId);
     if (conflict === undefined) return;

@@ -132,7 +132,7 @@ export class QuestionInbox implements HumanInbox {
     text: string,
     options: { readonly by?: string } = {},
   ): Promise<InboxItem> {
-    const open = await this.#mustBeOpen(itemId);
+    const open = await this.#requireOpen(itemId);
     const { by = "operator" } = options;
     const atMs = this.#ports.nowMs();
     const cut = text.slice(0, MAX_TEXT);
@@ -171,7 +171,7 @@ export class QuestionInbox implements HumanInbox {
     act: End,
     { by = "operator", comment = "" }: Decision,
   ): Promise<InboxItem> {
-    const open = await this.#mustBeOpen(itemId);
+    const open = await this.#requireOpen(itemId);
     const atMs = this.#ports.nowMs();
     // Only one of two concurrent decisions wins.
     if (open.deciding) throw new MeshError("MESH_DECIDED", `${itemId} is being decided`);
@@ -189,7 +189,7 @@ export class QuestionInbox implements HumanInbox {
     return open.item;
   }
 
-  async #mustBeOpen(itemId: string): Promise<Open> {
+  async #requireOpen(itemId: string): Promise<Open> {
     const open = this.#open.get(itemId);
     if (open !== undefined) return open;
     const item = await this.show(itemId);

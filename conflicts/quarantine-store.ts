@@ -56,8 +56,8 @@ export class QuarantineStore implements Quarantine {
   readonly #claimed = new Set<string>();
   #held = 0;
   #bytes = 0;
-  #turnedAway = 0;
-  #making: Promise<void> | undefined;
+  #rejectedCount = 0;
+  #eviction: Promise<void> | undefined;
 
   constructor(ports: QuarantinePorts) {
     this.#ports = ports;
@@ -89,7 +89,7 @@ export class QuarantineStore implements Quarantine {
     const data = writeValue(content);
     const bytes = Buffer.byteLength(data);
     if (this.#held >= this.#maxCount || this.#bytes + bytes > this.#maxBytes) {
-      this.#turnedAway++;
+      this.#rejectedCount++;
       this.#makeRoom();
       return { missing: "the quarantine is full of data from open conflicts" };
     }
@@ -104,7 +104,7 @@ export class QuarantineStore implements Quarantine {
   }
 
   counts(): { readonly held: number; readonly bytes: number; readonly turnedAway: number } {
-    return { held: this.#held, bytes: this.#bytes, turnedAway: this.#turnedAway };
+    return { held: this.#held, bytes: this.#bytes, turnedAway: this.#rejectedCount };
   }
 
   list(limit: number = DEFAULT_LIMIT): Promise<readonly QuarantinedItem[]> {
@@ -192,12 +192,12 @@ export class QuarantineStore implements Quarantine {
   }
 
   #makeRoom(): void {
-    this.#making ??= this.#evict()
+    this.#eviction ??= this.#evict()
       .then(() => this.resetCounts())
       // The recorder reports log failures.
       .catch(() => {})
       .finally(() => {
-        this.#making = undefined;
+        this.#eviction = undefined;
       });
   }
 

@@ -88,7 +88,7 @@ export class Membership {
   /** By sector: the tail of its queue of moves, which run one at a time. */
   readonly #moves = new Map<number, Promise<void>>();
   /** By sector: how many times its lease was lost. */
-  readonly #losses = new Map<number, number>();
+  readonly #leaseLossCounts = new Map<number, number>();
   readonly #rows: RegistryGossip;
   /** Leases whose sectors have stopped here and await their release write, with the location of their agents' states. */
   readonly #released = new Map<number, number | undefined>();
@@ -282,24 +282,25 @@ export class Membership {
       if (change.kind === "to-give-up") this.#released.set(leaseId, undefined);
       return;
     }
-    if (change.kind === "lost") this.#losses.set(leaseId, (this.#losses.get(leaseId) ?? 0) + 1);
-    const holds = this.#tenureOf(leaseId);
+    if (change.kind === "lost")
+      this.#leaseLossCounts.set(leaseId, (this.#leaseLossCounts.get(leaseId) ?? 0) + 1);
+    const holds = this.#ownershipCheckOf(leaseId);
     switch (change.kind) {
       case "gained":
-        this.#then(leaseId, () => this.#takeOver(leaseId, change.epoch, holds));
+        this.#enqueueMove(leaseId, () => this.#takeOver(leaseId, change.epoch, holds));
         // Publish the state of its agents soon.
         this.#rows.repeat(leaseId);
         this.#rowsAtMs = Math.min(this.#rowsAtMs, this.#ports.clock.nowMs() + FIRST_ROWS_MS);
         break;
       case "renumbered":
         this.#rows.repeat(leaseId);
-        this.#then(leaseId, async () => {
+        this.#enqueueMove(leaseId, async () => {
           if (endpoint.isHere(leaseId))
             endpoint.moved(leaseId, { node: undefined, epoch: change.epoch });
         });
         break;
       case "to-give-up":
-        this.#then(leaseId, () => this.#giveUp(leaseId, holds));
+        this.#enqueueMove(leaseId, () => this.#handOff(leaseId, holds));
         break;
       case "lost": {
         const address = addressOf(endpoint.topology, coordinatorOf(endpoint.topology, leaseId));
@@ -313,7 +314,7 @@ export class Membership {
         this.#states.journal?.onLeaseLost();
         endpoint.losses++;
         endpoint.store?.release(leaseId);
-        this.#then(leaseId, async () => {
+        this.#enqueueMove(leaseId, async () => {
           // Wait for the seal, so that the next holder does not find these agents stopped in the journal.
           await this.#onDeclaredDead;
           const chunks = await endpoint.giveUp(leaseId, 0);
@@ -325,7 +326,7 @@ export class Membership {
       }
       case "elsewhere":
         this.#states.onRemote(leaseId);
-        this.#then(leaseId, async () => this.#moved(leaseId));
+        this.#enqueueMove(leaseId, async () => this.#moved(leaseId));
         break;
       default:
         change satisfies never;
@@ -333,13 +334,15 @@ export class Membership {
   }
 
   /** Returns a check that this node has held the sector without interruption since now. */
-  #tenureOf(leaseId: number): () => boolean {
-    const losses = this.#losses.get(leaseId);
+  #ownershipCheckOf(leaseId: number): () => boolean {
+    const losses = this.#leaseLossCounts.get(leaseId);
     return () =>
-      !this.#stopped && this.#leases.holds(leaseId) && this.#losses.get(leaseId) === losses;
+      !this.#stopped &&
+      this.#leases.holds(leaseId) &&
+      this.#leaseLossCounts.get(leaseId) === losses;
   }
 
-  async #giveUp(leaseId: number, holds: () => boolean): Promise<void> {
+  async #handOff(leaseId: number, holds: () => boolean): Promise<void> {
     const { endpoint, options } = this.#ports;
     if (!holds() || !(await this.#mayHandOver(leaseId, holds))) return;
     let left: number | undefined;
@@ -397,7 +400,7 @@ export class Membership {
     });
   }
 
-  #then(sector: number, act: () => Promise<void>): void {
+  #enqueueMove(sector: number, act: () => Promise<void>): void {
     const before = this.#moves.get(sector) ?? Promise.resolve();
     const after = before
       .then(() => this.#untilThawed())
@@ -444,7 +447,7 @@ export class Membership {
     const { endpoint, clock } = this.#ports;
     for (let leaseId = 0; leaseId < endpoint.topology.sectors; leaseId++)
       if (this.#leases.hostOf(leaseId)?.incarnation === incarnation)
-        this.#then(leaseId, async () => this.#moved(leaseId));
+        this.#enqueueMove(leaseId, async () => this.#moved(leaseId));
     this.#rows.repeatAll();
     this.#rowsAtMs = Math.min(this.#rowsAtMs, clock.nowMs() + FIRST_ROWS_MS);
   }

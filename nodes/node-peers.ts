@@ -69,12 +69,12 @@ export class NodePeers {
   #pumping = false;
   readonly #pumpNow = (): void => this.#pump();
   /** Nodes with a delayed acknowledgement pending. */
-  readonly #owing = new Set<string>();
+  readonly #delayedAcks = new Set<string>();
 
   constructor(ports: NodePeersPorts) {
     this.#ports = ports;
     ports.endpoint.wanted = (key) => this.#want(key);
-    ports.endpoint.owes = (key) => this.#owe(key);
+    ports.endpoint.owes = (key) => this.#scheduleAck(key);
     ports.bus.subscribe(`link.*.${ports.name}`, (bytes) => this.#onLink(bytes, false));
     // Subscribe to both transports, whichever one this node sends on.
     ports.bus.subscribe(streamedSubject("*", ports.name), (bytes) => this.#onLink(bytes, true));
@@ -130,13 +130,13 @@ export class NodePeers {
     this.#ports.soon(this.#pumpNow);
   }
 
-  #owe(key: string): void {
-    if (this.#owing.size === 0)
+  #scheduleAck(key: string): void {
+    if (this.#delayedAcks.size === 0)
       this.#ports.later(ACK_DELAY_MS, () => {
-        for (const owed of this.#owing) this.#want(owed);
-        this.#owing.clear();
+        for (const owed of this.#delayedAcks) this.#want(owed);
+        this.#delayedAcks.clear();
       });
-    this.#owing.add(key);
+    this.#delayedAcks.add(key);
   }
 
   #pump(): void {
@@ -217,7 +217,7 @@ export class NodePeers {
     const offsetMs = link.clock?.offsetMs ?? 0;
     for (const payload of payloads) endpoint.receive(key, this.#read(payload), offsetMs);
     if (link.unacknowledged >= MAX_UNACKNOWLEDGED || (wasFull && link.hasRoom)) this.#want(key);
-    else if (link.unacknowledged > 0) this.#owe(key);
+    else if (link.unacknowledged > 0) this.#scheduleAck(key);
   }
 }
 

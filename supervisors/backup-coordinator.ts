@@ -40,12 +40,12 @@ export class BackupCoordinator {
       const { holder, term } = view.roleTable.coordinator(part.sector);
       const endMs = part.closeMs || part.deadlineMs;
       if (holder !== view.thread || endMs === 0) continue;
-      const onTimer = (): void => this.#speak(custodyReader, part, term);
+      const onTimer = (): void => this.#reportProgress(custodyReader, part, term);
       wheel.schedule(endMs, { onTimer }, 0);
     }
   }
 
-  #speak(custodyReader: CustodyReader, seen: SectorOperation, term: number): void {
+  #reportProgress(custodyReader: CustodyReader, seen: SectorOperation, term: number): void {
     const { roleTable, thread } = this.#thread.view;
     const role = roleTable.coordinator(seen.sector);
     if (role.term !== term || role.holder !== thread) return;

@@ -52,7 +52,7 @@ export class Heartbeats implements Probes, TimerTarget {
   #next = 0;
   #startMs = 0;
   /** Cluster heartbeats since the start. */
-  #beaten = 0;
+  #heartbeatCount = 0;
   #hasProbes = false;
   readonly #unanswered: ProbeRetries;
   readonly #initialProbes: InitialProbes;
@@ -102,11 +102,11 @@ export class Heartbeats implements Probes, TimerTarget {
     const { heartbeatMs } = this.#thread.plan;
     const due = Math.floor(((nowMs - this.#startMs) / heartbeatMs) * this.#clusters);
     // After a long pause, one full round is enough to catch up.
-    if (due - this.#beaten > this.#clusters) this.#beaten = due - this.#clusters;
-    while (this.#beaten < due) {
+    if (due - this.#heartbeatCount > this.#clusters) this.#heartbeatCount = due - this.#clusters;
+    while (this.#heartbeatCount < due) {
       this.#beat(this.#firstCluster + this.#next);
       this.#next = (this.#next + 1) % this.#clusters;
-      this.#beaten++;
+      this.#heartbeatCount++;
     }
     this.#hooks.named?.checkClock();
     this.#schedule();
@@ -162,7 +162,7 @@ export class Heartbeats implements Probes, TimerTarget {
     const { view } = this.#thread;
     const { agentsPerCluster } = view.topology;
     const from = cluster * agentsPerCluster;
-    const round = Math.floor(this.#beaten / Math.max(1, this.#clusters));
+    const round = Math.floor(this.#heartbeatCount / Math.max(1, this.#clusters));
     // Probing is background work, but missed heartbeats are still checked in every round.
     const isDue = MODES[view.routes.mode].limits.background || round % SPARSE_ROUNDS === 0;
     for (let agent = from; agent < from + agentsPerCluster; agent++) {

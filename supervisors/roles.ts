@@ -115,9 +115,9 @@ export class Roles implements RoleHooks {
         : `${addressOf(topology, cluster * topology.agentsPerCluster + position)} leads it`;
     const text = `${why}; ${leads} in term ${roleTable.leadTerm(cluster)}`;
     this.#supervisionTree.note(leadOf(topology, cluster), text, "promote");
-    this.#beginAgain(cluster);
+    this.#resetSupervision(cluster);
     for (let guest = this.#firstCluster; guest < this.#endCluster; guest++)
-      if (roleTable.adopterOf(guest) === cluster) this.#beginAgain(guest);
+      if (roleTable.adopterOf(guest) === cluster) this.#resetSupervision(guest);
   }
 
   /**
@@ -133,7 +133,7 @@ export class Roles implements RoleHooks {
     for (let i = 0; i < clustersPerSector; i++) {
       const cluster = sector * clustersPerSector + i;
       if (!this.#isLed(cluster)) this.elect(cluster);
-      this.#beginAgain(cluster);
+      this.#resetSupervision(cluster);
     }
   }
 
@@ -141,7 +141,7 @@ export class Roles implements RoleHooks {
    * Resets a cluster's supervision for a new holder. Agents that wait for a delayed restart are restarted at once,
    * because the earlier decision is void.
    */
-  #beginAgain(cluster: number): void {
+  #resetSupervision(cluster: number): void {
     const { view } = this.#thread;
     this.#supervisionTree.forgetLead(cluster);
     const { agentsPerCluster } = view.topology;
@@ -169,7 +169,7 @@ export class Roles implements RoleHooks {
       `${why}; ${adopter} supervises its agents`,
       "adopt",
     );
-    this.#beginAgain(cluster);
+    this.#resetSupervision(cluster);
     return true;
   }
 
@@ -179,7 +179,7 @@ export class Roles implements RoleHooks {
     if (roleTable.adopterOf(cluster) < 0) return false;
     if (roleTable.lead(cluster).holder === VACANT && this.elect(cluster) === VACANT) return false;
     roleTable.adopt(cluster, -1);
-    this.#beginAgain(cluster);
+    this.#resetSupervision(cluster);
     return true;
   }
 

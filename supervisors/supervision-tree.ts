@@ -240,7 +240,8 @@ export class SupervisionTree implements SupervisorHooks {
     const decision = lead.decide(agent - first, exitOf(reason), nowMs);
     if (reason !== "stopped") this.#tell(agent, text, decision, thrown);
     if (decision.action === "escalate") this.#escalate(cluster, text, agent, reason);
-    else this.#carryOut(decision, first, agent, reason, () => this.#leads.get(cluster) === lead);
+    else
+      this.#applyDecision(decision, first, agent, reason, () => this.#leads.get(cluster) === lead);
   }
 
   /** Ends a spawned child. Its parent is its supervisor, and gets a signal. */
@@ -290,11 +291,11 @@ export class SupervisionTree implements SupervisorHooks {
       this.fail(parentCell, error ?? new Error(`child ${cell.address} failed too often`));
       return;
     }
-    this.#carryOut(decision, child, child, reason, always);
+    this.#applyDecision(decision, child, child, reason, always);
   }
 
   /** `isInForce` says whether the deciding supervisor still holds its role when a delayed restart is due. */
-  #carryOut(
+  #applyDecision(
     decision: RestartDecision,
     first: number,
     failed: number,
@@ -362,7 +363,7 @@ export class SupervisionTree implements SupervisorHooks {
       this.#thread.wheel.schedule(nowMs + decision.delayMs, { onTimer }, 0);
       for (const each of clusters) this.#eachOf(each, (agent) => this.#lifecycle.suspend(agent));
     } else {
-      this.#giveUp(cluster, ended, reason);
+      this.#failOverCluster(cluster, ended, reason);
     }
   }
 
@@ -370,7 +371,7 @@ export class SupervisionTree implements SupervisorHooks {
    * The cluster has failed permanently. The agent that failed last is quarantined, and another lead of the sector
    * adopts the others. Without such a lead the whole cluster is quarantined, and left to an operator.
    */
-  #giveUp(cluster: number, ended: number, reason: EndReason): void {
+  #failOverCluster(cluster: number, ended: number, reason: EndReason): void {
     const { roles } = this.#hooks;
     this.#lifecycle.quarantine(ended, reason);
     if (roles.adopt(cluster, "failed too often")) return;
@@ -394,7 +395,7 @@ export class SupervisionTree implements SupervisorHooks {
     const known = this.#leads.get(cluster);
     if (known !== undefined) return known;
     const isGuest = this.#thread.view.roleTable.adopterOf(cluster) >= 0;
-    const lead = this.#made(this.#leads, cluster, this.#agentSpecs, isGuest);
+    const lead = this.#createSupervisor(this.#leads, cluster, this.#agentSpecs, isGuest);
     // On a replacement worker: a sibling's restart must not revive agents that the previous lead had ended.
     const { registry, topology } = this.#thread.view;
     for (let child = 0; child < topology.agentsPerCluster; child++) {
@@ -405,10 +406,10 @@ export class SupervisionTree implements SupervisorHooks {
   }
 
   #coordinator(sector: number): Supervisor {
-    return this.#made(this.#coordinators, sector, this.#leadSpecs);
+    return this.#createSupervisor(this.#coordinators, sector, this.#leadSpecs);
   }
 
-  #made(
+  #createSupervisor(
     map: Map<number, Supervisor>,
     key: number,
     specs: readonly ChildSpec[],

@@ -94,7 +94,7 @@ export class Supervisor {
     this.#phases[child] = NOT_RUNNING;
     if (!wantsRestart(this.#children[child].restart, reason)) return this.#leave(child);
     const earlier = this.#history.recent(child, nowMs);
-    if (earlier >= this.#supervision.intensity.maxRestarts) return this.#giveUp(child);
+    if (earlier >= this.#supervision.intensity.maxRestarts) return this.#onIntensityExceeded(child);
     this.#history.note(child, nowMs);
     return this.#restart(child, backoffMs(this.#supervision.backoff, earlier, this.#random));
   }
@@ -155,7 +155,7 @@ export class Supervisor {
     return Object.freeze({ action: "restart", children, stopFirst, delayMs });
   }
 
-  #giveUp(child: number): RestartDecision {
+  #onIntensityExceeded(child: number): RestartDecision {
     const { whenExceeded } = this.#supervision;
     if (whenExceeded === "escalate") {
       return Object.freeze({ action: "escalate", children: [child], stopFirst: [], delayMs: 0 });

@@ -133,10 +133,11 @@ export class Watchdog {
     if (debug !== undefined) this.#activeMs = nowMs;
     // The main thread itself may have been at a breakpoint.
     if (debug !== undefined && pausedMs > 0) noteDebuggerPause(this.#main, nowMs - pausedMs, nowMs);
-    for (let thread = 1; thread < this.#plan.threads; thread++) this.#lookAt(thread, nowMs, debug);
+    for (let thread = 1; thread < this.#plan.threads; thread++)
+      this.#checkThread(thread, nowMs, debug);
   }
 
-  #lookAt(thread: number, nowMs: number, debug: DebuggerPort | undefined): void {
+  #checkThread(thread: number, nowMs: number, debug: DebuggerPort | undefined): void {
     const control = controlOf(this.#plan.memory.control, thread);
     const turns = Atomics.load(control, CONTROL_TURNS);
     const cycles = Atomics.load(control, CONTROL_CYCLES);

@@ -100,8 +100,8 @@ export class CapabilityGuard {
     checkRequires(requires);
     const token = options.token === undefined ? undefined : bytesOfToken(options.token);
     const detail =
-      this.#lacking(target, requires) ??
-      (token === undefined ? undefined : this.#unserved(source, target, token, requires));
+      this.#missingCapabilityConflict(target, requires) ??
+      (token === undefined ? undefined : this.#tokenConflict(source, target, token, requires));
     if (detail === undefined) return new AuthorizedMessage(requires, token, message);
     const { counters, view } = this.#thread;
     const { conflicts } = this.#hooks;
@@ -116,7 +116,7 @@ export class CapabilityGuard {
     const { self, behavior } = cell;
     const enclosed = message instanceof AuthorizedMessage ? message : undefined;
     const requires = enclosed?.requires ?? NOTHING;
-    const lacking = this.#lacking(self, requires);
+    const lacking = this.#missingCapabilityConflict(self, requires);
     if (lacking !== undefined) return conflict(lacking);
     const source = this.#sourceOf(slot);
     if (this.#isTrustedWithAll(source, self)) return undefined;
@@ -124,7 +124,7 @@ export class CapabilityGuard {
     const token = enclosed?.token;
     if (token !== undefined) {
       const needs = guarded.length === 0 ? requires : [...guarded, ...requires];
-      const detail = this.#unserved(source, self, token, needs);
+      const detail = this.#tokenConflict(source, self, token, needs);
       return detail && conflict(detail);
     }
     return guarded.length === 0 ? undefined : conflict(withoutToken(guarded, "none"));
@@ -157,7 +157,7 @@ export class CapabilityGuard {
     return source < 0 || source === self || source === this.#thread.view.topology.orchestrator;
   }
 
-  #lacking(row: number, requires: readonly string[]): ConflictDetail | undefined {
+  #missingCapabilityConflict(row: number, requires: readonly string[]): ConflictDetail | undefined {
     if (requires.length === 0) return undefined;
     const { view } = this.#thread;
     const table = this.#capabilities;
@@ -170,7 +170,7 @@ export class CapabilityGuard {
     return { type: "CAPABILITY_MISMATCH", expected, received };
   }
 
-  #unserved(
+  #tokenConflict(
     sender: number,
     target: number,
     token: Uint8Array,

@@ -63,7 +63,7 @@ export class CapacityCache {
       readings[at + PERIOD] === period &&
       readings[at + BYTES] >= 0 &&
       readings[at + MESSAGES]-- > 0;
-    return isCovered || this.#look(target, bytes, period);
+    return isCovered || this.#refresh(target, bytes, period);
   }
 
   /** Like {@link has}, without the cache, and counting `ahead` as already queued. */
@@ -76,7 +76,7 @@ export class CapacityCache {
     return this.#placement[target] === 0 ? this.#boundsOnMain : this.#bounds;
   }
 
-  #look(target: number, bytes: number, period: number): boolean {
+  #refresh(target: number, bytes: number, period: number): boolean {
     const bounds = this.#boundsOf(target);
     const depth = this.#depth[target];
     const held = this.#heldBytes[target];

@@ -42,7 +42,7 @@ export class ClosedMailboxes implements TimerTarget {
   /** Forwards a message to its agent's current host, behind those that already wait. */
   passOn(entry: MessageEntry): void {
     const { overflow } = this.#parts;
-    if (this.#leaving.length === 0 && !isOverflowed(entry) && this.#sendOn(entry)) return;
+    if (this.#leaving.length === 0 && !isOverflowed(entry) && this.#forwardSlot(entry)) return;
     const stays = isOverflowed(entry) || overflow.mayStay(entry);
     this.#leaving.push(stays ? entry : overflow.put(entry));
     this.#continueSoon();
@@ -85,12 +85,12 @@ export class ClosedMailboxes implements TimerTarget {
     if (view.placement[view.custody.words[slot + SLOT_FRAME + FRAME_TARGET]] === view.thread) {
       this.#parts.hooks.named?.readdress(slot);
       this.#parts.hooks.inbox.deliver(slot);
-    } else if (!this.#sendOn(slot)) return false;
+    } else if (!this.#forwardSlot(slot)) return false;
     this.#leaving.shift();
     return true;
   }
 
-  #sendOn(slot: number): boolean {
+  #forwardSlot(slot: number): boolean {
     const { hooks, deduplicator } = this.#parts;
     hooks.named?.readdress(slot);
     return sendOn(this.#thread, hooks, deduplicator, slot);

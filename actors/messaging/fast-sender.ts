@@ -63,7 +63,7 @@ export class FastSender {
   readonly #cells: CellTable;
   readonly #spans: Spans;
   readonly #shedder: LoadShedder;
-  readonly #room: CapacityCache;
+  readonly #capacityCache: CapacityCache;
   // Copies of fields of the thread, which V8 would otherwise look up again after every call.
   readonly #spawnBase: number;
   readonly #maxPayloadBytes: number;
@@ -82,7 +82,7 @@ export class FastSender {
     this.#cells = cells;
     this.#spans = spans;
     this.#shedder = shedder;
-    this.#room = room;
+    this.#capacityCache = room;
     this.#spawnBase = view.topology.spawnBase;
     this.#maxPayloadBytes = thread.plan.maxPayloadBytes;
     this.#placement = view.placement;
@@ -120,7 +120,10 @@ export class FastSender {
     const flags = isNumber ? FrameFlag.NUMBER : message === undefined ? FrameFlag.NOTHING : 0;
     const length = flags === 0 ? this.#codec.encode(message, "message") : 0;
     const bytes = FRAME_BYTES + length;
-    if (length > this.#maxPayloadBytes || !this.#room.has(target, bytes, this.#thread.nowMs | 0))
+    if (
+      length > this.#maxPayloadBytes ||
+      !this.#capacityCache.has(target, bytes, this.#thread.nowMs | 0)
+    )
       return false;
 
     const lane = this.#lanes[host];

@@ -37,7 +37,7 @@ export class PendingAsks implements AskTable, TimerTarget {
   #target = new Int32Array(256);
   readonly #free: number[] = [];
   /** Cleanup functions, by slot, for asks with a signal or an earlier expiry. */
-  readonly #letGo = new Map<number, () => void>();
+  readonly #cleanups = new Map<number, () => void>();
   #open = 0;
 
   constructor(wheel: TimerWheel, epoch: number, end: AskEnd) {
@@ -112,8 +112,8 @@ export class PendingAsks implements AskTable, TimerTarget {
   }
 
   #atEnd(slot: number, letGo: () => void): void {
-    const before = this.#letGo.get(slot);
-    this.#letGo.set(slot, () => {
+    const before = this.#cleanups.get(slot);
+    this.#cleanups.set(slot, () => {
       before?.();
       letGo();
     });
@@ -185,9 +185,9 @@ export class PendingAsks implements AskTable, TimerTarget {
   #close(slot: number): void {
     const timer: TimerId = this.#timer[slot];
     if (timer !== 0) this.#wheel.cancel(timer);
-    if (this.#letGo.size > 0) {
-      this.#letGo.get(slot)?.();
-      this.#letGo.delete(slot);
+    if (this.#cleanups.size > 0) {
+      this.#cleanups.get(slot)?.();
+      this.#cleanups.delete(slot);
     }
     this.#resolve[slot] = undefined;
     this.#reject[slot] = undefined;

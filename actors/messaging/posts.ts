@@ -53,7 +53,7 @@ export class Posts {
   /** Sends those that fit now. */
   retry(): void {
     this.#backlog.retry((entry) => {
-      this.#takeUp(entry);
+      this.#restorePrepared(entry);
       if (!this.#frames.place(this.#header, entry.length)) return "waiting";
       this.#staged.release(entry);
       return "done";
@@ -122,7 +122,7 @@ export class Posts {
 
   #postOnDisk(entry: WaitingSend): void {
     this.#hooks.journal?.onDisk(() => {
-      this.#takeUp(entry);
+      this.#restorePrepared(entry);
       if (this.#tryPost(entry.length)) {
         this.#staged.release(entry);
         return;
@@ -270,7 +270,7 @@ export class Posts {
   }
 
   /** Makes a waiting frame the prepared one again. */
-  #takeUp({ header, bytes, length }: WaitingSend): void {
+  #restorePrepared({ header, bytes, length }: WaitingSend): void {
     copyHeader(header, this.#header);
     this.#thread.codec.adopt(bytes, length);
   }

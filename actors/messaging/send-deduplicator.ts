@@ -102,7 +102,7 @@ export class SendDeduplicator {
     const turn = cell.extras?.sends;
     if (turn === undefined) return;
     turn.isOver = true;
-    this.#giveBack(turn.slots);
+    this.#releaseSlots(turn.slots);
     cell.more.sends = undefined;
   }
 
@@ -258,14 +258,14 @@ export class SendDeduplicator {
 
   #drop(isOver: (left: Left) => boolean): void {
     for (const [agent, notes] of this.#left) {
-      this.#giveBack(notes.filter(isOver).map(({ slot }) => slot));
+      this.#releaseSlots(notes.filter(isOver).map(({ slot }) => slot));
       const kept = notes.filter((left) => !isOver(left));
       if (kept.length > 0) this.#left.set(agent, kept);
       else this.#left.delete(agent);
     }
   }
 
-  #giveBack(slots: readonly number[]): void {
+  #releaseSlots(slots: readonly number[]): void {
     for (const slot of slots) this.#thread.giveBack(slot);
   }
 }

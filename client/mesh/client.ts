@@ -51,7 +51,7 @@ class Client implements MeshClient {
       welcome: (welcome) => {
         this.#welcome = welcome;
         this.#requests.online();
-        this.#become("online");
+        this.#setStatus("online");
         onWelcome();
       },
       frame: (frame) => {
@@ -62,7 +62,7 @@ class Client implements MeshClient {
         this.#channels.clear();
         this.#requests.offline();
         if (isFinal) this.#end(error);
-        else this.#become("offline", error);
+        else this.#setStatus("offline", error);
       },
     });
     this.#requests = new Requests(this.#connection);
@@ -138,7 +138,7 @@ class Client implements MeshClient {
     return { kind, key, name, options, timeoutMs, signal };
   }
 
-  #become(status: LinkStatus, error?: Error): void {
+  #setStatus(status: LinkStatus, error?: Error): void {
     if (status === this.status) return;
     this.status = status;
     guarded(() => this.#options.onStatus?.(status, error));
@@ -149,7 +149,7 @@ class Client implements MeshClient {
     const { signal, onStatus } = this.#options;
     signal?.removeEventListener("abort", this.#onAbort);
     void this.#connection.stop().then(() => this.#onClosed(error));
-    this.#become("closed", error);
+    this.#setStatus("closed", error);
     this.#requests.close(error ?? new MeshError("MESH_CLOSED", "the client has been closed"));
     if (error && this.#welcome && !onStatus) console.error(error);
   }

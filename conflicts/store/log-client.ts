@@ -82,7 +82,7 @@ class LogClient {
   readonly #worker: Worker;
   /** Id 0 is the opening of the log, which the thread answers unasked. */
   readonly #waiting = new PendingRequests(0);
-  #gone: Error | undefined;
+  #exitError: Error | undefined;
 
   readonly #listener: LogListener;
 
@@ -103,13 +103,13 @@ class LogClient {
   }
 
   get isGone(): boolean {
-    return this.#gone !== undefined;
+    return this.#exitError !== undefined;
   }
 
   async call(verb: keyof ConflictLog, args: readonly unknown[]): Promise<unknown> {
-    if (this.#gone !== undefined) {
+    if (this.#exitError !== undefined) {
       if (verb === "close") return undefined;
-      throw this.#gone;
+      throw this.#exitError;
     }
     const answer = this.#request((id) =>
       this.#worker.postMessage({ id, verb, args } satisfies LogRequest),
@@ -120,7 +120,7 @@ class LogClient {
   /** libsql removes the log's temporary files only when its thread ends. Until then the directory cannot be copied. */
   #untilExit(): Promise<void> {
     return new Promise((resolve) => {
-      if (this.#gone !== undefined) return resolve();
+      if (this.#exitError !== undefined) return resolve();
       const late = setTimeout(resolve, EXIT_MS);
       this.#worker.once("exit", () => {
         clearTimeout(late);
@@ -150,11 +150,11 @@ class LogClient {
   }
 
   #onEnd(cause: unknown): void {
-    this.#gone ??= new MeshError(
+    this.#exitError ??= new MeshError(
       "MESH_CONFLICT_LOG",
       `the conflict log cannot be reached: ${(cause as Error).message}`,
       { cause },
     );
-    this.#waiting.rejectAll(this.#gone);
+    this.#waiting.rejectAll(this.#exitError);
   }
 }

@@ -51,7 +51,7 @@ export class LogQueries {
     must("c.at_ms >= ?", sinceMs);
     must("c.at_ms < ?", untilMs);
     must(`${this.#stateOf("c")} = ?`, state);
-    const mine = this.#mine("c");
+    const mine = this.#ownNodeFilter("c");
     if (own === true) must(mine.text, mine.values[0]);
     const text =
       `SELECT c.body AS body, ${this.#node("c")} AS node, ${this.#lastWord("c", "r.body")} AS last ` +
@@ -71,7 +71,7 @@ export class LogQueries {
   /** This node's inbox notes, in order: `body`. */
   inbox(openOnly: boolean): LogQuery {
     const { log, order, act } = this.#dialect;
-    const mine = this.#mine("c");
+    const mine = this.#ownNodeFilter("c");
     const open = openOnly
       ? ` AND NOT EXISTS (SELECT 1 FROM ${log} d WHERE d.kind = 'inbox' AND d.item_id = c.item_id
            AND ${act("d")} IN ('approved', 'denied', 'closed'))`
@@ -84,7 +84,7 @@ export class LogQueries {
 
   /** This node's quarantine without the data, newest first: `conflict_id`, `at_ms`, `bytes`. */
   held(limit: number): LogQuery {
-    const mine = this.#mine("h");
+    const mine = this.#ownNodeFilter("h");
     const text =
       `SELECT h.conflict_id, h.at_ms, h.bytes FROM ${this.#dialect.held} h WHERE ${mine.text} ` +
       "ORDER BY h.at_ms DESC, h.conflict_id DESC LIMIT ?";
@@ -93,7 +93,7 @@ export class LogQueries {
 
   /** One conflict's quarantine row, including its `data`. */
   heldOf(conflictId: string): LogQuery {
-    const mine = this.#mine("h");
+    const mine = this.#ownNodeFilter("h");
     const text =
       `SELECT h.conflict_id, h.at_ms, h.bytes, h.data FROM ${this.#dialect.held} h ` +
       `WHERE ${mine.text} AND h.conflict_id = ?`;
@@ -107,7 +107,7 @@ export class LogQueries {
 
   /** The size of this node's quarantine: `count`, `bytes`. */
   heldSums(): LogQuery {
-    const mine = this.#mine("h");
+    const mine = this.#ownNodeFilter("h");
     const text =
       "SELECT count(*) AS count, coalesce(sum(h.bytes), 0) AS bytes " +
       `FROM ${this.#dialect.held} h WHERE ${mine.text}`;
@@ -116,7 +116,7 @@ export class LogQueries {
 
   /** This node's quarantine rows for resolved conflicts, oldest first: `conflict_id`, `bytes`. */
   heldOfResolved(): LogQuery {
-    const mine = this.#mine("h");
+    const mine = this.#ownNodeFilter("h");
     const text =
       `SELECT h.conflict_id, h.bytes FROM ${this.#dialect.held} h ` +
       `WHERE ${mine.text} AND ${this.#stateOf("h")} = 'resolved' ORDER BY h.at_ms, h.conflict_id`;
@@ -126,7 +126,7 @@ export class LogQueries {
   /** Entries of one kind, from all nodes or only this one, newest first: `body`, `node`. */
   newest(kind: "operation" | "audit", limit: number, own = false): LogQuery {
     const { log, order } = this.#dialect;
-    const mine = own ? this.#mine("c") : { text: "1 = 1", values: [] };
+    const mine = own ? this.#ownNodeFilter("c") : { text: "1 = 1", values: [] };
     const text =
       `SELECT c.body AS body, ${this.#node("c")} AS node FROM ${log} c ` +
       `WHERE c.kind = ? AND ${mine.text} ORDER BY c.${order} DESC LIMIT ?`;
@@ -156,7 +156,7 @@ export class LogQueries {
     return node === undefined ? "NULL" : `${alias}.${node}`;
   }
 
-  #mine(alias: string): LogQuery {
+  #ownNodeFilter(alias: string): LogQuery {
     const { node } = this.#dialect;
     if (node === undefined) return { text: "1 = 1", values: [] };
     return { text: `${alias}.${node} = ?`, values: [this.#own] };

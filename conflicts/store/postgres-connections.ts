@@ -46,7 +46,7 @@ export class PostgresConnections {
   #writer: PgClient | undefined;
   #lock: NodeLock | undefined;
   #closed = false;
-  #trouble: MeshError | undefined;
+  #currentError: MeshError | undefined;
 
   constructor(plan: StorePlan, node: string, listener: LinkListener = () => {}) {
     this.#plan = plan;
@@ -57,7 +57,7 @@ export class PostgresConnections {
 
   /** The current error while the store is unreachable. */
   get trouble(): MeshError | undefined {
-    return this.#trouble;
+    return this.#currentError;
   }
 
   /** Runs a query on the pool. */
@@ -65,7 +65,7 @@ export class PostgresConnections {
     try {
       return (await this.#pool.use((client) => client.query(numbered(text), values))).rows;
     } catch (error) {
-      throw this.#spoken(error);
+      throw this.#toStoreError(error);
     }
   }
 
@@ -86,8 +86,8 @@ export class PostgresConnections {
       lock = await this.#lockName(client, config);
     } catch (error) {
       client?.destroy();
-      const spoken = this.#spoken(error);
-      this.#say(spoken);
+      const spoken = this.#toStoreError(error);
+      this.#notify(spoken);
       throw spoken;
     }
     this.#writer = client;
@@ -96,18 +96,18 @@ export class PostgresConnections {
     void Promise.race([client.ended, lock.lost]).then(() => {
       if (this.#lock === lock) this.drop(new Error("the connection was lost"));
     });
-    this.#say(undefined);
+    this.#notify(undefined);
     return client;
   }
 
   /** Discards a write connection that is no longer usable. */
   drop(error: unknown): MeshError {
-    const spoken = this.#spoken(error);
+    const spoken = this.#toStoreError(error);
     this.#writer?.destroy();
     this.#lock?.abandon();
     this.#writer = undefined;
     this.#lock = undefined;
-    if (!this.#closed) this.#say(spoken);
+    if (!this.#closed) this.#notify(spoken);
     return spoken;
   }
 
@@ -118,7 +118,7 @@ export class PostgresConnections {
   failed(error: unknown): MeshError {
     const { code = "", message } = error as PgFailure;
     if (OF_DATA.test(code)) return new MeshError("MESH_UNRECORDABLE", message, { cause: error });
-    return isOfServer(error) ? this.#spoken(error) : this.drop(error);
+    return isOfServer(error) ? this.#toStoreError(error) : this.drop(error);
   }
 
   async close(): Promise<void> {
@@ -157,9 +157,9 @@ export class PostgresConnections {
     return lock;
   }
 
-  #say(trouble: MeshError | undefined): void {
-    if (trouble?.message === this.#trouble?.message) return;
-    this.#trouble = trouble;
+  #notify(trouble: MeshError | undefined): void {
+    if (trouble?.message === this.#currentError?.message) return;
+    this.#currentError = trouble;
     this.#listener(trouble);
   }
 
@@ -171,7 +171,7 @@ export class PostgresConnections {
     return new MeshError("MESH_STORE", `store ${this.#plan.shown}: ${errorText}`, { cause });
   }
 
-  #spoken(error: unknown): MeshError {
+  #toStoreError(error: unknown): MeshError {
     return storeError(this.#plan, error);
   }
 }

@@ -103,7 +103,7 @@ export class PostgresLog implements ConflictLog {
   readonly #anchor: ChainAnchor | undefined;
   /** Undefined when read-only. */
   readonly #signer: Signer | undefined;
-  readonly #shown: string;
+  readonly #displayName: string;
   /** The last entry confirmed as durable to this node; undefined when read-only. */
   #known: ChainHead | undefined;
   /** The chain's head when the connection was opened. Cleared by the next append. */
@@ -118,7 +118,7 @@ export class PostgresLog implements ConflictLog {
     listener?: LinkListener,
   ) {
     this.node = node;
-    this.#shown = store.shown;
+    this.#displayName = store.shown;
     this.#link = new PostgresConnections(store, node, listener);
     this.#queries = new LogQueries(POSTGRES_DIALECT, node);
     this.#anchorPath = dataDir && join(dataDir, ANCHOR_FILE);
@@ -150,7 +150,7 @@ export class PostgresLog implements ConflictLog {
       await log.close();
       throw error;
     }
-    log.#beat = setInterval(() => log.#look(), BEAT_MS);
+    log.#beat = setInterval(() => log.#checkHealth(), BEAT_MS);
     log.#beat.unref();
     return log;
   }
@@ -173,7 +173,7 @@ export class PostgresLog implements ConflictLog {
   }
 
   async #append(entries: readonly Append[], after: number | undefined): Promise<ChainHead> {
-    const known = this.#mustWrite();
+    const known = this.#requireWritable();
     const texts = entries.map(entryText);
     const heads: ChainHead[] = [];
     let head = known;
@@ -189,7 +189,8 @@ export class PostgresLog implements ConflictLog {
     const found = this.#found;
     if (found !== undefined && found.count > known.count) {
       // Either this append was committed and its reply lost, or another writer has used our name.
-      if (after !== known.count || found.hash !== head.hash) throw this.#cut(known, found);
+      if (after !== known.count || found.hash !== head.hash)
+        throw this.#truncationError(known, found);
     } else {
       try {
         await client.query(...this.#insertion(entries, texts, heads));
@@ -222,7 +223,7 @@ export class PostgresLog implements ConflictLog {
     if (writer !== undefined) return writer;
     const client = await this.#link.connect();
     try {
-      const known = this.#mustWrite();
+      const known = this.#requireWritable();
       const { rows } = await client.query(
         `SELECT seq, hash, signature FROM ${SCHEMA_NAME}.log WHERE node = $1 AND (seq = $2 OR seq =
            (SELECT max(seq) FROM ${SCHEMA_NAME}.log WHERE node = $1)) ORDER BY seq`,
@@ -230,10 +231,10 @@ export class PostgresLog implements ConflictLog {
       );
       const [first, last = first] = rows.map(headOf);
       const isThere = first?.count === known.count && first.hash === known.hash;
-      if (known.count > 0 && !isThere) throw this.#cut(known, last ?? EMPTY_CHAIN);
+      if (known.count > 0 && !isThere) throw this.#truncationError(known, last ?? EMPTY_CHAIN);
       this.#found = last ?? EMPTY_CHAIN;
       if (known.count > 0 && this.#found.count > known.count && !this.#isOurs(last))
-        throw this.#cut(known, last);
+        throw this.#truncationError(known, last);
       return client;
     } catch (error) {
       throw this.#link.drop(error);
@@ -319,7 +320,7 @@ export class PostgresLog implements ConflictLog {
   }
 
   async drop(conflictIds: readonly string[]): Promise<void> {
-    this.#mustWrite();
+    this.#requireWritable();
     const text = `DELETE FROM ${SCHEMA_NAME}.held WHERE conflict_id = ANY($1)`;
     await this.#link.read(text, [conflictIds]);
   }
@@ -438,7 +439,7 @@ export class PostgresLog implements ConflictLog {
   }
 
   /** Detects that the store is down or back while nothing is written. Errors go to the listener. */
-  #look(): void {
+  #checkHealth(): void {
     this.#inTurn(async () => {
       const { writer } = this.#link;
       if (writer === undefined) await this.#writer();
@@ -446,15 +447,15 @@ export class PostgresLog implements ConflictLog {
     }).catch(() => {});
   }
 
-  #mustWrite(): ChainHead {
+  #requireWritable(): ChainHead {
     if (this.#known !== undefined) return this.#known;
-    throw new MeshError("MESH_STORE", `store ${this.#shown}: it was opened read-only`);
+    throw new MeshError("MESH_STORE", `store ${this.#displayName}: it was opened read-only`);
   }
 
-  #cut(known: ChainHead, found: ChainHead): MeshError {
+  #truncationError(known: ChainHead, found: ChainHead): MeshError {
     return new MeshError(
       "MESH_CONFLICTS_CUT",
-      `store ${this.#shown}: expected the ${known.count} entries that node ${this.node} has committed, ` +
+      `store ${this.#displayName}: expected the ${known.count} entries that node ${this.node} has committed, ` +
         `got ${found.count}${found.count < known.count ? "" : " of which some differ"}: the log was truncated, modified ` +
         "or rolled back. Run `conflicts verify` for details; rename the node to start a new chain",
     );

@@ -178,7 +178,7 @@ export class SqliteLog implements ConflictFile {
       if (opened === undefined) return;
       const anchored = readAnchor(anchor, NAME);
       if (anchored === undefined && !opened.hasConflicts) this.takenOver = this.#takeOver();
-      else this.#head = this.#mustBeOurs(anchored);
+      else this.#head = this.#verifyHead(anchored);
       this.#anchor = new ChainAnchor(anchor, NAME, opened.signer);
       if (this.takenOver !== undefined) this.#anchor.write(this.#head);
       syncFolder(dataDir);
@@ -214,7 +214,7 @@ export class SqliteLog implements ConflictFile {
     const check = new ChainCheck(readUnsignedAnchor(this.#anchorPath));
     this.#follow((seq, body, hash) => check.add(seq, body, hash));
     const fault = check.end();
-    if (fault !== undefined) throw this.#cut(fault);
+    if (fault !== undefined) throw this.#truncationError(fault);
     this.#head = check.head;
     const { count } = check.head;
     if (count === 0) return undefined;
@@ -223,16 +223,16 @@ export class SqliteLog implements ConflictFile {
   }
 
   /** Checks and returns the log's head. Appending to a truncated or foreign log would hide the tampering. */
-  #mustBeOurs(anchor: Anchored | undefined): ChainHead {
+  #verifyHead(anchor: Anchored | undefined): ChainHead {
     const last = this.#sql("SELECT seq, hash, signature FROM log ORDER BY seq DESC LIMIT 1").get();
     if (last === undefined && anchor === undefined) return EMPTY_CHAIN;
     const head = last ? { count: Number(last.seq), hash: String(last.hash) } : EMPTY_CHAIN;
     const fault = this.#faultOf(anchor, head, last?.signature);
     if (fault === undefined) return head;
-    throw this.#cut(fault);
+    throw this.#truncationError(fault);
   }
 
-  #cut(fault: string): MeshError {
+  #truncationError(fault: string): MeshError {
     return new MeshError(
       "MESH_CONFLICTS_CUT",
       `${this.#anchorPath}: ${fault}: the conflict log was truncated, modified or rolled back. ` +

@@ -123,11 +123,11 @@ export class ConflictResolver {
         const held = await log.heldOf(record.conflictId);
         return held && (readValue(held.data) as { readonly value: unknown });
       },
-      look: (agent, look) => this.#look(agent, look),
+      look: (agent, look) => this.#queryAgent(agent, look),
     };
   }
 
-  async #look(agent: number, look: Look): Promise<{ readonly found: unknown } | undefined> {
+  async #queryAgent(agent: number, look: Look): Promise<{ readonly found: unknown } | undefined> {
     if (agent < 0) return undefined;
     try {
       const answer = await this.#ports.request(agent, { verb: "look", look }, LOOK_MS);

@@ -105,7 +105,7 @@ export class WaitGraph {
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const last = this.#searchFor(asker, target);
       if (last < 0) return undefined;
-      if (this.#stillStands(last)) return this.#pathTo(last);
+      if (this.#isPathCurrent(last)) return this.#pathTo(last);
     }
     return undefined;
   }
@@ -158,7 +158,7 @@ export class WaitGraph {
     this.#seenIn[actor] = this.#search;
   }
 
-  #stillStands(last: number): boolean {
+  #isPathCurrent(last: number): boolean {
     for (let place = last; this.#reachedFrom[place] >= 0; place = this.#reachedFrom[place]) {
       if (this.#edges.versionOf(this.#reachedBy[place]) !== this.#versions[place]) return false;
     }

@@ -10,7 +10,7 @@ const MASK = SLOTS - 1;
 export class ReleaseCalendar {
   readonly #taken = new Uint16Array(SLOTS);
   /** The millisecond that each slot currently represents. */
-  readonly #of = new Float64Array(SLOTS);
+  readonly #slotTimesMs = new Float64Array(SLOTS);
   readonly #perMs: number;
 
   /** `perMs` is how many messages the thread can comfortably send per millisecond, 1–65,535. */
@@ -29,8 +29,8 @@ export class ReleaseCalendar {
     const first = Math.max(Math.floor(nowMs), due - SLOTS + 1);
     for (let ms = due; ms >= first; ms--) {
       const slot = ms & MASK;
-      if (this.#of[slot] !== ms) {
-        this.#of[slot] = ms;
+      if (this.#slotTimesMs[slot] !== ms) {
+        this.#slotTimesMs[slot] = ms;
         this.#taken[slot] = 0;
       }
       if (this.#taken[slot] >= this.#perMs) continue;

@@ -63,17 +63,17 @@ export class AnomalyTree {
     this.#forget(nowMs);
     if (!isStrong && !this.#isWorn(agent, nowMs)) return [];
     const found: Escalation[] = [];
-    if (this.#become(this.#rogues, agent, nowMs)) found.push({ level: "agent", index: agent });
+    if (this.#mark(this.#rogues, agent, nowMs)) found.push({ level: "agent", index: agent });
     const cluster = Math.floor(agent / agentsPerCluster);
     // A cluster of two agents is compromised when both are.
     const mostAgents = Math.min(this.#settings.agents, agentsPerCluster);
     if (countWithin(this.#rogues, cluster, agentsPerCluster) < mostAgents) return found;
-    if (this.#become(this.#clusters, cluster, nowMs))
+    if (this.#mark(this.#clusters, cluster, nowMs))
       found.push({ level: "cluster", index: cluster });
     const sector = Math.floor(cluster / clustersPerSector);
     const mostClusters = Math.min(this.#settings.clusters, clustersPerSector);
     if (countWithin(this.#clusters, sector, clustersPerSector) < mostClusters) return found;
-    if (this.#become(this.#sectors, sector, nowMs)) found.push({ level: "sector", index: sector });
+    if (this.#mark(this.#sectors, sector, nowMs)) found.push({ level: "sector", index: sector });
     return found;
   }
 
@@ -108,7 +108,7 @@ export class AnomalyTree {
     return false;
   }
 
-  #become(since: Since, index: number, nowMs: number): boolean {
+  #mark(since: Since, index: number, nowMs: number): boolean {
     const isNew = !since.has(index);
     since.delete(index);
     since.set(index, nowMs);

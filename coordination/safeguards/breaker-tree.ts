@@ -93,7 +93,7 @@ export class BreakerTree {
   readonly #agents = new Map<number, number[]>();
   #openSectors = 0;
   /** Sectors that are OPEN at other nodes. */
-  #elsewhere = 0;
+  #remoteOpenSectors = 0;
   #probing = 0;
 
   /** RangeError when a threshold is not a whole number. */
@@ -117,7 +117,8 @@ export class BreakerTree {
       { level: "sector", index: sector },
     ] as const) {
       // While HALF_OPEN every failure counts, since the few admitted agents may be the ones that failed before.
-      if (counts || this.#made(place).state === "HALF_OPEN") this.#fail(place, nowMs, reason);
+      if (counts || this.#createCircuit(place).state === "HALF_OPEN")
+        this.#fail(place, nowMs, reason);
     }
   }
 
@@ -129,7 +130,7 @@ export class BreakerTree {
   }
 
   #fail(place: CircuitPlace, nowMs: number, reason: string): void {
-    const circuit = this.#made(place);
+    const circuit = this.#createCircuit(place);
     const from = circuit.state;
     if (circuit.fail(nowMs, () => this.#mayOpen(place, nowMs)))
       this.#changed(place, circuit, from, nowMs, reason);
@@ -147,7 +148,7 @@ export class BreakerTree {
     if (place.level === "global") return this.#areMostSectorsOpen(agents, windowStartMs);
     const { agentsPerCluster, agentsPerSector } = this.#topology;
     const size = place.level === "cluster" ? agentsPerCluster : agentsPerSector;
-    const { state, sinceMs } = this.#made(place);
+    const { state, sinceMs } = this.#createCircuit(place);
     const isTrial = state === "HALF_OPEN";
     const from = place.index * size;
     const { failing, used, all } = agents.count(
@@ -173,13 +174,13 @@ export class BreakerTree {
       if (counts.all > 0) all++;
       if (counts.used > 0 || this.#sectors.get(sector)?.state === "OPEN") used++;
     }
-    return isMostlyFailing(this.#openSectors + this.#elsewhere, used, all);
+    return isMostlyFailing(this.#openSectors + this.#remoteOpenSectors, used, all);
   }
 
   /** Closes the breakers whose trial has ended, and sends the probes that are due. */
   tick(nowMs: number): void {
     for (const [key, place] of [...this.#places]) {
-      const circuit = this.#made(place);
+      const circuit = this.#createCircuit(place);
       const from = circuit.state;
       if (circuit.close(nowMs)) this.#changed(place, circuit, from, nowMs, "recovered");
       else if (this.#probing < PROBES_AT_ONCE) {
@@ -194,7 +195,7 @@ export class BreakerTree {
   /** Reports a probe's outcome. Call exactly once for each requested probe. */
   probed(place: CircuitPlace, probe: number, succeeded: boolean, nowMs: number): void {
     this.#probing--;
-    const circuit = this.#made(place);
+    const circuit = this.#createCircuit(place);
     const from = circuit.state;
     if (circuit.probed(probe, succeeded, nowMs))
       this.#changed(place, circuit, from, nowMs, "a probe was answered");
@@ -202,7 +203,7 @@ export class BreakerTree {
 
   /** Forces a breaker open, with a probe after `probeInMs` (default: `probeAfterMs`). False if it was already OPEN. */
   trip(place: CircuitPlace, nowMs: number, reason: string, probeInMs?: number): boolean {
-    const circuit = this.#made(place);
+    const circuit = this.#createCircuit(place);
     const from = circuit.state;
     if (!circuit.trip(nowMs, probeInMs)) return false;
     this.#changed(place, circuit, from, nowMs, reason);
@@ -211,7 +212,7 @@ export class BreakerTree {
 
   /** Closes a breaker and clears its failures. False if it was already CLOSED. */
   reset(place: CircuitPlace, nowMs: number, reason: string): boolean {
-    const circuit = this.#made(place);
+    const circuit = this.#createCircuit(place);
     const from = circuit.state;
     if (!circuit.reset(nowMs)) return false;
     this.#changed(place, circuit, from, nowMs, reason);
@@ -220,7 +221,7 @@ export class BreakerTree {
 
   /** The breaker at `place`, in any state. Treat it as read-only. */
   circuit(place: CircuitPlace): Circuit {
-    return this.#made(place);
+    return this.#createCircuit(place);
   }
 
   /** Why a breaker opened; undefined if it is CLOSED. */
@@ -264,15 +265,15 @@ export class BreakerTree {
 
   /** Sets the number of sectors that are OPEN at other nodes. */
   setElsewhere(count: number, nowMs: number): void {
-    const isMore = count > this.#elsewhere;
-    this.#elsewhere = count;
+    const isMore = count > this.#remoteOpenSectors;
+    this.#remoteOpenSectors = count;
     if (isMore) this.#judge(nowMs);
   }
 
   /** Re-evaluates the global breaker after more sectors have opened. */
   #judge(nowMs: number): void {
     if (this.#ports.isLeader?.() === false) return;
-    const open = this.#openSectors + this.#elsewhere;
+    const open = this.#openSectors + this.#remoteOpenSectors;
     const reason = `${open} sectors are open`;
     // While the global breaker is HALF_OPEN, each sector that opens counts as a failure.
     if (this.#global.state === "HALF_OPEN") this.#fail(GLOBAL, nowMs, reason);
@@ -296,7 +297,7 @@ export class BreakerTree {
     return true;
   }
 
-  #made(place: CircuitPlace): Circuit {
+  #createCircuit(place: CircuitPlace): Circuit {
     const { clusterFailures, sectorFailures } = this.#settings;
     const { clusters, sectors } = this.#topology;
     switch (place.level) {

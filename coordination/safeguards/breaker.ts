@@ -142,7 +142,7 @@ export class Circuit {
       this.#dueMs = nowMs + this.#times.retryMs;
       return false;
     }
-    this.#become("HALF_OPEN", nowMs);
+    this.#transitionTo("HALF_OPEN", nowMs);
     this.#trialFailures = 0;
     this.#dueMs = nowMs + this.#times.halfOpenMs;
     return true;
@@ -173,19 +173,19 @@ export class Circuit {
   }
 
   #open(nowMs: number, probeAfterMs: number): void {
-    this.#become("OPEN", nowMs);
+    this.#transitionTo("OPEN", nowMs);
     this.#openings++;
     this.#dueMs = nowMs + probeAfterMs;
   }
 
   #close(nowMs: number): void {
-    this.#become("CLOSED", nowMs);
+    this.#transitionTo("CLOSED", nowMs);
     this.#dueMs = Infinity;
     // Failures from before it closed must not reopen it.
     this.#failures.fill(-Infinity);
   }
 
-  #become(state: CircuitState, nowMs: number): void {
+  #transitionTo(state: CircuitState, nowMs: number): void {
     this.#state = state;
     this.#sinceMs = nowMs;
     this.#probe = 0;

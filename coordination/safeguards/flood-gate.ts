@@ -46,9 +46,9 @@ export class FloodGate {
   readonly #agentsPerCluster: number;
   /** The end of the senders counted in this slice. Clearing the others would touch memory that is never used. */
   #sendersEnd = 0;
-  #pressed = false;
+  #isOverloaded = false;
   #count = 0;
-  #usual: number;
+  #baseline: number;
   #nextMs = 0;
 
   /** `rows` and `clusters` of the topology. */
@@ -63,42 +63,42 @@ export class FloodGate {
     // Spawned children, as targets, count as one extra cluster.
     this.#clusters = new Int32Array(clusters + 1);
     this.#agentsPerCluster = agentsPerCluster;
-    this.#usual = settings.leastUsual;
+    this.#baseline = settings.leastUsual;
   }
 
   /** The usual rate, in messages per slice. */
   get usual(): number {
-    return this.#usual;
+    return this.#baseline;
   }
 
   get isPressed(): boolean {
-    return this.#pressed;
+    return this.#isOverloaded;
   }
 
   /** Whether to admit a message of priority 0 to 2. `fill` is how full the backlog is, 0 to 1. */
   admits(sender: number, target: number, priority: number, nowMs: number, fill: number): boolean {
     if (nowMs >= this.#nextMs) this.#turn(nowMs);
     this.#count++;
-    if (fill >= this.#settings.pressed) this.#pressed = true;
-    return !this.#pressed || this.#takes(sender, target, priority, fill);
+    if (fill >= this.#settings.pressed) this.#isOverloaded = true;
+    return !this.#isOverloaded || this.#shouldAdmit(sender, target, priority, fill);
   }
 
   /** Counts messages that were sent without asking, because the backlog was empty. */
   countAdmitted(messages: number, nowMs: number): void {
     if (nowMs >= this.#nextMs) this.#turn(nowMs);
     this.#count += messages;
-    this.#pressed = false;
+    this.#isOverloaded = false;
   }
 
-  #takes(sender: number, target: number, priority: number, fill: number): boolean {
+  #shouldAdmit(sender: number, target: number, priority: number, fill: number): boolean {
     const { fullAt, factor, pressed, share } = this.#settings;
     if (fill < pressed / 2) {
-      this.#pressed = false;
+      this.#isOverloaded = false;
       return true;
     }
     if (fill >= fullAt[priority]) return false;
     // Background messages get half of the bucket.
-    const bucket = this.#usual * factor * (priority === 0 ? 0.5 : 1);
+    const bucket = this.#baseline * factor * (priority === 0 ? 0.5 : 1);
     const cluster = Math.min(
       Math.floor(target / this.#agentsPerCluster),
       this.#clusters.length - 1,
@@ -115,14 +115,14 @@ export class FloodGate {
   }
 
   #turn(nowMs: number): void {
-    if (!this.#pressed && this.#nextMs > 0) {
+    if (!this.#isOverloaded && this.#nextMs > 0) {
       // Count the slices that the thread slept through as having no sends.
       const slices = Math.min(600, 1 + Math.floor((nowMs - this.#nextMs) / SLICE_MS));
       const mean = this.#count / slices;
       const learned = 1 - (1 - LEARNED) ** slices;
-      this.#usual += (mean - this.#usual) * learned;
-      this.#usual = Math.max(this.#settings.leastUsual, this.#usual);
-    } else if (this.#pressed) {
+      this.#baseline += (mean - this.#baseline) * learned;
+      this.#baseline = Math.max(this.#settings.leastUsual, this.#baseline);
+    } else if (this.#isOverloaded) {
       this.#senders.fill(0, 0, this.#sendersEnd);
       this.#sendersEnd = 0;
       this.#clusters.fill(0);

@@ -58,7 +58,7 @@ export class ImpedanceWatch {
   readonly #last: Record<Column, Uint32Array>;
   readonly #slots: Record<Column, Uint32Array>;
   readonly #window: Record<Column, Uint32Array>;
-  readonly #usual = { faster: 0, slower: 0 };
+  readonly #baseline = { faster: 0, slower: 0 };
   /** Number of reports that the usual shares were learned from. */
   #learned = 0;
   /** Whether the last check detected something. */
@@ -113,7 +113,7 @@ export class ImpedanceWatch {
     this.#learned = Math.min(this.#learned + reports, Math.max(most, learning));
     for (const way of ["faster", "slower"] as const) {
       const share = sumOfSlot(way) / reports;
-      this.#usual[way] += ((share - this.#usual[way]) * reports) / this.#learned;
+      this.#baseline[way] += ((share - this.#baseline[way]) * reports) / this.#learned;
     }
   }
 
@@ -121,7 +121,7 @@ export class ImpedanceWatch {
     const { share, deviations, clusters: least, moves } = this.#settings;
     const column = this.#window[way];
     const moved = sumOf(column);
-    const usual = Math.max(LEAST_USUAL, this.#usual[way]);
+    const usual = Math.max(LEAST_USUAL, this.#baseline[way]);
     const deviation = Math.sqrt(reports * usual * (1 - usual));
     const excess = moved - usual * reports;
     if (moved < moves || excess < Math.max(share * reports, deviations * deviation))

@@ -6,26 +6,26 @@ const WINDOW_LOOKS = 300;
  * which has no low score in any sample, from one that was slow briefly.
  */
 export class LastingScores {
-  readonly #windowLooks: number;
+  readonly #windowSamples: number;
   readonly #now: Float32Array;
   /** The previous window's minimums; 0 until one window has passed. */
   readonly #before: Float32Array;
-  #looks = 0;
+  #samples = 0;
 
   constructor(agents: number, windowLooks: number = WINDOW_LOOKS) {
-    this.#windowLooks = windowLooks;
+    this.#windowSamples = windowLooks;
     this.#now = new Float32Array(agents).fill(Infinity);
     this.#before = new Float32Array(agents);
   }
 
   /** Samples the current scores, indexed by agent. Call at regular intervals. */
   look(scores: Float32Array): void {
-    if (this.#looks === this.#windowLooks) {
+    if (this.#samples === this.#windowSamples) {
       this.#before.set(this.#now);
       this.#now.fill(Infinity);
-      this.#looks = 0;
+      this.#samples = 0;
     }
-    this.#looks++;
+    this.#samples++;
     const lowest = this.#now;
     for (let agent = 0; agent < lowest.length; agent++)
       if (scores[agent] < lowest[agent]) lowest[agent] = scores[agent];

@@ -39,18 +39,18 @@ export class RateWatch {
   #refused = 0;
   #lastRate = 0;
   #atMs = Number.NaN;
-  #usual: number;
+  #baseline: number;
   /** During a flood, when the rate was last high, ms; otherwise NaN. */
   #quietSinceMs = Number.NaN;
 
   constructor(settings: RateSettings = RATE_SETTINGS) {
     this.#settings = settings;
-    this.#usual = settings.leastUsual;
+    this.#baseline = settings.leastUsual;
   }
 
   /** The usual rate, in messages per second. */
   get usual(): number {
-    return this.#usual;
+    return this.#baseline;
   }
 
   get isFlood(): boolean {
@@ -75,11 +75,11 @@ export class RateWatch {
     // A counter that fell belongs to a restarted mesh.
     const rate = Math.max(0, count - before) / seconds;
     const { factor, leastUsual, overMs } = this.#settings;
-    const limit = factor * this.#usual;
+    const limit = factor * this.#baseline;
     // A rejection may be counted one check later than its send.
     const peak = Math.max(rate, this.#lastRate);
     this.#lastRate = rate;
-    const alert = { rate: peak, usual: this.#usual };
+    const alert = { rate: peak, usual: this.#baseline };
     if (this.isFlood) {
       if (rate > limit / 2) this.#quietSinceMs = nowMs;
       else if (nowMs - this.#quietSinceMs >= overMs) {
@@ -93,7 +93,7 @@ export class RateWatch {
       return { state: "begins", ...alert };
     }
     const learned = 1 - (1 - LEARNED_PER_S) ** Math.min(seconds, 3600);
-    this.#usual = Math.max(leastUsual, this.#usual + (rate - this.#usual) * learned);
+    this.#baseline = Math.max(leastUsual, this.#baseline + (rate - this.#baseline) * learned);
     return undefined;
   }
 }

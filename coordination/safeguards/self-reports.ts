@@ -38,16 +38,16 @@ export type Move = -1 | 0 | 1;
 
 /** Tracks the reports of `agents` agents, indexed from 0. Allocates nothing after construction. */
 export class SelfReports {
-  readonly #said: Tracked;
-  readonly #seen: Tracked;
+  readonly #reported: Tracked;
+  readonly #measured: Tracked;
   readonly #asked: Tracked;
   readonly #seenAtMs: Float64Array;
   readonly #seenMove: Int8Array;
   readonly #isSkipped: Uint8Array;
 
   constructor(agents: number) {
-    this.#said = tracked(agents);
-    this.#seen = tracked(agents);
+    this.#reported = tracked(agents);
+    this.#measured = tracked(agents);
     this.#asked = tracked(agents);
     this.#seenAtMs = new Float64Array(agents);
     this.#seenMove = new Int8Array(agents);
@@ -60,7 +60,7 @@ export class SelfReports {
    */
   take(agent: number, ms: number, nowMs: number): Move | undefined {
     if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) return undefined;
-    const said = this.#said;
+    const said = this.#reported;
     const move = said.counts[agent] < KNOWN ? undefined : moveOf(said, agent, ms, FAR_FACTOR);
     track(said, agent, ms, move !== undefined && move !== 0);
     if (move === 0 || move === undefined) return move;
@@ -71,7 +71,7 @@ export class SelfReports {
   /** Records a time that the mesh measured with its own clock, ms: for an operation, or an ask's round trip. */
   see(agent: number, of: "operation" | "ask", ms: number, nowMs: number): void {
     if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) return;
-    const seen = of === "operation" ? this.#seen : this.#asked;
+    const seen = of === "operation" ? this.#measured : this.#asked;
     this.#seenMove[agent] = seen.counts[agent] < KNOWN ? 0 : wayOf(seen, agent, ms, SEEN_FACTOR);
     this.#seenAtMs[agent] = nowMs;
     this.#isSkipped[agent] = 0;
@@ -88,14 +88,15 @@ export class SelfReports {
    * ones, so its reports count again, except those of a probe that is much lighter than its work.
    */
   isUseful(agent: number, ms: number, nowMs: number): boolean {
-    const isRecent = this.#seen.counts[agent] > 0 && nowMs - this.#seenAtMs[agent] < MEASURED_MS;
+    const isRecent =
+      this.#measured.counts[agent] > 0 && nowMs - this.#seenAtMs[agent] < MEASURED_MS;
     if (this.#isSkipped[agent] === 0 || !isRecent) return !this.isMeasured(agent, nowMs);
-    return ms * FAR_FACTOR >= this.#seen.centres[agent];
+    return ms * FAR_FACTOR >= this.#measured.centres[agent];
   }
 
   /** Whether the mesh has enough recent measurements of its own for this agent. */
   isMeasured(agent: number, nowMs: number): boolean {
-    const count = this.#seen.counts[agent] + this.#asked.counts[agent];
+    const count = this.#measured.counts[agent] + this.#asked.counts[agent];
     return count >= MEASURED && nowMs - this.#seenAtMs[agent] < MEASURED_MS;
   }
 }

@@ -29,16 +29,16 @@ export interface SpikeReport {
 export class SpikeWatch {
   readonly #agents: number;
   readonly #agentsPerCluster: number;
-  readonly #many: number;
+  readonly #clusterThreshold: number;
   /** The agents routed around, each with the start of its trial. */
-  readonly #around = new Map<number, number>();
+  readonly #avoided = new Map<number, number>();
   /** The agents on trial, each with the end of its trial. */
   readonly #trials = new Map<number, number>();
   #clusters = new Set<number>();
 
   /** `many` spiking agents in one cluster escalate the failure to that cluster. */
   constructor(agents: number, agentsPerCluster: number, many: number) {
-    this.#many = many;
+    this.#clusterThreshold = many;
     this.#agents = agents;
     this.#agentsPerCluster = agentsPerCluster;
   }
@@ -50,35 +50,35 @@ export class SpikeWatch {
     this.#clusters = clusters;
     const added = [...clusters].filter((cluster) => !before.has(cluster));
     if (spiking.length > MOST_SHARE * this.#agents) {
-      const back = [...this.#around.keys()];
-      this.#around.clear();
+      const back = [...this.#avoided.keys()];
+      this.#avoided.clear();
       this.#trials.clear();
       return { around: [], back, clusters: added };
     }
     const now = new Set(spiking);
     return {
-      around: this.#turnAway(spiking, nowMs),
-      back: this.#letIn(now, nowMs),
+      around: this.#avoid(spiking, nowMs),
+      back: this.#readmit(now, nowMs),
       clusters: added,
     };
   }
 
-  #turnAway(spiking: readonly number[], nowMs: number): readonly number[] {
+  #avoid(spiking: readonly number[], nowMs: number): readonly number[] {
     const turned: number[] = [];
     for (const agent of spiking) {
-      if (this.#around.has(agent) || nowMs < (this.#trials.get(agent) ?? 0)) continue;
+      if (this.#avoided.has(agent) || nowMs < (this.#trials.get(agent) ?? 0)) continue;
       this.#trials.delete(agent);
-      this.#around.set(agent, nowMs + SPIKE_TIMES.aroundMs);
+      this.#avoided.set(agent, nowMs + SPIKE_TIMES.aroundMs);
       turned.push(agent);
     }
     return turned;
   }
 
-  #letIn(spiking: ReadonlySet<number>, nowMs: number): readonly number[] {
+  #readmit(spiking: ReadonlySet<number>, nowMs: number): readonly number[] {
     const back: number[] = [];
-    for (const [agent, trialAtMs] of this.#around) {
+    for (const [agent, trialAtMs] of this.#avoided) {
       if (spiking.has(agent) && nowMs < trialAtMs) continue;
-      this.#around.delete(agent);
+      this.#avoided.delete(agent);
       if (spiking.has(agent)) this.#trials.set(agent, nowMs + SPIKE_TIMES.trialMs);
       back.push(agent);
     }
@@ -92,6 +92,8 @@ export class SpikeWatch {
       const cluster = Math.floor(agent / this.#agentsPerCluster);
       counts.set(cluster, (counts.get(cluster) ?? 0) + 1);
     }
-    return new Set([...counts].filter(([, count]) => count >= this.#many).map(([c]) => c));
+    return new Set(
+      [...counts].filter(([, count]) => count >= this.#clusterThreshold).map(([c]) => c),
+    );
   }
 }

@@ -85,7 +85,7 @@ export class Gossip {
   readonly #cursor = new Map<string, Cursor>();
   readonly #counts = new Map<string, NodeCounts>();
   /** By process, including ended ones. */
-  readonly #heard = new Map<string, RemoteProcess>();
+  readonly #remoteProcesses = new Map<string, RemoteProcess>();
   readonly #shares = new KpiShares();
 
   constructor(sources: GossipSources) {
@@ -116,7 +116,7 @@ export class Gossip {
       incidents: noted.incidents.map((incident) => {
         return { ...incident, error: incident.error.slice(0, ERROR_LENGTH) };
       }),
-      letters: dead.map((each) => this.#short(each)),
+      letters: dead.map((each) => this.#withoutLongMessage(each)),
       replayed: letters.replayed,
       letterCounts: letters.summary(),
       kpis: changes,
@@ -137,7 +137,7 @@ export class Gossip {
     return fitting < 0 ? all : incidents.since(count, fitting);
   }
 
-  #short(letter: DeadLetter): DeadLetter {
+  #withoutLongMessage(letter: DeadLetter): DeadLetter {
     const isLong = this.#codec.encode(letter.message) > MESSAGE_BYTES;
     return isLong ? { ...letter, message: undefined } : letter;
   }
@@ -147,13 +147,13 @@ export class Gossip {
     const message = this.#codec.decodeBytes(bytes) as GossipMessage;
     const { name, origin, first, counts, letterCounts, kpis } = message;
     this.#counts.set(node, counts);
-    const before = first ? undefined : this.#heard.get(origin);
+    const before = first ? undefined : this.#remoteProcesses.get(origin);
     const moved = <T extends { readonly atMs: number }>(one: T): T & { readonly node: string } => {
       return { ...one, atMs: one.atMs - offsetMs, node: name };
     };
     const replayed = new Set(message.replayed);
     // Reinsert at the end, so that the first entry is the one silent for longest.
-    this.#heard.delete(origin);
+    this.#remoteProcesses.delete(origin);
     const happened = [
       ...message.incidents.map((each) => ["incident", moved(each)] as const),
       ...message.letters.map((each) => ["deadLetter", moved(each)] as const),
@@ -161,16 +161,16 @@ export class Gossip {
     // Do not emit the history from before first contact as if it happened now.
     if (!first) this.#sources.heard(name, [...happened, ...message.events]);
     const letters = [...(before?.letters ?? []), ...message.letters.map(moved)];
-    this.#heard.set(origin, {
+    this.#remoteProcesses.set(origin, {
       name,
       incidents: [...(before?.incidents ?? []), ...message.incidents.map(moved)].slice(-KEPT),
       letters: letters.filter(({ id }) => !replayed.has(id)).slice(-KEPT),
       letterCounts,
     });
     this.#shares.take(origin, kpis, first);
-    if (this.#heard.size <= PROCESSES + this.#counts.size) return;
-    const [oldest] = this.#heard.keys();
-    this.#heard.delete(oldest);
+    if (this.#remoteProcesses.size <= PROCESSES + this.#counts.size) return;
+    const [oldest] = this.#remoteProcesses.keys();
+    this.#remoteProcesses.delete(oldest);
     this.#shares.forget(oldest);
   }
 
@@ -227,17 +227,17 @@ export class Gossip {
   incidents(): readonly Incident[] {
     const node = this.#sources.name();
     const local = this.#sources.incidents.list().map((incident) => ({ ...incident, node }));
-    const others = [...this.#heard.values()].flatMap(({ incidents }) => incidents);
+    const others = [...this.#remoteProcesses.values()].flatMap(({ incidents }) => incidents);
     return [...local, ...others].sort((one, other) => other.atMs - one.atMs);
   }
 
   /** The dead letters of the other nodes, unordered. */
   letters(): readonly DeadLetter[] {
-    return [...this.#heard.values()].flatMap(({ letters }) => letters);
+    return [...this.#remoteProcesses.values()].flatMap(({ letters }) => letters);
   }
 
   letterCounts(): readonly LetterCounts[] {
-    return [...this.#heard.values()].map(({ letterCounts }) => letterCounts);
+    return [...this.#remoteProcesses.values()].map(({ letterCounts }) => letterCounts);
   }
 }
 

@@ -48,7 +48,7 @@ export const NO_PAST: DurablePast = { finished: [], open: [], offsetMs: 0 };
 export class InboundDurable {
   /** Messages given to the local sectors, and messages that they had finished before moving here. */
   readonly #accepted = new AcceptedMessages();
-  readonly #brought = new AcceptedMessages(FINISHED_KEPT);
+  readonly #migrated = new AcceptedMessages(FINISHED_KEPT);
   /** Earlier messages of this node that a successor finishes. */
   #disowned = new NameMap<true>();
   readonly #superseded: (name: DurableName) => void;
@@ -103,7 +103,7 @@ export class InboundDurable {
 
   /** Whether the message's local sector already has it or has finished it. */
   isKnown(name: DurableName): boolean {
-    return this.#accepted.has(...name) || this.#brought.has(...name);
+    return this.#accepted.has(...name) || this.#migrated.has(...name);
   }
 
   /** Records that the message is on its way to this agent's thread. */
@@ -121,7 +121,7 @@ export class InboundDurable {
   /** Forgets a sector's messages, because another node already held the sector when they arrived. */
   forget(sector: number): void {
     this.#accepted.forget(sector);
-    this.#brought.forget(sector);
+    this.#migrated.forget(sector);
   }
 
   /** Sets the finished messages of a sector that is about to start here. Resolves when that is in the journal. */
@@ -130,7 +130,7 @@ export class InboundDurable {
     const agent = sector * this.#thread.view.topology.agentsPerSector;
     this.forget(sector);
     for (let at = 0; at < finished.length; at += 2)
-      this.#brought.add(finished[at], finished[at + 1], sector);
+      this.#migrated.add(finished[at], finished[at + 1], sector);
     const unwritten = [...finished];
     // If the journal has failed, do not wait: the sector starts anyway.
     this.#lanes.place(() => journal.voided(agent) || this.isFailing);

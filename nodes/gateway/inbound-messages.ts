@@ -119,12 +119,12 @@ export class InboundMessages {
     const id = block.idAt(word);
     if (!isOurs || (name !== null && durable?.isFailing === true)) back(node, id);
     else if (name !== null && durable !== undefined)
-      this.#promise(durable, owed.add(node, id, false), block, word, offsetMs);
+      this.#acceptDurable(durable, owed.add(node, id, false), block, word, offsetMs);
     else if (!lanes.isEmpty || !this.#place(node, block, word, offsetMs))
       this.#placeLater(node, block, word, offsetMs);
   }
 
-  #promise(
+  #acceptDurable(
     durable: InboundDurable,
     number: number,
     block: MessageBlock,

@@ -9,7 +9,7 @@ const RETRY_MS = 1;
  */
 export class LaneQueue {
   readonly #thread: ThreadContext;
-  readonly #stuck: (() => boolean)[] = [];
+  readonly #blocked: (() => boolean)[] = [];
   #timer = 0;
 
   constructor(thread: ThreadContext) {
@@ -21,13 +21,13 @@ export class LaneQueue {
   }
 
   get length(): number {
-    return this.#stuck.length;
+    return this.#blocked.length;
   }
 
   /** `place` returns whether there was room. The caller must limit how much it queues. */
   place(place: () => boolean): void {
-    if (this.#stuck.length === 0 && place()) return;
-    this.#stuck.push(place);
+    if (this.#blocked.length === 0 && place()) return;
+    this.#blocked.push(place);
     this.#retrySoon();
   }
 
@@ -40,8 +40,8 @@ export class LaneQueue {
   #retry(): void {
     this.#timer = 0;
     let placed = 0;
-    while (placed < this.#stuck.length && this.#stuck[placed]()) placed++;
-    this.#stuck.splice(0, placed);
-    if (this.#stuck.length > 0) this.#retrySoon();
+    while (placed < this.#blocked.length && this.#blocked[placed]()) placed++;
+    this.#blocked.splice(0, placed);
+    if (this.#blocked.length > 0) this.#retrySoon();
   }
 }

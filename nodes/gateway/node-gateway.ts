@@ -134,7 +134,7 @@ export class NodeGateway implements Gateway {
   readonly #unsent = new Map<string, Fifo<number>>();
   /** By node: the other protocol messages to send, in order. */
   readonly #queued = new Map<string, NodeMessage[]>();
-  readonly #owed: PendingAcks;
+  readonly #pendingAcks: PendingAcks;
   readonly #lanes: LaneQueue;
   readonly inbound: InboundMessages;
   readonly departures: OutboundOverflow;
@@ -156,7 +156,9 @@ export class NodeGateway implements Gateway {
     this.#writer = new MessageWriter(thread, payloadReader);
     // While sectors are leaving, send completions at once. A sender that hears of the move first would resend finished
     // messages to the next holder.
-    this.#owed = new PendingAcks((node) => (rows.areLeaving ? ports.wanted : ports.owes)(node));
+    this.#pendingAcks = new PendingAcks((node) =>
+      (rows.areLeaving ? ports.wanted : ports.owes)(node),
+    );
     this.#lanes = new LaneQueue(thread);
     this.departures = new OutboundOverflow(thread, rows);
     const { journal } = hooks;
@@ -168,7 +170,7 @@ export class NodeGateway implements Gateway {
     this.#answers = new RemoteReplies(
       { thread, payloadReader, outbox, replyRouter, asks },
       map,
-      this.#owed,
+      this.#pendingAcks,
       (node, message, agent) => {
         const losses = isNamedRow(thread.view.topology, agent) ? ports.losses() : undefined;
         if (losses === undefined) this.send(node, message);
@@ -191,7 +193,7 @@ export class NodeGateway implements Gateway {
       map,
       lanes,
       durable,
-      owed: this.#owed,
+      owed: this.#pendingAcks,
       whenCopied: (then) => this.#unwritten?.whenCopied(then),
       back,
     });
@@ -204,7 +206,7 @@ export class NodeGateway implements Gateway {
 
   /** Number of inbound messages that are not finished here. */
   get owed(): number {
-    return this.#owed.size;
+    return this.#pendingAcks.size;
   }
 
   /** Whether every held message has a destination node, and every inbound message has been passed to its thread. */
@@ -219,7 +221,7 @@ export class NodeGateway implements Gateway {
     const target = words[slot + SLOT_FRAME + FRAME_TARGET];
     const sector = sectorOf(view.topology, target);
     if (sector < 0) return false;
-    if (this.#handBack(slot)) return true;
+    if (this.#returnToSource(slot)) return true;
     const name = durableNameAt(view.custody, slot + SLOT_FRAME);
     const isTaken =
       name !== null &&
@@ -282,12 +284,12 @@ export class NodeGateway implements Gateway {
    * Returns a message whose agent has left to the source node, if that still holds it. The source resends it to the new
    * host and gets the reply. Messages that the source has released (durable or volatile) are forwarded from here.
    */
-  #handBack(slot: number): boolean {
+  #returnToSource(slot: number): boolean {
     const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const releaseFlags = FrameFlag.DURABLE | FrameFlag.VOLATILE;
     if ((frameFlags(words[at + FRAME_TYPE]) & releaseFlags) !== 0) return false;
-    const owed = this.#owed.giveUp(doubles[(at >>> 1) + FRAME_OPERATION_F64]);
+    const owed = this.#pendingAcks.giveUp(doubles[(at >>> 1) + FRAME_OPERATION_F64]);
     if (owed === undefined) return false;
     this.send(owed.node, [NodeKind.BACK, [owed.id]]);
     this.#end(0, slot);
@@ -396,8 +398,8 @@ export class NodeGateway implements Gateway {
       out.push(message);
     }
     queued?.splice(0, out.length);
-    if (this.#owed.has(node) && out.length < max)
-      out.push([NodeKind.DONE, this.#owed.takeRanges(node, MAX_RUNS)]);
+    if (this.#pendingAcks.has(node) && out.length < max)
+      out.push([NodeKind.DONE, this.#pendingAcks.takeRanges(node, MAX_RUNS)]);
     const block = this.#block;
     block.clear();
     const unsent = this.#unsent.get(node);
@@ -428,13 +430,13 @@ export class NodeGateway implements Gateway {
 
   /** The inverse of `idsOf`: the local numbers of the asks that `node` sent with these ids. */
   asksOf(node: string, ids: readonly number[]): number[] {
-    return this.#owed.numbersOf(node, ids);
+    return this.#pendingAcks.numbersOf(node, ids);
   }
 
   /** Whether there is anything to send to a node. */
   has(node: string): boolean {
     const waiting = (this.#queued.get(node)?.length ?? 0) + (this.#unsent.get(node)?.length ?? 0);
-    return waiting > 0 || this.#owed.has(node);
+    return waiting > 0 || this.#pendingAcks.has(node);
   }
 
   /** Appends a message to the block. Returns false if it became a dead letter instead. */
@@ -493,7 +495,7 @@ export class NodeGateway implements Gateway {
   /** A node is gone. Drops its queues and reroutes the messages held for it, except calls that it may have run. */
   gone(node: string): void {
     this.#queued.delete(node);
-    this.#owed.gone(node);
+    this.#pendingAcks.gone(node);
     this.#unsent.delete(node);
     for (const [, held] of [...this.#held]) {
       if (held.node !== node) continue;
@@ -547,7 +549,7 @@ export class NodeGateway implements Gateway {
   }
 
   finished(receipt: number): void {
-    this.#owed.finish(receipt);
+    this.#pendingAcks.finish(receipt);
   }
 
   /** Dead-letters the asks whose deadline has passed. */

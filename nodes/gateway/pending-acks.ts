@@ -18,7 +18,7 @@ interface Entry extends Owed {
 export class PendingAcks {
   readonly #wanted: (node: string) => void;
   /** By number minus {@link GATEWAY_IDS}. */
-  readonly #owed = new NumberedEntries<Entry>(() => ({ node: "", id: 0, isAsk: false }));
+  readonly #entries = new NumberedEntries<Entry>(() => ({ node: "", id: 0, isAsk: false }));
   /** By node: the first and last id of each range of finished messages. */
   readonly #finished = new Map<string, number[]>();
 
@@ -28,18 +28,18 @@ export class PendingAcks {
   }
 
   get size(): number {
-    return this.#owed.size;
+    return this.#entries.size;
   }
 
   /** The number that the next message gets. */
   get next(): number {
-    return GATEWAY_IDS + this.#owed.next;
+    return GATEWAY_IDS + this.#entries.next;
   }
 
   /** Registers a message and returns its local number. */
   add(node: string, id: number, isAsk: boolean): number {
     const number = this.next;
-    const entry = this.#owed.add();
+    const entry = this.#entries.add();
     entry.node = node;
     entry.id = id;
     entry.isAsk = isAsk;
@@ -48,21 +48,21 @@ export class PendingAcks {
 
   /** The local numbers of the messages that a node knows by these ids. */
   numbersOf(node: string, ids: readonly number[]): number[] {
-    return [...this.#owed].flatMap(([number, owed]) =>
+    return [...this.#entries].flatMap(([number, owed]) =>
       owed.node === node && ids.includes(owed.id) ? [GATEWAY_IDS + number] : [],
     );
   }
 
   /** Handles a reply. Returns the ask's entry. For any other message, marks it finished and returns undefined. */
   answered(number: number): Owed | undefined {
-    if (this.#owed.get(number - GATEWAY_IDS)?.isAsk === true) return this.giveUp(number);
+    if (this.#entries.get(number - GATEWAY_IDS)?.isAsk === true) return this.giveUp(number);
     this.finish(number);
     return undefined;
   }
 
   /** Removes a message without reporting it; undefined if it is unknown. The result is valid until the next `add`. */
   giveUp(number: number): Owed | undefined {
-    return this.#owed.take(number - GATEWAY_IDS);
+    return this.#entries.take(number - GATEWAY_IDS);
   }
 
   /** Marks a message as finished, without a reply. */
@@ -91,6 +91,6 @@ export class PendingAcks {
 
   gone(node: string): void {
     this.#finished.delete(node);
-    for (const [number, owed] of this.#owed) if (owed.node === node) this.#owed.take(number);
+    for (const [number, owed] of this.#entries) if (owed.node === node) this.#entries.take(number);
   }
 }

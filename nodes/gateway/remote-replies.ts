@@ -43,7 +43,7 @@ export class RemoteReplies {
   readonly #replyRouter: ReplyRouter;
   readonly #asks: PendingAsks;
   readonly #map: SectorMap;
-  readonly #owed: PendingAcks;
+  readonly #pendingAcks: PendingAcks;
   readonly #send: (node: string, message: NodeMessage, agent: number) => void;
   readonly #wire = PayloadCodec.forwarding();
 
@@ -59,7 +59,7 @@ export class RemoteReplies {
     this.#replyRouter = replyRouter;
     this.#asks = asks;
     this.#map = map;
-    this.#owed = owed;
+    this.#pendingAcks = owed;
     this.#send = send;
   }
 
@@ -102,8 +102,8 @@ export class RemoteReplies {
   give(ring: FrameMemory, word: number): boolean {
     const { words, doubles } = ring;
     const number = doubles[(word >>> 1) + FRAME_OPERATION_F64];
-    if (number < GATEWAY_IDS) return this.#passOn(ring, word);
-    const owed = this.#owed.answered(number);
+    if (number < GATEWAY_IDS) return this.#forwardToLeaving(ring, word);
+    const owed = this.#pendingAcks.answered(number);
     if (owed !== undefined) {
       const type = words[word + FRAME_TYPE];
       let length: number;
@@ -127,7 +127,7 @@ export class RemoteReplies {
   }
 
   /** Forwards a reply to an agent whose sector is leaving. Main treats it as remote, but it still waits here. */
-  #passOn(ring: FrameMemory, word: number): boolean {
+  #forwardToLeaving(ring: FrameMemory, word: number): boolean {
     const { view } = this.#thread;
     const target = ring.words[word + FRAME_TARGET];
     const sector = sectorOf(view.topology, target);

@@ -91,7 +91,7 @@ export class SectorMigration {
     map.setHost(sector, { node: undefined, epoch });
     map.placeLeads(sector, true);
     const learned = gateway.durable?.learn(sector, past.finished);
-    if (states === "cut") await this.#promise(sector, tenure);
+    if (states === "cut") await this.#journalDurableMessages(sector, tenure);
     else if (states !== "own" && !rows.isPopulationKnown(sector))
       this.#ports.listener?.()?.beforeArrival(sector);
     const isTaken = typeof states === "string" || (await this.#adopt(states, tenure));
@@ -114,7 +114,7 @@ export class SectorMigration {
   }
 
   /** Journals the cut's durable messages before the lease points other nodes at this node's journal. */
-  async #promise(sector: number, tenure: Tenure): Promise<void> {
+  async #journalDurableMessages(sector: number, tenure: Tenure): Promise<void> {
     const { gateway, thread } = this.#ports;
     while (tenure.holds() && !gateway.promise(sector)) {
       thread.nudge();

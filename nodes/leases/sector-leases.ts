@@ -388,7 +388,7 @@ export class SectorLeases {
     const { sectors, expected = 1, patienceMs = 30_000 } = this.#options;
     const up = this.nodes.filter(({ state }) => state === "alive");
     const rank = up.findIndex(({ name }) => name === this.name);
-    if (this.#draining) this.#giveUp(sectors + 1, () => true);
+    if (this.#draining) this.#releaseLeases(sectors + 1, () => true);
     if (rank < 0 || this.#draining) return [];
     const isAwaitingPeers = nowMs - this.#joinedMs < patienceMs;
     const share = Math.ceil(sectors / up.length);
@@ -413,15 +413,17 @@ export class SectorLeases {
     }
     if (!this.#isTaken(sectors, nowMs) && !this.#entries[sectors].writing)
       writes.push(this.#claim(sectors));
-    this.#giveUp(sectors, (leaseId) => !this.#candidates(leaseId, up).includes(up[rank]));
+    this.#releaseLeases(sectors, (leaseId) => !this.#candidates(leaseId, up).includes(up[rank]));
     // Hand over any sectors beyond this node's share, if another node has room.
     const hasRoom = (node: SeenNode): boolean =>
       node.name !== this.name && node.sectors < Math.floor(sectors / up.length);
-    this.#giveUp(this.held - share, (leaseId) => this.#candidates(leaseId, up).some(hasRoom));
+    this.#releaseLeases(this.held - share, (leaseId) =>
+      this.#candidates(leaseId, up).some(hasRoom),
+    );
     return writes;
   }
 
-  #giveUp(count: number, mayMove: (leaseId: number) => boolean): void {
+  #releaseLeases(count: number, mayMove: (leaseId: number) => boolean): void {
     let left = count;
     for (const { leaving } of this.#entries) if (leaving) left--;
     for (let leaseId = this.#entries.length - 1; leaseId >= 0 && left > 0; leaseId--) {
@@ -509,11 +511,11 @@ export class SectorLeases {
       this.#lease.hurry();
       return;
     }
-    this.#beginAgain();
+    this.#startNewIncarnation();
   }
 
   /** Starts a new incarnation, because this node was declared dead or another node uses its name. */
-  #beginAgain(): void {
+  #startNewIncarnation(): void {
     const held: number[] = [];
     for (let leaseId = 0; leaseId < this.#entries.length; leaseId++)
       if (this.holds(leaseId)) held.push(leaseId);

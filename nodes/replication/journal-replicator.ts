@@ -70,7 +70,7 @@ export class JournalReplicator {
   /** The journal position copied so far; undefined while unknown. */
   #at: JournalPlace | undefined;
   /** Where copying last restarted because the journal had already deleted the next segment. */
-  #beginning: JournalPlace | undefined;
+  #restartPosition: JournalPlace | undefined;
   #last = 0;
   /** The last position known to be in this log; undefined if the log has nothing. */
   #reached: JournalPlace | undefined;
@@ -128,7 +128,7 @@ export class JournalReplicator {
   }
 
   /** Moves on from a sealed log to the next unsealed one. */
-  async #beginAgain(): Promise<void> {
+  async #openNextLog(): Promise<void> {
     // Reset first, so that the next step starts over if this fails midway.
     this.#at = undefined;
     this.#reached = undefined;
@@ -199,14 +199,14 @@ export class JournalReplicator {
     if (this.#isDoubted) this.#at = undefined;
     this.#isDoubted = false;
     if (this.#isSealed || (this.#at === undefined && !(await this.#resume())))
-      await this.#beginAgain();
+      await this.#openNextLog();
     if (this.#isClosed || !this.#ports.mayCopy()) return false;
     const at = this.#at as JournalPlace;
     const part = tail.read(at, bus.maxBytes / 4);
     if (part !== undefined) {
       // Hold the journal back, or under constant writes it would always stay one batch ahead.
       if (!tail.isAwaited && part.segment === tail.end.segment) tail.holdBack();
-      return this.#append(at === this.#beginning ? { ...part, isBeginning: true } : part);
+      return this.#append(at === this.#restartPosition ? { ...part, isBeginning: true } : part);
     }
     if (this.#isAtEnd) {
       if (this.#isUnverified && this.#last > 0)
@@ -227,8 +227,8 @@ export class JournalReplicator {
       return false;
     }
     // The journal has deleted the next segment, so restart from its current beginning.
-    this.#beginning = tail.begin;
-    this.#at = this.#beginning;
+    this.#restartPosition = tail.begin;
+    this.#at = this.#restartPosition;
     // The journal may have been written and compacted beyond what this thread knows. A notification will follow.
     return this.#at.segment <= tail.end.segment;
   }

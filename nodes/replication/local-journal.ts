@@ -57,7 +57,7 @@ export class LocalJournal {
   /** Sectors that this node held when it last stopped while cut off from the others. */
   #hadAlone: readonly number[];
   /** The subset of those that other nodes had continued by the time this node returned. */
-  #overtaken: readonly number[] = [];
+  #continuedElsewhere: readonly number[] = [];
   /** Sectors on its disk that other nodes had continued with at its start, until its log is known to be intact. */
   #replaced: readonly number[] = [];
   /** The last fence, while the sectors' records still name the log that ended there. */
@@ -144,7 +144,7 @@ export class LocalJournal {
       return states !== undefined && states > (this.disk.get(sector)?.epoch ?? 0);
     });
     this.#replaced = overtaken;
-    this.#overtaken = tail.wasAlone ? overtaken : [];
+    this.#continuedElsewhere = tail.wasAlone ? overtaken : [];
   }
 
   /** The node was declared dead. Seals its log, and withholds durable sends until it knows what it still holds. */
@@ -209,7 +209,7 @@ export class LocalJournal {
     if (!this.copy.isInStep) tail.copied(false);
     this.#hasPromised = true;
     this.#hadAlone = [];
-    this.#overtaken = [];
+    this.#continuedElsewhere = [];
   }
 
   /** Resolves when a lost node's open messages are in this journal and replicated, or with false on failure. */
@@ -258,7 +258,7 @@ export class LocalJournal {
   #onVanished(at: JournalPlace | undefined): void {
     const { tail } = this.#ports;
     if (at === undefined && !tail.wasAlone) this.#discardUnconfirmed();
-    if (at === undefined) this.#hadAlone = this.#overtaken;
+    if (at === undefined) this.#hadAlone = this.#continuedElsewhere;
     if (at === undefined && this.#hadAlone.length === 0) return;
     // If in doubt, redeliver the whole journal. The sectors know which messages they have finished.
     this.#partWithoutSeal(at ?? tail.copiedUpTo ?? tail.begin);
@@ -299,7 +299,7 @@ export class LocalJournal {
     this.#fenced.lost(this.#hadAlone);
     this.#fenced.begin(fence);
     this.#hadAlone = [];
-    this.#overtaken = [];
+    this.#continuedElsewhere = [];
   }
 
   /** Deletes the log if this node holds no sectors and no messages for other nodes. */

@@ -49,7 +49,7 @@ export class OrphanedJournals {
   #isClosed = false;
   readonly #opened = new Map<string, Promise<OpenedOrphan>>();
   /** Prefetched logs, by name. */
-  readonly #foreseen = new Map<string, Promise<Foreseen>>();
+  readonly #prefetched = new Map<string, Promise<Foreseen>>();
 
   constructor(ports: OrphanedJournalsPorts) {
     this.#ports = ports;
@@ -68,12 +68,12 @@ export class OrphanedJournals {
 
   /** Prefetches the log of a node that may be lost, so that a takeover only has to read the remainder. */
   foresee(log: string): void {
-    if (this.#opened.has(log) || this.#foreseen.has(log)) return;
-    this.#foreseen.set(
+    if (this.#opened.has(log) || this.#prefetched.has(log)) return;
+    this.#prefetched.set(
       log,
       this.#readAhead(log).catch(() => ({ entries: [] })),
     );
-    this.#later(KEPT_MS, () => this.#foreseen.delete(log));
+    this.#later(KEPT_MS, () => this.#prefetched.delete(log));
   }
 
   async #readAhead(log: string): Promise<Foreseen> {
@@ -91,7 +91,7 @@ export class OrphanedJournals {
   /** Clears the caches after the server has lost its logs, because a log name may now mean different contents. */
   forgetAll(): void {
     this.#opened.clear();
-    this.#foreseen.clear();
+    this.#prefetched.clear();
   }
 
   close(): void {
@@ -125,7 +125,7 @@ export class OrphanedJournals {
     const parts: JournalPart[] = [];
     let aheadMs = 0;
     let lastNumber: number | undefined;
-    const foreseen = await this.#foreseen.get(log);
+    const foreseen = await this.#prefetched.get(log);
     for (const entry of await this.#entries(log, foreseen?.entries ?? [])) {
       const record = this.#decodeRecord(entry);
       const sinceMs = record.madeMs - entry.writtenMs;

@@ -130,11 +130,11 @@ export class SectorStates {
   onBucket(): void {
     this.#orphans.forgetAll();
     this.#copy?.doubt();
-    this.#leaveAgain();
+    this.#republishHandoffs();
   }
 
   /** The next holder of a sector that this node gave up may be waiting for a handoff that the server has lost. */
-  #leaveAgain(): void {
+  #republishHandoffs(): void {
     for (const [sector, { epoch, left }] of this.#left)
       if (left !== undefined && !isEmpty(left)) void this.#handoff.leave(sector, epoch, left);
   }
@@ -143,7 +143,7 @@ export class SectorStates {
   connected(isConnected: boolean): void {
     // While disconnected, writes must not wait for replication.
     if (!isConnected) this.#ports.tail?.copied(false);
-    else this.#leaveAgain();
+    else this.#republishHandoffs();
     this.#copy?.verify();
   }
 
@@ -190,12 +190,12 @@ export class SectorStates {
 
   /** Called several times per lease. */
   poll(): void {
-    this.#foresee();
+    this.#prefetchLogs();
     this.journal?.poll(this.outdated.size === 0);
   }
 
   /** Prefetches the logs of nodes that may be lost. */
-  #foresee(): void {
+  #prefetchLogs(): void {
     const { leases, clock } = this.#ports;
     const nowMs = clock.nowMs();
     const silent = leases.nodes.filter(({ name, changedMs, leaseMs }) => {
@@ -250,7 +250,7 @@ export class SectorStates {
     await this.journal?.beforePromises(sector, () => holds() && !this.#isClosed);
     if (!holds()) return false;
     this.#left.delete(sector);
-    await this.#noted(this.#disk?.set(sector, { epoch: leases.epochOf(sector) }));
+    await this.#logSaveFailure(this.#disk?.set(sector, { epoch: leases.epochOf(sector) }));
     return this.#recordStates(sector, () => this.#copy?.name, holds);
   }
 
@@ -328,7 +328,7 @@ export class SectorStates {
     this.#left.set(sector, { epoch, left });
     // Update the record before the journal records the agents' stop, or a node reading it would find no states.
     if (await this.#recordStates(sector, () => where, holds))
-      this.#noted(this.#disk?.delete(sector));
+      this.#logSaveFailure(this.#disk?.delete(sector));
     else this.#left.delete(sector);
     return where;
   }
@@ -349,10 +349,10 @@ export class SectorStates {
     const isOpen = states === undefined && leases.hostOf(sector) === undefined;
     if (states === epoch || isLocal || isOpen) return;
     this.#left.delete(sector);
-    this.#noted(this.#disk?.delete(sector));
+    this.#logSaveFailure(this.#disk?.delete(sector));
   }
 
-  async #noted(saved: Promise<void> | undefined): Promise<void> {
+  async #logSaveFailure(saved: Promise<void> | undefined): Promise<void> {
     await saved?.catch((error) =>
       this.#ports.log.error(
         { error: String(error) },
@@ -365,8 +365,8 @@ export class SectorStates {
     this.#isClosed = true;
     this.#orphans.close();
     // Save handoffs that no node has taken over, or the server would have the only copy.
-    for (const [sector, entry] of this.#left) this.#noted(this.#disk?.set(sector, entry));
-    await this.#noted(this.#disk?.saved());
+    for (const [sector, entry] of this.#left) this.#logSaveFailure(this.#disk?.set(sector, entry));
+    await this.#logSaveFailure(this.#disk?.saved());
     await this.journal?.close();
   }
 

@@ -49,7 +49,7 @@ export class DistributedFreezer implements MeshFreezer {
   #pause: { readonly number: number; readonly result: Promise<FreezeResult> } | undefined;
   #resuming: Promise<unknown> = Promise.resolve();
   /** Number of live cuts that this node is taking or finishing. */
-  #passing = 0;
+  #liveSnapshots = 0;
   /** This node's encoded cut, while another node fetches it. */
   #bytes: Buffer = Buffer.alloc(0);
   #cut: Cut | undefined;
@@ -66,7 +66,7 @@ export class DistributedFreezer implements MeshFreezer {
       "freeze.part": (scope, options) => this.freeze(scope, options),
       "freeze.thaw-part": (scope) => this.thaw(scope),
       "freeze.thaw-parts": () => ports.freezer.thaw(),
-      "freeze.goes": (number) => this.#goes(number),
+      "freeze.goes": (number) => this.#waitForResume(number),
       "freeze.frozen": () => ports.freezer.frozen,
     });
   }
@@ -80,12 +80,12 @@ export class DistributedFreezer implements MeshFreezer {
   tick(): void {
     const { joined } = this.#ports.nodes;
     const { frozen, passing } = joined.config;
-    if (frozen === null || !passing || this.#passing > 0) return;
+    if (frozen === null || !passing || this.#liveSnapshots > 0) return;
     // A node also retries for its own cut if it could not tell the others to resume.
     const isLocal = passing === joined.key;
     const isOrphaned = joined.isLeader && ![...joined.others.values()].includes(passing);
     if (!isLocal && !isOrphaned) return;
-    this.#passing++;
+    this.#liveSnapshots++;
     this.#endLiveCut(frozen)
       .catch((error) => {
         this.#ports.log.warn(
@@ -94,7 +94,7 @@ export class DistributedFreezer implements MeshFreezer {
         );
       })
       .finally(() => {
-        this.#passing--;
+        this.#liveSnapshots--;
       });
   }
 
@@ -187,7 +187,7 @@ export class DistributedFreezer implements MeshFreezer {
     const remote = replies.flatMap(({ value = [] }) => value);
     mustBeWhole([...freezer.frozen, ...remote]);
     let isFirst = false;
-    this.#passing++;
+    this.#liveSnapshots++;
     try {
       const { frozen } = await nodes.joined.updateConfig((config) => {
         isFirst = config.frozen === null;
@@ -195,7 +195,7 @@ export class DistributedFreezer implements MeshFreezer {
       });
       if (isFirst) return await this.#takeLiveCut(frozen as number);
     } finally {
-      this.#passing--;
+      this.#liveSnapshots--;
     }
     return this.liveCut();
   }
@@ -248,7 +248,7 @@ export class DistributedFreezer implements MeshFreezer {
   /** Resolves when no node is taking a live cut, or after a timeout in case that node has died. */
   async #untilNoLiveCut(): Promise<void> {
     const { joined } = this.#ports.nodes;
-    await this.#until(() => !joined.config.passing, 2 * TIMEOUT_MS).catch(() => {});
+    await this.#waitUntil(() => !joined.config.passing, 2 * TIMEOUT_MS).catch(() => {});
   }
 
   async #pauseAll(frozen: number, timeoutMs: number): Promise<FreezeResult> {
@@ -272,7 +272,7 @@ export class DistributedFreezer implements MeshFreezer {
   }
 
   async #resumeAll({ number }: SharedConfig): Promise<ThawResult> {
-    const local = (await this.#goes(number)) as ThawResult;
+    const local = (await this.#waitForResume(number)) as ThawResult;
     await this.#ports.nodes.askOthers("freeze.goes", [number], TIMEOUT_MS + GRACE_MS);
     return local;
   }
@@ -283,7 +283,7 @@ export class DistributedFreezer implements MeshFreezer {
    */
   async #hostOf(scope: string): Promise<string | undefined> {
     const { nodes } = this.#ports;
-    await this.#until(() => this.#isHosted(scope), TIMEOUT_MS, `no node took over ${scope}`);
+    await this.#waitUntil(() => this.#isHosted(scope), TIMEOUT_MS, `no node took over ${scope}`);
     return nodes.remoteHostOf(scope);
   }
 
@@ -300,7 +300,7 @@ export class DistributedFreezer implements MeshFreezer {
     const { paused } = this.#ports.nodes.joined.config;
     // Wait for moving sectors: the next holder starts them frozen, and only then can thaw them.
     const areHosted = (): boolean => paused.every(({ subject }) => this.#isHosted(subject));
-    await this.#until(areHosted, TIMEOUT_MS, "not every frozen part was taken over by a node");
+    await this.#waitUntil(areHosted, TIMEOUT_MS, "not every frozen part was taken over by a node");
     const replies = await this.#ports.nodes.askOthers(
       "freeze.thaw-parts",
       [],
@@ -329,19 +329,19 @@ export class DistributedFreezer implements MeshFreezer {
   }
 
   async #untilPaused(number: number): Promise<FreezeResult> {
-    await this.#until(() => (this.#pause?.number ?? 0) >= number, TIMEOUT_MS);
+    await this.#waitUntil(() => (this.#pause?.number ?? 0) >= number, TIMEOUT_MS);
     return (this.#pause as { result: Promise<FreezeResult> }).result;
   }
 
-  async #goes(number: number): Promise<unknown> {
-    await this.#until(() => this.#ports.nodes.joined.config.number >= number, TIMEOUT_MS);
+  async #waitForResume(number: number): Promise<unknown> {
+    await this.#waitUntil(() => this.#ports.nodes.joined.config.number >= number, TIMEOUT_MS);
     return this.#resuming;
   }
 
   /** Resolves when everything that this node sent has arrived, and every held message is with a node. */
   async #settled(): Promise<void> {
     const { nodes, endpoint } = this.#ports;
-    await this.#until(() => !nodes.joined.isSending && endpoint.isSettled, SETTLE_MS);
+    await this.#waitUntil(() => !nodes.joined.isSending && endpoint.isSettled, SETTLE_MS);
   }
 
   async #joined(): Promise<Cut> {
@@ -367,7 +367,7 @@ export class DistributedFreezer implements MeshFreezer {
   async #localCut(): Promise<CutPart> {
     const { freezer, endpoint } = this.#ports;
     // Other nodes may have sent messages since this one settled.
-    await this.#until(() => endpoint.isSettled, SETTLE_MS);
+    await this.#waitUntil(() => endpoint.isSettled, SETTLE_MS);
     const cut = await freezer.settledCut();
     const all = Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector);
     return { cut, sectors: all.filter((sector) => endpoint.isHere(sector)) };
@@ -392,7 +392,7 @@ export class DistributedFreezer implements MeshFreezer {
     return { cut: decodeCut(Buffer.concat(pieces)), sectors };
   }
 
-  async #until(
+  async #waitUntil(
     condition: () => boolean,
     timeoutMs: number,
     otherwise = "not all nodes paused",

@@ -68,10 +68,10 @@ export class DistributedHandover implements SectorListener {
   /** The change to publish; undefined if the shared configuration is up to date. */
   #changed(config: SharedConfig): Partial<SharedConfig> | undefined {
     const { threats, freezer } = this.#local;
-    const isolated = this.#with(config.isolated, threats.isolated());
-    const paused = this.#with(config.paused, freezer.parts.paused());
+    const isolated = this.#mergeEntries(config.isolated, threats.isolated());
+    const paused = this.#mergeEntries(config.paused, freezer.parts.paused());
     const { seats: published = [] } = config;
-    const seats = this.#with(published, this.#populations(published));
+    const seats = this.#mergeEntries(published, this.#populations(published));
     const isCurrent =
       isolated === config.isolated && paused === config.paused && seats === published;
     return isCurrent ? undefined : { isolated, paused, seats };
@@ -90,7 +90,7 @@ export class DistributedHandover implements SectorListener {
   }
 
   /** Merges the published entries of remote sectors with the current entries of local ones. */
-  #with<P extends Part>(published: readonly P[], held: readonly P[]): readonly P[] {
+  #mergeEntries<P extends Part>(published: readonly P[], held: readonly P[]): readonly P[] {
     const isHere = ({ subject }: Part): boolean => {
       const sector = this.#endpoint.sectorOf(subject);
       return sector >= 0 && this.#endpoint.isHere(sector);

@@ -85,7 +85,7 @@ export class NatsMessaging implements Messaging {
   readonly #log: Log;
   /** Undefined if frames use core NATS. */
   readonly #frames: FrameStream | undefined;
-  readonly #litter = new MinorGcTrigger();
+  readonly #gcTrigger = new MinorGcTrigger();
   #listener: ((isConnected: boolean) => void) | undefined;
   /** The server's `max_payload` as last seen; the client forgets it while it has no connection. */
   #maxBytes = 1024 * 1024;
@@ -238,7 +238,7 @@ export class NatsMessaging implements Messaging {
     if (!this.#connected || this.#closed) return;
     const whole = join?.([bytes]) ?? bytes;
     // The client copies the bytes at the end of this event loop iteration, which creates garbage.
-    this.#litter.add(whole.length);
+    this.#gcTrigger.add(whole.length);
     this.#connection.publish(`mesh30k.${this.#name}.${subject}`, whole);
   }
 
@@ -260,7 +260,7 @@ export class NatsMessaging implements Messaging {
             "could not handle a message on this subject",
           );
         }
-        this.#litter.add(READ_COPIES * message.data.length);
+        this.#gcTrigger.add(READ_COPIES * message.data.length);
       },
     });
   }

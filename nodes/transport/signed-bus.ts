@@ -218,7 +218,7 @@ export class SignedBus implements NodeBus {
     const { trust, clock } = this.#ports;
     const message = readWord(sealed, about);
     if (message === undefined) return this.#refuse("form", about);
-    const key = this.#believe(message.certificates, lasting, clock.nowMs());
+    const key = this.#verifyCertificates(message.certificates, lasting, clock.nowMs());
     if (typeof key === "string") return this.#refuse(key, about);
     const window = lasting ? undefined : (key.windows.get(about) ?? new ReplayWindow());
     if (window?.has(message.number)) return this.#refuse("replay", about);
@@ -231,7 +231,7 @@ export class SignedBus implements NodeBus {
     return message;
   }
 
-  #believe(
+  #verifyCertificates(
     certificates: readonly Uint8Array[],
     lasting: boolean,
     nowMs: number,

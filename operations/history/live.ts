@@ -58,7 +58,7 @@ export class LiveMesh implements Live, GatherWatcher {
   readonly #scores: KpiRecorder;
   readonly #clock: Clock;
   readonly #loads: GroupLoads;
-  readonly #out = new Map<number, Gather>();
+  readonly #running = new Map<number, Gather>();
   readonly #ended: EndedOperation[] = [];
   #newest: readonly Addressed[] = [];
   #newestOperation = 0;
@@ -74,14 +74,14 @@ export class LiveMesh implements Live, GatherWatcher {
   }
 
   began(gather: Gather): void {
-    this.#out.set(gather.operation, gather);
+    this.#running.set(gather.operation, gather);
     this.#newestOperation = gather.operation;
     // Keep only the bitmaps: the gather itself has a row for each agent.
     this.#newest = Array.from(gather.shares.values(), ({ sector, map }) => ({ sector, map }));
   }
 
   ended(gather: Gather, end: GatherEnd): void {
-    this.#out.delete(gather.operation);
+    this.#running.delete(gather.operation);
     this.#endedCount++;
     if (this.#ended.length === MAX_ENDED) this.#ended.shift();
     this.#ended.push({
@@ -125,7 +125,7 @@ export class LiveMesh implements Live, GatherWatcher {
   }
 
   operations(): readonly LiveOperation[] {
-    const newest = [...this.#out.values()].reverse().slice(0, MAX_LIVE);
+    const newest = [...this.#running.values()].reverse().slice(0, MAX_LIVE);
     return newest.map((gather) => this.#describe(gather));
   }
 
@@ -136,7 +136,7 @@ export class LiveMesh implements Live, GatherWatcher {
         const addressed = shares.get(sector)?.map;
         return addressed?.some((word, at) => (word & map[at]) !== 0) === true;
       });
-    const found = [...this.#out.values()].reverse().filter(takesPart);
+    const found = [...this.#running.values()].reverse().filter(takesPart);
     const newest = found.slice(0, MAX_LIVE).map((gather) => this.#describe(gather));
     return { count: found.length, newest };
   }

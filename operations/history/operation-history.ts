@@ -40,7 +40,7 @@ export class OperationHistory implements GatherWatcher {
   readonly #view: ThreadView;
   readonly #gathers: ScatterGather;
   readonly #clock: Clock;
-  readonly #out = new Map<number, Gather>();
+  readonly #running = new Map<number, Gather>();
   /** Oldest first. */
   readonly #ended: Remembered[] = [];
   #rowBytes = 0;
@@ -53,11 +53,11 @@ export class OperationHistory implements GatherWatcher {
   }
 
   began(gather: Gather): void {
-    this.#out.set(gather.operation, gather);
+    this.#running.set(gather.operation, gather);
   }
 
   ended(gather: Gather, end: GatherEnd): void {
-    this.#out.delete(gather.operation);
+    this.#running.delete(gather.operation);
     const remembered = this.#remember(gather, end, this.#clock.nowMs());
     this.#ended.push(remembered);
     this.#rowBytes += rowBytesOf(remembered);
@@ -108,7 +108,7 @@ export class OperationHistory implements GatherWatcher {
   #find(operationId: string): Remembered {
     const isMeant = (id: string): boolean => operationId === LAST || id === operationId;
     for (const isPart of [false, true]) {
-      const out = [...this.#out.values()].findLast(
+      const out = [...this.#running.values()].findLast(
         ({ plan }) => isMeant(plan.facts.messageId) && (plan.isPart === true) === isPart,
       );
       if (out !== undefined) return this.#remember(out, "running", undefined);

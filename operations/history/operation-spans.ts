@@ -28,7 +28,7 @@ export class OperationSpans implements GatherWatcher {
   readonly #spans: Spans;
   readonly #topology: Topology;
   /** Trace contexts of running, recorded operations, by number. */
-  readonly #out = new Map<number, Context>();
+  readonly #running = new Map<number, Context>();
 
   constructor(spans: Spans, topology: Topology) {
     this.#spans = spans;
@@ -38,16 +38,16 @@ export class OperationSpans implements GatherWatcher {
   began({ operation, plan: { call } }: Gather): void {
     const context = this.#spans.telemetry?.active();
     if (context === undefined) return;
-    this.#out.set(operation, context);
+    this.#running.set(operation, context);
     if (call !== undefined)
       this.#spans.telemetry?.annotate({ "mesh.kind": call.kind, "mesh.action": call.action });
   }
 
   ended(gather: Gather, end: GatherEnd): void {
-    const context = this.#out.get(gather.operation);
+    const context = this.#running.get(gather.operation);
     const { telemetry } = this.#spans;
     if (context === undefined || telemetry === undefined) return;
-    this.#out.delete(gather.operation);
+    this.#running.delete(gather.operation);
     const { operation, plan, shares } = gather;
     const { createdMs, arrivalMs } = plan;
     const record = { operation, createdMs, arrivalMs, shares: [...shares.values()] };

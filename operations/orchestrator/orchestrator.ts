@@ -410,7 +410,7 @@ export class Orchestrator {
         }
         look();
         const isNobody = end !== "gate-failed" && ended.addressed === 0;
-        if (end !== "gate-failed" && !isNobody) this.#heard(attempt, ended);
+        if (end !== "gate-failed" && !isNobody) this.#onGatherEnded(attempt, ended);
         const endedMs = thread.ports.clock.nowMs();
         const { confirmed, openedMs } = gathers.gateOf(ended);
         const resume: Ended["resume"] = (options, isLater) =>
@@ -434,7 +434,9 @@ export class Orchestrator {
         };
         const outcome = gatherOutcome([ended], facts);
         const sectors = { confirmed, openedMs };
-        const nobody = isNobody ? this.#nobody(attempt, ended, facts.skippedBy) : undefined;
+        const nobody = isNobody
+          ? this.#noRecipientsError(attempt, ended, facts.skippedBy)
+          : undefined;
         const times = { startedMs, endedMs };
         const score: Ended["score"] = (attempts, others) =>
           this.#ports.score(attempt.kind, attempts, others);
@@ -452,7 +454,7 @@ export class Orchestrator {
     });
   }
 
-  #heard({ settings }: Attempt, gather: Gather): void {
+  #onGatherEnded({ settings }: Attempt, gather: Gather): void {
     this.#ports.ended(gather);
     if (!settings.oneTruth || gather.values === undefined) return;
     const answers = Array.from(
@@ -554,7 +556,7 @@ export class Orchestrator {
   }
 
   /** The error for an attempt that was sent to no agent. */
-  #nobody(attempt: Attempt, { plan }: Gather, skippedBy: SkipCounts): MeshError {
+  #noRecipientsError(attempt: Attempt, { plan }: Gather, skippedBy: SkipCounts): MeshError {
     const nowMs = this.#ports.thread.ports.clock.nowMs();
     const { refusal } = attempt.turn ?? {};
     if (refusal !== undefined) return refusal;

@@ -38,7 +38,7 @@ export interface TurnPorts {
 export class PriorityPhases {
   readonly #ports: TurnPorts;
   readonly #run: Run;
-  readonly #whole: Attempt;
+  readonly #fullAttempt: Attempt;
   /** Number of the mode that was last checked; `#refusal` is why that mode allows no phase to begin. */
   #mode: number;
   #refusal: MeshError | undefined;
@@ -49,7 +49,7 @@ export class PriorityPhases {
   constructor(ports: TurnPorts, run: Run, whole: Attempt, mode: number, last?: number) {
     this.#ports = ports;
     this.#run = run;
-    this.#whole = whole;
+    this.#fullAttempt = whole;
     this.#mode = mode;
     this.#last = last;
   }
@@ -77,7 +77,7 @@ export class PriorityPhases {
     }
     const { expiresMs = Number.POSITIVE_INFINITY } = attempt.turn ?? {};
     const targets = this.#routed(attempt);
-    const refusal = this.#refusal ?? this.#vain(targets, expiresMs);
+    const refusal = this.#refusal ?? this.#unsendableError(targets, expiresMs);
     const begun = (): void => this.#leave();
     const turn = { expiresMs, begun, ...(refusal !== undefined && { refusal }) };
     const ended = await this.#run({ ...attempt, ...targets, turn });
@@ -88,7 +88,7 @@ export class PriorityPhases {
   /** Requests admission again after a mode change. The new mode may delay the phase or require approval. */
   async #ask(): Promise<void> {
     const { thread, admit } = this.#ports;
-    const { agents, plan, settings } = this.#whole;
+    const { agents, plan, settings } = this.#fullAttempt;
     const { routes } = thread.view;
     const { signal } = settings;
     const { priority } = plan;
@@ -126,7 +126,7 @@ export class PriorityPhases {
   }
 
   /** The error if sending is pointless: no agent is routable, or the cascade has expired. */
-  #vain(
+  #unsendableError(
     { agents, shut }: Pick<Attempt, "agents" | "shut">,
     expiresMs: number,
   ): MeshError | undefined {
@@ -140,7 +140,7 @@ export class PriorityPhases {
   #leave(): void {
     if (this.#last === undefined) return;
     const { gathers, journal } = this.#ports;
-    if (changes(this.#whole.plan)) journal?.forget(this.#last);
+    if (changes(this.#fullAttempt.plan)) journal?.forget(this.#last);
     gathers.leave(this.#last);
     this.#last = undefined;
   }

@@ -69,7 +69,7 @@ export class Selector {
   readonly #capabilities: CapabilityTable;
   readonly #routes: RouteMarks;
   readonly #capable: CapableAgents;
-  #everyone: Int32Array | undefined;
+  #allAgents: Int32Array | undefined;
   /** Set in a mesh with kinds. */
   kinds: NamedSelections | undefined;
 
@@ -107,7 +107,7 @@ export class Selector {
 
   /** Invalidates the cached list of all agents, after agents were added or removed. */
   forgetEveryone(): void {
-    this.#everyone = undefined;
+    this.#allAgents = undefined;
   }
 
   *#occupied(agents: Iterable<number>): Iterable<number> {
@@ -134,7 +134,7 @@ export class Selector {
     const what = names.length === 0 ? "" : ` that can ${names.join(", ")}`;
     throw new MeshError(
       "MESH_NOBODY",
-      `select: expected at least one agent${what}, ${selection ?? "the mesh"} has none${this.#because(shut)}`,
+      `select: expected at least one agent${what}, ${selection ?? "the mesh"} has none${this.#describeUnroutable(shut)}`,
     );
   }
 
@@ -143,7 +143,7 @@ export class Selector {
     return this.split(selection, names).agents;
   }
 
-  #because(shut: Int32Array): string {
+  #describeUnroutable(shut: Int32Array): string {
     if (shut.length === 0) return "";
     const view = { topology: this.#topology, registry: this.#registry, routes: this.#routes };
     const { circuit_open: open, revoked, ...others } = countSkips(unroutable(view, shut));
@@ -195,8 +195,8 @@ export class Selector {
       // Exclude spawned children, which are in no sector's bitmap.
       return pickAgents(this.#capable.having(bit), (agent) => agent < this.#topology.agents);
     }
-    this.#everyone ??= Int32Array.from(this.named(undefined));
-    return this.#everyone;
+    this.#allAgents ??= Int32Array.from(this.named(undefined));
+    return this.#allAgents;
   }
 
   #bitsOf(names: readonly string[]): readonly [low: number, high: number] {

@@ -58,7 +58,7 @@ export class Attempts {
   /** Begins a retry. `others` may include earlier attempts that are still running. */
   begin(part: SectorOperation, others: Iterable<SectorOperation>): void {
     if (part.root === part.operation) return;
-    const known = this.#of(part);
+    const known = this.#priorOutcomesOf(part);
     for (const other of others) {
       if (other.known !== undefined || keyOf(other) !== keyOf(part)) continue;
       known.learn(other);
@@ -72,10 +72,10 @@ export class Attempts {
     const isInTime = !part.late && !part.leavesOut && nowMs < part.closeMs;
     const isAllReported = isInTime && !part.has(OperationFlag.RELAYED);
     if (part.known !== undefined || isAllReported) return;
-    this.#of(part).learn(part);
+    this.#priorOutcomesOf(part).learn(part);
   }
 
-  #of(part: SectorOperation): PriorOutcomes {
+  #priorOutcomesOf(part: SectorOperation): PriorOutcomes {
     const key = keyOf(part);
     const known = this.#known.get(key) ?? new PriorOutcomes(part.agents);
     setNewest(this.#known, key, known, MAX_REMEMBERED);

@@ -83,20 +83,20 @@ interface Candidates {
 export class Delegations {
   readonly #ports: DelegationPorts;
   /** Open tasks per agent: its registry row does not include those still in transit. */
-  readonly #out: Int32Array;
+  readonly #openTaskCounts: Int32Array;
   readonly #retrials: Retrials;
   /** Open tasks, and statistics of finished ones. */
   readonly taskTable: TaskTable = new TaskTable();
 
   constructor(ports: DelegationPorts) {
     this.#ports = ports;
-    this.#out = new Int32Array(ports.thread.view.topology.rows);
+    this.#openTaskCounts = new Int32Array(ports.thread.view.topology.rows);
     this.#retrials = new Retrials(ports.thread, ports.forecasts);
   }
 
   /** Number of open tasks at an agent. */
   outAt(agent: number): number {
-    return this.#out[agent];
+    return this.#openTaskCounts[agent];
   }
 
   /** Asks one agent, from outside. */
@@ -246,7 +246,7 @@ export class Delegations {
       const first = this.#attempt<V>(agent, task, options, leftMs, race.signal, at);
       const rival =
         options.idempotent === true && attempt + 1 < MAX_TRIED && at.expectedMs < leftMs
-          ? this.#rival<V>(at, first, candidates, task, options, leftMs, race.signal)
+          ? this.#hedge<V>(at, first, candidates, task, options, leftMs, race.signal)
           : undefined;
       try {
         const won = await (rival === undefined ? first : firstOf(first, rival.answer)).finally(
@@ -411,7 +411,7 @@ export class Delegations {
     const predictedMs = this.#finishMs(agent, task);
     const startedMs = thread.nowMs;
     let tookMs = Number.POSITIVE_INFINITY;
-    this.#out[agent]++;
+    this.#openTaskCounts[agent]++;
     try {
       this.#now();
       const answer = (await askSender.open(
@@ -427,7 +427,7 @@ export class Delegations {
       if (answer.state === 1) tookMs = thread.ports.clock.nowMs() - startedMs;
       return { agent, answer };
     } finally {
-      this.#out[agent]--;
+      this.#openTaskCounts[agent]--;
       this.#retrials.finished(agent, tookMs, predictedMs);
     }
   }
@@ -436,7 +436,7 @@ export class Delegations {
    * Starts a hedged attempt once the first is later than expected and another agent has fewer tasks; `agent` is set
    * from then on. No hedge starts after the first has failed or expired, so that the next try is not delayed.
    */
-  #rival<V>(
+  #hedge<V>(
     first: Attempt,
     answerOfFirst: Promise<Won<V>>,
     candidates: Candidates,

@@ -33,13 +33,13 @@ const CLASSES = 16;
 
 /** Tracks open delegations, and totals of finished tasks by class and capability. */
 export class TaskTable {
-  readonly #out = new Set<Entry>();
+  readonly #running = new Set<Entry>();
   /** By capability and class; at most 64 times 6. */
   readonly #done = new Map<number, Done>();
 
   /** Open delegations, oldest first. */
   get out(): Iterable<Entry> {
-    return this.#out;
+    return this.#running;
   }
 
   open(needs: readonly number[]): Entry & { settle(result: DelegationResult | undefined): void } {
@@ -52,11 +52,11 @@ export class TaskTable {
       ended,
       at: undefined,
       settle: (result: DelegationResult | undefined) => {
-        this.#out.delete(entry);
+        this.#running.delete(entry);
         settle(result);
       },
     };
-    this.#out.add(entry);
+    this.#running.add(entry);
     return entry;
   }
 

@@ -39,7 +39,7 @@ export class FreezeBarrier implements FreezeGate {
   /** The agents' timers, children and watches have been saved in custody. */
   #kept = false;
   /** The lanes hold frames that do not fit in custody. */
-  #stuck = false;
+  #hasUndrainedFrames = false;
   #waiting: Continuation[] = [];
 
   constructor(
@@ -65,7 +65,7 @@ export class FreezeBarrier implements FreezeGate {
       if (this.#number === 0) this.#stop();
       return true;
     }
-    if (this.#number !== 0) this.#go();
+    if (this.#number !== 0) this.#resume();
     return false;
   }
 
@@ -74,7 +74,7 @@ export class FreezeBarrier implements FreezeGate {
     const { control, lanes } = this.#thread.view;
     const command = Atomics.load(control, CONTROL_COMMAND);
     if ((command === Command.FREEZE) !== this.stands) return true;
-    return this.stands && !lanes.empty && !this.#stuck;
+    return this.stands && !lanes.empty && !this.#hasUndrainedFrames;
   }
 
   /** One frozen cycle: drains the lanes, and reports to main when they are quiet. */
@@ -85,7 +85,7 @@ export class FreezeBarrier implements FreezeGate {
       // Clear the flag first, so that main does not read custody while it changes.
       Atomics.store(control, CONTROL_QUIET, 0);
       const taken = this.#hooks.cycle.drainLanes();
-      this.#stuck = taken === 0;
+      this.#hasUndrainedFrames = taken === 0;
       work += taken;
     }
     if (!this.#kept) {
@@ -94,7 +94,7 @@ export class FreezeBarrier implements FreezeGate {
       work++;
     }
     if (work > 0 || this.#thread.dirty) this.#hooks.cycle.commit();
-    if (lanes.empty || this.#stuck)
+    if (lanes.empty || this.#hasUndrainedFrames)
       Atomics.store(control, CONTROL_QUIET, lanes.empty ? this.#number : -this.#number);
     return work > 0;
   }
@@ -111,13 +111,13 @@ export class FreezeBarrier implements FreezeGate {
     this.#outbox.hold();
     wheel.stop(nowMs);
     releases.stop(nowMs);
-    this.#stuck = false;
+    this.#hasUndrainedFrames = false;
     this.#kept = false;
     this.#number = view.control[CONTROL_FREEZE];
     Atomics.store(view.control, CONTROL_FROZEN, this.#number);
   }
 
-  #go(): void {
+  #resume(): void {
     const { view, wheel, releases, nowMs } = this.#thread;
     const stoodMs = view.controlDoubles[CONTROL_STOOD_F64];
     this.#number = 0;

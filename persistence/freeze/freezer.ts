@@ -84,7 +84,7 @@ export class Freezer {
   /** True while the whole mesh is being frozen or thawed. Another request is then refused rather than queued. */
   #busy = false;
   /** Set while the mesh is paused for a live cut. It resumes automatically unless a freeze arrives meanwhile. */
-  #passing: { isKept: boolean } | undefined;
+  #liveSnapshot: { isKept: boolean } | undefined;
   /** True once the workers have been told to resume, after which their memory is no longer a cut. */
   #isGoing = false;
 
@@ -107,7 +107,7 @@ export class Freezer {
 
   /** Whether the whole mesh was frozen on request. False during a pause for a live cut. */
   get isFrozen(): boolean {
-    return this.#frozen !== undefined && this.#passing?.isKept !== false;
+    return this.#frozen !== undefined && this.#liveSnapshot?.isKept !== false;
   }
 
   /** Throws MESH_FROZEN while the whole mesh is paused. */
@@ -123,12 +123,13 @@ export class Freezer {
     if (!(timeoutMs >= 0)) throw new InvalidOptionError("timeoutMs", timeoutMs, "ms from 0 up");
     if (typeof options.file === "string") await mustBeFree(options.file);
     // A mesh that is paused for a live cut can be frozen whole without resuming first.
-    while (this.#passing !== undefined && (scope !== ALL || this.#isGoing)) await this.#look();
-    this.#mustBeFree("freeze");
+    while (this.#liveSnapshot !== undefined && (scope !== ALL || this.#isGoing))
+      await this.#waitOneTick();
+    this.#assertNotBusy("freeze");
     if (this.isFrozen) this.mustGo("freeze");
     // A part whose worker hangs must not keep the whole mesh from being frozen.
     return scope === ALL
-      ? this.#alone(() => this.#freezeAll(options, timeoutMs))
+      ? this.#exclusively(() => this.#freezeAll(options, timeoutMs))
       : this.#freezePart(scope, options, timeoutMs);
   }
 
@@ -137,24 +138,24 @@ export class Freezer {
    * later, by {@link settledCut}.
    */
   async stand(): Promise<FreezeResult> {
-    this.#mustBeFree("freeze");
+    this.#assertNotBusy("freeze");
     if (this.isFrozen) this.mustGo("freeze");
-    return this.#alone(async () => {
+    return this.#exclusively(async () => {
       const { barrierMs } = await this.#pauseWorkers(PATIENCE_MS);
-      return { ...this.#stands(), barrierMs, suspended: this.#countSuspended() };
+      return { ...this.#markFrozen(), barrierMs, suspended: this.#countSuspended() };
     });
   }
 
   async thaw(scope: string = ALL): Promise<ThawResult> {
-    while (this.#passing !== undefined) await this.#look();
-    this.#mustBeFree("thaw");
+    while (this.#liveSnapshot !== undefined) await this.#waitOneTick();
+    this.#assertNotBusy("thaw");
     const { parts } = this;
     if (scope !== ALL)
-      return this.#gone(await parts.thaw(scope, PATIENCE_MS, this.#frozen !== undefined));
+      return this.#emitThawed(await parts.thaw(scope, PATIENCE_MS, this.#frozen !== undefined));
     this.#ports.mayThaw();
     const whole = this.#frozen;
     if (whole !== undefined)
-      return this.#alone(() => {
+      return this.#exclusively(() => {
         // Not awaited: the workers see the change when the mesh resumes.
         void parts.thawAll(0);
         return this.#thawAll(whole);
@@ -162,11 +163,11 @@ export class Freezer {
     if (parts.list().length === 0)
       throw new MeshError("MESH_NOT_FROZEN", "thaw: nothing is frozen");
     const { agents } = parts;
-    return this.#gone(thawedTogether(await parts.thawAll(PATIENCE_MS), agents));
+    return this.#emitThawed(thawedTogether(await parts.thawAll(PATIENCE_MS), agents));
   }
 
   /** Emits the event for thawed parts. */
-  #gone(result: ThawResult): ThawResult {
+  #emitThawed(result: ThawResult): ThawResult {
     this.#ports.listeners.emit("thawed", result);
     return result;
   }
@@ -196,7 +197,7 @@ export class Freezer {
     if (frozen === undefined)
       throw new MeshError("MESH_NOT_FROZEN", "cut: only a frozen mesh has a state to capture");
     if (this.#isGoing) throw new MeshError("MESH_FREEZE_BUSY", "cut: the mesh is being thawed");
-    const late = this.#late();
+    const late = this.#lateWorkers();
     if (late.length > 0) throw new MeshError("MESH_FREEZE_LATE", `cut: ${sentenceOf(late)}`);
     return this.#take(frozen.sinceMs);
   }
@@ -224,37 +225,37 @@ export class Freezer {
 
   /** Takes a cut whether or not the mesh is frozen; see `Mesh.liveCut`. */
   async liveCut(): Promise<LiveCut> {
-    while (this.#busy || this.#passing !== undefined) await this.#look();
-    this.#mustRun("cut");
+    while (this.#busy || this.#liveSnapshot !== undefined) await this.#waitOneTick();
+    this.#assertRunning("cut");
     if (this.#frozen !== undefined)
       return { cut: await this.#withStored(this.#cutOfMemory()), stoodMs: 0 };
     mustBeWhole(this.parts.list());
     const passing = { isKept: false };
-    this.#passing = passing;
+    this.#liveSnapshot = passing;
     let cut: Promise<Cut>;
     let stoodMs: number;
     try {
       await this.#pauseWorkers(PATIENCE_MS);
-      if (!passing.isKept) this.#stands();
+      if (!passing.isKept) this.#markFrozen();
       // This throws an error that names any late workers.
       cut = this.#withStored(this.#cutOfMemory());
       // It is awaited below, when the mesh has resumed.
       cut.catch(() => {});
-      stoodMs = await this.#passOn();
+      stoodMs = await this.#resumeAfterSnapshot();
     } catch (error) {
-      await this.#passOn();
+      await this.#resumeAfterSnapshot();
       throw error;
     } finally {
-      this.#passing = undefined;
+      this.#liveSnapshot = undefined;
     }
     return { cut: await cut, stoodMs };
   }
 
   /** Resumes the mesh after a live cut. Returns how long it was paused, ms, or 0 if it stays frozen. */
-  async #passOn(): Promise<number> {
-    if (this.#frozen === undefined || this.#passing?.isKept === true) return 0;
+  async #resumeAfterSnapshot(): Promise<number> {
+    if (this.#frozen === undefined || this.#liveSnapshot?.isKept === true) return 0;
     try {
-      this.#mustRun("thaw");
+      this.#assertRunning("thaw");
       this.#ports.mayThaw();
     } catch {
       // The mesh is stopping, or a threat keeps it frozen.
@@ -263,19 +264,19 @@ export class Freezer {
     return (await this.#thawAll(this.#frozen)).stoodMs;
   }
 
-  #mustRun(what: string): void {
+  #assertRunning(what: string): void {
     const state = this.#ports.state();
     if (state !== "running" && state !== "frozen")
       throw new MeshError("MESH_NOT_RUNNING", `${what}: the mesh is ${state}`);
   }
 
-  #mustBeFree(what: string): void {
-    this.#mustRun(what);
+  #assertNotBusy(what: string): void {
+    this.#assertRunning(what);
     if (this.#busy)
       throw new MeshError("MESH_FREEZE_BUSY", `${what}: a freeze or a thaw is under way`);
   }
 
-  async #alone<T>(act: () => Promise<T>): Promise<T> {
+  async #exclusively<T>(act: () => Promise<T>): Promise<T> {
     this.#busy = true;
     try {
       return await act();
@@ -303,16 +304,16 @@ export class Freezer {
   }
 
   async #freezeAll(options: FreezeOptions, timeoutMs: number): Promise<FreezeResult> {
-    if (this.#passing !== undefined) this.#passing.isKept = true;
+    if (this.#liveSnapshot !== undefined) this.#liveSnapshot.isKept = true;
     const { barrierMs, isQuiet } = await this.#pauseWorkers(timeoutMs);
     const { sinceMs } = this.#frozen as Frozen;
-    if (!isQuiet) return { ...this.#stands(), barrierMs, suspended: this.#countSuspended() };
+    if (!isQuiet) return { ...this.#markFrozen(), barrierMs, suspended: this.#countSuspended() };
     let preserved: Preserved;
     try {
       preserved = await this.#preserve(options.file, sinceMs);
     } catch (cause) {
       // Stay frozen, because a freeze is an emergency brake. The error says what is missing.
-      this.#stands();
+      this.#markFrozen();
       const reason = (cause as Error).message;
       throw new MeshError(
         "MESH_NOT_PRESERVED",
@@ -320,23 +321,26 @@ export class Freezer {
         { cause },
       );
     }
-    const frozen = this.#stands(preserved.file);
+    const frozen = this.#markFrozen(preserved.file);
     return { ...frozen, barrierMs, suspended: this.#countSuspended(), preserved };
   }
 
   /** Pauses all workers, unless they are paused already, and waits until nothing is in transit between them. */
   async #pauseWorkers(timeoutMs: number): Promise<{ barrierMs: number; isQuiet: boolean }> {
     const startMs = this.#now();
-    if (this.#frozen === undefined) this.#order(startMs);
+    if (this.#frozen === undefined) this.#signalFreeze(startMs);
     const number = this.#number;
-    const reached = await this.#until(timeoutMs, (control) => control[CONTROL_FROZEN] === number);
+    const reached = await this.#waitForWorkers(
+      timeoutMs,
+      (control) => control[CONTROL_FROZEN] === number,
+    );
     const barrierMs = this.#now() - startMs;
     const isQuiet = reached && (await this.#untilQuiet(number, startMs + timeoutMs));
-    this.#frozen = { ...(this.#frozen as Frozen), late: isQuiet ? [] : this.#late() };
+    this.#frozen = { ...(this.#frozen as Frozen), late: isQuiet ? [] : this.#lateWorkers() };
     return { barrierMs, isQuiet };
   }
 
-  #order(sinceMs: number): void {
+  #signalFreeze(sinceMs: number): void {
     const { hooks, outbox } = this.#ports;
     const number = ++this.#number;
     // Publish main's sends before the workers pause, or they would be in no thread's custody.
@@ -350,7 +354,7 @@ export class Freezer {
     this.#frozen = { scope: ALL, sinceMs, agents: this.#countAgents(), late: [] };
   }
 
-  #stands(file?: string): Frozen {
+  #markFrozen(file?: string): Frozen {
     const frozen = { ...(this.#frozen as Frozen), ...(file !== undefined && { file }) };
     this.#frozen = frozen;
     if (this.#ports.state() === "running") this.#ports.become("frozen");
@@ -392,7 +396,7 @@ export class Freezer {
       Atomics.compareExchange(control, CONTROL_COMMAND, Command.FREEZE, Command.RUN);
       ringDoorbell(control);
     }
-    await this.#until(PATIENCE_MS, (control) => control[CONTROL_FROZEN] === 0);
+    await this.#waitForWorkers(PATIENCE_MS, (control) => control[CONTROL_FROZEN] === 0);
     this.#isGoing = false;
     this.#frozen = undefined;
     thread.refreshClock();
@@ -406,7 +410,7 @@ export class Freezer {
   }
 
   /** Waits until `isSo` is true of every worker; false on timeout. */
-  async #until(
+  async #waitForWorkers(
     timeoutMs: number,
     isSo: (control: Int32Array, place: number) => boolean,
   ): Promise<boolean> {
@@ -415,12 +419,12 @@ export class Freezer {
     for (;;) {
       if (threads.every(({ control }, place) => isSo(control, place))) return true;
       if (this.#now() >= endMs) return false;
-      await this.#look();
+      await this.#waitOneTick();
     }
   }
 
   /** Waits one polling interval. */
-  #look(): Promise<void> {
+  #waitOneTick(): Promise<void> {
     return new Promise((resolve) => void this.#ports.later(1, resolve));
   }
 
@@ -428,7 +432,7 @@ export class Freezer {
   #untilQuiet(number: number, endMs: number): Promise<boolean> {
     const marks = this.#threads().map(({ control }) => control[CONTROL_CYCLES]);
     const timeoutMs = Math.max(PATIENCE_MS / 10, endMs - this.#now());
-    return this.#until(timeoutMs, (control, place) => {
+    return this.#waitForWorkers(timeoutMs, (control, place) => {
       const cycles = (control[CONTROL_CYCLES] - marks[place]) | 0;
       // A sleeping thread runs no cycles; each doorbell causes one.
       if (cycles < QUIET_CYCLES) ringDoorbell(control);
@@ -436,7 +440,7 @@ export class Freezer {
     });
   }
 
-  #late(): LateWorker[] {
+  #lateWorkers(): LateWorker[] {
     const { plan, view } = this.#ports.thread;
     const late: LateWorker[] = [];
     for (const { thread, control } of this.#threads()) {

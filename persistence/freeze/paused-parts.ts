@@ -22,13 +22,13 @@ const MAX_PARTS = 1000;
  */
 export class PausedParts {
   readonly #view: ThreadView;
-  readonly #interventions: AdminActions;
+  readonly #adminActions: AdminActions;
   readonly #now: () => number;
   readonly #parts = new Map<string, Part>();
 
   constructor(view: ThreadView, interventions: AdminActions, now: () => number) {
     this.#view = view;
-    this.#interventions = interventions;
+    this.#adminActions = interventions;
     this.#now = now;
   }
 
@@ -84,7 +84,7 @@ export class PausedParts {
     const late: LateWorker[] = [];
     let suspended = 0;
     const asked = ranges.map(async ({ from, to }) => {
-      const reply = await this.#interventions.request(from, { verb: "pause", from, to }, timeoutMs);
+      const reply = await this.#adminActions.request(from, { verb: "pause", from, to }, timeoutMs);
       if (reply === undefined)
         late.push({
           worker: `worker-${this.#view.placement[from]}`,
@@ -115,7 +115,7 @@ export class PausedParts {
     this.#parts.delete(scope);
     this.#mark(this.#view.routes);
     const asked = part.ranges.map(({ from, to }) =>
-      this.#interventions.request(from, { verb: "resume", from, to }, Math.max(1, timeoutMs)),
+      this.#adminActions.request(from, { verb: "resume", from, to }, Math.max(1, timeoutMs)),
     );
     // No need to wait while the whole mesh is frozen: the workers see the change when it resumes.
     if (timeoutMs > 0) await Promise.all(asked);

@@ -176,9 +176,9 @@ export class LiveEntries<Value> {
 
   #outcome(operation: number, agent: number, outcome: number): void {
     this.operations.get(operation)?.outcomes.set(agent, outcome);
-    this.#turnOver(...turnKeyOf({ operation, agent, acts: false }));
+    this.#dropSendRecords(...turnKeyOf({ operation, agent, acts: false }));
     // The agent's act may have begun in the same cycle, in which case its sends precede this entry.
-    if (outcome !== HELD) this.#turnOver(...turnKeyOf({ operation, agent, acts: true }));
+    if (outcome !== HELD) this.#dropSendRecords(...turnKeyOf({ operation, agent, acts: true }));
   }
 
   #sent(origin: number, sequence: number, place: number, value: Value): void {
@@ -188,7 +188,7 @@ export class LiveEntries<Value> {
   }
 
   /** Drops the send records of a turn that has ended. */
-  #turnOver(origin: number, sequence: number): void {
+  #dropSendRecords(origin: number, sequence: number): void {
     const turns = this.sends.get(origin);
     if (turns?.delete(sequence) === true && turns.size === 0) this.sends.delete(origin);
   }
@@ -213,7 +213,7 @@ export class LiveEntries<Value> {
 
   #done(origin: number, sequence: number): void {
     this.#dropLetter(origin, sequence);
-    this.#turnOver(origin, sequence);
+    this.#dropSendRecords(origin, sequence);
     const messages = this.messages.get(origin);
     if (messages?.delete(sequence) === true && messages.size === 0) this.messages.delete(origin);
   }

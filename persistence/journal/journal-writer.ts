@@ -129,7 +129,7 @@ export class JournalWriter {
     this.#ordinal = start.ordinal;
     this.#tails = new Int32Array(ports.rings.length);
     Atomics.store(ports.control, JOURNAL_KIB, Math.ceil(this.#totalBytes() / 1024));
-    this.#say(JournalState.RUNNING, 0);
+    this.#publishState(JournalState.RUNNING, 0);
   }
 
   /** True when submitted or inherited entries are not yet on disk. */
@@ -192,7 +192,7 @@ export class JournalWriter {
   /** The second half of {@link pump}; call it after a successful {@link write}. */
   release(): boolean {
     try {
-      if (this.#written.hasUpdates) this.#giveBack();
+      if (this.#written.hasUpdates) this.#releaseRingSpace();
       if (this.#written.isCleaned) this.#dropCleaned();
       if (this.#bytes >= this.#ports.segmentBytes) this.#closeSegment();
       this.#beginCleaning();
@@ -201,7 +201,7 @@ export class JournalWriter {
       return false;
     }
     if (this.#isFailing) {
-      this.#say(JournalState.RUNNING, 0);
+      this.#publishState(JournalState.RUNNING, 0);
       releaseRetryLock(this.#ports.control, RetryLock.WRITER);
     }
     this.#isFailing = false;
@@ -224,7 +224,7 @@ export class JournalWriter {
     this.#recordExtent(Math.max(0, this.#bytes));
     this.#file?.close();
     this.#file = undefined;
-    this.#say(JournalState.STOPPED, Atomics.load(this.#ports.control, JOURNAL_ERRNO));
+    this.#publishState(JournalState.STOPPED, Atomics.load(this.#ports.control, JOURNAL_ERRNO));
   }
 
   /** Adds the next chunk of the running compaction to the draft; true when it was the last. */
@@ -293,7 +293,7 @@ export class JournalWriter {
     try {
       file.append(batch);
     } catch (error) {
-      this.#cut(file);
+      this.#truncate(file);
       throw error;
     }
     try {
@@ -301,7 +301,7 @@ export class JournalWriter {
     } catch (error) {
       // After a failed sync the cached pages may be lost, whatever a second sync reports, so continue in a new segment.
       // Truncate first, or a start after a crash would find a batch that was reported as failed.
-      this.#cut(file);
+      this.#truncate(file);
       this.#abandon();
       throw error;
     }
@@ -318,7 +318,7 @@ export class JournalWriter {
   }
 
   /** Truncates a partial batch, which must not precede the next one. */
-  #cut(file: JournalFile): void {
+  #truncate(file: JournalFile): void {
     try {
       file.truncate(this.#bytes);
     } catch {
@@ -339,7 +339,7 @@ export class JournalWriter {
     }
   }
 
-  #giveBack(): void {
+  #releaseRingSpace(): void {
     const { rings, wake } = this.#ports;
     for (let i = 0; i < rings.length; i++) {
       if (rings[i].head === this.#tails[i]) continue;
@@ -411,7 +411,7 @@ export class JournalWriter {
     // Shapes in the failed batch were not written, and entries encoded with them are unreadable without them.
     this.#shapes = "";
     this.#reclaim();
-    this.#say(JournalState.FAILING, (error as NodeJS.ErrnoException).errno ?? -5);
+    this.#publishState(JournalState.FAILING, (error as NodeJS.ErrnoException).errno ?? -5);
     releaseRetryLock(this.#ports.control, RetryLock.WRITER);
     for (const [thread, ring] of this.#ports.rings.entries())
       if (ring.isWaitedFor()) this.#ports.wake(thread);
@@ -439,7 +439,7 @@ export class JournalWriter {
     }
   }
 
-  #say(state: number, errno: number): void {
+  #publishState(state: number, errno: number): void {
     Atomics.store(this.#ports.control, JOURNAL_ERRNO, Math.abs(errno));
     Atomics.store(this.#ports.control, JOURNAL_STATE, state);
   }

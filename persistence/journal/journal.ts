@@ -238,7 +238,7 @@ export class MeshJournal implements Journal {
     });
     if (this.cut !== undefined || this.#restored.tornBytes > 0)
       log.info({ ...this.#restored }, "recovered from the journal");
-    if (inherited.length > 0) await this.#until(() => this.status().batches > 0);
+    if (inherited.length > 0) await this.#waitUntil(() => this.status().batches > 0);
   }
 
   /** Whether the agent has an `act` hook to run at T after it is READY. */
@@ -279,11 +279,11 @@ export class MeshJournal implements Journal {
       journalRing(this.plan, thread),
     );
     const tails = rings.map((ring) => ring.tail);
-    await this.#until(() => rings.every((ring, i) => ((tails[i] - ring.head) | 0) <= 0));
+    await this.#waitUntil(() => rings.every((ring, i) => ((tails[i] - ring.head) | 0) <= 0));
   }
 
   /** Resolves when `isWritten` is true. Rejects when the disk cannot be written or the writer has ended. */
-  async #until(isWritten: () => boolean): Promise<void> {
+  async #waitUntil(isWritten: () => boolean): Promise<void> {
     while (!isWritten()) {
       if (Atomics.load(this.#control, JOURNAL_STATE) === JournalState.FAILING) throw this.#error();
       if (this.#isOver) throw new MeshStoppedError();

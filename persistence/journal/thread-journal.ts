@@ -477,7 +477,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
       settled++;
     }
     this.#waiting = kept.concat(this.#waiting);
-    settled += this.#letGo();
+    settled += this.#resumeWaiting();
     if (this.isWaiting) this.#ring.wantRoom();
     return settled > 0;
   }
@@ -506,7 +506,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   }
 
   /** Resumes the agents and turns that wait for ring space, if there is some; returns how many. */
-  #letGo(): number {
+  #resumeWaiting(): number {
     const count = this.#held.size + this.#ending.length;
     if (count === 0 || !this.hasRoom) return 0;
     for (const agent of this.#held) this.#thread.runQueue.push(agent);

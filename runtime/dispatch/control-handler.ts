@@ -68,7 +68,7 @@ export class ControlHandler {
         !isOwnBusiness(request, asker, this.#dispatcher.view.topology)
       )
         throw new Error(`the agent at ${asker} may not request ${request.verb}`);
-      const answer = this.#carryOut(target, request, asker);
+      const answer = this.#execute(target, request, asker);
       if (id === 0) return;
       if (answer instanceof Promise) {
         answer
@@ -86,7 +86,7 @@ export class ControlHandler {
     }
   }
 
-  #carryOut(target: number, request: Request, asker: number): unknown {
+  #execute(target: number, request: Request, asker: number): unknown {
     const { deathWatch, lifecycle, checkpoints, supervisionTree, turnRunner } = this.#dispatcher;
     switch (request.verb) {
       case "watch":
@@ -123,7 +123,7 @@ export class ControlHandler {
       case "share-context":
         return this.#treatments.share(target);
       case "give-up":
-        return { adopted: this.#giveUp(target) };
+        return { adopted: this.#failOverCluster(target) };
       case "inspect":
         return this.#inspect(target);
       case "restart":
@@ -160,7 +160,7 @@ export class ControlHandler {
         for (let agent = request.from; agent < request.to; agent++) turnRunner.wake(agent);
         return {};
       case "look":
-        return this.#look(target, request.look);
+        return this.#callReadOnlyHook(target, request.look);
       case "clock":
         return { reading: this.#dispatcher.thread.remotes.clocks.reading(target) ?? null };
       case "disable": {
@@ -192,7 +192,7 @@ export class ControlHandler {
   }
 
   /** Has another lead of the sector adopt the cluster, at the request of the breakers or an operator. */
-  #giveUp(lead: number): boolean {
+  #failOverCluster(lead: number): boolean {
     const { roles, view } = this.#dispatcher;
     const cluster = clusterOf(view.topology, lead);
     return view.roleTable.adopterOf(cluster) >= 0 || roles.adopt(cluster, "given up on request");
@@ -207,7 +207,10 @@ export class ControlHandler {
   }
 
   /** Calls a read-only hook on the current state, between turns. */
-  #look(agent: number, look: Look): { readonly found: unknown } | { readonly hookless: true } {
+  #callReadOnlyHook(
+    agent: number,
+    look: Look,
+  ): { readonly found: unknown } | { readonly hookless: true } {
     const cell = this.#dispatcher.cells.cellOf(agent);
     if (cell?.alive !== true) return { hookless: true };
     const { behavior, state } = cell;

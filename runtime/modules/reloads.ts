@@ -150,7 +150,7 @@ export class Reloads {
     } catch (error) {
       return { outcome: "refused", agents: 0, why: (error as Error).message };
     }
-    const refused = await this.#look(place, next);
+    const refused = await this.#validateVersion(place, next);
     if (refused !== undefined) {
       await copies.drop(next);
       return { outcome: "refused", agents: 0, why: refused.replaceAll(next, module) };
@@ -188,7 +188,7 @@ export class Reloads {
     };
     let agents = 0;
     let refusal: string | undefined;
-    await this.#order(forward, (thread, reply) => {
+    await this.#broadcastCommand(forward, (thread, reply) => {
       if ("why" in reply) refusal ??= reply.why;
       else {
         agents += reply.agents;
@@ -202,11 +202,11 @@ export class Reloads {
     watch.close();
     const why = await agree(own);
     if (why === undefined) {
-      await this.#order(() => ({ step: "settle" }));
+      await this.#broadcastCommand(() => ({ step: "settle" }));
       return { agents, why };
     }
     goBack();
-    await this.#order(back, (thread, reply) => {
+    await this.#broadcastCommand(back, (thread, reply) => {
       // Its successor starts with the old version.
       if ("why" in reply) workers.kill(thread, `it did not roll back: ${reply.why}`);
       // From now on the worker's own snapshots apply.
@@ -216,7 +216,7 @@ export class Reloads {
   }
 
   /** The reason why the version cannot be loaded or is not allowed in this mesh; undefined if it is fine. */
-  async #look(place: number, url: string): Promise<string | undefined> {
+  async #validateVersion(place: number, url: string): Promise<string | undefined> {
     const { topology, threads, moduleOptions, capabilities } = this.#ports.plan;
     const trial = { url, options: moduleOptions[place], topology, threads };
     const end = await tryVersion(trial, LOAD_MS);
@@ -228,7 +228,7 @@ export class Reloads {
   }
 
   /** Sends a command to all workers. `hear` receives the replies of those that survive to answer. */
-  async #order(
+  async #broadcastCommand(
     orderOf: (thread: number) => VersionOrder,
     hear: (thread: number, reply: VersionReply) => void = () => {},
   ): Promise<void> {

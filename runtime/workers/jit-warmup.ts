@@ -187,7 +187,7 @@ class Stage {
   readonly #plan: MeshPlan;
   readonly #gathers: ScatterGather;
   readonly #pause: () => Promise<boolean>;
-  readonly #everybody: Int32Array;
+  readonly #allAgents: Int32Array;
   readonly #main: Dispatcher;
   #shard: Dispatcher | undefined;
   #epoch = 0;
@@ -203,7 +203,7 @@ class Stage {
     stages.push(this);
     this.#pause = pause;
     const agents = SECTORS * CLUSTERS * agentsPerCluster;
-    this.#everybody = Int32Array.from({ length: agents }, (_, agent) => agent);
+    this.#allAgents = Int32Array.from({ length: agents }, (_, agent) => agent);
     this.#plan = laidOutLike(like, barePlan(topology, WORKERS, CUSTODY_BYTES));
     const onReport: MainSink["onReport"] = (ring, word) => this.#gathers.onReport(ring, word);
     const [clock, random] = [this.#clock, seededRandom(1)];
@@ -242,7 +242,7 @@ class Stage {
     await this.succeed(CAST[this.#epoch % CAST.length]);
     // Make every other agent look long-running and slower than its baseline.
     const { registry } = this.#main.view;
-    for (let agent = 0; agent < this.#everybody.length; agent += 2) {
+    for (let agent = 0; agent < this.#allAgents.length; agent += 2) {
       registry.handled[agent] = 1_000;
       registry.baselineScore[agent] = 1e-3;
     }
@@ -261,7 +261,7 @@ class Stage {
     let isDone = false;
     const gathers = this.#gathers;
     const plan = planAt(this.clock.ms, inMs);
-    gathers.scatter(gathers.nextOperation(), plan, gathers.sharesOf(this.#everybody), {
+    gathers.scatter(gathers.nextOperation(), plan, gathers.sharesOf(this.#allAgents), {
       onEnd: (gather) => {
         isDone = true;
         this.readyCount += gather.counts.ready;
@@ -279,7 +279,7 @@ class Stage {
     const { outbox, view } = this.#main;
     const { orchestrator } = view.topology;
     for (let i = 0; i < sent; i++)
-      for (const agent of this.#everybody)
+      for (const agent of this.#allAgents)
         outbox.tell(orchestrator, agent, LINES[(agent + i) % LINES.length], undefined, undefined);
     this.#main.cycle();
   }
@@ -288,7 +288,7 @@ class Stage {
   async leaveOpen(): Promise<void> {
     const gathers = this.#gathers;
     const plan = planAt(this.clock.ms, ARRIVAL_MS);
-    const shares = gathers.sharesOf(this.#everybody);
+    const shares = gathers.sharesOf(this.#allAgents);
     gathers.scatter(gathers.nextOperation(), plan, shares, { onEnd() {} });
     while (this.clock.ms < plan.arrivalMs - LEFT_OPEN_MS) {
       await this.#step();

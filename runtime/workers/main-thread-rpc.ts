@@ -35,7 +35,7 @@ export class MainThreadRpc {
   constructor(port: MessagePort) {
     this.#port = port;
     port.on("message", (reply: Reply) => {
-      if (reply.kind === "reply") this.#hear(reply);
+      if (reply.kind === "reply") this.#onReply(reply);
     });
     // A pending call must not keep the thread alive.
     port.unref();
@@ -49,7 +49,7 @@ export class MainThreadRpc {
     });
   }
 
-  #hear({ id, value, error }: Reply): void {
+  #onReply({ id, value, error }: Reply): void {
     const waiter = this.#waiting.take(id);
     if (error === undefined) waiter?.resolve(value);
     else waiter?.reject(new MeshError(error.code, error.sentence));

@@ -127,7 +127,7 @@ export class Healer {
   async #replace(thread: number): Promise<void> {
     this.#ports.pool.replace(thread, "replaced by heal");
     // Until the exit is noticed, the control words are still those of the old worker.
-    await this.#until(() => this.#stateOf(thread) !== ThreadState.RUNNING, REQUEST_MS);
+    await this.#waitUntil(() => this.#stateOf(thread) !== ThreadState.RUNNING, REQUEST_MS);
   }
 
   /**
@@ -144,7 +144,7 @@ export class Healer {
       return state === ThreadState.RUNNING || state === ThreadState.STOPPED;
     };
     for (let answers = 0; answers < 2; ) {
-      if (!(await this.#until(isSettled, endMs - clock.nowMs()))) return false;
+      if (!(await this.#waitUntil(isSettled, endMs - clock.nowMs()))) return false;
       if (run === undefined || this.#stateOf(threadId) === ThreadState.STOPPED) return true;
       const answer = await requests.ask(run.from, { verb: "clock" }, PROBE_MS);
       answers = answer === undefined ? 0 : answers + 1;
@@ -161,7 +161,7 @@ export class Healer {
     return Atomics.load(controlOf(this.#ports.thread.plan.memory.control, thread), CONTROL_STATE);
   }
 
-  async #until(isSo: () => boolean, withinMs: number): Promise<boolean> {
+  async #waitUntil(isSo: () => boolean, withinMs: number): Promise<boolean> {
     const { clock } = this.#ports.thread.ports;
     const endMs = clock.nowMs() + withinMs;
     while (!isSo()) {

@@ -59,7 +59,7 @@ export class CanaryRamp {
   /** Admits the next group if it is due, and returns whether it did. `nowMs` may have any origin. */
   step(nowMs: number): boolean {
     if (this.#halted !== undefined || nowMs < this.#nextMs) return false;
-    this.#sendBack();
+    this.#withdrawConflicted();
     if (this.#halted !== undefined || this.#waiting.length === 0) return false;
     const { population, agentsPerCluster, periodMs, expected, hasConflicted } = this.#ports;
     const most = Math.ceil(STEPS[this.#step] * expected);
@@ -76,7 +76,7 @@ export class CanaryRamp {
     return true;
   }
 
-  #sendBack(): void {
+  #withdrawConflicted(): void {
     const bad = this.#tried.filter(this.#ports.hasConflicted);
     this.#ports.population.keepOutside(bad, true);
     for (const agent of bad) {

@@ -21,13 +21,13 @@ interface Usual {
  */
 export class ClassPeers {
   readonly #registry: Registry;
-  readonly #usual: readonly Usual[];
+  readonly #baselines: readonly Usual[];
 
   /** `peers` are rows of the registry, and are read once. */
   constructor(registry: Registry, peers: readonly number[]) {
     this.#registry = registry;
     const { class: classes, score, drift } = registry;
-    this.#usual = IMPEDANCE_CLASSES.map((_, index) => {
+    this.#baselines = IMPEDANCE_CLASSES.map((_, index) => {
       const own = peers.filter((peer) => classes[peer] === index);
       return { score: mostOf(own, score), drift: mostOf(own, drift) };
     });
@@ -36,7 +36,7 @@ export class ClassPeers {
   /** The agent's fault as of its last heartbeat; undefined when it is normal for its class. */
   faultOf(agent: number): string | undefined {
     const { class: classes, score, drift, flags } = this.#registry;
-    const usual = this.#usual[classes[agent]];
+    const usual = this.#baselines[classes[agent]];
     if ((flags[agent] & FLAG_DEGRADED) !== 0 && score[agent] > usual.score)
       return "is slow for its class";
     if ((flags[agent] & FLAG_UNSTABLE) !== 0 && drift[agent] > usual.drift)

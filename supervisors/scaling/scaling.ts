@@ -61,7 +61,7 @@ export interface Chosen {
 /** Grows and shrinks a mesh while it runs; see {@link Scale}. */
 export class Scaling implements Scale {
   readonly #ports: ScalingPorts;
-  #under: ScaleProgress | undefined;
+  #progress: ScaleProgress | undefined;
   /** By joining agent: the conflicts that it has reported. */
   readonly #conflictsOf = new Map<number, number>();
   #watched: ReadonlySet<number> = new Set();
@@ -83,7 +83,7 @@ export class Scaling implements Scale {
       vacant: population.vacant,
       outside: outsiders.length,
       outsiders: outsiders.slice(0, MAX_OUTSIDERS).map((agent) => population.addressOf(agent)),
-      ...(this.#under !== undefined && { under: this.#under }),
+      ...(this.#progress !== undefined && { under: this.#progress }),
     };
   }
 
@@ -131,7 +131,7 @@ export class Scaling implements Scale {
     const agents = plan.flatMap((cluster) => cluster.agents);
     const begun = this.#beginning(count, plan, options);
     if (options.dryRun === true) return { ...begun.grown("add"), complete: true };
-    return this.#alone("add", options, async (tell) => {
+    return this.#exclusively("add", options, async (tell) => {
       population.open(agents);
       await this.#start(agents, tell);
       return this.#admit("add", agents, growth, tell, begun);
@@ -153,7 +153,7 @@ export class Scaling implements Scale {
     const agents = options.chosen ?? this.outsiders(options.within);
     const begun = this.#beginning(agents.length, this.#byCluster(agents), options);
     if (options.dryRun === true) return { ...begun.grown("admit"), complete: true };
-    return this.#alone("admit", options, (tell) =>
+    return this.#exclusively("admit", options, (tell) =>
       this.#admit("admit", agents, growth, tell, begun),
     );
   }
@@ -167,7 +167,7 @@ export class Scaling implements Scale {
     const begun = this.#beginning(count, plan, options);
     const shrunk = { ...begun.planned(), action: "remove" as const };
     if (options.dryRun === true) return { ...shrunk, removed: 0, busy: [], complete: true };
-    return this.#alone("remove", options, async (tell) => {
+    return this.#exclusively("remove", options, async (tell) => {
       const draining = new Draining({ ...this.#ports, wait: (ms) => this.#wait(ms), tell });
       const { quiet, busy } = await draining.drain(agents, drainMs);
       const gone = await this.#stop(quiet, tell);
@@ -188,27 +188,27 @@ export class Scaling implements Scale {
   }
 
   /** Runs one resize at a time, and only while the mesh is not frozen. */
-  async #alone<T>(
+  async #exclusively<T>(
     action: ScaleProgress["action"],
     { onProgress }: ScaleOptions,
     act: (tell: (progress: ScaleProgress) => void) => Promise<T>,
   ): Promise<T> {
-    if (this.#under !== undefined) {
-      const { action: other, phase, done, total } = this.#under;
+    if (this.#progress !== undefined) {
+      const { action: other, phase, done, total } = this.#progress;
       throw new MeshError(
         "MESH_SCALING",
         `scale: only one scaling runs at a time, and ${other} is ${phase}: ${done} of ${total} agents`,
       );
     }
     this.#ports.mustGo("scale");
-    this.#under = { action, phase: "starting", done: 0, total: 0, conflicts: 0 };
+    this.#progress = { action, phase: "starting", done: 0, total: 0, conflicts: 0 };
     try {
       return await act((progress) => {
-        this.#under = progress;
+        this.#progress = progress;
         onProgress?.(progress);
       });
     } finally {
-      this.#under = undefined;
+      this.#progress = undefined;
       this.#watched = new Set();
       this.#conflictsOf.clear();
     }
@@ -248,7 +248,7 @@ export class Scaling implements Scale {
     const { state } = this.#ports.thread.view.registry;
     const isDone = (agent: number): boolean => state[agent] !== NOT_STARTED;
     const total = agents.length;
-    await this.#order("join", agents, isDone, (done) =>
+    await this.#sendCommand("join", agents, isDone, (done) =>
       tell({ action: "add", phase: "starting", done, total, conflicts: 0 }),
     );
   }
@@ -261,14 +261,14 @@ export class Scaling implements Scale {
     const { state } = this.#ports.thread.view.registry;
     const isDone = (agent: number): boolean => state[agent] === VACANT_SLOT;
     const total = agents.length;
-    await this.#order("leave", agents, isDone, (done) =>
+    await this.#sendCommand("leave", agents, isDone, (done) =>
       tell({ action: "remove", phase: "stopping", done, total, conflicts: 0 }),
     );
     return agents.filter(isDone);
   }
 
   /** Sends the command and repeats it until it is done, because a worker may die before carrying it out. */
-  async #order(
+  async #sendCommand(
     verb: "join" | "leave",
     agents: readonly number[],
     isDone: (agent: number) => boolean,

@@ -29,7 +29,7 @@ export class StabilityCheck {
   readonly #beats: number;
   readonly #seen = new Map<number, Seen>();
   readonly #steady: number[] = [];
-  readonly #over = new Map<number, string>();
+  readonly #unstable = new Map<number, string>();
 
   /** `agents` are registry rows; `beats` is at least 1. */
   constructor(registry: Registry, peers: ClassPeers, agents: readonly number[], beats: number) {
@@ -52,7 +52,7 @@ export class StabilityCheck {
 
   /** The agents that will not become stable, with the reason. */
   get over(): ReadonlyMap<number, string> {
-    return this.#over;
+    return this.#unstable;
   }
 
   /** The undecided agents, with what each still lacks. */
@@ -73,7 +73,7 @@ export class StabilityCheck {
     for (const [agent, seen] of this.#seen) {
       if (isOver(state[agent])) {
         this.#seen.delete(agent);
-        this.#over.set(agent, "has failed or stopped");
+        this.#unstable.set(agent, "has failed or stopped");
       } else if (!isBeating(state[agent])) {
         seen.all = 0;
         seen.beats = 0;
@@ -98,6 +98,6 @@ export class StabilityCheck {
     if (seen.beats < this.#beats && seen.all < MOST_BEATS * this.#beats) return;
     this.#seen.delete(agent);
     if (fault === undefined) this.#steady.push(agent);
-    else this.#over.set(agent, fault);
+    else this.#unstable.set(agent, fault);
   }
 }

@@ -163,7 +163,7 @@ export class MeshTrust {
   /** Called twice a second: picks up external changes to the keys, and renews what is due. */
   tick(nowMs: number, hand: SessionHand, log: Log): void {
     try {
-      this.#look(nowMs, hand);
+      this.#pollKeyStore(nowMs, hand);
     } catch (error) {
       log.error(
         { error: (error as Error).message },
@@ -218,7 +218,7 @@ export class MeshTrust {
   }
 
   /** Polls the key store, since another process that revokes or renews keys may be unable to notify this one. */
-  #look(nowMs: number, hand: SessionHand): void {
+  #pollKeyStore(nowMs: number, hand: SessionHand): void {
     if (!this.#kept) return;
     if (keysVersion(this.#options.dataDir as string) !== this.#reportedVersion)
       this.refresh(nowMs, hand);
@@ -248,7 +248,8 @@ export class MeshTrust {
         "keys: the root key differs from the one that the mesh started with",
       );
     const before = this.#sessionIssuer.conductor.chain[1];
-    if (Buffer.compare(conductor, before) !== 0) this.#succeed(conductorOf(store), nowMs, hand);
+    if (Buffer.compare(conductor, before) !== 0)
+      this.#replaceConductor(conductorOf(store), nowMs, hand);
     this.#mark(store, nowMs);
   }
 
@@ -256,7 +257,7 @@ export class MeshTrust {
    * Switches to a new conductor and gives the threads new sessions. A thread keeps its session if a new one would evict
    * a session that readers may still need, unless the old conductor expires within a session lifetime.
    */
-  #succeed(conductor: SessionSigner, nowMs: number, hand: SessionHand): void {
+  #replaceConductor(conductor: SessionSigner, nowMs: number, hand: SessionHand): void {
     const { notAfterMs } = certificateOf(this.#sessionIssuer.conductor.chain[1]);
     this.#sessionIssuer.succeed(conductor);
     const isEnding = notAfterMs < nowMs + LIFETIME_MS.session;

@@ -15,7 +15,7 @@ export class RevokedRows {
   readonly #memory: TrustMemory;
   readonly #rowsPerSector: number;
   /** For each row, the result of `believedFromMs`. */
-  #believed: Float64Array;
+  #trustedFromMs: Float64Array;
   #routes: RouteMarks | undefined;
   #orders: readonly KeyOrder[] = [];
   /** The key commands that all nodes have. */
@@ -24,13 +24,13 @@ export class RevokedRows {
   constructor(memory: TrustMemory, rows: number, rowsPerSector: number) {
     this.#memory = memory;
     this.#rowsPerSector = rowsPerSector;
-    this.#believed = new Float64Array(rows);
+    this.#trustedFromMs = new Float64Array(rows);
   }
 
   /** Also marks revoked rows in the mesh's routes from now on. */
   lead(routes: RouteMarks): void {
     this.#routes = routes;
-    for (const [row, fromMs] of this.#believed.entries())
+    for (const [row, fromMs] of this.#trustedFromMs.entries())
       if (fromMs !== 0) routes.setRevoked(row, fromMs === REVOKED);
   }
 
@@ -70,9 +70,9 @@ export class RevokedRows {
   #learn(orders: readonly KeyOrder[], nowMs: number): boolean {
     if (hasKeyOrders(this.#orders, orders)) return false;
     this.#orders = joinKeyOrders(this.#orders, orders);
-    const before = this.#believed;
-    this.#believed = believedFromMs(this.#orders, before.length, this.#rowsPerSector);
-    for (const [row, fromMs] of this.#believed.entries()) {
+    const before = this.#trustedFromMs;
+    this.#trustedFromMs = believedFromMs(this.#orders, before.length, this.#rowsPerSector);
+    for (const [row, fromMs] of this.#trustedFromMs.entries()) {
       if (fromMs === before[row]) continue;
       this.#memory.believe(row, before[row] === REVOKED ? Math.floor(nowMs) : fromMs);
       this.#routes?.setRevoked(row, fromMs === REVOKED);

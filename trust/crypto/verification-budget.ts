@@ -39,7 +39,7 @@ export class VerificationBudget {
     // Fast path for a peer without failures.
     if (this.#left === FREE_FAILURES && this.#refusedUntilMs === 0) return "open";
     if (nowMs < this.#refusedUntilMs) return "refused";
-    this.#forgive(nowMs);
+    this.#refill(nowMs);
     return this.#left >= 1 ? "open" : "slowed";
   }
 
@@ -49,7 +49,7 @@ export class VerificationBudget {
   }
 
   failed(nowMs: number): void {
-    this.#forgive(nowMs);
+    this.#refill(nowMs);
     this.#left = Math.max(0, this.#left - 1);
     this.failures++;
     this.#inRow++;
@@ -58,7 +58,7 @@ export class VerificationBudget {
     this.#left = 0;
   }
 
-  #forgive(nowMs: number): void {
+  #refill(nowMs: number): void {
     // A clock that was set back forgives nothing.
     const passedMs = Math.max(0, nowMs - this.#sinceMs);
     this.#left = Math.min(FREE_FAILURES, this.#left + passedMs / FORGIVEN_MS);

@@ -88,9 +88,9 @@ export class TierCertificates {
   /** Creates the CA and these certificates. Throws MESH_CERTS if a CA already exists. */
   async init(requests: readonly TierRequest[]): Promise<void> {
     for (const request of requests) mustBe(request);
-    this.#mustBeNew();
+    this.#assertAbsent();
     await this.#locked(async () => {
-      this.#mustBeNew();
+      this.#assertAbsent();
       const made = await this.#newAuthority([]);
       for (const request of requests) await this.#issue(made, request);
       // Write `ca.pem` last: until it exists the directory has no CA, whatever a crash left behind.
@@ -195,7 +195,7 @@ export class TierCertificates {
   }
 
   #authority(): Authority {
-    this.#mustExist();
+    this.#assertExists();
     const sealed = readKeys(join(this.folder, PURPOSE));
     const secret = openingSecret(this.#sealFolder, sealed, this.#env);
     return JSON.parse(textOf(unseal(sealed, secret, PURPOSE))) as Authority;
@@ -214,7 +214,7 @@ export class TierCertificates {
   }
 
   #authorities(): readonly X509Certificate[] {
-    this.#mustExist();
+    this.#assertExists();
     const file = this.#path(AUTHORITY);
     const blocks = textOf(readKeys(file)).match(
       /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g,
@@ -246,7 +246,7 @@ export class TierCertificates {
     return join(this.folder, `${name}.pem`);
   }
 
-  #mustBeNew(): void {
+  #assertAbsent(): void {
     if (this.exists)
       throw new MeshError(
         "MESH_CERTS",
@@ -254,7 +254,7 @@ export class TierCertificates {
       );
   }
 
-  #mustExist(): void {
+  #assertExists(): void {
     if (!this.exists)
       throw new MeshError(
         "MESH_CERTS",

@@ -102,7 +102,7 @@ export class LaneGuard {
   #ends = new Int32Array(256);
   #count = 0;
   /** Number of those frames before the ring wraps around. */
-  #straight = 0;
+  #framesBeforeWrap = 0;
   #taken = 0;
   /** True while no batch is open. The next `#toSkip` frames belong to the rejected batch, later ones to no batch. */
   #refusing = true;
@@ -250,12 +250,12 @@ export class LaneGuard {
     this.#budget.succeeded();
     ring.hold(position);
     const wanted = this.#tap.wanted;
-    if (wanted >= 0 && !this.#isInRuns) this.#testify(wanted);
+    if (wanted >= 0 && !this.#isInRuns) this.#recordEvidence(wanted);
     this.#memory.counts[this.#self * TRUST_COUNT_WORDS + COUNT_VERIFIED]++;
   }
 
   /** Gives the evidence tap the batch's first message from or to `row`, with its proof. */
-  #testify(row: number): void {
+  #recordEvidence(row: number): void {
     const { words, bytes } = this.#copy;
     for (let index = 0; index < this.#count; index++) {
       const at = this.#words[index];
@@ -290,7 +290,7 @@ export class LaneGuard {
     }
     const first = (position + BATCH_CELLS) | 0;
     let used = BATCH_CELLS;
-    this.#straight = count;
+    this.#framesBeforeWrap = count;
     for (let i = 0; i < count; ) {
       const cell = (position + used) & (cells - 1);
       const at = RING_CELLS + cell * CELL_WORDS;
@@ -304,7 +304,7 @@ export class LaneGuard {
       const place = used - BATCH_CELLS;
       used += taken;
       if (isPadding) continue;
-      if (cell === 0 && i > 0) this.#straight = i;
+      if (cell === 0 && i > 0) this.#framesBeforeWrap = i;
       this.#words[i] = BEFORE_BYTES / 4 + place * CELL_WORDS;
       this.#lengths[i] = length;
       this.#ends[i++] = (position + used) | 0;
@@ -356,8 +356,8 @@ export class LaneGuard {
     const { bytes } = this.#copy;
     this.#tree.clear();
     if (this.#isInRuns) {
-      this.#addRun(0, this.#straight);
-      if (this.#straight < this.#count) this.#addRun(this.#straight, this.#count);
+      this.#addRun(0, this.#framesBeforeWrap);
+      if (this.#framesBeforeWrap < this.#count) this.#addRun(this.#framesBeforeWrap, this.#count);
       return;
     }
     for (let i = 0; i < this.#count; i++) {
