@@ -204,7 +204,7 @@ export class ActorLifecycle implements LifecycleHooks {
   join(agent: number): Promise<void> | undefined {
     const { view } = this.#thread;
     if (this.#cells.cellOf(agent)?.alive === true) return undefined;
-    this.#hooks.supervisor.forgive(agent);
+    this.#hooks.supervisor.clearFailures(agent);
     this.#contextIntegrity.forget(agent);
     this.#thread.remotes.reset(agent);
     seedProfile(view.registry, agent, view.topology.classOf[agent]);
@@ -243,7 +243,7 @@ export class ActorLifecycle implements LifecycleHooks {
     for (const agent of this.#agentsOf(module)) {
       const { registry, placement, thread } = this.#thread.view;
       if (placement[agent] !== thread || !isUnrestored(registry, agent)) continue;
-      this.#hooks.supervisor.forgive(agent);
+      this.#hooks.supervisor.clearFailures(agent);
       this.restart(agent);
     }
     this.#thread.nudge();
@@ -310,7 +310,7 @@ export class ActorLifecycle implements LifecycleHooks {
     cell.busy = true;
     this.#stateless.add(cell);
     await cleaning;
-    await new Promise<void>((resolve) => this.#hooks.freezeGate.whenGoing(resolve));
+    await new Promise<void>((resolve) => this.#hooks.freezeGate.whenRunning(resolve));
     if (!cell.alive) return;
     cell.busy = false;
     this.#stateless.delete(cell);
@@ -399,7 +399,7 @@ export class ActorLifecycle implements LifecycleHooks {
         this.#thread.nudge();
       },
       (error) => {
-        this.#hooks.freezeGate.whenGoing(() => {
+        this.#hooks.freezeGate.whenRunning(() => {
           if (cell.alive) this.#failedToStart(cell, error);
         });
       },
@@ -657,7 +657,7 @@ export class ActorLifecycle implements LifecycleHooks {
     else if (!this.#keepsSnapshot(cell.self, cell.behavior)) this.#checkpoints.forget(cell.self);
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
       if (operations.has(slot)) operations.skip(slot, cell.self, isElsewhere);
-      else if (isElsewhere) this.#inbox.closed.passOn(slot);
+      else if (isElsewhere) this.#inbox.closed.forward(slot);
       else this.#inbox.closed.deadLetter(slot, code);
     }
     // An agent that moves to another node has not terminated.

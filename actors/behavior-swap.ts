@@ -151,7 +151,7 @@ export class BehaviorSwap {
       cell.extras.timers?.replace(timer);
     } catch (error) {
       // Fail outside the turn, which has just succeeded.
-      this.#hooks.freezeGate.whenGoing(() =>
+      this.#hooks.freezeGate.whenRunning(() =>
         queueMicrotask(() => {
           if (cell.alive) this.#hooks.supervisor.fail(cell, error);
         }),

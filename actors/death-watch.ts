@@ -43,12 +43,12 @@ export class DeathWatch {
       this.#watchers.get(watched)?.delete(watcher);
       return;
     }
-    this.heard(watcher, watched);
+    this.onSignalReceived(watcher, watched);
     this.#ask("unwatch", watcher, watched);
   }
 
   /** A local watcher has received the signal, so its watch need not be registered again. */
-  heard(watcher: number, watched: number): void {
+  onSignalReceived(watcher: number, watched: number): void {
     const watchers = this.#remote.get(watched);
     if (watchers?.delete(watcher) === true && watchers.size === 0) this.#remote.delete(watched);
   }

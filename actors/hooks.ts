@@ -137,7 +137,7 @@ export interface TurnTimings {
   answered(agent: number, slot: number, sinceMs: number): void;
   readonly selfReported: {
     /** A turn has called `ctx.measured`. */
-    turned(agent: number, measured: { rttMs: number; processingMs: number }): void;
+    recordTurn(agent: number, measured: { rttMs: number; processingMs: number }): void;
   };
 }
 
@@ -158,7 +158,7 @@ export interface OperationTurns {
   /** Whether the agent's turn is a hedged attempt on behalf of another agent. */
   isHedge(slot: number, agent: number): boolean;
   /** Whether the operation is read-only, so that the agent's state need not be saved. */
-  onlyLooks(slot: number): boolean;
+  isReadOnly(slot: number): boolean;
   /** Whether the agent was READY in time and may still act, after the deadline for other turns. */
   mayAct(slot: number, agent: number): boolean;
   /** The operation envelope for the agent's turn. */
@@ -222,7 +222,7 @@ export interface SupervisorHooks {
     escalated: boolean,
   ): void;
   /** Clears an agent's failure record at an operator's restart; its supervisor counts it as running. */
-  forgive(agent: number): void;
+  clearFailures(agent: number): void;
   /** Quarantines an agent for a detected fault, until an operator restarts it. */
   quarantine(agent: number, text: string, failure: FailureClass): void;
 }
@@ -256,9 +256,9 @@ export interface Probes {
 
 /** Holds work back while the mesh is frozen. Implemented by `FreezeBarrier`. */
 export interface FreezeGate {
-  readonly stands: boolean;
+  readonly isFrozen: boolean;
   /** Runs `continuation` now, or after the thaw if the thread is frozen. */
-  whenGoing(continuation: () => void): void;
+  whenRunning(continuation: () => void): void;
 }
 
 /** This thread's side of the journal. Implemented by `ThreadJournal`. */
@@ -330,5 +330,5 @@ export interface JournalHooks {
   /** Voids the record of messages finished here for the sector that begins with `agent`; false if there is no space. */
   voided(agent: number): boolean;
   /** Records messages that the sector finished on another node (origin, sequence, …), removing those that fit. */
-  brought(agent: number, names: number[]): void;
+  recordFinishedElsewhere(agent: number, names: number[]): void;
 }

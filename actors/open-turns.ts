@@ -102,8 +102,8 @@ export class OpenTurns {
     const { timings, freezeGate } = this.#hooks;
     const sends = cell.extras?.sends;
     if (sends !== undefined) sends.isSettled = true;
-    if (freezeGate.stands) {
-      freezeGate.whenGoing(() => this.#resume(cell, slot, value, error));
+    if (freezeGate.isFrozen) {
+      freezeGate.whenRunning(() => this.#resume(cell, slot, value, error));
       return;
     }
     const lastMs = this.#thread.nowMs;
@@ -153,7 +153,7 @@ export class OpenTurns {
 
   #isJournaled(cell: AgentCell, value: unknown): boolean {
     const saves = value instanceof Commit && value.snapshot !== undefined;
-    return saves || this.#outcomes.isPromised(cell, cell.slot);
+    return saves || this.#outcomes.needsJournal(cell, cell.slot);
   }
 
   /** Completes the turn once its waiting sends have gone out. */

@@ -70,7 +70,7 @@ export class ResourceSnapshots {
   /** Copies everything to custody, parents before their children. What cannot be saved is counted for main. */
   keep(): void {
     const { view } = this.#thread;
-    this.letGo();
+    this.releaseCopies();
     let unkept = 0;
     const unborn = new Set<number>();
     const cells = [...this.#cells.living()];
@@ -123,7 +123,7 @@ export class ResourceSnapshots {
   }
 
   /** Frees the copies, after a thaw or once everything is restored. */
-  letGo(): void {
+  releaseCopies(): void {
     for (const slot of this.#slots) this.#thread.giveBack(slot);
     this.#slots = [];
   }
@@ -158,7 +158,7 @@ export class ResourceSnapshots {
   }
 
   /** Whether a spawned child was saved and is to be restored. */
-  brings(child: number): boolean {
+  willRestore(child: number): boolean {
     return this.#children.has(child);
   }
 
@@ -213,6 +213,6 @@ export class ResourceSnapshots {
     for (const agent of this.#timers.keys())
       if (view.placement[agent] === view.thread) this.#timers.delete(agent);
     this.#children.clear();
-    this.letGo();
+    this.releaseCopies();
   }
 }

@@ -102,7 +102,7 @@ export class Rollback {
         if (isAnswered)
           this.#replyRouter.copyOf(result.state === 1 ? result.value : result.conflict);
       }
-      if (!isOperation || !operations.onlyLooks(slot)) snapshot = this.#checkpoints.prepare(cell);
+      if (!isOperation || !operations.isReadOnly(slot)) snapshot = this.#checkpoints.prepare(cell);
     }
     if (more.sends !== undefined) this.#outbox.flush(more.sends);
     return snapshot;

@@ -76,7 +76,7 @@ export class TurnOutcomes {
   }
 
   /** Whether the turn's effects must be journaled. */
-  isPromised(cell: AgentCell, slot: number): boolean {
+  needsJournal(cell: AgentCell, slot: number): boolean {
     const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
     return (
       (frameFlags(type) & FrameFlag.DURABLE) !== 0 ||
@@ -151,7 +151,7 @@ export class TurnOutcomes {
       if (kind === FrameKind.SIGNAL) result = ready();
       else if ((returned as Result | undefined)?.state === 1 || !isRefusal(returned))
         result = asResult(returned);
-      const onlyLooks = kind === FrameKind.OPERATION && operations.onlyLooks(slot);
+      const onlyLooks = kind === FrameKind.OPERATION && operations.isReadOnly(slot);
       if (snapshot === 0 && cell.behavior.snapshot !== undefined && !onlyLooks)
         snapshot = this.#checkpoints.prepare(cell);
       if (result !== undefined) {
@@ -164,7 +164,7 @@ export class TurnOutcomes {
       return;
     }
     if (snapshot !== 0) {
-      this.#checkpoints.commit(cell.self, snapshot, isDurable || this.isPromised(cell, slot));
+      this.#checkpoints.commit(cell.self, snapshot, isDurable || this.needsJournal(cell, slot));
       commit?.listener?.onSnapshot(cell.state);
     }
     if (result === undefined) {
@@ -185,7 +185,7 @@ export class TurnOutcomes {
       this.#hooks.cycle.finish(slot, true);
     }
     if (extras?.measured !== undefined && extras.measured !== UNMEASURED) {
-      this.#hooks.timings.selfReported.turned(cell.self, extras.measured);
+      this.#hooks.timings.selfReported.recordTurn(cell.self, extras.measured);
     }
     this.#endTurn(cell);
     if (extras?.stopping === true) supervisor.ended(cell);

@@ -232,7 +232,7 @@ export class TurnRunner implements TurnHooks {
   #isHeld(cell: AgentCell, slot: number): boolean {
     const { journal } = this.#hooks;
     const { mailboxes, view } = this.#thread;
-    if (journal === undefined || !this.#outcomes.isPromised(cell, slot) || journal.hasRoom)
+    if (journal === undefined || !this.#outcomes.needsJournal(cell, slot) || journal.hasRoom)
       return false;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
@@ -441,7 +441,8 @@ export class TurnRunner implements TurnHooks {
   }
 
   #signal(cell: AgentCell, signal: Signal): unknown {
-    if (signal.type === "terminated") this.#deathWatch.heard(cell.context.self, signal.actor);
+    if (signal.type === "terminated")
+      this.#deathWatch.onSignalReceived(cell.context.self, signal.actor);
     return cell.behavior.signal?.(cell.state, signal, cell.context);
   }
 

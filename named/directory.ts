@@ -176,7 +176,7 @@ export class Directory {
     const overflowed = entries.findIndex(isOverflowed);
     for (const [i, entry] of entries.entries()) {
       if (overflowed < 0 || i < overflowed) inbox.deliver(entry);
-      else inbox.closed.passOn(entry);
+      else inbox.closed.forward(entry);
     }
   }
 

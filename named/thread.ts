@@ -88,7 +88,7 @@ export function pause(thread: NamedThread, delayMs: number): Promise<void> {
 
 /** Resolves when the thread is not frozen. */
 export function thawed(thread: NamedThread): Promise<void> {
-  return new Promise((resolve) => thread.freezeBarrier.whenGoing(resolve));
+  return new Promise((resolve) => thread.freezeBarrier.whenRunning(resolve));
 }
 
 /** The delay before a store operation is tried again, ms, after `failures` failures in a row. */

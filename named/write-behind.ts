@@ -201,7 +201,7 @@ export class WriteBehind {
   /** The journal must record each drop in the same cycle, or it would keep a record that the store has overtaken. */
   async #dropSnapshots(batch: ReadonlyMap<Activation, StoredAgent>): Promise<void> {
     const { journal, checkpoints, freezeBarrier } = this.#thread;
-    while (freezeBarrier.stands || journal?.hasRoomFor([batch.size * ENDED_BYTES]) === false)
+    while (freezeBarrier.isFrozen || journal?.hasRoomFor([batch.size * ENDED_BYTES]) === false)
       await pause(this.#thread, 1);
     for (const [activation, { revision, record, profile }] of batch) {
       if (this.#parts.directory.at(activation.row) !== activation) continue;

@@ -203,7 +203,7 @@ export class Membership {
     const { sectors } = endpoint.topology;
     if (this.config.frozen !== null) return true;
     // Wait for replication, so that other nodes can recover everything this node acknowledges.
-    if (this.#moves.size > 0 || this.#states.journal?.copy.isInStep === false) return false;
+    if (this.#moves.size > 0 || this.#states.journal?.copy.isCaughtUp === false) return false;
     for (let sector = 0; sector < sectors; sector++) {
       if (this.#leases.holds(sector)) continue;
       if (this.#leases.hostOf(sector) === undefined || !endpoint.isKnown(sector)) return false;

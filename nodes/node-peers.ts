@@ -101,7 +101,7 @@ export class NodePeers {
   #begin(key: string, node: Pick<Peer, "name" | "incarnation">, generation: number): Peer {
     const { name, incarnation } = node;
     const heardMs = this.#ports.clock.nowMs();
-    const link = new NodeLink<Uint8Array>((payload) => this.#memory.takeBack(payload));
+    const link = new NodeLink<Uint8Array>((payload) => this.#memory.release(payload));
     const peer = { key, name, incarnation, link, generation, heardMs };
     this.#peers.set(key, peer);
     this.#generations.set(key, generation);
@@ -112,7 +112,7 @@ export class NodePeers {
 
   dropPeer(key: string): void {
     this.#peers.delete(key);
-    this.#ports.endpoint.gone(key);
+    this.#ports.endpoint.onNodeGone(key);
   }
 
   /** Sends pings and retransmissions. They bypass the stream, which may be what lost the frame. */

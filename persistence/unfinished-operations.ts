@@ -33,7 +33,7 @@ export class UnfinishedOperations {
     const { topology } = this.#thread.view;
     if (from !== undefined)
       for (const { gather, shares } of carriedOperations(from, topology).operations)
-        this.carryOn(gather, shares, nowMs - from.takenMs);
+        this.resumeOperation(gather, shares, nowMs - from.takenMs);
     this.#journal?.resumePending(nowMs, (each) => this.#resumeOperation(each));
   }
 
@@ -45,11 +45,15 @@ export class UnfinishedOperations {
   }
 
   /** Resumes an operation whose timestamps come from a clock that is `shiftMs` behind. */
-  carryOn(gather: CutGather, shares: ReadonlyMap<number, SectorShare>, shiftMs: number): void {
+  resumeOperation(
+    gather: CutGather,
+    shares: ReadonlyMap<number, SectorShare>,
+    shiftMs: number,
+  ): void {
     const { log } = this.#thread.ports;
     const { operation, kind } = gather;
     log.info({ operation, kind, sectors: shares.size }, "operation resumed");
-    this.#orchestrator.carryOn(gather, shares, shiftMs).then(
+    this.#orchestrator.resumeOperation(gather, shares, shiftMs).then(
       ({ operationId, status, ready, addressed }) =>
         log.info({ operation: operationId, kind, status, ready, addressed }, "operation ended"),
       (error) => log.warn({ operation, error: String(error) }, "operation could not be resumed"),

@@ -183,6 +183,6 @@ export class Ingress {
   }
 
   #count(select: Selection, needs: readonly string[]): number {
-    return this.#ports.selector.able(select, needs).length;
+    return this.#ports.selector.withCapabilities(select, needs).length;
   }
 }

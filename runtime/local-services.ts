@@ -13,16 +13,16 @@ export function localServices(
   client?: NamedClient,
   devices?: LocalDevices,
 ): Omit<LocalServices, "reloads"> {
-  const { conflicts, guards, interventions, incidents, ingress } = main;
+  const { conflicts, guards, adminActions, incidents, ingress } = main;
   const { plan, view } = main.dispatcher;
-  const why = new WhyReader(plan, view, main.statusReader, interventions);
+  const why = new WhyReader(plan, view, main.statusReader, adminActions);
   const rows: ActorAccess = {
     tell: (target, message, options) => main.tell(target, message, options),
     ask: (target, message, options) => ingress.ask(target, message, options),
-    inspect: (address) => interventions.inspect(address, incidents.of(address)),
+    inspect: (address) => adminActions.inspect(address, incidents.of(address)),
     why: (address) => why.read(address),
-    restart: (address, options) => interventions.restart(address, options),
-    kill: (target) => interventions.kill(target),
+    restart: (address, options) => adminActions.restart(address, options),
+    kill: (target) => adminActions.kill(target),
   };
   return {
     conflicts: conflicts.conflicts,
@@ -30,7 +30,7 @@ export function localServices(
     inbox: conflicts.inbox,
     circuits: guards.circuits,
     threats: guards.threats,
-    roles: interventions.roles,
+    roles: adminActions.roles,
     scale: main.scale,
     tasks: main.tasks,
     deadLetters: main.deadLetterStore,
@@ -42,7 +42,7 @@ export function localServices(
         : withNames({
             ...{ view, client, devices, rows, status: main.statusReader },
             incidentsOf: (address) => incidents.of(address),
-            mustGo: (what) => main.freezer.mustGo(what),
+            assertNotFrozen: (what) => main.freezer.assertNotFrozen(what),
           }),
     reports: {
       kpis: () => main.kpis(),
@@ -52,12 +52,12 @@ export function localServices(
     freezer: main.freezer,
     healer: {
       heal: async (target = "auto", options) => {
-        if (!isName(view, target)) return interventions.heal(target, options);
-        return { ...(await interventions.heal(rowAddressOf(view, target), options)), target };
+        if (!isName(view, target)) return adminActions.heal(target, options);
+        return { ...(await adminActions.heal(rowAddressOf(view, target), options)), target };
       },
     },
     events: main.listeners,
-    admin: interventions,
+    admin: adminActions,
     modes: guards.modes,
     incidents,
     scores: main.scores,

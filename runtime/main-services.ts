@@ -137,9 +137,9 @@ export class MainServices {
   readonly past: PastOperations;
   readonly deadLetterStore: DeadLetterStore;
   readonly incidents: Incidents;
-  readonly losses: WorkerSupervisor;
+  readonly workerSupervisor: WorkerSupervisor;
   readonly reader: MeshReader;
-  readonly interventions: AdminActions;
+  readonly adminActions: AdminActions;
   readonly freezer: Freezer;
   readonly scale: Scaling;
   readonly forecasts: Forecasts;
@@ -247,7 +247,7 @@ export class MainServices {
     this.deadLetterStore = new DeadLetterStore(new MainDeadLetterHost(this));
     if (!isShared) this.deadLetterStore.restore(from?.deadLetters ?? [], false);
     this.statusReader = new StatusReader(plan, view, workers, clock, this.#peers);
-    this.losses = new WorkerSupervisor({
+    this.workerSupervisor = new WorkerSupervisor({
       thread: dispatcher.thread,
       outbox: dispatcher.outbox,
       incidents: this.incidents,
@@ -256,12 +256,12 @@ export class MainServices {
       replace: (thread, reason) => workers.replace(thread, reason),
     });
     this.reader = new MeshReader(view, capabilities, this.selector, this.statusReader);
-    this.interventions = this.#intervene(outside);
+    this.adminActions = this.#intervene(outside);
     this.#stalls = new StallMonitor({
       view,
       onIncident: (incident) => this.incidents.add(incident),
       waitsFor: (row) =>
-        this.interventions.look(row).then(
+        this.adminActions.requestReport(row).then(
           (reply) => reply?.waitsFor,
           () => undefined,
         ),
@@ -317,8 +317,8 @@ export class MainServices {
     const { dispatcher, selector, delegations, requests } = this;
     const { view } = dispatcher;
     const { taskTable } = delegations;
-    const outAt = (agent: number): number => delegations.outAt(agent);
-    const outlook = new TaskForecaster({ view, selector, forecasts, capabilities, outAt });
+    const openTasksOf = (agent: number): number => delegations.openTasksOf(agent);
+    const outlook = new TaskForecaster({ view, selector, forecasts, capabilities, openTasksOf });
     return new MeshTasks({
       peers: this.#peers,
       thread: dispatcher.thread,
@@ -335,18 +335,18 @@ export class MainServices {
       thread: this.dispatcher.thread,
       hooks: this.dispatcher.hooks,
       outbox: this.dispatcher.outbox,
-      interventions: this.interventions,
+      adminActions: this.adminActions,
       dataDir,
       later,
-      mayThaw: () => this.guards.threats.mayThaw(),
-      mainsShare: () => ({
+      assertCanThaw: () => this.guards.threats.assertCanThaw(),
+      mainState: () => ({
         routes: this.route.list(),
-        gathers: this.gathers.carried(),
-        guards: this.guards.carried(),
+        gathers: this.gathers.snapshot(),
+        guards: this.guards.snapshot(),
         deadLetters: this.deadLetterStore.records(),
       }),
       state: () => this.#state,
-      become: (state) => this.become(state),
+      become: (state) => this.setState(state),
       listeners: this.listeners,
     });
   }
@@ -359,7 +359,7 @@ export class MainServices {
       routes,
       file: journal?.population,
       isOfCut: from !== undefined && journal?.cut === undefined,
-      changed: () => this.selector.forgetEveryone(),
+      changed: () => this.selector.invalidateAllAgents(),
       later,
       isRunning,
     });
@@ -368,7 +368,7 @@ export class MainServices {
       population,
       requests,
       later,
-      mustGo: (what) => freezer.mustGo(what),
+      assertNotFrozen: (what) => freezer.assertNotFrozen(what),
       isFrozen: () => freezer.isPaused,
       isRunning,
       inFlight: () => this.statusReader.inFlight(),
@@ -390,7 +390,7 @@ export class MainServices {
       deadLetters: this.deadLetterStore,
       circuits: () => healCircuits(this.guards.circuits),
       recovered: (endedMs, ms, scope) => this.scores.recovered(endedMs, ms, scope),
-      mustGo: (what) => this.freezer.mustGo(what),
+      assertNotFrozen: (what) => this.freezer.assertNotFrozen(what),
     });
   }
 
@@ -425,7 +425,7 @@ export class MainServices {
 
   #conflictFacade(outside: MainServicesPorts): ConflictFacade {
     const { dataDir, store, clock, later, log, capabilities, openConflictLog: openLog } = outside;
-    const { dispatcher, interventions } = this;
+    const { dispatcher, adminActions } = this;
     return new ConflictFacade({
       traceOverNodes: (messageId) => this.#peers.trace(messageId),
       dataDir,
@@ -436,10 +436,11 @@ export class MainServices {
       nowMs: () => clock.nowMs(),
       incidents: this.incidents,
       lines: log,
-      mayBegin: (priority) => this.#state === "running" && this.guards.modes.letsBegin(priority),
+      mayBegin: (priority) =>
+        this.#state === "running" && this.guards.modes.allowsInternalWork(priority),
       holds: this.route,
       capabilities,
-      request: (target, request, timeoutMs) => interventions.request(target, request, timeoutMs),
+      request: (target, request, timeoutMs) => adminActions.request(target, request, timeoutMs),
       signal: (target, signal) => {
         dispatcher.thread.refreshClock();
         dispatcher.outbox.signal(dispatcher.view.topology.orchestrator, target, signal);
@@ -448,7 +449,7 @@ export class MainServices {
       tell: (to, message, priority) => this.tell(to, message, { priority, durable: !!dataDir }),
       resend: (operation, agent, promised) => {
         dispatcher.thread.refreshClock();
-        return this.#resends.again(operation, agent, promised);
+        return this.#resends.resend(operation, agent, promised);
       },
       delegate: (task, options) => this.delegations.delegate(task, options),
     });
@@ -519,11 +520,11 @@ export class MainServices {
   }
 
   #mayOperate(): boolean {
-    if (this.isRunning) this.freezer.mustGo("operation");
+    if (this.isRunning) this.freezer.assertNotFrozen("operation");
     return this.#state === "running" || this.#state === "starting";
   }
 
-  become(state: MeshStatus["state"]): void {
+  setState(state: MeshStatus["state"]): void {
     this.#state = state;
     this.listeners.emit("state", state);
     if (state === "running") this.conflicts.resumePending();

@@ -149,7 +149,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       },
     });
     trust?.nodes.revoked.lead(this.#mainServices.dispatcher.view.routes);
-    const { losses, conflicts, nodes: endpoint } = this.#mainServices;
+    const { workerSupervisor, conflicts, nodes: endpoint } = this.#mainServices;
     this.audits = conflicts.audits;
     const { client, devices, aborts } = named?.connect(this.#mainServices, capabilityTable) ?? {};
     this.named = client;
@@ -167,7 +167,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       systemClock,
       logOptions,
       log,
-      losses,
+      workerSupervisor,
       this.#adapterServices.opened,
       versions,
       trust?.openSession,
@@ -183,7 +183,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
           onLost: (listener) => this.#pool.onLost(listener),
         },
         onResult: (result) => this.#mainServices.listeners.emit("reload", result),
-        mustGo: (what) => this.#mainServices.freezer.mustGo(what),
+        assertNotFrozen: (what) => this.#mainServices.freezer.assertNotFrozen(what),
       },
       versions,
     );
@@ -215,12 +215,12 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   }
 
   #newWatchdog(limitMs: number): Watchdog {
-    const { losses } = this.#mainServices;
+    const { workerSupervisor } = this.#mainServices;
     return new Watchdog(
       this.#plan,
       systemClock,
       limitMs,
-      (hang) => losses.onHang(hang),
+      (hang) => workerSupervisor.onHang(hang),
       systemDebugger,
     );
   }
@@ -267,7 +267,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     const total = this.#mainServices.scale.status().agents;
     await untilBooted(this.#pool, total, onProgress, {
       signal: this.#signal,
-      startFailure: () => this.#mainServices.losses.startFailure,
+      startFailure: () => this.#mainServices.workerSupervisor.startFailure,
     });
     await logOpen;
     await this.nodes?.join(this.#signal);
@@ -293,7 +293,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#signal?.addEventListener("abort", this.#abort, { once: true });
     this.#adapterServices.open(this);
     if (this.#watch !== undefined) this.#reloads.watch(this.#watch);
-    this.#mainServices.become("running");
+    this.#mainServices.setState("running");
     this.#mainServices.resumePending();
     await this.nodes?.matchFrozenState();
     await this.#connectBrokers?.();
@@ -324,7 +324,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   async #stop(deadlineMs: number): Promise<void> {
     this.named?.beginStop();
     this.#localDevices?.beginStop();
-    this.#mainServices.become("stopping");
+    this.#mainServices.setState("stopping");
     this.#mainServices.guards.close();
     await this.nodes?.leave(deadlineMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
@@ -357,7 +357,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     await this.nodes?.close();
     await this.#adapterServices.close();
     const unlogged = await this.#mainServices.conflicts.close();
-    this.#mainServices.become("stopped");
+    this.#mainServices.setState("stopped");
     const failure = unsaved ?? unlogged;
     if (failure !== undefined) throw failure;
   }

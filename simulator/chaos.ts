@@ -208,7 +208,7 @@ export class Chaos {
       for (let agent = first; agent < first + topology.agentsPerCluster; agent++) {
         if (!mayCrash(agent)) continue;
         // The result is not awaited. If the thread dies meanwhile, the mesh has to deal with it.
-        mainServices.interventions.kill(addressOf(topology, agent)).catch(() => {});
+        mainServices.adminActions.kill(addressOf(topology, agent)).catch(() => {});
       }
     });
   }
@@ -217,7 +217,7 @@ export class Chaos {
   #killHolder(name: "kill-coordinator" | "kill-lead", about: number, address: string): void {
     const { mainServices, threads } = this.#ports;
     threads.inside(0, () => {
-      mainServices.interventions.kill(address).then(
+      mainServices.adminActions.kill(address).then(
         () => this.#note(name, about),
         // Its thread was down for too long to answer.
         () => {},

@@ -211,7 +211,7 @@ class Simulation {
       trace,
       oracle,
       log: SILENT,
-      listener: () => this.#mainServices.losses,
+      listener: () => this.#mainServices.workerSupervisor,
       onDeath: (thread) => {
         for (let agent = 0; agent < agents; agent++)
           if (placement[agent] === thread) elsewhere.detach(agent);
@@ -237,7 +237,7 @@ class Simulation {
     this.#mainServices = mainServices;
     sabotage?.mainServices?.(mainServices);
     this.#watchdog = new Watchdog(plan, time, WATCHDOG_MS, (hang) =>
-      mainServices.losses.onHang(hang),
+      mainServices.workerSupervisor.onHang(hang),
     );
     this.#bookkeepers = live === undefined ? bookkeepersOf(moduleOf) : [];
     const keepers = new Set(this.#bookkeepers);
@@ -282,7 +282,7 @@ class Simulation {
     const { forMs, script = [] } = this.#options;
     await this.#threads.start(this.#mainServices.dispatcher);
     await this.#mainServices.conflicts.open();
-    this.#mainServices.become("running");
+    this.#mainServices.setState("running");
     this.#listen();
     this.#transitions.begin();
     this.#tick();
@@ -454,7 +454,7 @@ class Simulation {
   #watch(): void {
     this.#time.later(WATCHDOG_EVERY_MS, () => {
       this.#watch();
-      this.#threads.inside(0, () => this.#watchdog.look());
+      this.#threads.inside(0, () => this.#watchdog.check());
     });
   }
 }

@@ -49,7 +49,7 @@ export class BackupCoordinator {
     const { roleTable, thread } = this.#thread.view;
     const role = roleTable.coordinator(seen.sector);
     if (role.term !== term || role.holder !== thread) return;
-    const part = custodyReader.again(seen);
+    const part = custodyReader.reread(seen);
     if (part === undefined) return;
     this.#heldActs.giveUp(part);
     this.#reports ??= new SectorReports(this.#thread, this.#hooks, this.#outbox);

@@ -205,11 +205,11 @@ export class Heartbeats implements Probes, TimerTarget {
     probe.then(
       (value) => {
         if (!cell.alive) return;
-        this.#unanswered.heard(cell.self);
+        this.#unanswered.clear(cell.self);
         this.#observe(cell.self, value, sentMs);
       },
       (error) =>
-        this.#hooks.freezeGate.whenGoing(() => {
+        this.#hooks.freezeGate.whenRunning(() => {
           if (!cell.alive) return;
           this.#thread.readClock();
           this.#unanswered.failed(cell.self, error);

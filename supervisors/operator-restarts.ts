@@ -64,7 +64,7 @@ export class OperatorRestarts {
   }
 
   /** Returns a promise if some agents start asynchronously. A failed start is left to the supervisor. */
-  carryOut(request: RestartRequest): RestartReply | Promise<RestartReply> {
+  execute(request: RestartRequest): RestartReply | Promise<RestartReply> {
     const { view } = this.#thread;
     const { journal } = this.#hooks;
     const { from, to, verb, resetId } = request;
@@ -81,7 +81,7 @@ export class OperatorRestarts {
       if (copies !== undefined && !isNamed && this.#copy(agent, copies)) statesReset++;
       const bytes = earlier?.get(agent);
       if (bytes !== undefined) this.#checkpoints.putBack(agent, bytes);
-      this.#supervisionTree.forgive(agent);
+      this.#supervisionTree.clearFailures(agent);
       this.#contextIntegrity.forget(agent);
       waits.push(this.#lifecycle.restart(agent, verb === "restart" && !isNamed ? "reset" : "keep"));
     }
@@ -127,6 +127,6 @@ export class OperatorRestarts {
     const { agentsPerCluster, agents } = view.topology;
     const first = Math.ceil(from / agentsPerCluster);
     for (let cluster = first; (cluster + 1) * agentsPerCluster <= Math.min(to, agents); cluster++)
-      this.#roles.bringHome(cluster);
+      this.#roles.restoreOwnLead(cluster);
   }
 }

@@ -63,7 +63,7 @@ export class ProbeRetries implements TimerTarget {
   }
 
   /** Clears the agent's record: a probe was answered, or the agent has ended. */
-  heard(agent: number): void {
+  clear(agent: number): void {
     this.#silent.delete(agent);
   }
 
@@ -74,7 +74,7 @@ export class ProbeRetries implements TimerTarget {
     const { nowMs, view, plan } = this.#thread;
     const cell = this.#cells.cellOf(agent);
     if (cell?.alive !== true) {
-      this.heard(agent);
+      this.clear(agent);
       return false;
     }
     const { sinceMs } = silence;
@@ -84,7 +84,7 @@ export class ProbeRetries implements TimerTarget {
     const silentMs = nowMs - sinceMs - stallMs;
     const isOverdue = stallMs === 0 || silentMs >= plan.heartbeatMs / 2;
     if (silentMs >= CRASHED_AFTER_MS) {
-      this.heard(agent);
+      this.clear(agent);
       this.#supervisionTree.fail(
         cell,
         new Error(`no heartbeat for ${Math.round(silentMs / 1000)} s`),

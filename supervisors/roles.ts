@@ -174,7 +174,7 @@ export class Roles implements RoleHooks {
   }
 
   /** Returns an adopted cluster to its own lead; false if it was not adopted, or none of its agents can lead. */
-  bringHome(cluster: number): boolean {
+  restoreOwnLead(cluster: number): boolean {
     const { roleTable } = this.#thread.view;
     if (roleTable.adopterOf(cluster) < 0) return false;
     if (roleTable.lead(cluster).holder === VACANT && this.elect(cluster) === VACANT) return false;

@@ -192,7 +192,7 @@ export class SupervisionTree implements SupervisorHooks {
   }
 
   /** Clears an agent's failure record at an operator's restart; its supervisor counts it as running. */
-  forgive(agent: number): void {
+  clearFailures(agent: number): void {
     const { topology } = this.#thread.view;
     const cluster = clusterOf(topology, agent);
     if (cluster < 0) {
@@ -395,7 +395,7 @@ export class SupervisionTree implements SupervisorHooks {
     const known = this.#leads.get(cluster);
     if (known !== undefined) return known;
     const isGuest = this.#thread.view.roleTable.adopterOf(cluster) >= 0;
-    const lead = this.#createSupervisor(this.#leads, cluster, this.#agentSpecs, isGuest);
+    const lead = this.#getOrCreate(this.#leads, cluster, this.#agentSpecs, isGuest);
     // On a replacement worker: a sibling's restart must not revive agents that the previous lead had ended.
     const { registry, topology } = this.#thread.view;
     for (let child = 0; child < topology.agentsPerCluster; child++) {
@@ -406,10 +406,10 @@ export class SupervisionTree implements SupervisorHooks {
   }
 
   #coordinator(sector: number): Supervisor {
-    return this.#createSupervisor(this.#coordinators, sector, this.#leadSpecs);
+    return this.#getOrCreate(this.#coordinators, sector, this.#leadSpecs);
   }
 
-  #createSupervisor(
+  #getOrCreate(
     map: Map<number, Supervisor>,
     key: number,
     specs: readonly ChildSpec[],

@@ -34,7 +34,7 @@ function watched(): {
   const dog = new Watchdog(plan, { nowMs: () => nowMs }, LIMIT_MS, (hang) => hangs.push(hang));
   control[CONTROL_STATE] = ThreadState.RUNNING;
   const to = (ms: number): void => {
-    for (; nowMs + EVERY_MS <= ms; dog.look()) nowMs += EVERY_MS;
+    for (; nowMs + EVERY_MS <= ms; dog.check()) nowMs += EVERY_MS;
   };
   const suspend = (ms: number): void => {
     nowMs += ms;
@@ -102,7 +102,7 @@ function idle() {
       const asleep = control.slice();
       seen.nowMs += dog.nextIntervalMs();
       seen.looks++;
-      dog.look();
+      dog.check();
       if (answers && control.some((word, at) => word !== asleep[at])) control[CONTROL_CYCLES]++;
     }
   };

@@ -104,7 +104,7 @@ export class Watchdog {
   start(): void {
     this.#stopTicker = startTicker(
       () => this.nextIntervalMs(),
-      () => this.look(),
+      () => this.check(),
     );
   }
 
@@ -112,7 +112,7 @@ export class Watchdog {
     this.#stopTicker?.();
   }
 
-  /** Chooses the time until the next {@link look}, ms. Call it at most once between two looks. */
+  /** Chooses the time until the next {@link check}, ms. Call it at most once between two looks. */
   nextIntervalMs(): number {
     const isIdle = this.#clock.nowMs() - this.#activeMs >= IDLE_AFTER_MS;
     const idleMs = Math.max(this.#everyMs, Math.min(IDLE_LOOK_MS, this.#limitMs / 4));
@@ -122,7 +122,7 @@ export class Watchdog {
   }
 
   /** Checks all threads once. */
-  look(): void {
+  check(): void {
     const nowMs = this.#clock.nowMs();
     // A worker cannot make progress while the process is suspended. One interval still counts, so that a hang is
     // eventually found even if the main thread blocks repeatedly.

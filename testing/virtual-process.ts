@@ -157,7 +157,7 @@ export class VirtualProcess
       ...machine,
       plan,
       behaviors: (incarnation) => this.#load(incarnation),
-      listener: () => this.main.losses,
+      listener: () => this.main.workerSupervisor,
       onDeath() {},
     });
     const later: Scheduler = (delayMs, act) => time.later(delayMs, () => this.#onMain(act));
@@ -264,7 +264,7 @@ export class VirtualProcess
     await main.conflicts.open();
     if (!this.#isAlive) return;
     this.#adapterServices.open(mesh);
-    main.become("running");
+    main.setState("running");
     main.resumePending();
     this.#transition = undefined;
   }
@@ -357,7 +357,7 @@ export class VirtualProcess
   /** Refuses new work. */
   beginStop(): void {
     this.named?.beginStop();
-    this.main.become("stopping");
+    this.main.setState("stopping");
     this.main.guards.close();
     this.#devices?.hub.beginStop();
   }
@@ -376,7 +376,7 @@ export class VirtualProcess
     if (!this.#isAlive) return Promise.resolve();
     this.#isAlive = false;
     this.threads.halt();
-    this.main.become("stopped");
+    this.main.setState("stopped");
     haltMain(this.main);
     this.main.dispatcher.journal?.abandon();
     return this.#adapterServices.close();

@@ -117,7 +117,7 @@ test("after a pause, existing timers fire that much later, and timers scheduled 
         if (!before) wheel.schedule(due[key], target, key);
       expect(wheel.nextDueMs(startMs)).toBe(Number.POSITIVE_INFINITY);
       expect(wheel.advance(startMs + stoodMs)).toBe(0);
-      wheel.go(startMs + stoodMs, shift);
+      wheel.resume(startMs + stoodMs, shift);
       for (let nowMs = startMs + stoodMs; nowMs < startMs + 30_000; nowMs += 1)
         wheel.advance(nowMs);
       expect(firedAt.size).toBe(timers.length);

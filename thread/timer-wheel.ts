@@ -107,7 +107,7 @@ export class TimerWheel {
     return fired;
   }
 
-  /** Nothing fires from now on, until {@link go}; timers can still be scheduled and cancelled. */
+  /** Nothing fires from now on, until {@link resume}; timers can still be scheduled and cancelled. */
   stop(nowMs: number): void {
     this.#sinceStop ??= [];
     this.#stoppedMs = nowMs;
@@ -117,7 +117,7 @@ export class TimerWheel {
    * Resumes the wheel. With `shift`, timers from before the stop are postponed by its length. Timers scheduled
    * meanwhile, and all timers without `shift`, keep their time and fire at once if it has passed.
    */
-  go(nowMs: number, shift: boolean): void {
+  resume(nowMs: number, shift: boolean): void {
     const begun = this.#sinceStop;
     if (begun === undefined) return;
     this.#sinceStop = undefined;

@@ -52,7 +52,7 @@ export class Aborts {
   send(asker: number, target: number, sequence: number, createdMs: number): void {
     const { view } = this.#thread;
     const { freezeGate } = this.#hooks;
-    freezeGate.whenGoing(() => {
+    freezeGate.whenRunning(() => {
       if (this.#outbox.expireAsk(sequence)) return;
       const request: AbortRequest = { verb: "abort", sequence, createdMs };
       if (view.thread !== 0 && view.placement[target] === view.thread)

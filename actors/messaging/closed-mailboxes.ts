@@ -40,7 +40,7 @@ export class ClosedMailboxes implements TimerTarget {
   }
 
   /** Forwards a message to its agent's current host, behind those that already wait. */
-  passOn(entry: MessageEntry): void {
+  forward(entry: MessageEntry): void {
     const { overflow } = this.#parts;
     if (this.#leaving.length === 0 && !isOverflowed(entry) && this.#forwardSlot(entry)) return;
     const stays = isOverflowed(entry) || overflow.mayStay(entry);

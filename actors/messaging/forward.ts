@@ -64,7 +64,7 @@ function trailOf(
   slot: number,
 ): Uint8Array | undefined {
   const { view, plan } = thread;
-  const sent = deduplicator.notedOf(slot);
+  const sent = deduplicator.sentDigestsOf(slot);
   if (sent.length === 0) return undefined;
   const { custody } = view;
   const room = plan.maxPayloadBytes - custody.words[slot + SLOT_FRAME + FRAME_PAYLOAD];

@@ -248,7 +248,7 @@ export class Inbox implements LocalDelivery {
     const starts = isHere && state === NOT_STARTED && agent < view.topology.agents;
     if (cell === undefined && !starts) {
       // An agent that has moved is reached through main.
-      if (!isHere) this.closed.passOn(slot);
+      if (!isHere) this.closed.forward(slot);
       else if (this.#hooks.named?.route(slot) !== true)
         this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.UNKNOWN_ACTOR);
       return;

@@ -82,7 +82,7 @@ export class LoadShedder {
   }
 
   /** The {@link DeadLetterCode} that blocks messages from `source` to `target` now; −1 if none does. */
-  bars(kind: number, source: number, target: number, priority: number): number {
+  blockingCode(kind: number, source: number, target: number, priority: number): number {
     const { view, trust } = this.#thread;
     // Fast path: a single word that is 0 if no route was ever restricted.
     if (view.routes.isClear || kind === FrameKind.SIGNAL) return -1;
@@ -93,7 +93,7 @@ export class LoadShedder {
     return this.isBarred(source, target, priority) ? DeadLetterCode.CIRCUIT_OPEN : -1;
   }
 
-  /** Like {@link bars} for a message, but counts no refusal. */
+  /** Like {@link blockingCode} for a message, but counts no refusal. */
   isBarred(source: number, target: number, priority: number): boolean {
     const { routes, topology } = this.#thread.view;
     return (

@@ -93,7 +93,7 @@ export class Outbox implements TimerTarget {
   readonly #backlog: SendBacklog;
   readonly #deferred = new DeferredSends();
   #isFlushScheduled = false;
-  readonly #room: CapacityCache;
+  readonly #capacityCache: CapacityCache;
   readonly #admission: LoadShedder;
   readonly #marks: DeliveryMode;
   readonly #fast: FastSender;
@@ -129,8 +129,8 @@ export class Outbox implements TimerTarget {
     this.#marks = new DeliveryMode(thread, hooks, deduplicator);
     this.#frames = new FrameRouter(thread, hooks);
     this.#receipts = new PacedReceipts(thread, overflow);
-    this.#room = new CapacityCache(thread.plan.bounds, thread.view);
-    const [shedder, room] = [this.#admission, this.#room];
+    this.#capacityCache = new CapacityCache(thread.plan.bounds, thread.view);
+    const [shedder, room] = [this.#admission, this.#capacityCache];
     this.#fast = new FastSender({ thread, hooks, cells, spans, shedder, room });
     this.#outgoing = new OutgoingQueues({ thread, hooks, frames: this.#frames, room, overflow });
     this.#backlog = new SendBacklog(MAX_WAITING, MAX_WAITING_BYTES);
@@ -301,7 +301,7 @@ export class Outbox implements TimerTarget {
     const receipt = this.#marks.unsendable(this.#header, bare, cell);
     if (receipt !== undefined) return receipt;
     const length = this.#spans.enclose(this.#header, bare, cell);
-    const barred = this.#admission.bars(kind, source, target, priority);
+    const barred = this.#admission.blockingCode(kind, source, target, priority);
     if (cell?.extras?.sends !== undefined && this.#defers(cell, cell.extras.sends))
       return this.#defer(length, cell, cell.extras.sends, barred);
     if (barred >= 0) return this.#drop(length, barred, cell);
@@ -359,7 +359,8 @@ export class Outbox implements TimerTarget {
     if (!isTargetFull && !this.#outgoing.has(queueRow, priority)) return receipt;
     const rowIfBehind = (): number => {
       const row = mailboxRowOf(thread, target, nameHash);
-      const isFull = isTargetFull && !this.#room.has(row, FRAME_BYTES + payload, thread.nowMs | 0);
+      const isFull =
+        isTargetFull && !this.#capacityCache.has(row, FRAME_BYTES + payload, thread.nowMs | 0);
       return isFull || this.#outgoing.has(queueRow, priority) ? row : -1;
     };
     return this.#receipts.pace(receipt, cell, { key: this.#queue, rowIfBehind });
@@ -501,8 +502,8 @@ export class Outbox implements TimerTarget {
     const bytes = FRAME_BYTES + length;
     if (
       ahead === undefined
-        ? this.#room.has(row, bytes, nowMs | 0)
-        : this.#room.hasBehind(row, bytes, ahead)
+        ? this.#capacityCache.has(row, bytes, nowMs | 0)
+        : this.#capacityCache.hasBehind(row, bytes, ahead)
     )
       return undefined;
     // The calls that wait for a row in a sector are in no agent's mailbox, so no policy drops them.
@@ -674,7 +675,7 @@ export class Outbox implements TimerTarget {
     const { header, ahead, length } = entry;
     if (ahead === "writing") return "waiting";
     if (ahead === "rejected") return "done";
-    this.#takeUp(entry);
+    this.#restorePrepared(entry);
     if (ahead === "written") {
       if (!this.#place(length, true)) return "waiting";
       this.#marks.settle(entry, "sent");
@@ -696,7 +697,7 @@ export class Outbox implements TimerTarget {
     return "done";
   }
 
-  /** Dead-letters a waiting message after `#takeUp`, unless the journal has no space for it yet. */
+  /** Dead-letters a waiting message after `#restorePrepared`, unless the journal has no space for it yet. */
   #dropWaiting(entry: WaitingSend, code: number): RetryOutcome {
     const { deadLetters, journal } = this.#hooks;
     const { header, length, replaces } = entry;
@@ -718,7 +719,7 @@ export class Outbox implements TimerTarget {
   }
 
   /** Makes a waiting send the prepared one again. */
-  #takeUp(entry: WaitingSend): void {
+  #restorePrepared(entry: WaitingSend): void {
     this.#address(entry);
     this.#thread.codec.adopt(entry.bytes, entry.length);
   }
@@ -735,7 +736,7 @@ export class Outbox implements TimerTarget {
   }
 
   /** Releases the held messages in order, with their deadlines extended by `stoodMs`. */
-  letGo(stoodMs: number): void {
+  releaseHeld(stoodMs: number): void {
     this.#held = false;
     const outside = this.#thread.view.topology.orchestrator;
     for (const { header } of this.#backlog.entries) {
@@ -760,7 +761,7 @@ export class Outbox implements TimerTarget {
       const { ahead, turn, replaces, length } = entry;
       const isAhead = ahead === "writing" || ahead === "written";
       const isRepeated = turn?.key !== undefined && !turn.isOver;
-      this.#takeUp(entry);
+      this.#restorePrepared(entry);
       if (ahead !== "rejected" && replaces === undefined)
         deadLetters.deadLetterUnsent(
           this.#header,

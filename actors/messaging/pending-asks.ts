@@ -111,11 +111,11 @@ export class PendingAsks implements AskTable, TimerTarget {
     if (slot >= 0) this.#timeOut(slot, nowMs);
   }
 
-  #atEnd(slot: number, letGo: () => void): void {
+  #atEnd(slot: number, cleanup: () => void): void {
     const before = this.#cleanups.get(slot);
     this.#cleanups.set(slot, () => {
       before?.();
-      letGo();
+      cleanup();
     });
   }
 

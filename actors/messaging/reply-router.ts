@@ -214,7 +214,7 @@ export class ReplyRouter implements AskEnd {
     }
     const agent = ring.words[word + FRAME_SOURCE];
     const { freezeGate } = this.#hooks;
-    if (freezeGate.stands) freezeGate.whenGoing(() => this.#arrived(agent, id, type, value));
+    if (freezeGate.isFrozen) freezeGate.whenRunning(() => this.#arrived(agent, id, type, value));
     else this.#arrived(agent, id, type, value);
   }
 

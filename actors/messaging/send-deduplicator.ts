@@ -118,7 +118,7 @@ export class SendDeduplicator {
   }
 
   /** Digests of what the turn for the message in this slot had sent, if this thread sent any of it. */
-  notedOf(slot: number): readonly number[] {
+  sentDigestsOf(slot: number): readonly number[] {
     if (this.#left.size === 0) return [];
     const { custody } = this.#thread.view;
     const at = slot + SLOT_FRAME;

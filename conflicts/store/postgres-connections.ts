@@ -248,7 +248,7 @@ function pause(ms: number): Promise<void> {
 }
 
 /** For read-only access: rejects with MESH_STORE unless the tables exist in this program's version. */
-export async function mustBeReadable(link: PostgresConnections, shown: string): Promise<void> {
+export async function assertReadable(link: PostgresConnections, shown: string): Promise<void> {
   const version = await schemaVersion({
     query: async (text) => ({ rows: await link.read(text) }),
   });

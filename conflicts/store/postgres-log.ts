@@ -48,7 +48,7 @@ import {
   sizeOf,
   sumsOf,
 } from "./log-rows.ts";
-import { type LinkListener, mustBeReadable, PostgresConnections } from "./postgres-connections.ts";
+import { assertReadable, type LinkListener, PostgresConnections } from "./postgres-connections.ts";
 import { POSTGRES_DIALECT, SCHEMA_NAME } from "./postgres-schema.ts";
 import { SignedCheck } from "./signed-check.ts";
 import type { StorePlan } from "./store-plan.ts";
@@ -160,7 +160,7 @@ export class PostgresLog implements ConflictLog {
     const name = task.store.node ?? (task.dataDir && readName(task.dataDir)) ?? "";
     const log = new PostgresLog(task, name, true);
     try {
-      await mustBeReadable(log.#link, task.store.shown);
+      await assertReadable(log.#link, task.store.shown);
     } catch (error) {
       await log.close();
       throw error;

@@ -43,7 +43,7 @@ export interface NamedAdminParts {
   readonly status: StatusReader;
   incidentsOf(address: string): readonly Incident[];
   /** Throws while the mesh is frozen. */
-  mustGo(what: string): void;
+  assertNotFrozen(what: string): void;
 }
 
 /**
@@ -114,7 +114,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     const name = this.#nameAt(address);
     if (name === undefined) return this.#parts.rows.restart(address, options);
     const order = restartOrder(options);
-    this.#parts.mustGo("restart");
+    this.#parts.assertNotFrozen("restart");
     if (order.verb === "undo-restart") return this.#undo(name, order.restore);
     const names = await this.#selected(name);
     const restarted = await countOf(names, (each) => this.#restartRow(each));

@@ -560,7 +560,9 @@ export class ActionRunner implements Steps {
 
   /** Runs the next step of a turn that has waited, unless the incarnation has ended. */
   #resume(cell: AgentCell, end: TurnEnd, step: () => unknown): void {
-    this.#thread.freezeBarrier.whenGoing(() => end.settleWith(cell.alive ? step : () => undefined));
+    this.#thread.freezeBarrier.whenRunning(() =>
+      end.settleWith(cell.alive ? step : () => undefined),
+    );
   }
 
   #frameKind({ slot }: AgentCell): number {

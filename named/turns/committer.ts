@@ -266,7 +266,7 @@ export class Committer implements SnapshotListener {
   /** Whether a snapshot of `length` bytes, 0 for none, and the sends can be taken now. */
   #fits({ sends }: Transaction, length: number): boolean {
     const { journal, inbox, freezeBarrier } = this.#thread;
-    if (freezeBarrier.stands || !this.#fitsCustody(length)) return false;
+    if (freezeBarrier.isFrozen || !this.#fitsCustody(length)) return false;
     if (journal === undefined) return true;
     if (journal.fault !== undefined) return false;
     if (sends === undefined) return journal.hasRoom;

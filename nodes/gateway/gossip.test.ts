@@ -82,8 +82,8 @@ test("a node receives each item once, including those from before it joined", ()
 test("a node that returns after being declared lost resends its history without creating duplicates", () => {
   happened(one, "a");
   tell(one, two);
-  one.desk.gone("node.two 1");
-  two.desk.gone("node.one 1");
+  one.desk.onNodeGone("node.two 1");
+  two.desk.onNodeGone("node.one 1");
   expect(errorsAt(two)).toEqual(["a"]);
   happened(one, "b");
   tell(one, two, "node.one 1-1");
@@ -97,7 +97,7 @@ test("a live node is remembered however often other nodes join and leave", () =>
     const other = open(`other ${start}`);
     tell(other, two, `node.other ${start}`);
     tell(one, two);
-    two.desk.gone(`node.other ${start}`);
+    two.desk.onNodeGone(`node.other ${start}`);
   }
   expect(errorsAt(two)).toEqual(["a"]);
 });

@@ -174,7 +174,7 @@ export class Gossip {
     this.#shares.forget(oldest);
   }
 
-  gone(node: string): void {
+  onNodeGone(node: string): void {
     this.#cursor.delete(node);
     this.#counts.delete(node);
   }

@@ -107,7 +107,7 @@ export class InboundDurable {
   }
 
   /** Records that the message is on its way to this agent's thread. */
-  given([origin, sequence]: DurableName, agent: number): void {
+  markDispatched([origin, sequence]: DurableName, agent: number): void {
     this.#accepted.add(origin, sequence, sectorOf(this.#thread.view.topology, agent));
   }
 
@@ -135,7 +135,7 @@ export class InboundDurable {
     // If the journal has failed, do not wait: the sector starts anyway.
     this.#lanes.place(() => journal.voided(agent) || this.isFailing);
     this.#lanes.place(() => {
-      journal.brought(agent, unwritten);
+      journal.recordFinishedElsewhere(agent, unwritten);
       return unwritten.length === 0 || this.isFailing;
     });
     await this.written();
@@ -237,7 +237,7 @@ export class InboundDurable {
         }
         for (const [place, digest] of sent.entries()) journal.sent(name, place, digest);
         if (isHere) {
-          this.given(name, target);
+          this.markDispatched(name, target);
           this.#superseded(name);
         }
       }

@@ -79,7 +79,7 @@ export class MessageReturns {
     const sent = broughtSendsAt(custody, at);
     length = this.#frames.name(header, length, firstNameAt(custody, at), sent);
     if (!this.#frames.place(header, length)) return "full";
-    if (name !== null) this.#durable?.given(name, header.target);
+    if (name !== null) this.#durable?.markDispatched(name, header.target);
     // The agent's thread reports the completion. Main only forwards the message.
     custody.words[at + FRAME_TYPE] = type & ~(PROMISED << 16);
     return "home";

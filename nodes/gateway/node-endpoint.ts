@@ -111,7 +111,7 @@ export class NodeEndpoint {
       map.passes(sectorOf(this.topology, target), thread.nowMs);
     for (const guard of thread.trust?.guards ?? []) if (guard !== undefined) guard.passes = passes;
     for (let sector = 0; sector < this.topology.sectors; sector++) {
-      if (ports.from !== undefined) map.letPass(sector, thread.ports.clock.nowMs());
+      if (ports.from !== undefined) map.allowForwarding(sector, thread.ports.clock.nowMs());
       map.place(sector, false);
       map.placeLeads(sector, false);
     }
@@ -308,12 +308,12 @@ export class NodeEndpoint {
   }
 
   /** Drops all state for a node that is gone or has a new incarnation. */
-  gone(node: string): void {
-    this.gateway.gone(node);
-    this.gossip?.gone(node);
-    this.rpc.gone(node);
+  onNodeGone(node: string): void {
+    this.gateway.onNodeGone(node);
+    this.gossip?.onNodeGone(node);
+    this.rpc.onNodeGone(node);
     this.#offsets.delete(node);
-    this.operations.gone(node);
+    this.operations.onNodeGone(node);
     const { sectors } = this.topology;
     for (let sector = 0; sector < sectors; sector++) {
       const host = this.#map.hostOf(sector);

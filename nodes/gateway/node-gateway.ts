@@ -493,9 +493,9 @@ export class NodeGateway implements Gateway {
   }
 
   /** A node is gone. Drops its queues and reroutes the messages held for it, except calls that it may have run. */
-  gone(node: string): void {
+  onNodeGone(node: string): void {
     this.#queued.delete(node);
-    this.#pendingAcks.gone(node);
+    this.#pendingAcks.onNodeGone(node);
     this.#unsent.delete(node);
     for (const [, held] of [...this.#held]) {
       if (held.node !== node) continue;

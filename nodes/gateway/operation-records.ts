@@ -66,7 +66,7 @@ export class OperationRecords {
   }
 
   /** Whether another node has reported an operation with this id. */
-  had(messageId: string): boolean {
+  wasReported(messageId: string): boolean {
     return this.#ids.has(messageId);
   }
 

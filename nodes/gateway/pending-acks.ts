@@ -89,7 +89,7 @@ export class PendingAcks {
     return (this.#finished.get(node)?.length ?? 0) > 0;
   }
 
-  gone(node: string): void {
+  onNodeGone(node: string): void {
     this.#finished.delete(node);
     for (const [number, owed] of this.#entries) if (owed.node === node) this.#entries.take(number);
   }

@@ -316,7 +316,7 @@ export class RelayedOperations implements GatherRelay {
   }
 
   /** Records that a node or its link is lost. The node with the orchestrator role finds out which. */
-  gone(node: string): void {
+  onNodeGone(node: string): void {
     this.lost.add(node);
     evictOldest(this.lost, MAX_LOST);
   }
@@ -332,7 +332,7 @@ export class RelayedOperations implements GatherRelay {
       const nodeOf = this.#sent.get(gather.operation)?.nodeOf;
       if ((nodeOf?.get(sector) ?? HERE) === host) continue;
       nodeOf?.delete(sector);
-      this.#gathers.sendAgain(gather, share);
+      this.#gathers.resend(gather, share);
     }
   }
 
@@ -355,7 +355,7 @@ export class RelayedOperations implements GatherRelay {
         return true;
       case NodeKind.PROGRESS:
         if (this.#sent.get(message[1])?.nodeOf.get(message[2]) === node)
-          this.#gathers.onStanding(message[1], message[2], wordsOf(message[3]), message[4]);
+          this.#gathers.onRemoteProgress(message[1], message[2], wordsOf(message[3]), message[4]);
         return true;
       case NodeKind.UNTAKEN:
         this.#untaken(node, message[1], message[2]);
@@ -373,7 +373,7 @@ export class RelayedOperations implements GatherRelay {
         const share = sent?.gather.shares.get(sector);
         if (share === undefined || share.final || sent?.nodeOf.get(sector) !== node) continue;
         sent.nodeOf.delete(sector);
-        this.#gathers.sendAgain(sent.gather, share);
+        this.#gathers.resend(sent.gather, share);
       }
     };
     wheel.schedule(nowMs + AGAIN_MS, { onTimer: again }, 0);

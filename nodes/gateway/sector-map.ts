@@ -50,7 +50,7 @@ export class SectorMap {
   }
 
   /** Lets a sector's thread pass its agents' queued messages to main, under their original senders. */
-  letPass(sector: number, nowMs: number): void {
+  allowForwarding(sector: number, nowMs: number): void {
     this.#passingMs[sector] = nowMs + PASSING_MS;
   }
 

@@ -155,7 +155,7 @@ export class SectorMigration {
     await this.#quiet(sector, drainMs);
     const states = await this.lastStates(sector);
     await keep?.(states);
-    map.letPass(sector, this.#ports.thread.ports.clock.nowMs());
+    map.allowForwarding(sector, this.#ports.thread.ports.clock.nowMs());
     await this.#commandClusters(sector, "move-out", "none");
     rows.setLeaving(sector, false);
     // The sector has come back in the meantime.

@@ -46,7 +46,7 @@ export class LocalLease {
   }
 
   /** Makes the next renewal due as soon as possible. */
-  hurry(): void {
+  renewSoon(): void {
     this.#nextMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -74,6 +74,6 @@ export class LocalLease {
     this.#watchedUntilMs = Number.NEGATIVE_INFINITY;
     this.#validUntilMs = Number.NEGATIVE_INFINITY;
     this.#begun.clear();
-    this.hurry();
+    this.renewSoon();
   }
 }

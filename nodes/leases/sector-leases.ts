@@ -144,7 +144,7 @@ export class SectorLeases {
 
   /** Renews the lease at the next tick. */
   renewNow(): void {
-    this.#lease.hurry();
+    this.#lease.renewSoon();
   }
 
   /** Whether this node holds the lease, as far as it knows. */
@@ -241,7 +241,7 @@ export class SectorLeases {
     const changes = (this.#untrusted.get(node)?.changes ?? 0) + 1;
     if (seen === undefined) this.#untrusted.set(node, { revision, changes });
     else seen.revision = Math.max(seen.revision, revision);
-    if (node === this.name) this.#lease.hurry();
+    if (node === this.name) this.#lease.renewSoon();
   }
 
   /** Whether the bucket has node records that fail authentication. Those nodes may be gone. */
@@ -267,7 +267,7 @@ export class SectorLeases {
     }
     this.#untrusted.clear();
     this.#declared.clear();
-    this.#lease.hurry();
+    this.#lease.renewSoon();
   }
 
   /** Handles the result of a write. */
@@ -319,7 +319,7 @@ export class SectorLeases {
   /** Stops claiming leases, and hands over those that this node holds. */
   drain(): void {
     this.#draining = true;
-    this.#lease.hurry();
+    this.#lease.renewSoon();
   }
 
   /** The node's final write, which marks it dead. Call when it holds nothing. */
@@ -508,7 +508,7 @@ export class SectorLeases {
       this.validUntilMs === Number.NEGATIVE_INFINITY &&
       record.incarnation !== this.#incarnation
     ) {
-      this.#lease.hurry();
+      this.#lease.renewSoon();
       return;
     }
     this.#startNewIncarnation();

@@ -168,7 +168,7 @@ class Registration {
   /** Whether nodes on this NATS server renew their leases in that store. */
   #hearsWrites(store: SharedStoreKind): Promise<boolean> {
     const { nats, mesh } = this.#node;
-    return nats.hears(
+    return nats.hasTraffic(
       store === "postgres" ? `mesh30k.${mesh}.${WRITTEN}` : `$KV.${mesh}.>`,
       LISTEN_MS,
     );

@@ -117,7 +117,7 @@ export class JournalReplicator {
   }
 
   /** Whether replication has caught up, so that further writes are acknowledged only after they are copied. */
-  get isInStep(): boolean {
+  get isCaughtUp(): boolean {
     return this.#ports.tail.isAwaited;
   }
 
@@ -162,7 +162,7 @@ export class JournalReplicator {
   }
 
   /** The server has lost writes, possibly of this log or its seal. Rechecks and recopies even an idle journal. */
-  doubt(): void {
+  recheck(): void {
     this.#isDoubted = true;
     this.#hasLostData = true;
     void this.replicate();

@@ -121,13 +121,13 @@ export class LocalJournal {
    */
   get #awaitsLease(): boolean {
     const { leases, clock } = this.#ports;
-    if (!this.#hasPromised || this.#isClosed || this.copy.isInStep) return false;
+    if (!this.#hasPromised || this.#isClosed || this.copy.isCaughtUp) return false;
     return clock.nowMs() >= leases.watchedUntilMs;
   }
 
   /** Whether other nodes could recover everything that this node has acknowledged. */
   get isCopied(): boolean {
-    return this.copy.isInStep && !this.splitBrain.isOpen;
+    return this.copy.isCaughtUp && !this.splitBrain.isOpen;
   }
 
   /** See {@link LocalFinished.of}. */
@@ -164,7 +164,7 @@ export class LocalJournal {
    */
   onLeaseLost(): void {
     const { leases, tail } = this.#ports;
-    if (this.#sealing > 0 || this.#fenced.isPending || this.copy.isInStep) return;
+    if (this.#sealing > 0 || this.#fenced.isPending || this.copy.isCaughtUp) return;
     // A sector that stays here may have handled sends of the lost ones, which repeated turns would send again.
     if (leases.held > 0 || !this.#hasPromised || tail.copiedUpTo === undefined) return;
     this.#partWithoutSeal(tail.copiedUpTo);
@@ -179,7 +179,7 @@ export class LocalJournal {
     if (this.#awaitsLease) tail.copied(false);
     if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
     if (this.#isCopyPaused || !this.#register.has(this.copy.name)) void this.copy.replicate();
-    else if (this.copy.isInStep) {
+    else if (this.copy.isCaughtUp) {
       this.#hasPromised = true;
       this.#replaced = [];
       if (endpoint.gateway.durable?.isFailing !== true) this.#register.poll();
@@ -201,12 +201,12 @@ export class LocalJournal {
     const { tail, clock } = this.#ports;
     const endMs = clock.nowMs() + TIMEOUT_MS;
     const mustWait = (): boolean =>
-      this.#fenced.isPending || (!this.copy.isInStep && clock.nowMs() < endMs);
+      this.#fenced.isPending || (!this.copy.isCaughtUp && clock.nowMs() < endMs);
     while (holds() && mustWait()) await this.#wait();
     if (!holds()) return;
     this.#fenced.regained(sector);
     // Record that only this disk has the sector's writes.
-    if (!this.copy.isInStep) tail.copied(false);
+    if (!this.copy.isCaughtUp) tail.copied(false);
     this.#hasPromised = true;
     this.#hadAlone = [];
     this.#continuedElsewhere = [];
@@ -217,7 +217,7 @@ export class LocalJournal {
     const { orphans, endpoint } = this.#ports;
     const { orphan, offsetMs } = await orphans.open(log);
     const isWritten = await endpoint.inherit(orphan.messages, offsetMs);
-    while (isWritten && !this.copy.isInStep && !this.#isClosed) await this.#wait();
+    while (isWritten && !this.copy.isCaughtUp && !this.#isClosed) await this.#wait();
     return isWritten && !this.#isClosed;
   }
 
@@ -295,7 +295,7 @@ export class LocalJournal {
       log.error({}, "the journal was compacted while disconnected: lost sectors may miss messages");
     const sectors = [...new Set([...this.#hadAlone, ...this.#onDisk])];
     this.splitBrain.begin(fence.before, { at, posts: sectors }, fence.inboundIsResent);
-    this.splitBrain.had(this.#hadAlone);
+    this.splitBrain.queueSectors(this.#hadAlone);
     this.#fenced.lost(this.#hadAlone);
     this.#fenced.begin(fence);
     this.#hadAlone = [];

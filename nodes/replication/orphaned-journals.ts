@@ -67,7 +67,7 @@ export class OrphanedJournals {
   }
 
   /** Prefetches the log of a node that may be lost, so that a takeover only has to read the remainder. */
-  foresee(log: string): void {
+  prefetch(log: string): void {
     if (this.#opened.has(log) || this.#prefetched.has(log)) return;
     this.#prefetched.set(
       log,

@@ -129,7 +129,7 @@ export class SectorStates {
   /** The server has lost all its data, or its last writes. */
   onBucket(): void {
     this.#orphans.forgetAll();
-    this.#copy?.doubt();
+    this.#copy?.recheck();
     this.#republishHandoffs();
   }
 
@@ -214,7 +214,7 @@ export class SectorStates {
         !isCutMarker(states) &&
         silent.some((one) => one.name === host)
       )
-        this.#orphans.foresee(states);
+        this.#orphans.prefetch(states);
     }
   }
 

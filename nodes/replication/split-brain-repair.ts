@@ -69,7 +69,7 @@ export class SplitBrainRepair {
       new TextDecoder().decode(tail.files.read(NAME)),
     );
     this.#before = new OrphanedJournal(tail.filesUpTo(at));
-    this.had(sectors);
+    this.queueSectors(sectors);
   }
 
   /** Whether this node's disk may hold work that no other node knows about. */
@@ -110,7 +110,7 @@ export class SplitBrainRepair {
   }
 
   /** Queues for repair the sectors that the node held when it stopped. */
-  had(sectors: readonly number[]): void {
+  queueSectors(sectors: readonly number[]): void {
     const { endpoint, tail } = this.#ports;
     if (sectors.length === 0) return;
     const orphan = new OrphanedJournal(tail.files);

@@ -32,7 +32,7 @@ export class DistributedEvents {
   }
 
   /** Emits the events reported by another node. */
-  heard(node: string, events: readonly ForwardedEvent[]): void {
+  emitRemote(node: string, events: readonly ForwardedEvent[]): void {
     for (const each of events) {
       const [event, detail] = withNodeName(node, each);
       this.#others.emit(event, detail as never);

@@ -10,9 +10,9 @@ import type {
 import type { MeshFreezer } from "../../api/mesh/mesh-services.ts";
 import type { SharedConfig } from "../../api/mesh/node-api.ts";
 import { decodeCut, encodeCut } from "../../persistence/freeze/cut-codec.ts";
-import { frozenFile, mustBeFree, writeCut } from "../../persistence/freeze/cut-file.ts";
+import { assertReplaceable, frozenFile, writeCut } from "../../persistence/freeze/cut-file.ts";
 import { type CutPart, joinCuts } from "../../persistence/freeze/cut-join.ts";
-import { type Freezer, mustBeWhole, sentenceOf } from "../../persistence/freeze/freezer.ts";
+import { assertNoFrozenParts, type Freezer, sentenceOf } from "../../persistence/freeze/freezer.ts";
 import { thawedTogether } from "../../persistence/freeze/paused-parts.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
@@ -61,7 +61,7 @@ export class DistributedFreezer implements MeshFreezer {
       "freeze.settled": () => this.#settled(),
       "freeze.cut": () => this.#encode(),
       "freeze.piece": (piece) => this.#piece(piece),
-      "freeze.may-thaw": () => ports.freezer.mayThaw(),
+      "freeze.may-thaw": () => ports.freezer.assertCanThaw(),
       // Route again, because the sector may have moved to another node.
       "freeze.part": (scope, options) => this.freeze(scope, options),
       "freeze.thaw-part": (scope) => this.thaw(scope),
@@ -103,7 +103,7 @@ export class DistributedFreezer implements MeshFreezer {
     const { freezer, log } = this.#ports;
     if (frozen !== null && this.#pause === undefined) {
       // A previous thaw may still be in progress.
-      const result = this.#resuming.catch(() => {}).then(() => freezer.stand());
+      const result = this.#resuming.catch(() => {}).then(() => freezer.pause());
       this.#pause = { number: frozen, result };
       result.catch((error) => {
         // Retry on the next tick. A mesh that is still starting, for example, cannot pause yet.
@@ -141,8 +141,8 @@ export class DistributedFreezer implements MeshFreezer {
       const waitsMs = (options.timeoutMs ?? TIMEOUT_MS) + GRACE_MS;
       return await nodes.ask(host, "freeze.part", [scope, options], waitsMs);
     }
-    if (typeof options.file === "string") await mustBeFree(options.file);
-    if (this.isFrozen) freezer.mustGo("freeze");
+    if (typeof options.file === "string") await assertReplaceable(options.file);
+    if (this.isFrozen) freezer.assertNotFrozen("freeze");
     const timeoutMs = options.timeoutMs ?? TIMEOUT_MS;
     // Two concurrent freezes wait for the same pause.
     const { frozen } = await nodes.joined.updateConfig(({ number, frozen: by }) => ({
@@ -171,7 +171,7 @@ export class DistributedFreezer implements MeshFreezer {
       return await nodes.ask(host, "freeze.thaw-part", [scope], waitsMs);
     }
     if (nodes.joined.config.frozen === null) return this.#thawParts();
-    await this.#mayThaw();
+    await this.#assertCanThaw();
     // Also clears partial freezes in sectors that have no host yet.
     const all = { frozen: null, passing: null, paused: [] };
     return this.#resumeAll(await nodes.joined.updateConfig(() => all));
@@ -185,7 +185,7 @@ export class DistributedFreezer implements MeshFreezer {
       return { cut: this.#cut ?? (await this.#joined()), stoodMs: 0 };
     const replies = await this.#ports.nodes.askOthers("freeze.frozen", []);
     const remote = replies.flatMap(({ value = [] }) => value);
-    mustBeWhole([...freezer.frozen, ...remote]);
+    assertNoFrozenParts([...freezer.frozen, ...remote]);
     let isFirst = false;
     this.#liveSnapshots++;
     try {
@@ -217,7 +217,7 @@ export class DistributedFreezer implements MeshFreezer {
    * Rejects if the mesh had already resumed.
    */
   async #endLiveCut(frozen: number): Promise<number> {
-    const mayResume = await this.#mayThaw().then(
+    const mayResume = await this.#assertCanThaw().then(
       () => true,
       // Ignore silent nodes: one with a reason to stay frozen would have requested its own freeze.
       ({ code }) => code === "MESH_NODE_SILENT",
@@ -237,9 +237,9 @@ export class DistributedFreezer implements MeshFreezer {
   }
 
   /** Rejects if any live node has a reason to keep the mesh frozen. */
-  async #mayThaw(): Promise<void> {
+  async #assertCanThaw(): Promise<void> {
     const { freezer, nodes } = this.#ports;
-    freezer.mayThaw();
+    freezer.assertCanThaw();
     for (const { node: name, error } of await this.#ports.nodes.askOthers("freeze.may-thaw", []))
       if (error !== undefined && nodes.others.includes(name))
         throw new MeshError(error.code, `${name}: ${error.message}`);

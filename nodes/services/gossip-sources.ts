@@ -39,7 +39,7 @@ export function openGossip({ local, endpoint, events, clock, name, origin }: Gos
     letters: deadLetters,
     kpis: (since, max) => scores.changes(since, clock.nowMs(), max),
     events: events.recent,
-    heard: (node, remote) => events.heard(node, remote),
+    heard: (node, remote) => events.emitRemote(node, remote),
   });
   endpoint.gossip = gossip;
   return gossip;

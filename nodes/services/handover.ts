@@ -50,7 +50,7 @@ export class DistributedHandover implements SectorListener {
     const entry = this.#nodes.joined.config.seats?.find(
       ({ subject }) => subject === sectorAddress(sector),
     );
-    if (entry !== undefined) this.#local.scale.population.seat(sector, entry.seats);
+    if (entry !== undefined) this.#local.scale.population.setOccupiedSlots(sector, entry.seats);
   }
 
   onArrival(sector: number): void {
@@ -85,8 +85,10 @@ export class DistributedHandover implements SectorListener {
     return Array.from({ length: topology.sectors }, (_, sector) => sector)
       .filter((sector) => this.#endpoint.isHere(sector))
       .map((sector) => ({ sector, subject: sectorAddress(sector) }))
-      .filter(({ sector, subject }) => subjects.has(subject) || !population.isAsAtStart(sector))
-      .map(({ sector, subject }) => ({ subject, seats: population.seatsOf(sector) }));
+      .filter(
+        ({ sector, subject }) => subjects.has(subject) || !population.hasInitialAgents(sector),
+      )
+      .map(({ sector, subject }) => ({ subject, seats: population.occupiedSlotsOf(sector) }));
   }
 
   /** Merges the published entries of remote sectors with the current entries of local ones. */

@@ -45,7 +45,7 @@ export class DistributedOperations {
       "operations.of": (key) => records.of(key),
       "operations.known": (key, operation) =>
         records.known(key, operation, ports.clock.nowMs()) ?? null,
-      "operations.had": (messageId) => records.had(messageId),
+      "operations.had": (messageId) => records.wasReported(messageId),
     });
   }
 
@@ -115,7 +115,11 @@ export class DistributedOperations {
     const { gather, nowMs } = first.known;
     const shiftMs = first.node === HERE ? 0 : this.#ports.clock.nowMs() - nowMs;
     const threshold = isOpen ? 0 : 1;
-    unfinished.carryOn({ ...gather, threshold, operation: number, shares: [] }, shares, shiftMs);
+    unfinished.resumeOperation(
+      { ...gather, threshold, operation: number, shares: [] },
+      shares,
+      shiftMs,
+    );
   }
 
   /** The progress of each sector, and the hosts of the parts still running. */

@@ -12,6 +12,6 @@ test("a joined buffer is complete, and its memory is not shared until it is rele
     const parts = [Buffer.alloc((i * 31) % 700, i + 2), Buffer.alloc((i * 17) % 700, i + 3)];
     for (const [joined, expected] of open)
       assert.isTrue(Buffer.concat([...parts, expected]).equals(behind(parts, joined)), `${i}`);
-    if (i % 3 === 2) for (const [joined] of open.splice(0, 1 + (i % 5))) memory.takeBack(joined);
+    if (i % 3 === 2) for (const [joined] of open.splice(0, 1 + (i % 5))) memory.release(joined);
   }
 });

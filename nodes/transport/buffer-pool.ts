@@ -25,7 +25,7 @@ export class BufferPool {
   }
 
   /** Returns a result of {@link join} to the pool. It must no longer be in use. */
-  takeBack(joined: Uint8Array): void {
+  release(joined: Uint8Array): void {
     if (hasHeadroom(joined) && this.#spare.length < MAX_BUFFERS)
       this.#spare.push(new Uint8Array(joined.buffer));
   }

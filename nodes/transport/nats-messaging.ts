@@ -136,7 +136,7 @@ export class NatsMessaging implements Messaging {
   }
 
   /** Whether anything is published on a full subject within `timeout`, ms. */
-  hears(subject: string, timeout: number): Promise<boolean> {
+  hasTraffic(subject: string, timeout: number): Promise<boolean> {
     return new Promise((resolve) => {
       const callback = (error: Error | null): void => {
         subscription.unsubscribe();

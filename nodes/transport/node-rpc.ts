@@ -81,7 +81,7 @@ export class NodeRpc {
     else waiting.resolve(value && this.#codec.decodeBytes(value));
   }
 
-  gone(node: string): void {
+  onNodeGone(node: string): void {
     this.#waiting.rejectAll(silent(node, "is gone"), (waiting) => waiting.node === node);
   }
 

@@ -334,7 +334,7 @@ export class Gather {
   }
 
   /** Merges another node's progress on a part that was already running when this node took over the operation. */
-  stands(sector: number, maps: Int32Array, final: boolean): void {
+  mergeProgress(sector: number, maps: Int32Array, final: boolean): void {
     const share = this.shares.get(sector);
     if (share === undefined || share.final) return;
     this.#count(share, -1);

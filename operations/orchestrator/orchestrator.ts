@@ -303,7 +303,7 @@ export class Orchestrator {
    * Resumes an operation from a cut, with T and all other times shifted by `shiftMs`. No caller waits for the result;
    * it appears in `mesh.live`, the KPIs and the log.
    */
-  async carryOn(
+  async resumeOperation(
     carried: CutGather,
     shares: ReadonlyMap<number, SectorShare>,
     shiftMs: number,

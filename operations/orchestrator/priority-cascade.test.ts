@@ -11,7 +11,7 @@ const registry = createRegistry(new ArrayBuffer(registryBytes(2)), 2);
 registry.class.set((["CLASS_D_GPU", "CLASS_A_EDGE"] as const).map(impedanceClassIndex));
 const agents = Int32Array.of(0, 1);
 const score = (): void => {};
-const selector = { able: () => agents };
+const selector = { withCapabilities: () => agents };
 
 test("a class that has not started when its process ends keeps its timeout and quorum", async () => {
   const attempts: Attempt[] = [];

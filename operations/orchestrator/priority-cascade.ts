@@ -101,7 +101,7 @@ function classesFrom(from: number, { plan, settings, turn }: Attempt): CutClasse
 export function wholeAfter(
   attempt: Attempt,
   { at, hold, expiresMs, timeoutMs, quorum, select }: CutClasses,
-  selector: Pick<Selector, "able">,
+  selector: Pick<Selector, "withCapabilities">,
 ): Attempt {
   const { root: _, next: __, plan, settings, ...rest } = attempt;
   const selected = select ?? undefined;
@@ -110,7 +110,7 @@ export function wholeAfter(
     // Each phase gets its original time limit, not what was left of the running phase's.
     plan: { ...plan, at, hold, ttlMs: Number.POSITIVE_INFINITY },
     settings: { ...settings, select: selected, timeoutMs, quorum },
-    agents: selector.able(selected, plan.requiresCapabilities),
+    agents: selector.withCapabilities(selected, plan.requiresCapabilities),
     shut: new Int32Array(0),
     turn: { expiresMs: expiresMs ?? Number.POSITIVE_INFINITY },
   };

@@ -41,7 +41,7 @@ export class Resends {
   }
 
   /** Resends an operation's payload to `agent`, and to all other agents that have reported it corrupted so far. */
-  again(operation: number, agent: number, promised: string): Promise<Resend> {
+  resend(operation: number, agent: number, promised: string): Promise<Resend> {
     if (this.#attempts.has(operation)) return Promise.resolve({ kind: "damaged-again" });
     const out = this.#gathers.gatherOf(operation);
     const damaged = this.#damaged.get(operation) ?? (out && this.#remember(out));

@@ -239,7 +239,7 @@ export class ScatterGather {
   }
 
   /** For a cut: running operations that may still reach agents, and finished phases that others will follow. */
-  carried(): CutGather[] {
+  snapshot(): CutGather[] {
     const { view, codec } = this.#thread;
     const { words, bytes } = view.custody;
     const before = Array.from(this.#before.values(), ({ gather, about }) => {
@@ -313,7 +313,7 @@ export class ScatterGather {
   }
 
   /** Resends a sector's part to its current host, with the progress reported so far. */
-  sendAgain(gather: Gather, share: SectorShare): void {
+  resend(gather: Gather, share: SectorShare): void {
     if (!this.#gathers.has(gather.operation) || share.final) return;
     share.beginElsewhere();
     this.#waiting.push({ gather, share });
@@ -380,11 +380,11 @@ export class ScatterGather {
   }
 
   /** Handles the progress of a remote part that was already running when this node took over the operation. */
-  onStanding(operation: number, sector: number, maps: Int32Array, final: boolean): void {
+  onRemoteProgress(operation: number, sector: number, maps: Int32Array, final: boolean): void {
     const entry = this.#gathers.get(operation);
     if (entry === undefined) return;
     const { gather, listener } = entry;
-    gather.stands(sector, maps, final);
+    gather.mergeProgress(sector, maps, final);
     listener.onReport?.(gather);
     if (gather.complete) this.#reportedAll(gather);
   }

@@ -106,7 +106,7 @@ export class Selector {
   }
 
   /** Invalidates the cached list of all agents, after agents were added or removed. */
-  forgetEveryone(): void {
+  invalidateAllAgents(): void {
     this.#allAgents = undefined;
   }
 
@@ -124,7 +124,7 @@ export class Selector {
     selection: Selection,
     names: readonly string[],
   ): { readonly agents: Int32Array; readonly shut: Int32Array } {
-    const able = this.able(selection, names);
+    const able = this.withCapabilities(selection, names);
     const bits = this.bitsFor(selection, names);
     const isRoutable = (agent: number): boolean => this.isRoutable(agent, bits);
     const agents = this.#routes.isClear ? able : pickAgents(able, isRoutable);
@@ -156,7 +156,7 @@ export class Selector {
   }
 
   /** The selected agents that have all of these capabilities, whether or not they are routable. */
-  able(selection: Selection, names: readonly string[]): Int32Array {
+  withCapabilities(selection: Selection, names: readonly string[]): Int32Array {
     const [low, high] = this.#bitsOf(names);
     const { capabilitiesLow, capabilitiesHigh } = this.#registry;
     const agents = this.#agentsOf(selection);

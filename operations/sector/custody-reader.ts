@@ -44,7 +44,7 @@ export class CustodyReader {
   }
 
   /** Rereads a part; undefined if it has ended and its slot is free or reused. */
-  again(part: SectorOperation): SectorOperation | undefined {
+  reread(part: SectorOperation): SectorOperation | undefined {
     const { words, doubles } = this.#custody;
     const at = part.slot + SLOT_FRAME;
     const isSame =

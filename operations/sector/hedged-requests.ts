@@ -84,7 +84,7 @@ export class HedgedRequests implements TimerTarget {
         !this.#turnRunner.isBusy(agent) &&
         routes.isRoutable(agent) &&
         registry.class[agent] === registry.class[straggler] &&
-        part.suits(registry, agent)
+        part.hasRequiredCapabilities(registry, agent)
       )
         return peer;
     }

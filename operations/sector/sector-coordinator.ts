@@ -241,7 +241,11 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       if (!part.addresses(bit)) continue;
       const agent = firstAgent + bit;
       const isShut = (marks[agent] & SKIP_MARKS) !== 0 || presence[agent] === ABSENT;
-      if (isShut || isOver(state[agent]) || (requires && !part.suits(registry, agent))) {
+      if (
+        isShut ||
+        isOver(state[agent]) ||
+        (requires && !part.hasRequiredCapabilities(registry, agent))
+      ) {
         this.#take(part, bit);
         continue;
       }
@@ -275,7 +279,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (this.#recall(part, bit)) return;
     if (view.registry.presence[agent] !== ABSENT) this.#schedule(part, bit);
     else if (!this.#awaitDevice(part, bit, false)) {
-      part.waitNoMoreFor(bit);
+      part.stopWaitingFor(bit);
       this.#noteSkipped(part, bit);
     }
   }
@@ -305,7 +309,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     for (const bit of part.absent?.keys() ?? []) {
       if (this.devices?.mayKnow(part, part.firstAgent + bit) === true) continue;
       part.absent?.delete(bit);
-      part.waitNoMoreFor(bit);
+      part.stopWaitingFor(bit);
       part.row(bit, ROW_LEAD, ABSENT_LEAD);
       part.row(bit, ROW_CONFIDENCE, Number.NaN);
       this.#noteSkipped(part, bit);
@@ -317,7 +321,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const { view, nowMs, releases } = this.#thread;
     const { probes } = this.#hooks;
     const agent = part.firstAgent + bit;
-    if (!part.suits(view.registry, agent)) {
+    if (!part.hasRequiredCapabilities(view.registry, agent)) {
       part.standing++;
       this.#conflict(part, agent, {
         type: "CAPABILITY_MISMATCH",
@@ -335,7 +339,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // A device runs an urgent call alongside its other work.
     const maySkip = !hasReturned && !(part.priority === 3 && this.devices?.has(agent) === true);
     if (sendAtMs === Number.POSITIVE_INFINITY && maySkip) {
-      part.waitNoMoreFor(bit);
+      part.stopWaitingFor(bit);
       this.#noteSkipped(part, bit);
     } else if (sendAtMs <= nowMs || sendAtMs === Number.POSITIVE_INFINITY) {
       // The turns of a fleet take longer than its messages.
@@ -364,7 +368,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // The agents of a sector that has moved are stopped here and continue on its next node, so they are not skipped.
     if (isShut || (isOver(state) && !part.hasLeft)) this.#noteSkipped(part, bit);
     if (isShut || part.hasLeft || isOver(state) || !this.isOpen(part)) {
-      part.waitNoMoreFor(bit);
+      part.stopWaitingFor(bit);
       this.#settle(part);
       return;
     }
@@ -478,7 +482,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }
 
   /** Whether the operation is read-only, so that the agent's state need not be saved. */
-  onlyLooks(slot: number): boolean {
+  isReadOnly(slot: number): boolean {
     return this.#partOf(slot).has(OperationFlag.LOOKS);
   }
 
@@ -627,7 +631,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (part.closed) part.late = true;
     else if (part.isOverdue) part.leaveOut(bit);
     this.#outcomes.done(part, bit, trinary);
-    part.waitNoMoreFor(bit);
+    part.stopWaitingFor(bit);
   }
 
   /** The message could not be delivered to the agent, because its payload is corrupted or gone. */
@@ -760,7 +764,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       part.holding--;
       part.leaveOut(bit);
     } else {
-      part.waitNoMoreFor(bit);
+      part.stopWaitingFor(bit);
       this.#arrivalPlanner.gaveUp(part, bit, this.#thread.nowMs);
     }
     this.#settle(part);

@@ -212,7 +212,7 @@ export class SectorOperation {
   }
 
   /** Rechecks the required capabilities at the recipient: they may have changed since the orchestrator's check. */
-  suits({ capabilitiesLow, capabilitiesHigh }: Registry, agent: number): boolean {
+  hasRequiredCapabilities({ capabilitiesLow, capabilitiesHigh }: Registry, agent: number): boolean {
     return (
       (this.requiresLow & ~capabilitiesLow[agent]) === 0 &&
       (this.requiresHigh & ~capabilitiesHigh[agent]) === 0
@@ -256,7 +256,7 @@ export class SectorOperation {
   }
 
   /** Stops waiting for agent `bit`: its outcome has arrived, or never will. */
-  waitNoMoreFor(bit: number): void {
+  stopWaitingFor(bit: number): void {
     this.#waited[bit >>> 5] &= ~(1 << (bit & 31));
     this.open--;
   }

@@ -52,7 +52,7 @@ export class SelfReportedTiming {
   }
 
   /** Records what an agent measured of its remote system during a turn. */
-  turned(agent: number, times: OwnTimes): void {
+  recordTurn(agent: number, times: OwnTimes): void {
     if (!this.#isInflated(agent, times)) this.#counts(times, agent);
   }
 

@@ -95,7 +95,7 @@ export class Delegations {
   }
 
   /** Number of open tasks at an agent. */
-  outAt(agent: number): number {
+  openTasksOf(agent: number): number {
     return this.#openTaskCounts[agent];
   }
 
@@ -293,7 +293,7 @@ export class Delegations {
     const { forecasts, thread } = this.#ports;
     const { nowMs } = thread;
     const weight = forecasts.weightFor(agent, task);
-    const expectedMs = forecasts.leadMs(agent, HEDGE_AT, weight, nowMs, this.outAt(agent));
+    const expectedMs = forecasts.leadMs(agent, HEDGE_AT, weight, nowMs, this.openTasksOf(agent));
     return { agent, startedMs: nowMs, expectedMs, ask: 0, move };
   }
 
@@ -348,13 +348,13 @@ export class Delegations {
   ): Candidates {
     const { selector, thread } = this.#ports;
     const selection = to === "best_available" ? undefined : to;
-    const able = selector.able(selection, requiresCapabilities);
+    const able = selector.withCapabilities(selection, requiresCapabilities);
     const bits = selector.bitsFor(selection, requiresCapabilities);
     const tried = new Set<number>();
     const isFree = (agent: number): boolean =>
       !tried.has(agent) && selector.isRoutable(agent, bits);
     const { registry } = thread.view;
-    const isIdle = (agent: number): boolean => this.outAt(agent) === 0 && isFree(agent);
+    const isIdle = (agent: number): boolean => this.openTasksOf(agent) === 0 && isFree(agent);
     return {
       needs: bits,
       take: (suits = () => true) => {
@@ -378,7 +378,7 @@ export class Delegations {
   #finishMs(agent: number, task: unknown): number {
     const { forecasts, thread } = this.#ports;
     const weight = forecasts.weightFor(agent, task);
-    return forecasts.leadMs(agent, 0.5, weight, thread.nowMs, this.outAt(agent));
+    return forecasts.leadMs(agent, 0.5, weight, thread.nowMs, this.openTasksOf(agent));
   }
 
   /** Asks one agent; rejects with LacksCapability when it answers that it cannot do it. */
@@ -462,7 +462,9 @@ export class Delegations {
           // A stopping mesh lets the first attempt finish, and starts nothing new.
           if (!isRunning()) return;
           this.#now();
-          const rival = candidates.take((other) => this.outAt(other) < this.outAt(first.agent));
+          const rival = candidates.take(
+            (other) => this.openTasksOf(other) < this.openTasksOf(first.agent),
+          );
           if (rival < 0) lookAfter(2 * waitMs + 1);
           else start(rival);
         });

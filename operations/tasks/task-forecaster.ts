@@ -15,7 +15,7 @@ export interface OutlookPorts {
   readonly forecasts: Forecasts;
   readonly capabilities: CapabilityTable;
   /** Tasks in transit to an agent, which its registry row does not show yet. */
-  readonly outAt: (agent: number) => number;
+  readonly openTasksOf: (agent: number) => number;
 }
 
 /** The load of a group of agents, and the agent that would finish one more task first. */
@@ -51,15 +51,15 @@ export class TaskForecaster {
   }
 
   of(select: string | undefined, nowMs: number): ReturnType<Tasks["forecast"]> {
-    const { view, selector, forecasts, capabilities, outAt } = this.#ports;
+    const { view, selector, forecasts, capabilities, openTasksOf } = this.#ports;
     const { registry, routes } = view;
     const all = new Group();
     const groups = capabilities.names.map(() => new Group());
-    for (const agent of selector.able(select, [])) {
-      const queued = Math.max(outstandingWork(registry, agent), outAt(agent));
+    for (const agent of selector.withCapabilities(select, [])) {
+      const queued = Math.max(outstandingWork(registry, agent), openTasksOf(agent));
       const queuedMs = queued * registry.processingMs[agent];
       const isFree = reportedState(registry, agent) === ACTIVE && routes.isRoutable(agent);
-      const doneMs = isFree ? forecasts.leadMs(agent, 0.5, 1, nowMs, outAt(agent)) : Infinity;
+      const doneMs = isFree ? forecasts.leadMs(agent, 0.5, 1, nowMs, openTasksOf(agent)) : Infinity;
       all.add(queued, queuedMs);
       if (isFree) all.offer(agent, doneMs);
       for (let bit = 0; bit < groups.length; bit++) {
@@ -75,10 +75,10 @@ export class TaskForecaster {
   }
 
   #forecast(group: Group, nowMs: number): TaskForecast {
-    const { view, forecasts, outAt } = this.#ports;
+    const { view, forecasts, openTasksOf } = this.#ports;
     const { agents, available, queued, queuedMs, first, firstMs } = group;
     if (first < 0) return { agents, available, queued, queuedMs };
-    const p95Ms = forecasts.leadMs(first, 0.95, 1, nowMs, outAt(first));
+    const p95Ms = forecasts.leadMs(first, 0.95, 1, nowMs, openTasksOf(first));
     const agent = addressOf(view.topology, first);
     return { agents, available, queued, queuedMs, first: { agent, p50Ms: firstMs, p95Ms } };
   }

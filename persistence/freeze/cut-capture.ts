@@ -79,7 +79,7 @@ const PASSING: ReadonlySet<string> = new Set([
 ]);
 
 /** The part of a cut that exists only in main's heap. */
-export interface MainsShare {
+export interface MainState {
   readonly routes: readonly AvoidedRoute[];
   readonly gathers: readonly CutGather[];
   readonly guards: CutGuards;
@@ -93,7 +93,7 @@ export interface MainsShare {
 export function takeCut(
   plan: MeshPlan,
   view: ThreadView,
-  { routes, gathers, guards, deadLetters = [] }: MainsShare,
+  { routes, gathers, guards, deadLetters = [] }: MainState,
   takenMs: number,
 ): Cut {
   const snapshots: CutSnapshot[] = [];

@@ -19,7 +19,7 @@ export function frozenFile(dataDir: string, takenMs: number): string {
 }
 
 /** Throws CutError if the path holds anything other than a frozen mesh, since writing would destroy it. */
-export async function mustBeFree(path: string): Promise<void> {
+export async function assertReplaceable(path: string): Promise<void> {
   const found = await stat(path).catch(() => undefined);
   if (found === undefined || (found.isFile() && found.size === 0)) return;
   const isOurs = found.isFile() && isCut(await beginningOf(path));
@@ -42,7 +42,7 @@ async function beginningOf(path: string): Promise<Uint8Array> {
  * the whole cut. Returns the length in bytes.
  */
 export async function writeCut(path: string, cut: Cut): Promise<number> {
-  await mustBeFree(path);
+  await assertReplaceable(path);
   const folder = dirname(path);
   await makeFolder(folder);
   await sweep(folder);

@@ -54,12 +54,12 @@ export class FreezeBarrier implements FreezeGate {
     this.#resourceSnapshots = resourceSnapshots;
   }
 
-  get stands(): boolean {
+  get isFrozen(): boolean {
     return this.#number !== 0;
   }
 
   /** Applies main's command; true if this cycle is a frozen one. */
-  obey(): boolean {
+  applyCommand(): boolean {
     const command = Atomics.load(this.#thread.view.control, CONTROL_COMMAND);
     if (command === Command.FREEZE) {
       if (this.#number === 0) this.#stop();
@@ -69,12 +69,12 @@ export class FreezeBarrier implements FreezeGate {
     return false;
   }
 
-  /** True when {@link obey} would change something, or the lanes have something that can be taken. */
+  /** True when {@link applyCommand} would change something, or the lanes have something that can be taken. */
   get busy(): boolean {
     const { control, lanes } = this.#thread.view;
     const command = Atomics.load(control, CONTROL_COMMAND);
-    if ((command === Command.FREEZE) !== this.stands) return true;
-    return this.stands && !lanes.empty && !this.#hasUndrainedFrames;
+    if ((command === Command.FREEZE) !== this.isFrozen) return true;
+    return this.isFrozen && !lanes.empty && !this.#hasUndrainedFrames;
   }
 
   /** One frozen cycle: drains the lanes, and reports to main when they are quiet. */
@@ -100,7 +100,7 @@ export class FreezeBarrier implements FreezeGate {
   }
 
   /** Runs `continuation` now, or after the thaw if the thread is frozen. */
-  whenGoing(continuation: Continuation): void {
+  whenRunning(continuation: Continuation): void {
     if (this.#number === 0) continuation();
     else this.#waiting.push(continuation);
   }
@@ -121,13 +121,13 @@ export class FreezeBarrier implements FreezeGate {
     const { view, wheel, releases, nowMs } = this.#thread;
     const stoodMs = view.controlDoubles[CONTROL_STOOD_F64];
     this.#number = 0;
-    this.#resourceSnapshots.letGo();
+    this.#resourceSnapshots.releaseCopies();
     this.#shiftMessages(stoodMs);
     this.#shiftTurns(stoodMs);
-    wheel.go(nowMs, true);
+    wheel.resume(nowMs, true);
     // T is a wall-clock time, so releases are not postponed.
-    releases.go(nowMs, false);
-    this.#outbox.letGo(stoodMs);
+    releases.resume(nowMs, false);
+    this.#outbox.releaseHeld(stoodMs);
     Atomics.store(view.control, CONTROL_QUIET, 0);
     Atomics.store(view.control, CONTROL_FROZEN, 0);
     const waiting = this.#waiting;

@@ -33,8 +33,8 @@ import type { Scheduler } from "../../platform/scheduler.ts";
 import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import { type MainsShare, takeCut } from "./cut-capture.ts";
-import { frozenFile, mustBeFree, writeCut } from "./cut-file.ts";
+import { type MainState, takeCut } from "./cut-capture.ts";
+import { assertReplaceable, frozenFile, writeCut } from "./cut-file.ts";
 import { countStates } from "./cut-states.ts";
 import { PausedParts, thawedTogether } from "./paused-parts.ts";
 
@@ -54,13 +54,13 @@ export interface FreezerPorts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "cycle">;
   readonly outbox: Outbox;
-  readonly interventions: AdminActions;
+  readonly adminActions: AdminActions;
   /** Directory for persistent data; undefined when nothing is persisted. */
   readonly dataDir: string | undefined;
   readonly later: Scheduler;
-  readonly mainsShare: () => MainsShare;
+  readonly mainState: () => MainState;
   /** Throws while the whole mesh must stay frozen. */
-  readonly mayThaw: () => void;
+  readonly assertCanThaw: () => void;
   readonly state: () => MeshStatus["state"];
   readonly become: (state: "frozen" | "running") => void;
   readonly listeners: MeshListeners;
@@ -90,8 +90,8 @@ export class Freezer {
 
   constructor(ports: FreezerPorts) {
     this.#ports = ports;
-    const { thread, interventions } = ports;
-    this.parts = new PausedParts(thread.view, interventions, () => this.#now());
+    const { thread, adminActions } = ports;
+    this.parts = new PausedParts(thread.view, adminActions, () => this.#now());
   }
 
   /** What is frozen: the whole mesh first, then parts of it. */
@@ -111,7 +111,7 @@ export class Freezer {
   }
 
   /** Throws MESH_FROZEN while the whole mesh is paused. */
-  mustGo(what: string): void {
+  assertNotFrozen(what: string): void {
     const { sinceMs } = this.#frozen ?? {};
     if (sinceMs === undefined) return;
     const since = new Date(sinceMs).toISOString();
@@ -121,12 +121,12 @@ export class Freezer {
   async freeze(scope: string = ALL, options: FreezeOptions = {}): Promise<FreezeResult> {
     const timeoutMs = options.timeoutMs ?? PATIENCE_MS;
     if (!(timeoutMs >= 0)) throw new InvalidOptionError("timeoutMs", timeoutMs, "ms from 0 up");
-    if (typeof options.file === "string") await mustBeFree(options.file);
+    if (typeof options.file === "string") await assertReplaceable(options.file);
     // A mesh that is paused for a live cut can be frozen whole without resuming first.
     while (this.#liveSnapshot !== undefined && (scope !== ALL || this.#isGoing))
       await this.#waitOneTick();
     this.#assertNotBusy("freeze");
-    if (this.isFrozen) this.mustGo("freeze");
+    if (this.isFrozen) this.assertNotFrozen("freeze");
     // A part whose worker hangs must not keep the whole mesh from being frozen.
     return scope === ALL
       ? this.#exclusively(() => this.#freezeAll(options, timeoutMs))
@@ -137,9 +137,9 @@ export class Freezer {
    * Pauses this node as one of several. Messages from other nodes still enter its agents' custody, so the state is read
    * later, by {@link settledCut}.
    */
-  async stand(): Promise<FreezeResult> {
+  async pause(): Promise<FreezeResult> {
     this.#assertNotBusy("freeze");
-    if (this.isFrozen) this.mustGo("freeze");
+    if (this.isFrozen) this.assertNotFrozen("freeze");
     return this.#exclusively(async () => {
       const { barrierMs } = await this.#pauseWorkers(PATIENCE_MS);
       return { ...this.#markFrozen(), barrierMs, suspended: this.#countSuspended() };
@@ -152,7 +152,7 @@ export class Freezer {
     const { parts } = this;
     if (scope !== ALL)
       return this.#emitThawed(await parts.thaw(scope, PATIENCE_MS, this.#frozen !== undefined));
-    this.#ports.mayThaw();
+    this.#ports.assertCanThaw();
     const whole = this.#frozen;
     if (whole !== undefined)
       return this.#exclusively(() => {
@@ -173,8 +173,8 @@ export class Freezer {
   }
 
   /** Throws while the whole mesh must stay frozen. */
-  mayThaw(): void {
-    this.#ports.mayThaw();
+  assertCanThaw(): void {
+    this.#ports.assertCanThaw();
   }
 
   /** The cut of a paused mesh. Throws MESH_NOT_FROZEN if the mesh is running. */
@@ -229,7 +229,7 @@ export class Freezer {
     this.#assertRunning("cut");
     if (this.#frozen !== undefined)
       return { cut: await this.#withStored(this.#cutOfMemory()), stoodMs: 0 };
-    mustBeWhole(this.parts.list());
+    assertNoFrozenParts(this.parts.list());
     const passing = { isKept: false };
     this.#liveSnapshot = passing;
     let cut: Promise<Cut>;
@@ -256,7 +256,7 @@ export class Freezer {
     if (this.#frozen === undefined || this.#liveSnapshot?.isKept === true) return 0;
     try {
       this.#assertRunning("thaw");
-      this.#ports.mayThaw();
+      this.#ports.assertCanThaw();
     } catch {
       // The mesh is stopping, or a threat keeps it frozen.
       return 0;
@@ -379,7 +379,7 @@ export class Freezer {
     const { plan, view } = thread;
     // Read the sectors' pending reports, which are the only record of a finished part.
     while (!view.lanes.empty && hooks.cycle.drainLanes() > 0);
-    const cut = takeCut(plan, view, this.#ports.mainsShare(), sinceMs);
+    const cut = takeCut(plan, view, this.#ports.mainState(), sinceMs);
     checkCut(cut);
     return cut;
   }
@@ -400,7 +400,7 @@ export class Freezer {
     this.#isGoing = false;
     this.#frozen = undefined;
     thread.refreshClock();
-    outbox.letGo(stoodMs);
+    outbox.releaseHeld(stoodMs);
     thread.nudge();
     const thawMs = this.#now() - startMs;
     const result: ThawResult = { scope: ALL, agents: whole.agents, stoodMs, thawMs };
@@ -409,15 +409,15 @@ export class Freezer {
     return result;
   }
 
-  /** Waits until `isSo` is true of every worker; false on timeout. */
+  /** Waits until `predicate` is true of every worker; false on timeout. */
   async #waitForWorkers(
     timeoutMs: number,
-    isSo: (control: Int32Array, place: number) => boolean,
+    predicate: (control: Int32Array, place: number) => boolean,
   ): Promise<boolean> {
     const endMs = this.#now() + timeoutMs;
     const threads = this.#threads();
     for (;;) {
-      if (threads.every(({ control }, place) => isSo(control, place))) return true;
+      if (threads.every(({ control }, place) => predicate(control, place))) return true;
       if (this.#now() >= endMs) return false;
       await this.#waitOneTick();
     }
@@ -487,7 +487,7 @@ export class Freezer {
 }
 
 /** Throws MESH_FROZEN while a part is frozen separately, because resuming the whole mesh would resume it too. */
-export function mustBeWhole(frozen: readonly Frozen[]): void {
+export function assertNoFrozenParts(frozen: readonly Frozen[]): void {
   const part = frozen.find(({ scope }) => scope !== ALL);
   if (part === undefined) return;
   throw new MeshError(

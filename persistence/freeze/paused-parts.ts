@@ -26,9 +26,9 @@ export class PausedParts {
   readonly #now: () => number;
   readonly #parts = new Map<string, Part>();
 
-  constructor(view: ThreadView, interventions: AdminActions, now: () => number) {
+  constructor(view: ThreadView, adminActions: AdminActions, now: () => number) {
     this.#view = view;
-    this.#adminActions = interventions;
+    this.#adminActions = adminActions;
     this.#now = now;
   }
 

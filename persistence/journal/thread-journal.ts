@@ -355,7 +355,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   }
 
   /** Records messages that the sector finished on another node (origin, sequence, …), removing those that fit. */
-  brought(agent: number, names: number[]): void {
+  recordFinishedElsewhere(agent: number, names: number[]): void {
     this.#writeItems(EntryKind.BROUGHT, names, 2, true, agent);
     this.#thread.touch();
   }

@@ -129,7 +129,7 @@ export class ControlHandler {
       case "restart":
       case "restart-keeping-state":
       case "undo-restart":
-        return this.#restarts.carryOut(request);
+        return this.#restarts.execute(request);
       case "join":
         return this.#join(request.from, request.to);
       case "leave":

@@ -81,7 +81,7 @@ function statesOfTheLiving(
   const { topology } = dispatcher.view;
   const living = new Map<number, number>();
   for (const [agent, slot] of checkpoints) {
-    if (agent < topology.spawnBase || dispatcher.resourceSnapshots.brings(agent))
+    if (agent < topology.spawnBase || dispatcher.resourceSnapshots.willRestore(agent))
       living.set(agent, slot);
     else dispatcher.thread.giveBack(slot);
   }
@@ -99,7 +99,7 @@ function resetRows(dispatcher: Dispatcher): void {
     registry.waitsOn[row] = -1;
     const state = registry.state[row];
     if (state === NOT_STARTED || isOver(state)) continue;
-    if (row < topology.spawnBase || dispatcher.resourceSnapshots.brings(row)) {
+    if (row < topology.spawnBase || dispatcher.resourceSnapshots.willRestore(row)) {
       registry.state[row] = OFFLINE;
       continue;
     }
@@ -264,7 +264,7 @@ class OverflowedRedelivery {
     view.control[CONTROL_CYCLES]++;
     const slot = inbox.overflow.load(ref);
     if (slot === FULL) {
-      inbox.closed.passOn(ref);
+      inbox.closed.forward(ref);
       return;
     }
     const depth = registry.queueDepth[target];

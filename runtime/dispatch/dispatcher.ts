@@ -337,7 +337,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
     this.thread.clockStale = false;
     view.control[CONTROL_CYCLES]++;
     view.controlDoubles[CONTROL_SINCE_F64] = this.thread.nowMs;
-    if (this.freezeBarrier.obey()) {
+    if (this.freezeBarrier.applyCommand()) {
       stalls?.caughtUp(this.thread.nowMs);
       return this.freezeBarrier.cycle();
     }
@@ -406,7 +406,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
   /** True if a cycle would find work. Called after the thread announces that it will sleep, and before it does. */
   get busy(): boolean {
     if (this.freezeBarrier.busy) return true;
-    if (this.freezeBarrier.stands) return false;
+    if (this.freezeBarrier.isFrozen) return false;
     return (
       this.thread.needsCommit ||
       this.thread.runQueue.length > 0 ||

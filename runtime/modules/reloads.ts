@@ -34,7 +34,7 @@ export interface ReloadPorts {
   readonly failures: Failures;
   readonly onResult: (result: ReloadResult) => void;
   /** Throws while the mesh is frozen. */
-  readonly mustGo: (what: string) => void;
+  readonly assertNotFrozen: (what: string) => void;
 }
 
 /** Decides whether a new version stays. Takes the local failure, if any; resolves to a reason to roll back, if any. */
@@ -69,7 +69,7 @@ export class Reloads {
       throw new InvalidOptionError("windowMs", windowMs, `ms from 0 to ${MAX_WINDOW_MS}`);
     const places = this.placesOf(name);
     const turn = this.#last.then(async () => {
-      this.#ports.mustGo("reload");
+      this.#ports.assertNotFrozen("reload");
       const results: ReloadResult[] = [];
       for (const place of places) results.push(await this.#reload(place, windowMs, agree));
       return results;

@@ -30,7 +30,7 @@ export interface InterventionPorts extends Omit<HealPorts, "requests"> {
   readonly capabilities: CapabilityTable;
   readonly isHalted: () => boolean;
   /** Throws while the mesh is frozen. */
-  readonly mustGo: (what: string) => void;
+  readonly assertNotFrozen: (what: string) => void;
 }
 
 /** An operator's actions on individual actors and workers: inspect, restart, kill and heal. */
@@ -50,7 +50,7 @@ export class AdminActions {
   }
 
   async heal(target: string, options: HealOptions | undefined): Promise<HealResult> {
-    if (options?.dryRun !== true) this.#ports.mustGo("heal");
+    if (options?.dryRun !== true) this.#ports.assertNotFrozen("heal");
     return this.#healer.heal(target, options);
   }
 
@@ -75,7 +75,7 @@ export class AdminActions {
         state: { unavailable: `${kind}s are run by the mesh and keep no user state` },
       };
     if (isHalted()) return { ...base, state: { unavailable: "the mesh has stopped" } };
-    const reply = await this.look(index);
+    const reply = await this.requestReport(index);
     const worker = status.workerOf(index);
     return {
       ...base,
@@ -88,7 +88,7 @@ export class AdminActions {
   }
 
   /** The shard's report on an agent; undefined when it does not answer within `INSPECT_MS`. */
-  async look(index: number): Promise<InspectReply | undefined> {
+  async requestReport(index: number): Promise<InspectReply | undefined> {
     return (await this.request(index, { verb: "inspect" }, INSPECT_MS)) as InspectReply | undefined;
   }
 
@@ -103,9 +103,9 @@ export class AdminActions {
 
   /** See `Mesh.restart`. */
   async restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
-    const { thread, status, mustGo } = this.#ports;
+    const { thread, status, assertNotFrozen } = this.#ports;
     const order = restartOrder(options);
-    mustGo("restart");
+    assertNotFrozen("restart");
     const resetId = `reset-${Math.round(thread.ports.clock.nowMs()).toString(36)}-${++this.#restarts}`;
     let restarted = 0;
     let statesReset: number | undefined;
@@ -142,7 +142,7 @@ export class AdminActions {
   }
 
   async kill(target: string): Promise<void> {
-    const { thread, status, pool, mustGo } = this.#ports;
+    const { thread, status, pool, assertNotFrozen } = this.#ports;
     const worker = /^worker-(\d+)$/.exec(target);
     if (worker !== null) {
       const threadId = Number(worker[1]);
@@ -152,7 +152,7 @@ export class AdminActions {
       pool.kill(threadId, BY_OPERATOR);
       return;
     }
-    mustGo("kill");
+    assertNotFrozen("kill");
     const index = this.#holderOf(target) ?? resolve(thread, target);
     if (thread.view.registry.state[index] === VACANT_SLOT)
       throw new UnknownActorError(target, "an agent: this slot is vacant");

@@ -161,10 +161,10 @@ export class Healer {
     return Atomics.load(controlOf(this.#ports.thread.plan.memory.control, thread), CONTROL_STATE);
   }
 
-  async #waitUntil(isSo: () => boolean, withinMs: number): Promise<boolean> {
+  async #waitUntil(predicate: () => boolean, withinMs: number): Promise<boolean> {
     const { clock } = this.#ports.thread.ports;
     const endMs = clock.nowMs() + withinMs;
-    while (!isSo()) {
+    while (!predicate()) {
       if (clock.nowMs() > endMs) return false;
       await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
     }

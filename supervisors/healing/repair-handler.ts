@@ -94,7 +94,7 @@ export class RepairHandler {
       if ((plan.moduleOf?.[agent] ?? 0) !== module || isUp(state[agent])) continue;
       if (state[agent] === VACANT_SLOT) continue;
       (state[agent] === QUARANTINED ? treated.replaced : treated.restarted).push(agent - from);
-      this.#supervisionTree.forgive(agent);
+      this.#supervisionTree.clearFailures(agent);
       const expectedHash = view.registry.contextHash[agent];
       // The context that it loads or adopts now becomes the reference.
       this.#contextIntegrity.forget(agent);
@@ -104,7 +104,7 @@ export class RepairHandler {
       if (ready === undefined) inform();
       else starting.push(ready.then(inform));
     }
-    const broughtHome = this.#roles.bringHome(clusterOf(view.topology, from));
+    const broughtHome = this.#roles.restoreOwnLead(clusterOf(view.topology, from));
     await Promise.all(starting);
     return { ...treated, broughtHome };
   }

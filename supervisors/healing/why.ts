@@ -28,11 +28,11 @@ export class WhyReader {
   readonly #status: StatusReader;
   readonly #adminActions: AdminActions;
 
-  constructor(plan: MeshPlan, view: ThreadView, status: StatusReader, interventions: AdminActions) {
+  constructor(plan: MeshPlan, view: ThreadView, status: StatusReader, adminActions: AdminActions) {
     this.#plan = plan;
     this.#view = view;
     this.#status = status;
-    this.#adminActions = interventions;
+    this.#adminActions = adminActions;
   }
 
   /** Answers within two seconds, even if the worker hangs. Rejects with UnknownActorError for a non-agent address. */
@@ -42,7 +42,7 @@ export class WhyReader {
     const kind = index < 0 ? undefined : kindOf(topology, index);
     if (kind !== "agent" && kind !== "spawned")
       throw new UnknownActorError(address, "the address of an agent");
-    const reply = await this.#adminActions.look(index);
+    const reply = await this.#adminActions.requestReport(index);
     const current = this.#status.running(index);
     const thread = placement[index];
     const worker = this.#status.worker(thread);

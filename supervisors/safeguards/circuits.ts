@@ -168,7 +168,7 @@ export class MeshCircuits implements Circuits {
   }
 
   /** The breakers that are not closed, for a cut. */
-  carried(): readonly CutCircuit[] {
+  snapshot(): readonly CutCircuit[] {
     const nowMs = this.#nowMs();
     return this.list().map(({ target, state, reason = "", dueMs = nowMs }) => ({
       target,

@@ -164,7 +164,7 @@ export class MeshModes implements Modes {
   }
 
   /** Whether the mesh may start its own work at this priority. Other work waits for a better mode. */
-  letsBegin(priority: number): boolean {
+  allowsInternalWork(priority: number): boolean {
     const { halted, leastPriority, background } = this.limits;
     return !halted && priority >= leastPriority && (background || priority > 0);
   }

@@ -51,7 +51,7 @@ test("an operator's baseline survives a restart, and a corrupt file counts as no
   const at = { nowMs: 100 * DAY_MS };
   const first = begin(at);
   operate(first, at, 600, 4_000);
-  first.keepUsual(true);
+  first.saveBaseline(true);
   at.nowMs = 102 * DAY_MS;
   expect(() => operate(begin(at), at, 100, 10)).not.toThrow();
   const path = join(dataDir, "operators", "usual.json");

@@ -48,7 +48,7 @@ export class OperatorGuard {
   }
 
   /** Saves the operators' baseline; called periodically, and with `isLast` when the mesh stops. */
-  keepUsual(isLast = false): void {
+  saveBaseline(isLast = false): void {
     const { usual, nowMs } = this.#ports;
     usual?.write(() => this.#watch.usual, nowMs(), isLast);
   }
@@ -61,7 +61,7 @@ export class OperatorGuard {
    * The suspended operators and their threats, for a cut. Local operators are left out: the person who starts a mesh
    * from the cut is local too, and would never be able to lift the threat.
    */
-  carried(): CutGuards["suspended"] {
+  snapshot(): CutGuards["suspended"] {
     return [...this.#suspended].filter(([name]) => !this.#local.has(name));
   }
 
@@ -75,7 +75,7 @@ export class OperatorGuard {
   }
 
   /** Throws MESH_HELD while the mesh is frozen for a threat that has not been lifted. */
-  mayThaw(): void {
+  assertCanThaw(): void {
     const [id] = this.#holds;
     if (id === undefined) return;
     throw new MeshError(
@@ -93,11 +93,11 @@ export class OperatorGuard {
   act(act: OperatorAct): void {
     // Read-only commands and emergency freezes are always allowed.
     if (act.kind === "brake" || act.kind === "look") return;
-    this.mustBeTrusted(act.who.name);
+    this.assertNotSuspended(act.who.name);
     const alarm = this.#watch.act(act, this.#ports.nowMs());
     if (alarm === undefined) return;
     this.#answer(act.who, alarm, act.command);
-    if (alarm.freezes) this.mustBeTrusted(act.who.name);
+    if (alarm.freezes) this.assertNotSuspended(act.who.name);
   }
 
   sign(sign: OperatorSign): void {
@@ -117,7 +117,7 @@ export class OperatorGuard {
   }
 
   /** Throws MESH_SUSPENDED when the named operator is suspended. */
-  mustBeTrusted(name: string): void {
+  assertNotSuspended(name: string): void {
     const id = this.#suspended.get(name);
     if (id === undefined) return;
     throw new MeshError(

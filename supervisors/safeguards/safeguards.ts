@@ -73,12 +73,12 @@ export class Safeguards {
   }
 
   /** The safeguards in force, for a cut. */
-  carried(): CutGuards {
+  snapshot(): CutGuards {
     const { forced, mode } = this.modes.status();
     return {
-      circuits: this.circuits.carried(),
+      circuits: this.circuits.snapshot(),
       ...(forced && { mode }),
-      ...this.threats.carried(),
+      ...this.threats.snapshot(),
     };
   }
 
@@ -92,7 +92,7 @@ export class Safeguards {
   /** Classifies a shard's incident and checks it for signs of an attack. Returns the incident to list. */
   take(incident: ShardIncident): Incident {
     const listed = this.failures.take(incident);
-    this.threats.noticed(incident);
+    this.threats.checkIncident(incident);
     return listed;
   }
 

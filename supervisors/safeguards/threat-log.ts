@@ -66,7 +66,7 @@ export class ThreatLog {
     return undefined;
   }
 
-  openOnes(): readonly Threat[] {
+  openThreats(): readonly Threat[] {
     return [...this.#threats.values()].filter(({ state }) => state === "open");
   }
 

@@ -110,7 +110,7 @@ export class ThreatResponder implements Threats {
 
   status(): ThreatStatus {
     return {
-      open: this.#threatLog.openOnes().length,
+      open: this.#threatLog.openThreats().length,
       found: this.#threatLog.found,
       weightsLocked: this.#ports.thread.view.routes.areWeightsLocked,
       held: this.#operators.holds,
@@ -119,9 +119,11 @@ export class ThreatResponder implements Threats {
   }
 
   /** The open threats, for a cut. Floods are left out: they end on their own and do not apply to another process. */
-  carried(): Pick<CutGuards, "threats" | "suspended"> {
-    const threats = this.#threatLog.openOnes().filter(({ kind }) => kind !== "denial_of_service");
-    return { threats, suspended: this.#operators.carried() };
+  snapshot(): Pick<CutGuards, "threats" | "suspended"> {
+    const threats = this.#threatLog
+      .openThreats()
+      .filter(({ kind }) => kind !== "denial_of_service");
+    return { threats, suspended: this.#operators.snapshot() };
   }
 
   /** Restores the threats of a cut and reapplies their responses. */
@@ -219,8 +221,8 @@ export class ThreatResponder implements Threats {
   }
 
   /** Throws MESH_HELD while a threat keeps the mesh frozen. */
-  mayThaw(): void {
-    this.#operators.mayThaw();
+  assertCanThaw(): void {
+    this.#operators.assertCanThaw();
   }
 
   async lift(id: string, { by, reason }: LiftOptions): Promise<Threat> {
@@ -232,7 +234,7 @@ export class ThreatResponder implements Threats {
         "MESH_NO_PERSON",
         `${id}: expected the name of the person lifting it, got nothing`,
       );
-    this.#operators.mustBeTrusted(by);
+    this.#operators.assertNotSuspended(by);
     const closed = this.#threatLog.close(threat, {
       state: "lifted",
       liftedMs: this.#nowMs(),
@@ -246,7 +248,7 @@ export class ThreatResponder implements Threats {
   }
 
   /** Checks a shard's incident for Byzantine behavior. */
-  noticed({ class: failure, decision, subject, error }: ShardIncident): void {
+  checkIncident({ class: failure, decision, subject, error }: ShardIncident): void {
     const isStrong = decision === "quarantine";
     if (failure !== "BYZANTINE_BEHAVIOR" || !(isStrong || decision === "watch")) return;
     const evidence = `BYZANTINE_BEHAVIOR: ${error}`;
@@ -291,11 +293,11 @@ export class ThreatResponder implements Threats {
   tick(traffic: Traffic): void {
     this.#lookAtImpedance();
     this.#lookAtTraffic(traffic);
-    this.#operators.keepUsual();
+    this.#operators.saveBaseline();
   }
 
   close(): void {
-    this.#operators.keepUsual(true);
+    this.#operators.saveBaseline(true);
   }
 
   #nowMs(): number {

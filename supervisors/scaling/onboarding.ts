@@ -68,7 +68,7 @@ export class Onboarding {
     for (let waitedMs = 0; ; waitedMs += lookMs) {
       const mostMs = Math.min(timeoutMs, 2 * lastMs + PATIENCE * beats * heartbeatMs);
       const isWatching = waitedMs <= mostMs && probed + steadiness.over.size < agents.length;
-      if (isWatching) steadiness.look();
+      if (isWatching) steadiness.check();
       const fresh = steadiness.steady.slice(probed);
       probed += fresh.length;
       if (fresh.length > 0) lastMs = waitedMs;

@@ -135,7 +135,7 @@ export class Population {
   }
 
   /** Whether a sector has exactly its initial agents. */
-  isAsAtStart(sector: number): boolean {
+  hasInitialAgents(sector: number): boolean {
     const { topology } = this.#ports.view;
     const from = sector * topology.agentsPerSector;
     // Called once a second for each of a node's sectors.
@@ -145,7 +145,7 @@ export class Population {
   }
 
   /** The occupied slots of a sector, as a bitmap: see `SectorPopulation`. */
-  seatsOf(sector: number): string {
+  occupiedSlotsOf(sector: number): string {
     const places = this.#placesOf(sector);
     const bits = Buffer.alloc(Math.ceil(places.length / 8));
     for (const [i, agent] of places.entries())
@@ -154,7 +154,7 @@ export class Population {
   }
 
   /** Sets the occupied slots of a sector that is about to start here: see `SectorPopulation`. */
-  seat(sector: number, seats: string): void {
+  setOccupiedSlots(sector: number, seats: string): void {
     const { state } = this.#ports.view.registry;
     const bits = Buffer.from(seats, "base64url");
     for (const [i, agent] of this.#placesOf(sector).entries())
@@ -176,9 +176,10 @@ export class Population {
     this.#ports.routes.setMark(agent, 1, RouteMark.OUTSIDE, on);
   }
 
-  #count(isSo: (agent: number) => boolean): number {
+  #count(predicate: (agent: number) => boolean): number {
     let count = 0;
-    for (let agent = 0; agent < this.#ports.view.topology.agents; agent++) if (isSo(agent)) count++;
+    for (let agent = 0; agent < this.#ports.view.topology.agents; agent++)
+      if (predicate(agent)) count++;
     return count;
   }
 

@@ -45,7 +45,7 @@ export interface ScalingPorts {
   readonly requests: ControlSender;
   readonly later: Scheduler;
   /** Throws while the mesh is frozen. */
-  readonly mustGo: (what: string) => void;
+  readonly assertNotFrozen: (what: string) => void;
   readonly isFrozen: () => boolean;
   readonly isRunning: () => boolean;
   readonly inFlight: () => number;
@@ -200,7 +200,7 @@ export class Scaling implements Scale {
         `scale: only one scaling runs at a time, and ${other} is ${phase}: ${done} of ${total} agents`,
       );
     }
-    this.#ports.mustGo("scale");
+    this.#ports.assertNotFrozen("scale");
     this.#progress = { action, phase: "starting", done: 0, total: 0, conflicts: 0 };
     try {
       return await act((progress) => {

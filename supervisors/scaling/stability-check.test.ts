@@ -32,9 +32,9 @@ function steadyAfter(
   const steadiness = new StabilityCheck(registry, new ClassPeers(registry, peers), [0], 3);
   for (const [i, [score, flags]] of scores.entries()) {
     beat(score, flags);
-    steadiness.look();
+    steadiness.check();
     // A heartbeat is not counted twice.
-    steadiness.look();
+    steadiness.check();
     if (steadiness.steady.includes(0)) return i + 1;
   }
   return -1;
@@ -52,14 +52,14 @@ test("the count restarts when the score moves or the agent is slow or down", () 
 
   const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0], 2);
   beat(10);
-  steadiness.look();
+  steadiness.check();
   registry.state[0] = STARTING;
-  steadiness.look();
+  steadiness.check();
   beat(10);
-  steadiness.look();
+  steadiness.check();
   expect(steadiness.steady).toEqual([]);
   beat(10);
-  steadiness.look();
+  steadiness.check();
   expect(steadiness.steady).toEqual([0]);
 });
 
@@ -79,7 +79,7 @@ test("an agent that is clearly worse than its class is held back, with the reaso
   const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0], 1);
   for (let i = 0; i < 3; i++) {
     beat(900, FLAG_DEGRADED);
-    steadiness.look();
+    steadiness.check();
   }
   expect([...steadiness.over]).toEqual([[0, "is slow for its class"]]);
 });
@@ -88,7 +88,7 @@ test("an earlier heartbeat does not count, and the check does not wait for an ag
   beat(10);
   const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0, 1], 1);
   registry.state[1] = QUARANTINED;
-  steadiness.look();
+  steadiness.check();
   expect([...steadiness.over.keys()]).toEqual([1]);
   expect([...steadiness.undecided]).toEqual([[0, "was stable for 0 of 1 heartbeats"]]);
 });

@@ -68,7 +68,7 @@ export class StabilityCheck {
   }
 
   /** Checks all undecided agents. Call it more often than they send heartbeats. */
-  look(): void {
+  check(): void {
     const { state, lastHeartbeatMs } = this.#registry;
     for (const [agent, seen] of this.#seen) {
       if (isOver(state[agent])) {

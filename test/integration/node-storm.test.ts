@@ -37,8 +37,8 @@ test("detects a node that discards the messages it has sent", async () => {
   const forgetful: NodeStormOptions["sabotage"] = ({ mainServices }) => {
     const { nodes } = mainServices;
     if (nodes === undefined) return;
-    const gone = nodes.gone.bind(nodes);
-    nodes.gone = (node) => {
+    const gone = nodes.onNodeGone.bind(nodes);
+    nodes.onNodeGone = (node) => {
       gone(node);
       nodes.next = () => [];
     };

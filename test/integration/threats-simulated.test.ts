@@ -129,8 +129,8 @@ test("a sector with three compromised clusters is cut off within 5 s, and gets a
   const places = { sectors: 4, clustersPerSector: 5, agentsPerCluster: 10, spawnCapacity: 0 };
   const cutOff = async (mesh: MeshInUse): Promise<void> => {
     const { mainServices, inflict } = mesh;
-    const { guards, ingress, dispatcher, interventions } = mainServices;
-    const { roles } = interventions;
+    const { guards, ingress, dispatcher, adminActions } = mainServices;
+    const { roles } = adminActions;
     const { topology } = dispatcher.view;
     const sector = 2;
     const first = sector * topology.agentsPerSector;

@@ -222,7 +222,7 @@ function dispatcherOf(parts: Parts): Module {
   dispatcher.outbox = {
     retry: () => 0,
     hold() {},
-    letGo() {},
+    releaseHeld() {},
     adopt() {},
     posts: { sendResponses() {} },
   };
@@ -237,7 +237,7 @@ function dispatcherOf(parts: Parts): Module {
     forget() {},
     isOpen: () => false,
   };
-  thread.wheel = { stop: () => {}, go: () => {} };
+  thread.wheel = { stop: () => {}, resume: () => {} };
   thread.releases = thread.wheel;
   thread.runQueue = { length: 0 };
   dispatcher.sectorCoordinator = { hasGateUpdates: false };
@@ -260,7 +260,12 @@ function dispatcherOf(parts: Parts): Module {
   dispatcher.lifecycle = { holdForRestore: () => false };
   dispatcher.inbox = new code.Inbox(dispatcher);
   // Its one agent has neither timers nor children.
-  dispatcher.resourceSnapshots = { adopt() {}, brings: () => false, keep() {}, letGo() {} };
+  dispatcher.resourceSnapshots = {
+    adopt() {},
+    willRestore: () => false,
+    keep() {},
+    releaseCopies() {},
+  };
   dispatcher.freezeBarrier = new code.FreezeBarrier(
     thread,
     hooks,
@@ -332,7 +337,7 @@ function worker(parts: Parts): Role {
         code.CONTROL_CYCLES,
         parts.stepper.read(view.control, code.CONTROL_CYCLES) + 1,
       );
-      if (freezeBarrier.obey()) return freezeBarrier.cycle() ? 1 : 3;
+      if (freezeBarrier.applyCommand()) return freezeBarrier.cycle() ? 1 : 3;
       dispatcher.drainLanes();
       if (queue.length > 0) return 2;
       return thread._touched ? 4 : 3;

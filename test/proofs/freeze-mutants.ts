@@ -29,8 +29,8 @@ export const freezeMutants: readonly Mutant[] = [
     edits: [
       {
         file: FILE,
-        from: "if ((command === Command.FREEZE) !== this.stands)\n            return true;",
-        to: "if (command === Command.FREEZE && !this.stands) return true;",
+        from: "if ((command === Command.FREEZE) !== this.isFrozen)\n            return true;",
+        to: "if (command === Command.FREEZE && !this.isFrozen) return true;",
       },
     ],
   },
@@ -40,7 +40,7 @@ export const freezeMutants: readonly Mutant[] = [
     edits: [
       {
         file: FILE,
-        from: "if ((command === Command.FREEZE) !== this.stands)\n            return true;",
+        from: "if ((command === Command.FREEZE) !== this.isFrozen)\n            return true;",
         to: "",
       },
     ],

@@ -145,7 +145,7 @@ describe("the copy of a journal", () => {
     write(1, "one ");
     await pass(10);
     server.forget();
-    copy.doubt();
+    copy.recheck();
     await pass(20);
     assert.deepEqual([textOf("j"), events], ["one ", ["vanished at 4"]]);
   });
@@ -155,11 +155,11 @@ describe("the copy of a journal", () => {
     write(1, "one ");
     await pass(10);
     line.reconnect();
-    for (let i = 0; i < 100 && !copy.isInStep; i++) {
+    for (let i = 0; i < 100 && !copy.isCaughtUp; i++) {
       if (isCopied(control)) write(1, "more ");
       await pass(0.5);
     }
-    assert.isTrue(copy.isInStep);
+    assert.isTrue(copy.isCaughtUp);
   });
 
   test("is deleted completely at the end, even while an entry is in flight", async () => {
@@ -216,7 +216,7 @@ describe("the copy of a journal", () => {
     next.replicate();
     await pass(10);
     assert.equal(server.logs.get("j")?.length, entries);
-    assert.isTrue(next.isInStep);
+    assert.isTrue(next.isCaughtUp);
   });
 });
 
@@ -241,8 +241,8 @@ test("a suspected node's log is prefetched, so only newer entries are read later
   };
   for (const sequence of [1, 2, 3]) grow(sequence);
   const orphans = orphansOf();
-  orphans.foresee("ill");
-  orphans.foresee("ill");
+  orphans.prefetch("ill");
+  orphans.prefetch("ill");
   await pass(20);
   grow(4);
   const opened = orphans.open("ill");
@@ -286,7 +286,7 @@ test("a dead node's log is scanned before it is sealed, and not again", async ()
   const part = { segment: 1, offset: 0, bytes: desk.files.read(segmentName(1)) };
   server.append("dead", encodeRecord(codec, { kind: "part", madeMs: 0, part }), undefined);
   const orphans = orphansOf();
-  orphans.foresee("dead");
+  orphans.prefetch("dead");
   await pass(20);
   // A second scan would find nothing.
   const empty = { ...part, bytes: new Uint8Array() };

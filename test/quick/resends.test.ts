@@ -54,7 +54,7 @@ async function resolve({ threads, resends }: Sent, place: number): Promise<Findi
     },
     ports: {
       resend: (operation: number, index: number, promised: string) =>
-        resends.again(operation, index, promised),
+        resends.resend(operation, index, promised),
     },
     agent,
     source: -1,
@@ -99,7 +99,7 @@ test("a payload that is corrupted again is not sent a third time", async () => {
   const sent = await damagedOperation(seen);
   const { threads, resends, gather } = sent;
   const { agent, news } = threads.conflicts[0];
-  const again = resends.again(gather.operation, agent, String(news.detail.expected));
+  const again = resends.resend(gather.operation, agent, String(news.detail.expected));
   const second = threads.gathers.gatherOf(gather.operation + 1) as Gather;
   damage(threads, second);
   threads.settle();
@@ -116,6 +116,6 @@ test("an expired or unknown operation goes to human review", async () => {
   sent.threads.clock.nowMs += 300;
   expect((await resolve(sent, 0)).outcome).toMatch(/too late to be resent/);
   const { resends } = sent;
-  expect(await resends.again(12_345, 0, "00")).toEqual({ kind: "forgotten" });
+  expect(await resends.resend(12_345, 0, "00")).toEqual({ kind: "forgotten" });
   expect(seen).toEqual([]);
 });

@@ -102,7 +102,7 @@ class HealthyMesh {
 
   #watch(): void {
     const { mainServices, plan, later } = this.#mesh;
-    const { listeners, losses } = mainServices;
+    const { listeners, workerSupervisor } = mainServices;
     listeners.on("circuit", ({ targetId, reason }) =>
       this.#accuse(`circuit ${targetId}: ${reason}`),
     );
@@ -110,10 +110,10 @@ class HealthyMesh {
     listeners.on("threat", ({ kind }) => this.#accuse(`threat ${kind}`));
     listeners.on("incident", ({ subject, error }) => this.#accuse(`${subject}: ${error}`));
     const watchdog = new Watchdog(plan, this.#world.time, WATCHDOG_MS, (hang) =>
-      losses.onHang(hang),
+      workerSupervisor.onHang(hang),
     );
     const look = (): void => {
-      watchdog.look();
+      watchdog.check();
       later(WATCHDOG_EVERY_MS, look);
     };
     look();

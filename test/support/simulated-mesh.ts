@@ -83,7 +83,7 @@ export class SimulatedMesh {
       behaviors: [behavior],
       chance: new SeededRandom(seed, `threads ${number}`),
       log: SILENT,
-      listener: () => this.mainServices.losses,
+      listener: () => this.mainServices.workerSupervisor,
       onDeath() {},
     });
     this.mainServices = new MainServices({
@@ -128,7 +128,7 @@ export class SimulatedMesh {
     this.journal?.begin(this.mainServices.dispatcher, (act) => this.inside(act));
     await this.threads.start(this.mainServices.dispatcher);
     await this.mainServices.conflicts.open();
-    this.mainServices.become("running");
+    this.mainServices.setState("running");
   }
 
   /** Starts the once-a-second housekeeping. */
