@@ -163,8 +163,10 @@ export {
 } from "./api/named/llm-tools.ts";
 export type * from "./api/named/mqtt.ts";
 export type {
+  ActionActivity,
   ActionOutline,
   AgentDetails,
+  KindActivity,
   KindCounts,
   KindOutline,
   NamedAgents,
