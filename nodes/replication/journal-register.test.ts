@@ -14,7 +14,7 @@ let inherited: string[];
 
 beforeEach(() => {
   writes = 0;
-  const bus = { connected: true, write: async () => ({ ok: true, revision: ++writes }) };
+  const bus = { isStoreUp: true, write: async () => ({ ok: true, revision: ++writes }) };
   const nothing = async (): Promise<void> => {};
   config = new SharedConfigStore(bus as unknown as NodeBus, nothing, nothing);
   alive = new Set(["a", "b", "c"]);

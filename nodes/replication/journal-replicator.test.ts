@@ -36,7 +36,7 @@ beforeEach(() => {
   const asked = new Promise<LogEntry | undefined>((resolve) => {
     last = resolve;
   });
-  const bus = { connected: true, maxBytes: 1_024, last: () => asked };
+  const bus = { isStoreUp: true, maxBytes: 1_024, last: () => asked };
   copy = new JournalReplicator({
     bus: bus as unknown as NodeBus,
     tail: tail as unknown as JournalTail,

@@ -11,7 +11,7 @@ class Bucket {
   readonly books: SharedConfigStore[] = [];
   #config: SharedConfig | undefined;
   #revision = 0;
-  connected = true;
+  isStoreUp = true;
   /** This many writes get no reply, and only the last of them is stored. */
   electing = 0;
 
@@ -95,7 +95,7 @@ test("config that the server lost is rewritten, and an older version is ignored"
 
 test("while no server responds, the config is unchanged and the caller gets an error", async () => {
   const one = open();
-  bucket.connected = false;
+  bucket.isStoreUp = false;
   await expect(one.change(() => ({ mode: "EMERGENCY" }))).rejects.toThrow(/no NATS server answers/);
   expect([one.current.mode, obeyed]).toEqual(["FULL", [[]]]);
 });
