@@ -51,8 +51,8 @@ let obeyed: number[][];
 
 function open(): SharedConfigStore {
   const place = obeyed.push([]) - 1;
-  const bus = Object.defineProperty({ ...bucket.bus }, "connected", {
-    get: () => bucket.connected,
+  const bus = Object.defineProperty({ ...bucket.bus }, "isStoreUp", {
+    get: () => bucket.isStoreUp,
   }) as unknown as NodeBus;
   const wait = async (): Promise<void> => bucket.tell();
   const book = new SharedConfigStore(bus, wait, ({ number }) => obeyed[place].push(number));
