@@ -5,7 +5,6 @@ import { readFileSync, rmSync } from "node:fs";
 import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
-import { constantFields } from "./constant-fields.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
@@ -115,7 +114,7 @@ async function bundleDoors(entries, groups) {
     platform: "node",
     external: PACKAGES,
     transform: { target: "node20", inject: REAL_TIMERS },
-    plugins: [ownAddress, constantFields(root)],
+    plugins: [ownAddress],
     checks: { ineffectiveDynamicImport: false },
     output: {
       dir: "dist",
