@@ -147,7 +147,7 @@ describe("the image", () => {
 
   test("has every package that a mesh-30k option needs, at the version tested here", () => {
     const { devDependencies, peerDependencies } = JSON.parse(read("package.json"));
-    const added = all.flatMap(({ rest }) => [...rest.matchAll(/(@[\w-]+\/[\w-]+)@([\d.]+)/g)]);
+    const added = all.flatMap(({ rest }) => [...rest.matchAll(/((?:@[\w-]+\/)?[\w-]+)@([\d.]+)/g)]);
     for (const [, name, version] of added) assert.equal(version, devDependencies[name], name);
     // Users who want telemetry install the SDK themselves.
     const needed = Object.keys(peerDependencies).filter((name) => !/^@opentelemetry/.test(name));
