@@ -16,7 +16,7 @@ const KINDS = fileURLToPath(new URL("../agents/group-kinds.mjs", import.meta.url
 const KEYS = Array.from({ length: 16 }, (_, i) => `k${i}`);
 const PATIENT = { timeout: 60_000 };
 
-async function twoNodes(leaseMs) {
+async function twoNodes(leaseMs, sharedStore = "postgres") {
   const postgres = await PostgresServer.start({ durable: false });
   onTestFinished(() => postgres.stop());
   const nats = await NatsServer.start();
@@ -26,12 +26,12 @@ async function twoNodes(leaseMs) {
   const store = `${postgres.url()}?password=${encodeURIComponent(OWNER_PASSWORD)}`;
   const flags =
     "--no-repl --no-http --max-active 64 --workers 1 --data b --node b --nodes 2 " +
-    `--lease ${leaseMs}ms --join ${nats.url} --join-secret ${secret} --store ${store}`;
+    `--shared-store ${sharedStore} --lease ${leaseMs}ms --join ${nats.url} --join-secret ${secret} --store ${store}`;
   const b = new Program(root, ["start", "--kinds", KINDS, ...flags.split(" ")]);
   onTestFinished(() => b.child.kill("SIGKILL") && b.ended);
   const a = await createMesh({
     ...{ kinds: KINDS, maxActive: 64, workers: 1, log: "silent", dataDir: join(root, "a"), store },
-    nodes: { join: nats.url, name: "a", secret, expected: 2, leaseMs: 15_000 },
+    nodes: { join: nats.url, name: "a", secret, expected: 2, leaseMs: 15_000, sharedStore },
   });
   onTestFinished(() => a.stop());
   await b.says(/mesh ready/);
@@ -50,7 +50,8 @@ async function twoNodes(leaseMs) {
 }
 
 test("commands reach another node's agents, a fork has them all, and a store outage loses nothing", async () => {
-  const { a, postgres, keysOn, each, flashes, command } = await twoNodes(15_000);
+  // Only on JetStream do calls commit while the database is down.
+  const { a, postgres, keysOn, each, flashes, command } = await twoNodes(15_000, "jetstream");
   const [lamp, spark] = ["lamp", "spark"].map((kind) => `${kind}:${keysOn("a", kind)[0]}`);
   expect(await command(`inspect ${lamp}`)).toMatch(/on a\/worker-1.*flashes: 1/s);
   expect(await command(`why ${lamp}`)).toMatch(/active, on a\/worker-1/);

@@ -1,6 +1,8 @@
-import { afterAll, beforeAll, expect } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
+import { openJetStream } from "../../nodes/jetstream/jetstream-store.ts";
 import { openBus } from "../../nodes/open-bus.ts";
+import { openMessaging } from "../../nodes/transport/nats-messaging.ts";
 import type { NodeBus } from "../../nodes/transport/node-bus.ts";
 import { testWith } from "../support/programs.ts";
 
@@ -48,10 +50,14 @@ test("a malformed message is ignored, and the next one is received", async () =>
 });
 
 test("a read does not hang when the end of the log is lost meanwhile", async () => {
-  for (const text of ["one", "two"]) await bus.append("log", Buffer.from(text), undefined);
-  const entries = await bus.entries("log");
+  const options = { join: server.url };
+  const nats = await openMessaging(options, "mesh", log);
+  onTestFinished(() => nats.close());
+  const store = await openJetStream(nats, options, "mesh", log);
+  for (const text of ["one", "two"]) await store.append("log", Buffer.from(text), undefined);
+  const entries = await store.entries("log");
   expect(entries.map(({ bytes }) => Buffer.from(bytes).toString())).toEqual(["one", "two"]);
-  const last = await bus.last("log");
-  bus.last = async () => last && { ...last, number: last.number + 1 };
-  await expect(bus.entries("log")).rejects.toThrow(/lost its last entries/);
+  const last = await store.last("log");
+  store.last = async () => last && { ...last, number: last.number + 1 };
+  await expect(store.entries("log")).rejects.toThrow(/lost its last entries/);
 }, 30_000);

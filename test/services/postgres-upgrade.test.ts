@@ -33,7 +33,9 @@ test("are upgraded by their owner with all entries kept; a writer role gets an e
     "ALTER TABLE mesh_30k.log DROP COLUMN signature; DELETE FROM mesh_30k.migrations WHERE version > 1",
     DATABASE,
   );
-  await expect(open("mesh_writer", "w")).rejects.toThrow(/one that may create its tables.*owner/);
+  await expect(open("mesh_writer", "w")).rejects.toThrow(
+    /one that may create and migrate its tables.*owner/,
+  );
   await (await open(OWNER, OWNER_PASSWORD)).close();
   const version = server.sql("SELECT max(version) FROM mesh_30k.migrations", DATABASE);
   expect(version).toBe(String(SCHEMA_VERSION));
