@@ -165,7 +165,7 @@ export class Inbox {
       if (this.#durationsMs.push(processingMs) > SAMPLES) this.#durationsMs.shift();
       const value = steps.isLocal ? undefined : prepared;
       // Without T or a preparation, the report of the act says it all.
-      if (steps.prepare || frame.at !== undefined)
+      if (steps.prepare || (frame.at !== undefined && !frame.skipReady))
         this.#answer(open, this.#outlet.encode({ type: "ready", agent, id, value, processingMs }));
       if (!frame.act) return this.#finish(open);
       for (const untilMs of this.#waits(open, "at")) await this.#wait(open, untilMs);

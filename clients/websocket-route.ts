@@ -1,7 +1,7 @@
 /** Carries the client protocol over WebSockets. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
-import { WebSocket, WebSocketServer } from "../platform/websocket.ts";
+import { framed, WebSocket, WebSocketServer } from "../platform/websocket.ts";
 import type { ClientConnection, ClientTransport } from "./connection.ts";
 import type { ClientEndpoint } from "./endpoint.ts";
 import { credentialHeaders, originError, type Trust } from "./origins.ts";
@@ -17,19 +17,6 @@ const [CLOSE_MS, SHUTDOWN_MS] = [30_000, 500];
 const MAX_DISCARDED = 2000;
 /** Pieces in which one message may arrive. Each costs memory, however small it is. */
 const [MAX_FRAGMENTS, MAX_CHUNKS] = [1024, 16_384];
-
-/** A text message with its WebSocket header. `ws` would make a header, and a second write, for each receiver. */
-function framed(text: string): Buffer {
-  const length = Buffer.byteLength(text);
-  const start = length < 126 ? 2 : length < 65_536 ? 4 : 10;
-  const bytes = Buffer.allocUnsafe(start + length);
-  bytes[0] = 0x81;
-  bytes[1] = start === 2 ? length : start === 4 ? 126 : 127;
-  if (start === 4) bytes.writeUInt16BE(length, 2);
-  if (start === 10) bytes.writeBigUInt64BE(BigInt(length), 2);
-  bytes.write(text, start);
-  return bytes;
-}
 
 /** A socket that is its own transport, and whose listeners are shared, to save memory. */
 class ClientSocket extends WebSocket implements ClientTransport {

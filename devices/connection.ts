@@ -49,6 +49,8 @@ export interface ConnectionHost {
   /** Counts messages and reports. After thousands at once, the endpoint is busy for a while. */
   noteTraffic(frames: number, nowMs: number): void;
   isBusy(nowMs: number): boolean;
+  /** Whether reading the READY answers to this message would keep the rest of a large fleet from getting it by T. */
+  skipsReady(delivery: Delivery, nowMs: number): boolean;
   onJoined(connection: Connection): void;
   onClosed(connection: Connection): void;
   onRefusal(reason: CloseReason, message: string): void;
@@ -253,8 +255,12 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     const group = this.#group;
     if (group === undefined) return;
     this.#group = undefined;
-    this.#host.noteTraffic(group.agents.length, this.#host.clock.nowMs());
-    this.send(group.encode(this.clock), MESSAGE_CREDIT * group.agents.length);
+    const nowMs = this.#host.clock.nowMs();
+    this.#host.noteTraffic(group.agents.length, nowMs);
+    this.send(
+      group.encode(this.clock, this.#host.skipsReady(group.delivery, nowMs)),
+      MESSAGE_CREDIT * group.agents.length,
+    );
   }
 
   send(text: string, credit: number): void {
@@ -368,15 +374,16 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     this.#transport.close(CLOSE_CODES[reason], reason);
   }
 
-  flush(): void {
+  flush(): boolean {
     this.#endGroup();
     const unsent = this.#unsent;
-    if (unsent === undefined) return;
+    if (unsent === undefined) return false;
     this.#unsent = undefined;
     const most = Limit.MAX_BUFFERED_BYTES + Limit.BUFFERED_BYTES_PER_AGENT * this.#joined;
     // Before the write: one large burst is no fault of the device.
     if (this.#transport.bufferedBytes <= most) writeBatches(this.#transport, unsent);
     else this.close("slow-reader", `more than ${most} bytes are waiting to be read`);
+    return true;
   }
 
   #ping(reply: boolean): void {

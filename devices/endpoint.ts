@@ -6,7 +6,7 @@ import type {
   DeviceTransport,
   OnlineDevice,
 } from "../api/named/device-access.ts";
-import type { DeviceHub } from "../api/named/devices.ts";
+import type { Delivery, DeviceHub } from "../api/named/devices.ts";
 import { RemoteClocks } from "../coordination/clocks/remote-clocks.ts";
 import { WallStepDetector } from "../platform/clock.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
@@ -27,6 +27,8 @@ const [VISITS_PER_SECOND, MAX_ROUND_SECONDS] = [3000, 5];
 const [HOLD_MS, HELD_AGENTS_PER_MS] = [4, 200];
 /** The time that a message or report is taken to need, and the range of such work that makes the endpoint busy, ms. */
 const [FRAME_MS, LEAST_BUSY_MS, MOST_BUSY_MS] = [0.05, 50, 1000];
+/** Without READY, the report of the act has to arrive within the message's window. That must be this long, ms. */
+const LEAST_REPORT_MS = 1000;
 const MISSED_HEARTBEATS = 3;
 const PINGS_PER_SECOND = 200;
 /** The burst of pings is shorter once there are more than `CROWD` connections. */
@@ -82,10 +84,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
     this.clock = parts.clock;
     this.#steps = new WallStepDetector(parts.clock);
     this.roster = new Roster(parts.hub, parts.keys);
-    this.flushes = new FlushQueue(
-      parts.later,
-      () => HOLD_MS + this.roster.size / HELD_AGENTS_PER_MS,
-    );
+    this.flushes = new FlushQueue(parts, () => HOLD_MS + this.roster.size / HELD_AGENTS_PER_MS);
     parts.hub.onStop(() => this.#stop());
   }
 
@@ -108,6 +107,13 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
 
   isBusy(nowMs: number): boolean {
     return this.#busyUntilMs - nowMs > LEAST_BUSY_MS;
+  }
+
+  skipsReady({ action, atMs, untilMs = 0 }: Delivery, nowMs: number): boolean {
+    // The result of a call needs only the acts, while that of a cascade is its READY answers.
+    if (action === undefined || atMs === undefined || untilMs - atMs < LEAST_REPORT_MS)
+      return false;
+    return this.flushes.isBursting && atMs - nowMs < 2 * this.#size * this.flushes.frameMs;
   }
 
   /** A step forward cannot be told from a sleep. */
@@ -139,7 +145,8 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   status(): DeviceEndpointStatus {
     const { maxConnections } = this.#parts;
     const refusals = { ...this.#refusals };
-    return { connections: this.#size, maxConnections, agents: this.roster.size, refusals };
+    const { frameMs } = this.flushes;
+    return { connections: this.#size, maxConnections, agents: this.roster.size, refusals, frameMs };
   }
 
   *online(): Iterable<OnlineDevice> {

@@ -26,20 +26,20 @@ export function bodyOf(delivery: Delivery, readsTypes: boolean): string {
 export class MessageGroup {
   readonly agents: number[];
   readonly #body: string;
-  readonly #delivery: Delivery;
+  readonly delivery: Delivery;
   #prepareAtMs: number;
 
   constructor(agent: number, delivery: Delivery, body: string) {
     this.agents = [agent];
     this.#body = body;
-    this.#delivery = delivery;
+    this.delivery = delivery;
     this.#prepareAtMs = delivery.prepareAtMs ?? Number.NEGATIVE_INFINITY;
   }
 
   /** False if the agent needs another frame. All prepare when the first has to, so that they also answer together. */
   add(agent: number, delivery: Delivery, body: string): boolean {
     const { atMs, untilMs, prepareAtMs = Number.NEGATIVE_INFINITY } = delivery;
-    const own = this.#delivery;
+    const own = this.delivery;
     const isSame = atMs === own.atMs && untilMs === own.untilMs && body === this.#body;
     if (!isSame || this.agents.length === MAX_GROUP) return false;
     this.agents.push(agent);
@@ -47,13 +47,13 @@ export class MessageGroup {
     return true;
   }
 
-  encode(clock: ConnectionClock): string {
+  encode(clock: ConnectionClock, skipsReady: boolean): string {
     const { agents } = this;
     const to = agents.length === 1 ? `"agent":${agents[0]}` : `"agents":[${agents}]`;
     const prepareAt = field("prepareAt", clock.toDevice(this.#prepareAtMs));
-    const at = field("at", clock.toDevice(this.#delivery.atMs));
-    const until = field("until", clock.toDevice(this.#delivery.untilMs));
-    return `${this.#body},${to}${prepareAt}${at}${until}}`;
+    const at = field("at", clock.toDevice(this.delivery.atMs));
+    const until = field("until", clock.toDevice(this.delivery.untilMs));
+    return `${this.#body},${to}${prepareAt}${at}${until}${skipsReady ? ',"skipReady":true' : ""}}`;
   }
 }
 

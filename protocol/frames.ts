@@ -244,6 +244,8 @@ export interface MessageFrame extends WithValues {
   /** It begins when the earlier messages have ended, except those with `at` or `urgent`. */
   readonly queued?: boolean | undefined;
   readonly urgent?: boolean | undefined;
+  /** The mesh has no time to read `ready` before T. A device that has nothing to prepare may leave it out. */
+  readonly skipReady?: boolean | undefined;
 }
 
 /** The device must not act on this message. */

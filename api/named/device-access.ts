@@ -91,6 +91,8 @@ export interface DeviceEndpointStatus {
   readonly maxConnections: number;
   /** Agents that have joined on them. */
   readonly agents: number;
+  /** The learned time that a message to all takes for each connection, ms. The earliest T allows for it. */
+  readonly frameMs: number;
   /** Since the start: refused agents and connections that the mesh closed, by reason. */
   readonly refusals: Readonly<Partial<Record<CloseReason, number>>>;
 }

@@ -97,14 +97,16 @@ class Gateway {
   }
 
   /** Reports as the client does for a plain action. */
-  #answer({ id, agent, agents = [agent], prepareAt = 0, at }: MessageFrame): void {
+  #answer({ id, agent, agents = [agent], prepareAt = 0, at, skipReady }: MessageFrame): void {
     const report = (fields: string): void =>
       this.#socket.send(`[${agents.map((each) => `{"agent":${each},"id":"${id}",${fields}}`)}]`);
     const act = (): string => `"type":"acted","at":${systemClock.nowMs()},"value":1`;
     if (at === undefined) return void report(act());
+    const hold = (): void => when(at, () => setTimeout(report, REPORT_DELAY_MS, act()));
+    if (skipReady) return void hold();
     when(prepareAt, () => {
       report('"type":"ready","processingMs":0');
-      when(at, () => setTimeout(report, REPORT_DELAY_MS, act()));
+      hold();
     });
   }
 

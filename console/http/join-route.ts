@@ -8,7 +8,7 @@ import type {
   DeviceTransport,
 } from "../../api/named/device-access.ts";
 import { MAX_FRAME_BYTES } from "../../devices/limits.ts";
-import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
+import { framed, WebSocket, WebSocketServer } from "../../platform/websocket.ts";
 import { CLOSE_CODES } from "../../protocol/frames.ts";
 import { isLoopback } from "../command/listen-address.ts";
 import { clientAddress } from "../operator/client-address.ts";
@@ -50,6 +50,11 @@ class DeviceSocket extends WebSocket implements DeviceTransport {
 
   get bufferedBytes(): number {
     return this.bufferedAmount;
+  }
+
+  /** Without compression `ws` queues nothing, so writing to the stream keeps the order. */
+  override send(text: string): void {
+    if (this.readyState === WebSocket.OPEN) this.stream?.write(framed(text));
   }
 
   override close(code?: number, reason?: string | Buffer): void {

@@ -8,8 +8,10 @@ import { isNamedRow, type Topology } from "../topology/topology.ts";
 
 /** Devices that a node sends to, or hears from, in a millisecond without falling behind. */
 export const DEVICES_PER_MS = 8;
-/** At full speed: the frames that it writes in a millisecond, and the devices that it adds to frames. */
-const [FRAMES_PER_MS, GROUPED_PER_MS] = [32, 200];
+/** The time for each frame of a burst until a node has measured its own, ms. A late T is better than late acts. */
+export const FIRST_FRAME_MS = 0.15;
+/** Devices that a node adds to frames in a millisecond. */
+const GROUPED_PER_MS = 200;
 /** Time that a device is given beyond its predicted lead, ms. It holds until T, so an early message costs nothing. */
 export const DEVICE_MARGIN_MS = 100;
 
@@ -25,6 +27,8 @@ type Rows = { readonly topology: Topology; readonly registry: Registry };
 export interface DeviceConnections {
   readonly connections: number;
   readonly agents: number;
+  /** The node's time for each frame of a burst, ms. */
+  readonly frameMs: number;
 }
 
 /** The time to take the reports of the online devices among these agents, ms. */
@@ -37,7 +41,7 @@ export function deviceSendMs(view: Rows, agents: Int32Array, local?: DeviceConne
   const devices = countOnline(view, agents);
   const elsewhere = Math.max(0, devices - (local?.agents ?? 0));
   const frames = Math.min(devices, (local?.connections ?? 0) + elsewhere);
-  return frames / FRAMES_PER_MS + devices / GROUPED_PER_MS;
+  return frames * (local?.frameMs ?? FIRST_FRAME_MS) + devices / GROUPED_PER_MS;
 }
 
 function countOnline({ topology, registry }: Rows, agents: Int32Array): number {

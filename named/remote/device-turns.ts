@@ -27,6 +27,8 @@ const REPORT_MS = 1000;
 const NOISE_MS = 10;
 /** How often the mailboxes of busy devices are looked at, ms. A hook would cost every message of the mesh a test. */
 const WATCH_MS = 10;
+/** That interval is a millisecond longer for each this many busy devices, which limits its share of the thread. */
+const WATCHED_PER_MS = 100;
 
 /** The dependencies of {@link DeviceTurns}. */
 export interface DeviceTurnsParts {
@@ -178,7 +180,8 @@ export class DeviceTurns implements TimerTarget {
     if (this.#isWatching) return;
     this.#isWatching = true;
     const { wheel, context } = this.#thread;
-    wheel.schedule(context.nowMs + WATCH_MS, { onTimer: () => this.#watch() }, 0);
+    const inMs = WATCH_MS + Math.floor(this.#busy.length / WATCHED_PER_MS);
+    wheel.schedule(context.nowMs + inMs, { onTimer: () => this.#watch() }, 0);
   }
 
   #watch(): void {
@@ -341,7 +344,10 @@ export class DeviceTurns implements TimerTarget {
     this.#release(wait);
     // Without its send time, the delay is not learned.
     // A gateway's agents prepare together, so one may be READY before its turn. A large operation does not time turns.
-    const isUntimed = wait.end === undefined && part?.has(OperationFlag.LARGE) !== true;
+    // With `skipReady`, the turn has waited for the act.
+    const isUntimed =
+      (wait.end === undefined && part?.has(OperationFlag.LARGE) !== true) ||
+      (holds && message.hasActed && Number.isNaN(message.processingMs));
     if (!isActing && (isUntimed || !this.#isTypical(message, activation.row)))
       part?.row(activation.row - part.firstAgent, ROW_RELEASE_ERROR, Number.NaN);
     // The turn's length is mostly the network's, and must not be learned as the processing time.

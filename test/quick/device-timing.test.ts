@@ -165,3 +165,20 @@ test("a device takes part during congestion if T leaves time, and in short calls
   expect(planned.result.ready).toBe(2);
   expect(await mesh.all("lamp", { at: "in 300ms" }).flash()).toMatchObject({ ready: 2 });
 });
+
+test("a device that may skip READY acts at T, and its wait is not learned as a delay", async () => {
+  const { mesh, world, add } = await fleetOf();
+  const acts = [];
+  const lamp = add("plain", { flash: () => acts.push(world.nowMs) });
+  lamp.alter = (text) => text.replace('"type":"message"', '$&,"skipReady":true');
+  await mesh.advance(5000);
+  const leads = [];
+  for (let round = 1; round <= 12; round++) {
+    const startMs = world.nowMs;
+    const result = await mesh.all("lamp", { at: "earliest-quorum", windowMs: 2000 }).flash();
+    expect(result.values.get("plain")).toBe(round);
+    expect(Math.abs(result.outcomes.get("plain").lateMs)).toBeLessThan(TOLERANCE_MS);
+    leads.push(acts.at(-1) - startMs);
+  }
+  expect(leads.at(-1)).toBeLessThan(1.1 * leads[0]);
+});
