@@ -41,15 +41,25 @@ const config: ViteUserConfig = {
           isolate: false,
         },
       },
+      { test: { ...EACH, name: "quick", include: ["test/quick/*.test.ts"] } },
       {
         test: {
           ...EACH,
-          name: "quick",
-          include: ["test/quick/*.test.ts", "simulator/*.test.ts"],
+          name: "scenarios",
+          include: ["test/scenarios/*.test.ts", "simulator/*.test.ts"],
           exclude: INTEGRATION,
         },
       },
-      { test: { ...EACH, name: "integration", include: INTEGRATION } },
+      {
+        test: {
+          ...EACH,
+          name: "integration",
+          include: INTEGRATION,
+          // Each of these loads the machine, so they run two at a time, after the scenarios.
+          maxWorkers: 2,
+          sequence: { groupOrder: 1 },
+        },
+      },
       { test: { ...EACH, name: "services", include: ["test/services/*.test.ts"] } },
     ],
   },

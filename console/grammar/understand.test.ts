@@ -1,5 +1,5 @@
 // Sentences that must be understood whatever the training data. Held-out sentences are in
-// test/quick/phrasings.test.ts.
+// test/scenarios/phrasings.test.ts.
 import { assert, describe, test } from "vitest";
 import { COMMANDS } from "../commands.ts";
 import { understand } from "./understand.ts";

@@ -112,7 +112,7 @@ const TOLD: Readonly<Record<string, Told>> = {
   // An address is parsed in any of its spellings.
   undo: { lines: [`route avoid ${AGENT.toUpperCase()}`, "undo"], alone: true },
   logs: { lines: ["logs --limit 1"], alone: true },
-  // test/quick/stop-and-logs.test.ts stops some.
+  // test/scenarios/stop-and-logs.test.ts stops some.
   stop: { lines: ["stop --dry-run"] },
   say: { lines: ["say how is the mesh"], only: "with a person" },
   doctor: { lines: ["doctor"], only: "with a person" },

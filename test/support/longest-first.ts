@@ -31,6 +31,19 @@ const LONGEST: readonly string[] = [
   "test/services/nats-cluster.test.ts",
   "test/integration/examples.test.ts",
   "test/integration/durable-storm.test.ts",
+  "test/scenarios/backlog-invariants.test.ts",
+  "test/scenarios/named-all.test.ts",
+  "test/scenarios/stored-state.test.ts",
+  "test/scenarios/joined-agents.test.ts",
+  "test/scenarios/a2a-agents.test.ts",
+  "test/scenarios/heal.test.ts",
+  "test/scenarios/conflicts.test.ts",
+  "test/scenarios/http-agents.test.ts",
+  "test/scenarios/join-endpoint.test.ts",
+  "test/scenarios/llm-agents.test.ts",
+  "test/scenarios/backlogs.test.ts",
+  "test/scenarios/device-link.test.ts",
+  "test/scenarios/features.test.ts",
 ];
 
 function rankOf({ moduleId }: TestSpecification): number {
