@@ -35,7 +35,7 @@ export function localServices(
     tasks: main.tasks,
     deadLetters: main.deadLetterStore,
     route: main.route,
-    traces: main.traces(),
+    traces: main.monitor.traces(),
     actors:
       client === undefined
         ? rows
@@ -60,8 +60,8 @@ export function localServices(
     admin: adminActions,
     modes: guards.modes,
     incidents,
-    scores: main.scores,
-    past: main.past,
+    scores: main.monitor.scores,
+    past: main.monitor.past,
     gathers: main.gathers,
     unfinished: main.unfinished,
     sharedCut: main.sharedCut,

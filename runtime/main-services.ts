@@ -1,43 +1,32 @@
 import { isEnclosing } from "../actors/messaging/capability-guard.ts";
 import { ControlSender } from "../actors/messaging/control-sender.ts";
 import { resolve } from "../actors/resolve.ts";
-import type { Behavior } from "../api/actor/behavior.ts";
 import type { TellOptions } from "../api/actor/context.ts";
-import type { Clock, Log } from "../api/actor/ports.ts";
+import type { Clock } from "../api/actor/ports.ts";
 import { REJECTED, type Receipt } from "../api/actor/receipt.ts";
 import type { Target } from "../api/actor/ref.ts";
-import type { ConflictLog } from "../api/mesh/conflict-log.ts";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
 import { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { MeshFreezer } from "../api/mesh/mesh-services.ts";
-import type { OperatorOptions } from "../api/mesh/mode-api.ts";
 import { NO_PEERS, type Peers } from "../api/mesh/peers.ts";
 import { ConflictFacade } from "../conflicts/conflict-facade.ts";
-import type { StorePlan } from "../conflicts/store/store-plan.ts";
 import type { Kpis } from "../coordination/kpis/kpis.ts";
 import type { OperationKind } from "../coordination/kpis/operation-record.ts";
-import { bitsOf, type CapabilityTable } from "../coordination/registry/capability.ts";
+import { bitsOf } from "../coordination/registry/capability.ts";
 import { tagOf } from "../coordination/registry/child-ref.ts";
 import type { GlobalStats } from "../coordination/registry/summary.ts";
 import { RouteTable } from "../coordination/routing/routes.ts";
-import type { BreakerSettings } from "../coordination/safeguards/breaker-tree.ts";
 import { countFreeNamedRows, countIsolated } from "../inspection/agent-counts.ts";
 import { DeadLetterStore } from "../inspection/dead-letters.ts";
 import { Incidents } from "../inspection/incidents.ts";
-import { MessageTraces } from "../inspection/message-traces.ts";
 import { StatusReader } from "../inspection/status.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
-import type { NodeEndpoint, NodeEndpointPorts } from "../nodes/node-layer.ts";
-import { LiveMesh } from "../operations/history/live.ts";
-import { OperationHistory } from "../operations/history/operation-history.ts";
-import { OperationSpans } from "../operations/history/operation-spans.ts";
-import { PastOperations } from "../operations/history/past-operations.ts";
+import type { NodeEndpoint } from "../nodes/node-layer.ts";
 import { DatedOperations } from "../operations/orchestrator/dated-operations.ts";
 import type { Ended } from "../operations/orchestrator/ended.ts";
 import { Forecasts } from "../operations/orchestrator/forecasts.ts";
-import { KpiRecorder } from "../operations/orchestrator/kpi-recorder.ts";
 import { MeshRoutes } from "../operations/orchestrator/mesh-routes.ts";
 import { missedQuorumOf } from "../operations/orchestrator/missed-quorum.ts";
 import { OperationJournal } from "../operations/orchestrator/operation-journal.ts";
@@ -51,11 +40,9 @@ import { TaskForecaster } from "../operations/tasks/task-forecaster.ts";
 import { restoreCut } from "../persistence/freeze/cut-restorer.ts";
 import { Freezer } from "../persistence/freeze/freezer.ts";
 import { isolatedIn } from "../persistence/freeze/isolated-parts.ts";
-import type { RunningJournal } from "../persistence/journal/journal.ts";
 import { UnfinishedOperations } from "../persistence/unfinished-operations.ts";
 import { seededRandom } from "../platform/clock.ts";
 import { warnOfConversion } from "../platform/conversion-warning.ts";
-import type { Scheduler } from "../platform/scheduler.ts";
 import { AdminActions } from "../supervisors/healing/admin-actions.ts";
 import { healCircuits } from "../supervisors/healing/heal-circuits.ts";
 import type { FailureClassifier } from "../supervisors/safeguards/failure-classifier.ts";
@@ -68,56 +55,14 @@ import type { ShardIncident } from "../supervisors/supervision-tree.ts";
 import { WorkerSupervisor } from "../supervisors/worker-supervisor.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { MainSink } from "../thread/main-sink.ts";
-import { type MeshPlan, viewMemory } from "../thread/memory.ts";
-import type { Session } from "../trust/lanes/trust-plan.ts";
+import { viewMemory } from "../thread/memory.ts";
 import { approvalFrom, preserverIn } from "./approvals.ts";
 import { MainDeadLetterHost } from "./dead-letter-host.ts";
 import { Dispatcher } from "./dispatch/dispatcher.ts";
 import { Ingress } from "./ingress.ts";
+import type { MainServicesPorts } from "./main-ports.ts";
 import { MeshReader } from "./mesh-reader.ts";
-
-/** Hosts the shards: a pool of worker threads, or the simulator. */
-export interface WorkerHost {
-  /** Times the worker of `thread` was replaced. */
-  restartsOf(thread: number): number;
-  /** Terminates a worker deliberately; no agent is blamed. */
-  kill(thread: number, reason: string): void;
-  /** Restarts a worker that failed to start; false when it is in any other state. */
-  revive(thread: number): boolean;
-  /** Terminates a worker; its successor takes over and identifies the agent at fault. */
-  replace(thread: number, reason: string): void;
-}
-
-/** The dependencies of the main thread's services. */
-export interface MainServicesPorts {
-  readonly plan: MeshPlan;
-  readonly capabilities: CapabilityTable;
-  readonly clock: Clock;
-  readonly later: Scheduler;
-  readonly log: Log;
-  readonly workers: WorkerHost;
-  /** Opens main's signing session; undefined when signing is off. */
-  readonly openSession?: ((epoch: number) => Session) | undefined;
-  /** Directory for persistent data; undefined when nothing is persisted. */
-  readonly dataDir?: string | undefined;
-  /** A database for the conflict log, shared by several nodes. */
-  readonly store?: StorePlan | undefined;
-  /** Circuit breaker thresholds; omitted ones take their defaults. */
-  readonly breakers?: Partial<BreakerSettings>;
-  readonly operators?: OperatorOptions | undefined;
-  /** Opens the conflict log. By default it is in the data directory, or in memory without one. */
-  readonly openConflictLog?: (() => Promise<ConflictLog>) | undefined;
-  /** The journal; undefined when nothing is persisted. */
-  readonly journal?: RunningJournal | undefined;
-  /** Behaviors by module. Main reads their settings but runs no agents. */
-  readonly behaviors?: readonly Behavior[];
-  /** A cut to resume from. */
-  readonly from?: Cut | undefined;
-  /** Set if the mesh shares its sectors with other nodes. It then starts with none of them. */
-  readonly openEndpoint?: ((ports: NodeEndpointPorts) => NodeEndpoint) | undefined;
-  /** The other nodes. Default: none. */
-  readonly peers?: Peers;
-}
+import { OperationMonitor } from "./operation-monitor.ts";
 
 /**
  * Assembles the main thread's services: dispatcher, orchestrator, delegations, dead letters and KPIs. It uses no
@@ -131,10 +76,7 @@ export class MainServices {
   readonly orchestrator: Orchestrator;
   readonly unfinished: UnfinishedOperations;
   readonly delegations: Delegations;
-  readonly scores: KpiRecorder;
-  readonly live: LiveMesh;
-  readonly history: OperationHistory;
-  readonly past: PastOperations;
+  readonly monitor: OperationMonitor;
   readonly deadLetterStore: DeadLetterStore;
   readonly incidents: Incidents;
   readonly workerSupervisor: WorkerSupervisor;
@@ -210,15 +152,20 @@ export class MainServices {
       contradicted: (liars: Parameters<FailureClassifier["contradicted"]>[0]) =>
         this.guards.failures.contradicted(liars),
     };
-    this.scores = new KpiRecorder(clock.nowMs());
-    this.live = new LiveMesh(view, this.gathers, this.scores, clock);
-    this.history = new OperationHistory(view, this.gathers, clock);
-    this.past = this.#watchOperations(outside);
+    this.monitor = new OperationMonitor({
+      dispatcher,
+      gathers: this.gathers,
+      clock,
+      conflicts: () => this.conflicts,
+      hasSharedStore: outside.store !== undefined,
+    });
     this.#dated = new DatedOperations(dispatcher.thread, this.gathers);
     this.gathers.watch(this.#dated);
-    this.listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
+    this.listeners.on("workerBack", ({ afterMs }) =>
+      this.monitor.scores.recovered(clock.nowMs(), afterMs),
+    );
     const scoreAnswers: DelegationPorts["scoreAnswers"] = (kind, answers, elapsedMs) =>
-      this.scores.answers(kind, answers, clock.nowMs(), elapsedMs);
+      this.monitor.scores.answers(kind, answers, clock.nowMs(), elapsedMs);
     this.delegations = new Delegations({ ...ports, scoreAnswers });
     const operations =
       journal && new OperationJournal(dispatcher.thread, dispatcher.hooks, journal);
@@ -256,7 +203,7 @@ export class MainServices {
       replace: (thread, reason) => workers.replace(thread, reason),
     });
     this.reader = new MeshReader(view, capabilities, this.selector, this.statusReader);
-    this.adminActions = this.#intervene(outside);
+    this.adminActions = this.#createAdminActions(outside);
     this.#stalls = new StallMonitor({
       view,
       onIncident: (incident) => this.incidents.add(incident),
@@ -266,7 +213,7 @@ export class MainServices {
           () => undefined,
         ),
     });
-    this.freezer = this.#freezing(outside);
+    this.freezer = this.#createFreezer(outside);
     this.scale = this.#scaling(outside, routes);
     this.forecasts = ports.forecasts;
     this.tasks = this.#meshTasks(outside, ports.forecasts);
@@ -276,22 +223,6 @@ export class MainServices {
     const { selector, orchestrator, gathers, delegations } = this;
     const parts = { modes: this.guards.modes, spans: dispatcher.spans };
     this.ingress = new Ingress({ ...parts, selector, orchestrator, gathers, delegations });
-  }
-
-  traces(): MessageTraces {
-    return new MessageTraces(this.dispatcher.view, {
-      operation: async (id, options) => this.history.trace(id, options),
-      history: (limit) => this.past.list(limit),
-    });
-  }
-
-  /** Must run after `live` is created, because it reads each operation's result from there. */
-  #watchOperations({ store }: MainServicesPorts): PastOperations {
-    const { spans, view } = this.dispatcher;
-    const past = new PastOperations(this.live, () => this.conflicts, store !== undefined);
-    this.gathers.watch(past);
-    this.gathers.watch(new OperationSpans(spans, view.topology));
-    return past;
   }
 
   #openEndpoint(outside: MainServicesPorts): NodeEndpoint | undefined {
@@ -330,8 +261,9 @@ export class MainServices {
     });
   }
 
-  #freezing({ dataDir, later }: MainServicesPorts): Freezer {
+  #createFreezer({ named, dataDir, later }: MainServicesPorts): Freezer {
     return new Freezer({
+      named,
       thread: this.dispatcher.thread,
       hooks: this.dispatcher.hooks,
       outbox: this.dispatcher.outbox,
@@ -346,7 +278,7 @@ export class MainServices {
         deadLetters: this.deadLetterStore.records(),
       }),
       state: () => this.#state,
-      become: (state) => this.setState(state),
+      setState: (state) => this.setState(state),
       listeners: this.listeners,
     });
   }
@@ -377,7 +309,7 @@ export class MainServices {
   }
 
   /** Administrative actions on agents, roles and workers. */
-  #intervene({ capabilities, workers }: MainServicesPorts): AdminActions {
+  #createAdminActions({ capabilities, workers }: MainServicesPorts): AdminActions {
     return new AdminActions({
       thread: this.dispatcher.thread,
       outbox: this.dispatcher.outbox,
@@ -389,7 +321,7 @@ export class MainServices {
       workers: () => this.status().workers,
       deadLetters: this.deadLetterStore,
       circuits: () => healCircuits(this.guards.circuits),
-      recovered: (endedMs, ms, scope) => this.scores.recovered(endedMs, ms, scope),
+      recovered: (endedMs, ms, scope) => this.monitor.scores.recovered(endedMs, ms, scope),
       assertNotFrozen: (what) => this.freezer.assertNotFrozen(what),
     });
   }
@@ -457,7 +389,7 @@ export class MainServices {
 
   /** Counts an operation that has ended, and reports it if it missed its quorum. */
   #score(kind: OperationKind, attempts: readonly Ended[], othersSkipped: number): void {
-    this.scores.operation(kind, attempts, othersSkipped);
+    this.monitor.scores.operation(kind, attempts, othersSkipped);
     const missed = missedQuorumOf(kind, attempts);
     if (missed !== undefined) this.listeners.emit("quorumMissed", missed);
   }
@@ -487,7 +419,7 @@ export class MainServices {
     const isFirst = this.sharedCut === undefined || this.#peers.isLeader();
     this.unfinished.resumePending(isFirst ? from : undefined, this.#clock.nowMs());
     if (this.sharedCut === undefined) return;
-    this.#guardAsIn(this.sharedCut);
+    this.#restoreSafeguards(this.sharedCut);
     // Only one node restores them; otherwise each letter could be replayed once per node.
     if (isFirst) this.deadLetterStore.restore(this.sharedCut.deadLetters ?? [], true);
   }
@@ -496,7 +428,7 @@ export class MainServices {
    * Restores the cut's safeguards. Each node opens its own circuit breakers. The orchestrator's node takes the threats,
    * except isolations, which come from the shared configuration.
    */
-  #guardAsIn(cut: Cut): void {
+  #restoreSafeguards(cut: Cut): void {
     const { guards } = cut;
     if (guards === undefined) return;
     const leads = this.#peers.isLeader();
@@ -539,7 +471,7 @@ export class MainServices {
     // A free row is capacity. Otherwise one quarantined agent would be an outage while few others are loaded.
     const free = countFreeNamedRows(this.dispatcher.view);
     const availability = (agents.active + free) / (agents.total + free);
-    this.scores.tick(this.#clock.nowMs(), availability, messages.conflicts);
+    this.monitor.scores.tick(this.#clock.nowMs(), availability, messages.conflicts);
     const [background, normal, high] = messages.shed;
     const { total } = this.deadLetterStore.summary();
     const dropped = total["mailbox-full"] + total["dropped-oldest"];
@@ -564,14 +496,14 @@ export class MainServices {
 
   status(): MeshStatus {
     const status = this.statusReader.read(this.#state, this.stats());
-    const lastCascadeMs = this.scores.sinceCascadeMs(this.#clock.nowMs());
+    const lastCascadeMs = this.monitor.scores.sinceCascadeMs(this.#clock.nowMs());
     const isolatedAgents = countIsolated(this.dispatcher.view);
     return {
       ...status,
       ...this.#stalls.status(this.#clock.nowMs()),
       mode: this.guards.modes.mode,
       ...(isolatedAgents > 0 && { isolatedAgents }),
-      conflictsLastHour: this.scores.conflictsLastHour(status.messages.conflicts),
+      conflictsLastHour: this.monitor.scores.conflictsLastHour(status.messages.conflicts),
       ...(lastCascadeMs !== undefined && { lastCascadeMs }),
       ...(this.freezer.frozen.length > 0 && { frozen: this.freezer.frozen }),
       store: this.conflicts.storeStatus(),
@@ -580,7 +512,7 @@ export class MainServices {
   }
 
   kpis(): Kpis {
-    return this.scores.kpis(this.#clock.nowMs());
+    return this.monitor.scores.kpis(this.#clock.nowMs());
   }
 
   /** Sends a message from outside the mesh. */

@@ -219,7 +219,7 @@ export abstract class MeshFacade {
   }
 
   get live(): Live {
-    return this.#mainServices.live;
+    return this.#mainServices.monitor.live;
   }
 
   kpis(): Kpis {

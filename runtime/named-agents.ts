@@ -18,6 +18,7 @@ import type { AgentStore } from "../named/stores/store.ts";
 import { serveStore } from "../named/stores/store-rpc.ts";
 import type { NodeLayerPorts } from "../nodes/node-layer.ts";
 import { callConfirmer } from "../nodes/replication/confirmed-calls.ts";
+import type { NamedSnapshotSource } from "../persistence/freeze/freezer.ts";
 import { systemClock } from "../platform/clock.ts";
 import { type Scheduler, systemLater } from "../platform/scheduler.ts";
 import { openStore } from "./agent-store.ts";
@@ -30,6 +31,7 @@ import type { MainModule } from "./modules/behavior-modules.ts";
 /** The store of a mesh, and what the mesh needs to use it. */
 export interface NamedParts {
   readonly store: AgentStore;
+  readonly snapshotSource: NamedSnapshotSource;
   /** The mesh's modules, of which the named rows' one now serves the store to the workers. */
   readonly modules: readonly MainModule[];
   /** `capabilities` is the table that `main` was given. */
@@ -76,6 +78,10 @@ export async function openNamed(
   const attend = attendWithModel(withClassWarnings(call));
   return {
     store,
+    snapshotSource: {
+      store: store instanceof PostgresStore ? undefined : store,
+      count: countNamed,
+    },
     modules: modules.with(-1, { ...own, module: { attend } }),
     openRelay: (nodes, endpoint) =>
       devices &&
@@ -130,11 +136,10 @@ export function watchAborts(
   return aborts;
 }
 
-/** Cuts include the store, and several nodes fence it. */
-function connectStore({ freezer, nodes }: MainServices, store: AgentStore): void {
-  freezer.countNamed = countNamed;
+/** Lets the nodes fence a store that they share. */
+function connectStore({ nodes }: MainServices, store: AgentStore): void {
   if (nodes !== undefined && store instanceof PostgresStore) {
     nodes.store = store;
     store.isCopied = () => nodes.isCopied();
-  } else freezer.store = store;
+  }
 }

@@ -13,7 +13,7 @@ import {
 import { seededRandom } from "../platform/clock.ts";
 import type { Death } from "../runtime/dispatch/crash-recovery.ts";
 import { Dispatcher } from "../runtime/dispatch/dispatcher.ts";
-import type { WorkerHost } from "../runtime/main-services.ts";
+import type { WorkerHost } from "../runtime/main-ports.ts";
 import { bootShard, stopShard } from "../runtime/workers/shard-boot.ts";
 import type { PoolListener } from "../supervisors/worker-host.ts";
 import type { Failpoint } from "../thread/context.ts";

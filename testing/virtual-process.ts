@@ -173,6 +173,7 @@ export class VirtualProcess
       behaviors,
       breakers: settings.breakers,
       operators: machine.options.operators,
+      named: code.kinds && { store },
       openConflictLog: async () => machine.conflictDisk.log,
     });
     this.main = main;
@@ -188,7 +189,6 @@ export class VirtualProcess
       });
     const hub = this.#devices?.hub;
     this.devices = hub;
-    if (code.kinds !== undefined) main.freezer.store = store;
     this.connect(main, {
       ...localServices(main, this.named, hub),
       reloads: { reload: refuseReload },

@@ -49,8 +49,16 @@ interface Thread {
   readonly control: Int32Array;
 }
 
+/** Gives a mesh snapshot access to named agents, whose records this layer cannot read. */
+export interface NamedSnapshotSource {
+  /** The store whose contents are part of a snapshot. Undefined if several nodes share it. */
+  readonly store: { dump(): Promise<readonly Uint8Array[]> } | undefined;
+  readonly count?: (cut: Cut) => Preserved["named"];
+}
+
 /** The parts of the mesh that freezing uses. */
 export interface FreezerPorts {
+  readonly named: NamedSnapshotSource | undefined;
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "cycle">;
   readonly outbox: Outbox;
@@ -62,7 +70,7 @@ export interface FreezerPorts {
   /** Throws while the whole mesh must stay frozen. */
   readonly assertCanThaw: () => void;
   readonly state: () => MeshStatus["state"];
-  readonly become: (state: "frozen" | "running") => void;
+  readonly setState: (state: "frozen" | "running") => void;
   readonly listeners: MeshListeners;
 }
 
@@ -73,12 +81,8 @@ export interface FreezerPorts {
 export class Freezer {
   readonly #ports: FreezerPorts;
   readonly parts: PausedParts;
-  /** The store of named agents, whose contents are part of a cut. Unset on several nodes, which share theirs. */
-  store: { dump(): Promise<readonly Uint8Array[]> } | undefined;
-  /** Its contents, while the mesh is frozen. No write begins meanwhile. */
+  /** The contents of the store of named agents, while the mesh is frozen. No write begins meanwhile. */
   #stored: Cut["stored"];
-  /** Set in a mesh with named agents, whose records this layer cannot read. */
-  countNamed: ((cut: Cut) => Preserved["named"]) | undefined;
   #number = 0;
   #frozen: Frozen | undefined;
   /** True while the whole mesh is being frozen or thawed. Another request is then refused rather than queued. */
@@ -180,7 +184,7 @@ export class Freezer {
   /** The cut of a paused mesh. Throws MESH_NOT_FROZEN if the mesh is running. */
   cut(): Cut {
     const cut = this.#cutOfMemory();
-    if (this.store === undefined) return cut;
+    if (this.#ports.named?.store === undefined) return cut;
     if (this.#stored !== undefined) return { ...cut, stored: this.#stored };
     const text = "cut: the freeze has not read the stored named agents; use liveCut()";
     throw new MeshError("MESH_NOT_PRESERVED", text);
@@ -188,8 +192,8 @@ export class Freezer {
 
   /** Adds the stored agents. The store takes calls in order, so the mesh may resume as soon as this is called. */
   async #withStored(cut: Cut): Promise<Cut> {
-    if (this.store === undefined) return cut;
-    return { ...cut, stored: this.#stored ?? (await this.store.dump()) };
+    if (this.#ports.named?.store === undefined) return cut;
+    return { ...cut, stored: this.#stored ?? (await this.#ports.named.store.dump()) };
   }
 
   #cutOfMemory(): Cut {
@@ -211,7 +215,7 @@ export class Freezer {
 
   /** Counts what a cut of this frozen mesh contains, and what it could not include. */
   summarize(cut: Cut): Preserved {
-    const named = this.countNamed?.(cut);
+    const named = this.#ports.named?.count?.(cut);
     return {
       ...countStates(cut),
       ...(named && { named }),
@@ -357,7 +361,7 @@ export class Freezer {
   #markFrozen(file?: string): Frozen {
     const frozen = { ...(this.#frozen as Frozen), ...(file !== undefined && { file }) };
     this.#frozen = frozen;
-    if (this.#ports.state() === "running") this.#ports.become("frozen");
+    if (this.#ports.state() === "running") this.#ports.setState("frozen");
     this.#ports.listeners.emit("frozen", frozen);
     return frozen;
   }
@@ -404,7 +408,7 @@ export class Freezer {
     thread.nudge();
     const thawMs = this.#now() - startMs;
     const result: ThawResult = { scope: ALL, agents: whole.agents, stoodMs, thawMs };
-    if (this.#ports.state() === "frozen") this.#ports.become("running");
+    if (this.#ports.state() === "frozen") this.#ports.setState("running");
     listeners.emit("thawed", result);
     return result;
   }

@@ -1,0 +1,60 @@
+import type { Behavior } from "../api/actor/behavior.ts";
+import type { Clock, Log } from "../api/actor/ports.ts";
+import type { ConflictLog } from "../api/mesh/conflict-log.ts";
+import type { Cut } from "../api/mesh/cut.ts";
+import type { OperatorOptions } from "../api/mesh/mode-api.ts";
+import type { Peers } from "../api/mesh/peers.ts";
+import type { StorePlan } from "../conflicts/store/store-plan.ts";
+import type { CapabilityTable } from "../coordination/registry/capability.ts";
+import type { BreakerSettings } from "../coordination/safeguards/breaker-tree.ts";
+import type { NodeEndpoint, NodeEndpointPorts } from "../nodes/node-layer.ts";
+import type { NamedSnapshotSource } from "../persistence/freeze/freezer.ts";
+import type { RunningJournal } from "../persistence/journal/journal.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
+import type { MeshPlan } from "../thread/memory.ts";
+import type { Session } from "../trust/lanes/trust-plan.ts";
+
+/** Hosts the shards: a pool of worker threads, or the simulator. */
+export interface WorkerHost {
+  /** Times the worker of `thread` was replaced. */
+  restartsOf(thread: number): number;
+  /** Terminates a worker deliberately; no agent is blamed. */
+  kill(thread: number, reason: string): void;
+  /** Restarts a worker that failed to start; false when it is in any other state. */
+  revive(thread: number): boolean;
+  /** Terminates a worker; its successor takes over and identifies the agent at fault. */
+  replace(thread: number, reason: string): void;
+}
+
+/** The dependencies of the main thread's services. */
+export interface MainServicesPorts {
+  readonly plan: MeshPlan;
+  readonly capabilities: CapabilityTable;
+  readonly clock: Clock;
+  readonly later: Scheduler;
+  readonly log: Log;
+  readonly workers: WorkerHost;
+  /** Opens main's signing session; undefined when signing is off. */
+  readonly openSession?: ((epoch: number) => Session) | undefined;
+  /** Directory for persistent data; undefined when nothing is persisted. */
+  readonly dataDir?: string | undefined;
+  /** A database for the conflict log, shared by several nodes. */
+  readonly store?: StorePlan | undefined;
+  /** Circuit breaker thresholds; omitted ones take their defaults. */
+  readonly breakers?: Partial<BreakerSettings>;
+  readonly operators?: OperatorOptions | undefined;
+  /** Opens the conflict log. By default it is in the data directory, or in memory without one. */
+  readonly openConflictLog?: (() => Promise<ConflictLog>) | undefined;
+  /** The journal; undefined when nothing is persisted. */
+  readonly journal?: RunningJournal | undefined;
+  /** Behaviors by module. Main reads their settings but runs no agents. */
+  readonly behaviors?: readonly Behavior[];
+  /** Set in a mesh with named agents. */
+  readonly named?: NamedSnapshotSource | undefined;
+  /** A cut to resume from. */
+  readonly from?: Cut | undefined;
+  /** Set if the mesh shares its sectors with other nodes. It then starts with none of them. */
+  readonly openEndpoint?: ((ports: NodeEndpointPorts) => NodeEndpoint) | undefined;
+  /** The other nodes. Default: none. */
+  readonly peers?: Peers;
+}
