@@ -19,30 +19,36 @@ import type { NamedRouter } from "./messaging/named-router.ts";
 import type { WriteAhead } from "./messaging/write-ahead.ts";
 
 /**
- * A thread's hooks. They are set once, after all parts are built, so a part must not read them in its constructor. A
+ * A thread's hooks. Each is bound once, after all parts are built, so a part must not read them in its constructor. A
  * part declares the ones it uses with `Pick`.
  */
 export class Hooks {
-  cycle!: Cycle;
-  asks!: AskTable;
-  deadLetters!: DeadLetterSink;
-  inbox!: LocalDelivery;
-  lifecycle!: LifecycleHooks;
-  turns!: TurnHooks;
-  timings!: TurnTimings;
-  operations!: OperationTurns;
-  conflicts!: ConflictSink;
-  supervisor!: SupervisorHooks;
-  roles!: RoleHooks;
-  probes!: Probes;
-  freezeGate!: FreezeGate;
-  cellHost!: CellHost;
+  readonly cycle!: Cycle;
+  readonly asks!: AskTable;
+  readonly deadLetters!: DeadLetterSink;
+  readonly inbox!: LocalDelivery;
+  readonly lifecycle!: LifecycleHooks;
+  readonly turns!: TurnHooks;
+  readonly timings!: TurnTimings;
+  readonly operations!: OperationTurns;
+  readonly conflicts!: ConflictSink;
+  readonly supervisor!: SupervisorHooks;
+  readonly roles!: RoleHooks;
+  readonly freezeGate!: FreezeGate;
+  readonly cellHost!: CellHost;
   /** Undefined on a mesh without a data directory. */
-  journal: JournalHooks | undefined = undefined;
+  readonly journal: JournalHooks | undefined = undefined;
   /** The route to other nodes; set only on main in a multi-node mesh. */
-  gateway: Gateway | undefined = undefined;
+  readonly gateway: Gateway | undefined = undefined;
   /** The directory of named agents; set only on the workers of a mesh with kinds. */
-  named: NamedRouter | undefined = undefined;
+  readonly named: NamedRouter | undefined = undefined;
+
+  /** Sets hooks. Throws if one of them is already set. */
+  bind(hooks: Partial<Omit<Hooks, "bind">>): void {
+    for (const name of Object.keys(hooks) as (keyof Hooks)[])
+      if (this[name] !== undefined) throw new Error(`the hook ${name} is already bound`);
+    Object.assign(this, hooks);
+  }
 }
 
 /** The thread's duty cycle. */

@@ -188,7 +188,7 @@ export class NamedHost implements NamedRouter {
     this.#devices = devices;
     const runnerParts = { ...shared, loader, loadHooks, reads, wakeups, streams, table, devices };
     this.#runner = new ActionRunner({ ...runnerParts, inspectState });
-    parts.hooks.named = this;
+    parts.hooks.bind({ named: this });
     const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
     for (let sector = from; sector < to; sector++)
       if (view.placement[coordinatorOf(topology, sector)] === view.thread)

@@ -21,7 +21,7 @@ export interface NamedMain {
   readonly listeners: Pick<MeshListeners, "on">;
   readonly isRunning: boolean;
   readonly orchestrator: Pick<Orchestrator, "forecast">;
-  readonly selector: Pick<Selector, "kinds">;
+  readonly operations: { readonly selector: Pick<Selector, "kinds"> };
   readonly requests: Pick<ControlSender, "ask">;
   readonly dispatcher: { readonly outbox: Pick<Outbox, "withdraw"> };
   tell(target: number, message: unknown, options?: TellOptions): Receipt;

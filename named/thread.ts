@@ -23,7 +23,7 @@ import type { ScheduleClock } from "./schedules/schedule-table.ts";
 /** The parts of a worker thread that named agents run on. */
 export interface ThreadParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "cycle" | "named" | "supervisor">;
+  readonly hooks: Pick<Hooks, "bind" | "cycle" | "supervisor">;
   readonly cells: CellTable;
   readonly inbox: Inbox;
   readonly spans: Spans;

@@ -16,7 +16,6 @@ import type {
 } from "../api/mesh/operation-api.ts";
 import type { ScatterOptions } from "../operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
-import type { ScatterGather } from "../operations/orchestrator/scatter-gather.ts";
 import type { Selection, Selector } from "../operations/orchestrator/selection.ts";
 import {
   DELEGATE_MS,
@@ -35,7 +34,6 @@ export interface IngressPorts {
   readonly modes: MeshModes;
   readonly selector: Selector;
   readonly orchestrator: Orchestrator;
-  readonly gathers: ScatterGather;
   readonly delegations: Delegations;
   readonly spans: Spans;
 }
@@ -51,7 +49,6 @@ export class Ingress {
 
   constructor(ports: IngressPorts) {
     this.#ports = ports;
-    ports.modes.cancelScheduled = (reason) => ports.gathers.cancelScheduled(reason);
   }
 
   ask(

@@ -13,7 +13,7 @@ export function localServices(
   client?: NamedClient,
   devices?: LocalDevices,
 ): Omit<LocalServices, "reloads"> {
-  const { conflicts, guards, adminActions, incidents, ingress } = main;
+  const { conflicts, guards, adminActions, incidents, ingress, operations } = main;
   const { plan, view } = main.dispatcher;
   const why = new WhyReader(plan, view, main.statusReader, adminActions);
   const rows: ActorAccess = {
@@ -32,10 +32,10 @@ export function localServices(
     threats: guards.threats,
     roles: adminActions.roles,
     scale: main.scale,
-    tasks: main.tasks,
+    tasks: operations.tasks,
     deadLetters: main.deadLetterStore,
     route: main.route,
-    traces: main.monitor.traces(),
+    traces: operations.traces,
     actors:
       client === undefined
         ? rows
@@ -60,10 +60,10 @@ export function localServices(
     admin: adminActions,
     modes: guards.modes,
     incidents,
-    scores: main.monitor.scores,
-    past: main.monitor.past,
+    scores: operations.scores,
+    past: operations.past,
     gathers: main.gathers,
-    unfinished: main.unfinished,
+    unfinished: operations.unfinished,
     sharedCut: main.sharedCut,
     hasSharedStore: () => conflicts.storeStatus().kind === "postgres",
     state: () => main.state,

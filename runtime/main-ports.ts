@@ -5,8 +5,10 @@ import type { Cut } from "../api/mesh/cut.ts";
 import type { OperatorOptions } from "../api/mesh/mode-api.ts";
 import type { Peers } from "../api/mesh/peers.ts";
 import type { StorePlan } from "../conflicts/store/store-plan.ts";
+import type { DeviceConnections } from "../coordination/planning/device-traffic.ts";
 import type { CapabilityTable } from "../coordination/registry/capability.ts";
 import type { BreakerSettings } from "../coordination/safeguards/breaker-tree.ts";
+import type { SharedStore } from "../named/stores/store.ts";
 import type { NodeEndpoint, NodeEndpointPorts } from "../nodes/node-layer.ts";
 import type { NamedSnapshotSource } from "../persistence/freeze/freezer.ts";
 import type { RunningJournal } from "../persistence/journal/journal.ts";
@@ -24,6 +26,14 @@ export interface WorkerHost {
   revive(thread: number): boolean;
   /** Terminates a worker; its successor takes over and identifies the agent at fault. */
   replace(thread: number, reason: string): void;
+}
+
+/** What main's services use of named agents. */
+export interface NamedPorts extends NamedSnapshotSource {
+  /** The store, if several nodes share it. */
+  readonly sharedStore?: SharedStore | undefined;
+  /** Returns undefined until the mesh listens for devices. */
+  readonly deviceConnections?: () => DeviceConnections | undefined;
 }
 
 /** The dependencies of the main thread's services. */
@@ -50,7 +60,7 @@ export interface MainServicesPorts {
   /** Behaviors by module. Main reads their settings but runs no agents. */
   readonly behaviors?: readonly Behavior[];
   /** Set in a mesh with named agents. */
-  readonly named?: NamedSnapshotSource | undefined;
+  readonly named?: NamedPorts | undefined;
   /** A cut to resume from. */
   readonly from?: Cut | undefined;
   /** Set if the mesh shares its sectors with other nodes. It then starts with none of them. */

@@ -12,45 +12,29 @@ import type { MeshFreezer } from "../api/mesh/mesh-services.ts";
 import { NO_PEERS, type Peers } from "../api/mesh/peers.ts";
 import { ConflictFacade } from "../conflicts/conflict-facade.ts";
 import type { Kpis } from "../coordination/kpis/kpis.ts";
-import type { OperationKind } from "../coordination/kpis/operation-record.ts";
-import { bitsOf } from "../coordination/registry/capability.ts";
 import { tagOf } from "../coordination/registry/child-ref.ts";
 import type { GlobalStats } from "../coordination/registry/summary.ts";
 import { RouteTable } from "../coordination/routing/routes.ts";
-import { countFreeNamedRows, countIsolated } from "../inspection/agent-counts.ts";
 import { DeadLetterStore } from "../inspection/dead-letters.ts";
 import { Incidents } from "../inspection/incidents.ts";
 import { StatusReader } from "../inspection/status.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
 import type { NodeEndpoint } from "../nodes/node-layer.ts";
-import { DatedOperations } from "../operations/orchestrator/dated-operations.ts";
-import type { Ended } from "../operations/orchestrator/ended.ts";
-import { Forecasts } from "../operations/orchestrator/forecasts.ts";
 import { MeshRoutes } from "../operations/orchestrator/mesh-routes.ts";
-import { missedQuorumOf } from "../operations/orchestrator/missed-quorum.ts";
-import { OperationJournal } from "../operations/orchestrator/operation-journal.ts";
-import { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
-import { Resends } from "../operations/orchestrator/resends.ts";
+import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
 import { ScatterGather } from "../operations/orchestrator/scatter-gather.ts";
-import { Selector } from "../operations/orchestrator/selection.ts";
-import { type DelegationPorts, Delegations } from "../operations/tasks/delegations.ts";
-import { MeshTasks } from "../operations/tasks/mesh-tasks.ts";
-import { TaskForecaster } from "../operations/tasks/task-forecaster.ts";
 import { restoreCut } from "../persistence/freeze/cut-restorer.ts";
 import { Freezer } from "../persistence/freeze/freezer.ts";
 import { isolatedIn } from "../persistence/freeze/isolated-parts.ts";
-import { UnfinishedOperations } from "../persistence/unfinished-operations.ts";
 import { seededRandom } from "../platform/clock.ts";
 import { warnOfConversion } from "../platform/conversion-warning.ts";
 import { AdminActions } from "../supervisors/healing/admin-actions.ts";
 import { healCircuits } from "../supervisors/healing/heal-circuits.ts";
-import type { FailureClassifier } from "../supervisors/safeguards/failure-classifier.ts";
 import { OperatorBaselineFile } from "../supervisors/safeguards/operator-baseline-file.ts";
 import { Safeguards } from "../supervisors/safeguards/safeguards.ts";
 import { Population } from "../supervisors/scaling/population.ts";
 import { Scaling } from "../supervisors/scaling/scaling.ts";
-import { StallMonitor } from "../supervisors/stall-monitor.ts";
 import type { ShardIncident } from "../supervisors/supervision-tree.ts";
 import { WorkerSupervisor } from "../supervisors/worker-supervisor.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -60,23 +44,21 @@ import { approvalFrom, preserverIn } from "./approvals.ts";
 import { MainDeadLetterHost } from "./dead-letter-host.ts";
 import { Dispatcher } from "./dispatch/dispatcher.ts";
 import { Ingress } from "./ingress.ts";
+import { MainOperations } from "./main-operations.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
 import { MeshReader } from "./mesh-reader.ts";
-import { OperationMonitor } from "./operation-monitor.ts";
+import { StatusMonitor } from "./status-monitor.ts";
 
 /**
- * Assembles the main thread's services: dispatcher, orchestrator, delegations, dead letters and KPIs. It uses no
+ * Assembles the main thread's services: dispatcher, operations, supervision, conflicts and status. It uses no
  * threads, timers or event loop directly: `mesh.ts` passes in the real ones, and the simulator its own.
  */
 export class MainServices {
   readonly dispatcher: Dispatcher;
   readonly gathers: ScatterGather;
-  readonly selector: Selector;
   readonly route: MeshRoutes;
   readonly orchestrator: Orchestrator;
-  readonly unfinished: UnfinishedOperations;
-  readonly delegations: Delegations;
-  readonly monitor: OperationMonitor;
+  readonly operations: MainOperations;
   readonly deadLetterStore: DeadLetterStore;
   readonly incidents: Incidents;
   readonly workerSupervisor: WorkerSupervisor;
@@ -84,8 +66,6 @@ export class MainServices {
   readonly adminActions: AdminActions;
   readonly freezer: Freezer;
   readonly scale: Scaling;
-  readonly forecasts: Forecasts;
-  readonly tasks: MeshTasks;
   readonly conflicts: ConflictFacade;
   readonly guards: Safeguards;
   /** The endpoint for other nodes; undefined on a single node. */
@@ -97,11 +77,9 @@ export class MainServices {
   /** True once main's duty cycle has stopped. */
   halted = false;
   readonly #clock: Clock;
-  readonly #dated: DatedOperations;
-  readonly #stalls: StallMonitor;
+  readonly #monitor: StatusMonitor;
   readonly #peers: Peers;
   readonly requests: ControlSender;
-  readonly #resends: Resends;
   #state: MeshStatus["state"] = "starting";
   /** The cut to resume from; cleared once its operations have been resumed. */
   #from: Cut | undefined;
@@ -109,7 +87,7 @@ export class MainServices {
   readonly sharedCut: Cut | undefined;
 
   constructor(outside: MainServicesPorts) {
-    const { plan, capabilities, clock, later, log, workers, from, journal } = outside;
+    const { plan, capabilities, clock, log, workers, from, journal } = outside;
     this.#clock = clock;
     this.#peers = outside.peers ?? NO_PEERS;
     this.#from = from;
@@ -133,63 +111,25 @@ export class MainServices {
     );
     this.gathers = new ScatterGather(dispatcher.thread, dispatcher.cells, dispatcher.outbox);
     this.nodes = this.#openEndpoint(outside);
-    this.#resends = new Resends(dispatcher.thread, this.gathers);
-    this.selector = new Selector(view.topology, view.registry, capabilities, view.routes);
     const routes = new RouteTable(view.routes, view.topology);
     this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs());
     // With several nodes, the routes come from the shared configuration instead.
     if (from !== undefined && !isShared) this.route.adopt(from.routes);
-    const ports = {
-      thread: dispatcher.thread,
-      spans: dispatcher.spans,
-      asks: dispatcher.asks,
-      askSender: dispatcher.askSender,
-      forecasts: new Forecasts(plan, view, outside.behaviors ?? []),
-      random,
-      later,
-      isRunning: () => this.isRunning,
-      selector: this.selector,
-      contradicted: (liars: Parameters<FailureClassifier["contradicted"]>[0]) =>
-        this.guards.failures.contradicted(liars),
-    };
-    this.monitor = new OperationMonitor({
+    this.operations = new MainOperations(outside, {
       dispatcher,
+      random,
       gathers: this.gathers,
-      clock,
-      conflicts: () => this.conflicts,
-      hasSharedStore: outside.store !== undefined,
-    });
-    this.#dated = new DatedOperations(dispatcher.thread, this.gathers);
-    this.gathers.watch(this.#dated);
-    this.listeners.on("workerBack", ({ afterMs }) =>
-      this.monitor.scores.recovered(clock.nowMs(), afterMs),
-    );
-    const scoreAnswers: DelegationPorts["scoreAnswers"] = (kind, answers, elapsedMs) =>
-      this.monitor.scores.answers(kind, answers, clock.nowMs(), elapsedMs);
-    this.delegations = new Delegations({ ...ports, scoreAnswers });
-    const operations =
-      journal && new OperationJournal(dispatcher.thread, dispatcher.hooks, journal);
-    this.orchestrator = new Orchestrator({
-      ...ports,
-      journal: operations,
-      isRunning: () => this.#mayOperate(),
+      requests: this.requests,
+      listeners: this.listeners,
+      isRunning: () => this.isRunning,
+      mayOperate: () => this.#mayOperate(),
       isPaused: () => this.isRunning && this.freezer.isPaused,
-      admit: (operationRequest, work) => this.guards.modes.run(operationRequest, work),
-      gathers: this.gathers,
-      ended: (gather) => {
-        this.guards.failures.gathered(gather);
-        this.#resends.ended(gather);
-      },
-      capabilityBits: (names) => bitsOf(capabilities, names),
-      score: (kind, attempts, othersSkipped) => this.#score(kind, attempts, othersSkipped),
-      scoreAnswers,
+      admit: (request, work) => this.guards.modes.run(request, work),
+      failures: () => this.guards.failures,
+      conflicts: () => this.conflicts,
     });
-    this.unfinished = new UnfinishedOperations(
-      dispatcher.thread,
-      this.orchestrator,
-      operations,
-      this.#peers,
-    );
+    const { selector, orchestrator, delegations } = this.operations;
+    this.orchestrator = orchestrator;
     this.incidents = new Incidents(log, (incident) => this.listeners.emit("incident", incident));
     this.deadLetterStore = new DeadLetterStore(new MainDeadLetterHost(this));
     if (!isShared) this.deadLetterStore.restore(from?.deadLetters ?? [], false);
@@ -202,62 +142,40 @@ export class MainServices {
       redelivered: (thread) => this.statusReader.redelivered(thread),
       replace: (thread, reason) => workers.replace(thread, reason),
     });
-    this.reader = new MeshReader(view, capabilities, this.selector, this.statusReader);
+    this.reader = new MeshReader(view, capabilities, selector, this.statusReader);
     this.adminActions = this.#createAdminActions(outside);
-    this.#stalls = new StallMonitor({
-      view,
-      onIncident: (incident) => this.incidents.add(incident),
-      waitsFor: (row) =>
-        this.adminActions.requestReport(row).then(
-          (reply) => reply?.waitsFor,
-          () => undefined,
-        ),
-    });
     this.freezer = this.#createFreezer(outside);
-    this.scale = this.#scaling(outside, routes);
-    this.forecasts = ports.forecasts;
-    this.tasks = this.#meshTasks(outside, ports.forecasts);
-    this.conflicts = this.#conflictFacade(outside);
-    this.guards = this.#safeguards(outside, routes);
+    this.scale = this.#createScaling(outside, routes);
+    this.conflicts = this.#createConflicts(outside);
+    this.guards = this.#createSafeguards(outside, routes);
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
-    const { selector, orchestrator, gathers, delegations } = this;
-    const parts = { modes: this.guards.modes, spans: dispatcher.spans };
-    this.ingress = new Ingress({ ...parts, selector, orchestrator, gathers, delegations });
-  }
-
-  #openEndpoint(outside: MainServicesPorts): NodeEndpoint | undefined {
-    const { dispatcher, gathers, requests } = this;
-    const onPopulation = (): void => this.scale.population.learned();
-    return outside.openEndpoint?.({
-      ...outside,
-      thread: dispatcher.thread,
-      hooks: dispatcher.hooks,
-      payloadReader: dispatcher.payloadReader,
-      outbox: dispatcher.outbox,
-      replyRouter: dispatcher.replyRouter,
-      asks: dispatcher.asks,
-      deadLetterRouter: dispatcher.deadLetterRouter,
-      conflictReporter: dispatcher.conflictReporter,
-      gathers,
-      requests,
-      onPopulation,
+    const { modes } = this.guards;
+    this.ingress = new Ingress({
+      modes,
+      spans: dispatcher.spans,
+      selector,
+      orchestrator,
+      delegations,
     });
+    this.#monitor = new StatusMonitor(this, this.operations.scores);
   }
 
-  #meshTasks({ capabilities, later }: MainServicesPorts, forecasts: Forecasts): MeshTasks {
-    const { dispatcher, selector, delegations, requests } = this;
-    const { view } = dispatcher;
-    const { taskTable } = delegations;
-    const openTasksOf = (agent: number): number => delegations.openTasksOf(agent);
-    const outlook = new TaskForecaster({ view, selector, forecasts, capabilities, openTasksOf });
-    return new MeshTasks({
-      peers: this.#peers,
-      thread: dispatcher.thread,
-      taskTable,
-      outlook,
-      capabilities,
-      requests,
+  #openEndpoint({
+    openEndpoint,
+    later,
+    journal,
+    from,
+    named,
+  }: MainServicesPorts): NodeEndpoint | undefined {
+    return openEndpoint?.({
+      ...this.dispatcher,
       later,
+      journal,
+      from,
+      gathers: this.gathers,
+      requests: this.requests,
+      agentStore: named?.sharedStore,
+      onPopulation: () => this.scale.population.learned(),
     });
   }
 
@@ -283,7 +201,7 @@ export class MainServices {
     });
   }
 
-  #scaling({ from, journal, later }: MainServicesPorts, routes: RouteTable): Scaling {
+  #createScaling({ from, journal, later }: MainServicesPorts, routes: RouteTable): Scaling {
     const { dispatcher, freezer, gathers, requests } = this;
     const isRunning = (): boolean => this.isRunning;
     const population = new Population({
@@ -291,7 +209,7 @@ export class MainServices {
       routes,
       file: journal?.population,
       isOfCut: from !== undefined && journal?.cut === undefined,
-      changed: () => this.selector.invalidateAllAgents(),
+      changed: () => this.operations.selector.invalidateAllAgents(),
       later,
       isRunning,
     });
@@ -321,12 +239,12 @@ export class MainServices {
       workers: () => this.status().workers,
       deadLetters: this.deadLetterStore,
       circuits: () => healCircuits(this.guards.circuits),
-      recovered: (endedMs, ms, scope) => this.monitor.scores.recovered(endedMs, ms, scope),
+      recovered: (endedMs, ms, scope) => this.operations.scores.recovered(endedMs, ms, scope),
       assertNotFrozen: (what) => this.freezer.assertNotFrozen(what),
     });
   }
 
-  #safeguards(outside: MainServicesPorts, routes: RouteTable): Safeguards {
+  #createSafeguards(outside: MainServicesPorts, routes: RouteTable): Safeguards {
     const meshFreezer = (): MeshFreezer => this.#peers.freezer() ?? this.freezer;
     return new Safeguards({
       peers: this.#peers,
@@ -339,6 +257,7 @@ export class MainServices {
       onIncident: (incident) => this.incidents.add(incident),
       breakers: outside.breakers ?? {},
       later: outside.later,
+      cancelScheduled: (reason) => this.gathers.cancelScheduled(reason),
       freeze: () => meshFreezer().freeze(),
       isPaused: () => meshFreezer().isFrozen,
       isRunning: () => this.isRunning,
@@ -355,7 +274,7 @@ export class MainServices {
     });
   }
 
-  #conflictFacade(outside: MainServicesPorts): ConflictFacade {
+  #createConflicts(outside: MainServicesPorts): ConflictFacade {
     const { dataDir, store, clock, later, log, capabilities, openConflictLog: openLog } = outside;
     const { dispatcher, adminActions } = this;
     return new ConflictFacade({
@@ -381,17 +300,10 @@ export class MainServices {
       tell: (to, message, priority) => this.tell(to, message, { priority, durable: !!dataDir }),
       resend: (operation, agent, promised) => {
         dispatcher.thread.refreshClock();
-        return this.#resends.resend(operation, agent, promised);
+        return this.operations.resends.resend(operation, agent, promised);
       },
-      delegate: (task, options) => this.delegations.delegate(task, options),
+      delegate: (task, options) => this.operations.delegations.delegate(task, options),
     });
-  }
-
-  /** Counts an operation that has ended, and reports it if it missed its quorum. */
-  #score(kind: OperationKind, attempts: readonly Ended[], othersSkipped: number): void {
-    this.monitor.scores.operation(kind, attempts, othersSkipped);
-    const missed = missedQuorumOf(kind, attempts);
-    if (missed !== undefined) this.listeners.emit("quorumMissed", missed);
   }
 
   #sink(): MainSink {
@@ -417,7 +329,7 @@ export class MainServices {
     const from = this.#from;
     this.#from = undefined;
     const isFirst = this.sharedCut === undefined || this.#peers.isLeader();
-    this.unfinished.resumePending(isFirst ? from : undefined, this.#clock.nowMs());
+    this.operations.unfinished.resumePending(isFirst ? from : undefined, this.#clock.nowMs());
     if (this.sharedCut === undefined) return;
     this.#restoreSafeguards(this.sharedCut);
     // Only one node restores them; otherwise each letter could be replayed once per node.
@@ -464,26 +376,10 @@ export class MainServices {
 
   /** Periodic housekeeping; called about once a second. */
   tick(): void {
-    this.#dated.tick();
+    this.operations.dated.tick();
     this.deadLetterStore.tick();
     this.conflicts.tick();
-    const { agents, messages } = this.statusReader.read(this.#state, this.stats());
-    // A free row is capacity. Otherwise one quarantined agent would be an outage while few others are loaded.
-    const free = countFreeNamedRows(this.dispatcher.view);
-    const availability = (agents.active + free) / (agents.total + free);
-    this.monitor.scores.tick(this.#clock.nowMs(), availability, messages.conflicts);
-    const [background, normal, high] = messages.shed;
-    const { total } = this.deadLetterStore.summary();
-    const dropped = total["mailbox-full"] + total["dropped-oldest"];
-    const traffic = { sent: messages.sent, shed: background + normal + high, dropped };
-    this.#stalls.tick(
-      this.#clock.nowMs(),
-      this.#state !== "running" || this.freezer.frozen.length > 0,
-    );
-    if (this.#state !== "running") return;
-    this.statusReader.look();
-    const active = Math.min(agents.total, agents.active + (this.nodes?.inTransit() ?? 0));
-    this.guards.tick(active + free, agents.total + free, traffic);
+    this.#monitor.tick();
   }
 
   get thread(): ThreadContext {
@@ -495,24 +391,11 @@ export class MainServices {
   }
 
   status(): MeshStatus {
-    const status = this.statusReader.read(this.#state, this.stats());
-    const lastCascadeMs = this.monitor.scores.sinceCascadeMs(this.#clock.nowMs());
-    const isolatedAgents = countIsolated(this.dispatcher.view);
-    return {
-      ...status,
-      ...this.#stalls.status(this.#clock.nowMs()),
-      mode: this.guards.modes.mode,
-      ...(isolatedAgents > 0 && { isolatedAgents }),
-      conflictsLastHour: this.monitor.scores.conflictsLastHour(status.messages.conflicts),
-      ...(lastCascadeMs !== undefined && { lastCascadeMs }),
-      ...(this.freezer.frozen.length > 0 && { frozen: this.freezer.frozen }),
-      store: this.conflicts.storeStatus(),
-      ...(!this.guards.threats.isClear && { threats: this.guards.threats.status() }),
-    };
+    return this.#monitor.status();
   }
 
   kpis(): Kpis {
-    return this.monitor.scores.kpis(this.#clock.nowMs());
+    return this.operations.scores.kpis(this.#clock.nowMs());
   }
 
   /** Sends a message from outside the mesh. */

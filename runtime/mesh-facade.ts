@@ -219,7 +219,7 @@ export abstract class MeshFacade {
   }
 
   get live(): Live {
-    return this.#mainServices.monitor.live;
+    return this.#mainServices.operations.live;
   }
 
   kpis(): Kpis {
@@ -227,8 +227,8 @@ export abstract class MeshFacade {
   }
 
   select(selection: string): readonly ActorRef[] {
-    const { selector, dispatcher } = this.#mainServices;
-    return Array.from(selector.named(selection), (row) =>
+    const { operations, dispatcher } = this.#mainServices;
+    return Array.from(operations.selector.named(selection), (row) =>
       refOf(this.topology, dispatcher.view.registry, row),
     );
   }

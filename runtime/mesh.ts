@@ -136,7 +136,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       from: options.from,
       journal,
       behaviors: modules.map(({ behavior }) => behavior),
-      named: named?.snapshotSource,
+      named: named?.ports,
       ...seam,
       breakers: settings.breakers,
       operators: options.operators,

@@ -18,20 +18,20 @@ import type { AgentStore } from "../named/stores/store.ts";
 import { serveStore } from "../named/stores/store-rpc.ts";
 import type { NodeLayerPorts } from "../nodes/node-layer.ts";
 import { callConfirmer } from "../nodes/replication/confirmed-calls.ts";
-import type { NamedSnapshotSource } from "../persistence/freeze/freezer.ts";
 import { systemClock } from "../platform/clock.ts";
 import { type Scheduler, systemLater } from "../platform/scheduler.ts";
 import { openStore } from "./agent-store.ts";
 import type { Settings } from "./config/options.ts";
 import { readRemoteKinds } from "./config/remote-kinds.ts";
 import { withJoinTokens } from "./join-tokens.ts";
+import type { NamedPorts } from "./main-ports.ts";
 import type { MainServices } from "./main-services.ts";
 import type { MainModule } from "./modules/behavior-modules.ts";
 
 /** The store of a mesh, and what the mesh needs to use it. */
 export interface NamedParts {
   readonly store: AgentStore;
-  readonly snapshotSource: NamedSnapshotSource;
+  readonly ports: NamedPorts;
   /** The mesh's modules, of which the named rows' one now serves the store to the workers. */
   readonly modules: readonly MainModule[];
   /** `capabilities` is the table that `main` was given. */
@@ -66,9 +66,10 @@ export async function openNamed(
     joining && options.nodes && (await import("../devices/relay/distributed-devices.ts"));
   const time = { clock: systemClock, later: systemLater };
   const store = await openStore(settings, options);
+  const sharedStore = store instanceof PostgresStore ? store : undefined;
   const own = modules[modules.length - 1];
   let client: NamedClient;
-  let forecasts: MainServices["forecasts"];
+  let joinEndpoint: Devices["endpoint"] | undefined;
   let devices: LocalDevices | undefined;
   const call = async (request: unknown): Promise<unknown> => {
     if (Array.isArray(request)) return serveStore(store, request);
@@ -78,8 +79,10 @@ export async function openNamed(
   const attend = attendWithModel(withClassWarnings(call));
   return {
     store,
-    snapshotSource: {
-      store: store instanceof PostgresStore ? undefined : store,
+    ports: {
+      store: sharedStore ? undefined : store,
+      sharedStore,
+      deviceConnections: () => joinEndpoint?.status(),
       count: countNamed,
     },
     modules: modules.with(-1, { ...own, module: { attend } }),
@@ -94,7 +97,7 @@ export async function openNamed(
       }),
     connectBrokers: async () => devices && joining?.openBridges(devices, client.selections, time),
     async listen({ endpoint }, log) {
-      forecasts.deviceConnections = () => endpoint.status();
+      joinEndpoint = endpoint;
       devices?.twins.check(kinds.values());
       for (const { name, joinToken, mqtt } of plans) {
         if (joinToken !== undefined || mqtt || settings.dataDir !== undefined) continue;
@@ -107,9 +110,9 @@ export async function openNamed(
       return () => listener.close();
     },
     connect: (main, capabilities) => {
-      connectStore(main, store);
-      forecasts = main.forecasts;
-      const confirm = main.nodes && callConfirmer(main.nodes, systemClock, systemLater);
+      const { nodes } = main;
+      if (nodes && sharedStore) sharedStore.isCopied = () => nodes.isCopied();
+      const confirm = nodes && callConfirmer(nodes, systemClock, systemLater);
       client = new NamedClient({ main, table: own.shared, store, confirm });
       if (kinds.size > 0)
         devices = new LocalDevices({
@@ -134,12 +137,4 @@ export function watchAborts(
   const aborts = new AbortReports({ clock, log, later, selections, emit });
   main.gathers.watch(aborts);
   return aborts;
-}
-
-/** Lets the nodes fence a store that they share. */
-function connectStore({ nodes }: MainServices, store: AgentStore): void {
-  if (nodes !== undefined && store instanceof PostgresStore) {
-    nodes.store = store;
-    store.isCopied = () => nodes.isCopied();
-  }
 }

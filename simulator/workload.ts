@@ -234,7 +234,7 @@ export class Workload {
     const { topology } = mainServices.dispatcher.view;
     const agent = chance.below(topology.agents);
     const timeoutMs = chance.pick([50, 500, 2000]);
-    const ask = mainServices.delegations.ask(agent, { how: agent }, { timeoutMs });
+    const ask = mainServices.operations.delegations.ask(agent, { how: agent }, { timeoutMs });
     this.#expect("an ask", timeoutMs, ask, () => {});
   }
 
@@ -242,7 +242,7 @@ export class Workload {
     const { mainServices, chance } = this.#ports;
     const idempotent = chance.happens(0.5);
     const options = { requiresCapabilities: ["elsewhere"], timeoutMs: 2000, idempotent };
-    const task = mainServices.delegations.delegate({ task: 1 }, options);
+    const task = mainServices.operations.delegations.delegate({ task: 1 }, options);
     this.#expect("a delegation", 3 * 2000, task, () => {});
   }
 

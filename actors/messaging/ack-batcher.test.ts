@@ -15,12 +15,13 @@ async function told() {
   const threads = await twoThreads({});
   const { main } = threads;
   const finished: number[] = [];
-  main.hooks.gateway = {
+  const gateway = {
     take: () => false,
     answered: () => false,
     finished: (receipt) => finished.push(receipt),
     departures: { holdsBack: () => false, keep: () => false },
   };
+  main.hooks.bind({ gateway });
   const frames = new FrameRouter(main.thread, main.hooks);
   for (const receipt of RECEIPTS) {
     const sequence = main.outbox.nextSequence();

@@ -32,7 +32,7 @@ import { type SectorListener, SectorMigration, type StateChunk } from "./sector-
 /** Dependencies of {@link NodeEndpoint}. */
 export interface NodeEndpointPorts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "cycle" | "gateway" | "inbox" | "journal">;
+  readonly hooks: Pick<Hooks, "bind" | "cycle" | "inbox" | "journal">;
   readonly payloadReader: PayloadReader;
   readonly outbox: Outbox;
   readonly replyRouter: ReplyRouter;
@@ -42,6 +42,7 @@ export interface NodeEndpointPorts {
   readonly gathers: ScatterGather;
   readonly requests: ControlSender;
   readonly later: Scheduler;
+  readonly agentStore?: SharedStore | undefined;
   /** Called when agents on other nodes join or leave the mesh. */
   readonly onPopulation: () => void;
   /** Undefined without a data directory. */
@@ -66,8 +67,8 @@ export class NodeEndpoint {
   /** The status gossip. Set when the mesh is created. */
   gossip: Gossip | undefined;
   listener: SectorListener | undefined;
-  /** The store of named agents; undefined without kinds. Set when the mesh is created. */
-  store: SharedStore | undefined;
+  /** The store of named agents; undefined without kinds. */
+  readonly store: SharedStore | undefined;
   /** Grows when another node has taken a sector from this one, and when that sector has stopped here. */
   losses = 0;
   readonly rpc: NodeRpc;
@@ -100,6 +101,7 @@ export class NodeEndpoint {
       journal,
     } = ports;
     this.#journal = journal;
+    this.store = ports.agentStore;
     const { plan, view } = thread;
     this.topology = view.topology;
     this.#thread = thread;
@@ -138,7 +140,7 @@ export class NodeEndpoint {
       gateway,
       listener: () => this.listener,
     });
-    hooks.gateway = gateway;
+    hooks.bind({ gateway });
     gathers.relay = this.operations;
   }
 

@@ -39,7 +39,7 @@ async function node(behavior: Partial<Behavior>, other?: string) {
       owes: () => said.push("soon"),
     },
   );
-  main.hooks.gateway = gateway;
+  main.hooks.bind({ gateway });
   map.place(SECTOR, other === undefined);
   map.setHost(SECTOR, { node: other, epoch: 1 });
   const next = (to: string): readonly NodeMessage[] =>

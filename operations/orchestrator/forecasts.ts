@@ -68,8 +68,7 @@ export interface Question {
  * agent and works while workers hang.
  */
 export class Forecasts {
-  /** Set in a mesh with remote kinds. */
-  deviceConnections: (() => DeviceConnections) | undefined;
+  readonly #deviceConnections: (() => DeviceConnections | undefined) | undefined;
   readonly #view: ThreadView;
   /** By thread; undefined for main, which stands for other nodes. */
   readonly #leadTimes: readonly (LeadTimes | undefined)[];
@@ -81,7 +80,13 @@ export class Forecasts {
   readonly #behaviorOf: (agent: number) => Weighing | undefined;
 
   /** `behaviors` are indexed by module, and supply message weights. */
-  constructor(plan: MeshPlan, view: ThreadView, behaviors: readonly Weighing[]) {
+  constructor(
+    plan: MeshPlan,
+    view: ThreadView,
+    behaviors: readonly Weighing[],
+    deviceConnections?: () => DeviceConnections | undefined,
+  ) {
+    this.#deviceConnections = deviceConnections;
     this.#view = view;
     this.#behaviorOf = (agent) => behaviors[plan.moduleOf?.[agent] ?? 0];
     this.#leadTimes = Array.from({ length: plan.threads }, (_, thread) =>
@@ -313,7 +318,7 @@ export class Forecasts {
       if (!isPerson(registry, agents[i]) && registry.presence[agents[i]] === PRESENT)
         machines[count++] = leads[i];
     const counted = count > 0 ? machines.subarray(0, count) : leads.slice();
-    const trafficMs = deviceSendMs(this.#view, agents, this.deviceConnections?.());
+    const trafficMs = deviceSendMs(this.#view, agents, this.#deviceConnections?.());
     const devicesMs = trafficMs > 0 ? trafficMs + DEVICE_MARGIN_MS : 0;
     const eachMs = this.#action === undefined ? DISPATCH_MS_AN_AGENT : DISPATCH_MS_A_NAMED_AGENT;
     const dispatchMs = DISPATCH_MS + eachMs * agents.length + devicesMs;

@@ -1,5 +1,5 @@
 import type { CellTable } from "../../actors/cell-table.ts";
-import type { Hooks, OperationTurns } from "../../actors/hooks.ts";
+import type { Hooks, OperationTurns, Probes } from "../../actors/hooks.ts";
 import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { SendDeduplicator } from "../../actors/messaging/send-deduplicator.ts";
 import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
@@ -56,7 +56,7 @@ const MOVE_MS = 250;
 /** A release is scheduled under its slot times this, plus its agent's bit. */
 const BITS = 2 ** 24;
 
-type SectorCoordinatorHooks = Pick<Hooks, "conflicts" | "cycle" | "journal" | "probes" | "roles">;
+type SectorCoordinatorHooks = Pick<Hooks, "conflicts" | "cycle" | "journal" | "roles">;
 
 /** The collaborators of {@link SectorCoordinator}. */
 export interface SectorCoordinatorParts {
@@ -68,6 +68,7 @@ export interface SectorCoordinatorParts {
   readonly outbox: Outbox;
   readonly turnRunner: TurnRunner;
   readonly arrivalPlanner: ArrivalPlanner;
+  readonly probes: Probes;
 }
 
 /**
@@ -86,6 +87,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #outbox: Outbox;
   readonly #turnRunner: TurnRunner;
   readonly #arrivalPlanner: ArrivalPlanner;
+  readonly #probes: Probes;
   /** The custody slots of the parts. */
   readonly slots: OperationSlots;
   /** The actions of named agents that run at T. */
@@ -118,6 +120,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     outbox,
     turnRunner,
     arrivalPlanner,
+    probes,
   }: SectorCoordinatorParts) {
     this.#thread = thread;
     this.#hooks = hooks;
@@ -127,6 +130,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#outbox = outbox;
     this.#turnRunner = turnRunner;
     this.#arrivalPlanner = arrivalPlanner;
+    this.#probes = probes;
     this.slots = new OperationSlots(thread);
     const onDone = (part: SectorOperation): void => this.#afterArrival(part);
     this.batch = new ActBatch({ thread, hooks, turnRunner, onDone });
@@ -319,7 +323,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   /** `hasReturned`: the agent was absent, so its measurements are too old to skip it. */
   #schedule(part: SectorOperation, bit: number, hasReturned = false): void {
     const { view, nowMs, releases } = this.#thread;
-    const { probes } = this.#hooks;
     const agent = part.firstAgent + bit;
     if (!part.hasRequiredCapabilities(view.registry, agent)) {
       part.standing++;
@@ -334,7 +337,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       this.#due(part.slot * BITS + bit);
       return;
     }
-    if (!this.#arrivalPlanner.knows(agent)) probes.probe(agent);
+    if (!this.#arrivalPlanner.knows(agent)) this.#probes.probe(agent);
     const sendAtMs = this.#arrivalPlanner.plan(part, bit);
     // A device runs an urgent call alongside its other work.
     const maySkip = !hasReturned && !(part.priority === 3 && this.devices?.has(agent) === true);

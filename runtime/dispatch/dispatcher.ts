@@ -204,23 +204,6 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
       payloadReader,
       turnRunner,
     });
-    const sectorCoordinator = new SectorCoordinator({
-      thread,
-      hooks,
-      cells,
-      payloads,
-      deduplicator,
-      outbox,
-      turnRunner,
-      arrivalPlanner,
-    });
-    const conflictReporter = new ConflictReporter({
-      thread,
-      payloads,
-      payloadReader,
-      outbox,
-      sectorCoordinator,
-    });
     const supervisionTree = new SupervisionTree({
       thread,
       hooks,
@@ -238,37 +221,56 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
       arrivalPlanner,
       supervisionTree,
     });
+    const sectorCoordinator = new SectorCoordinator({
+      thread,
+      hooks,
+      cells,
+      payloads,
+      deduplicator,
+      outbox,
+      turnRunner,
+      arrivalPlanner,
+      probes: heartbeats,
+    });
+    const conflictReporter = new ConflictReporter({
+      thread,
+      payloads,
+      payloadReader,
+      outbox,
+      sectorCoordinator,
+    });
     const backupCoordinator = new BackupCoordinator(thread, hooks, cells, outbox);
     const freezeBarrier = new FreezeBarrier(thread, hooks, outbox, resourceSnapshots);
     const journal =
       plan.journal && new ThreadJournal(thread, hooks, deduplicator, checkpoints, plan.journal);
 
-    hooks.cycle = this;
-    hooks.asks = asks;
-    hooks.deadLetters = deadLetterRouter;
-    hooks.inbox = inbox;
-    hooks.cellHost = new ActorHost({
-      thread,
-      hooks,
-      cells,
-      outbox,
-      replyRouter,
-      capabilityGuard,
-      askSender,
-      stashes,
-      deathWatch,
+    hooks.bind({
+      cycle: this,
+      asks,
+      deadLetters: deadLetterRouter,
+      inbox,
+      cellHost: new ActorHost({
+        thread,
+        hooks,
+        cells,
+        outbox,
+        replyRouter,
+        capabilityGuard,
+        askSender,
+        stashes,
+        deathWatch,
+        lifecycle,
+      }),
       lifecycle,
+      turns: turnRunner,
+      timings: arrivalPlanner,
+      operations: sectorCoordinator,
+      conflicts: conflictReporter,
+      supervisor: supervisionTree,
+      roles,
+      freezeGate: freezeBarrier,
+      journal,
     });
-    hooks.lifecycle = lifecycle;
-    hooks.turns = turnRunner;
-    hooks.timings = arrivalPlanner;
-    hooks.operations = sectorCoordinator;
-    hooks.conflicts = conflictReporter;
-    hooks.supervisor = supervisionTree;
-    hooks.roles = roles;
-    hooks.probes = heartbeats;
-    hooks.freezeGate = freezeBarrier;
-    hooks.journal = journal;
 
     this.thread = thread;
     this.hooks = hooks;

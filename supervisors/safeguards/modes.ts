@@ -32,6 +32,8 @@ export interface ModePorts {
   readonly log: Log;
   readonly peers: Peers;
   readonly operators: OperatorOptions;
+  /** Cancels operations that are scheduled for a future time. */
+  readonly cancelScheduled: (reason: Error) => void;
   readonly onEvent: (event: ModeEvent) => void;
   readonly onIncident: (incident: Incident) => void;
 }
@@ -68,8 +70,6 @@ export class MeshModes implements Modes {
   /** Aborts when the mode changes or the mesh stops, which withdraws pending approval requests. */
   #term = new AbortController();
   #stopped = false;
-  /** Cancels operations that are scheduled for a future time. */
-  cancelScheduled: ((reason: MeshError) => void) | undefined;
 
   constructor(ports: ModePorts) {
     this.#ports = ports;
@@ -285,7 +285,7 @@ export class MeshModes implements Modes {
     if (alert && rank > rankOf(from) && this.#ports.peers.isLeader()) this.#alert(to, atMs);
     // Scheduled operations were admitted when they needed no approval.
     if (this.limits.halted)
-      this.cancelScheduled?.(this.#refusal("scheduled operations are cancelled"));
+      this.#ports.cancelScheduled(this.#refusal("scheduled operations are cancelled"));
     this.#release();
   }
 

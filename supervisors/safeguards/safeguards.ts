@@ -30,6 +30,7 @@ export interface SafeguardPorts {
   readonly breakers: Partial<BreakerSettings>;
   readonly operators: OperatorOptions;
   readonly later: Scheduler;
+  readonly cancelScheduled: (reason: Error) => void;
   /** Freezes the whole mesh in response to a threat. */
   readonly freeze: () => Promise<unknown>;
   readonly isPaused: () => boolean;

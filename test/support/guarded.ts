@@ -56,6 +56,7 @@ export class Guarded {
       routes: new RouteTable(main.view.routes, main.view.topology),
       log: silent,
       peers: NO_PEERS,
+      cancelScheduled() {},
       listeners: it.listeners,
       onIncident: (incident) => it.incidents.push(incident),
       breakers,

@@ -1,0 +1,121 @@
+import type { ControlSender } from "../actors/messaging/control-sender.ts";
+import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
+import { NO_PEERS } from "../api/mesh/peers.ts";
+import type { ConflictFacade } from "../conflicts/conflict-facade.ts";
+import { bitsOf } from "../coordination/registry/capability.ts";
+import { MessageTraces } from "../inspection/message-traces.ts";
+import { LiveMesh } from "../operations/history/live.ts";
+import { OperationHistory } from "../operations/history/operation-history.ts";
+import { OperationSpans } from "../operations/history/operation-spans.ts";
+import { PastOperations } from "../operations/history/past-operations.ts";
+import { DatedOperations } from "../operations/orchestrator/dated-operations.ts";
+import { Forecasts } from "../operations/orchestrator/forecasts.ts";
+import { KpiRecorder } from "../operations/orchestrator/kpi-recorder.ts";
+import { missedQuorumOf } from "../operations/orchestrator/missed-quorum.ts";
+import { OperationJournal } from "../operations/orchestrator/operation-journal.ts";
+import { Orchestrator, type OrchestratorPorts } from "../operations/orchestrator/orchestrator.ts";
+import { Resends } from "../operations/orchestrator/resends.ts";
+import { Selector } from "../operations/orchestrator/selection.ts";
+import { type DelegationPorts, Delegations } from "../operations/tasks/delegations.ts";
+import { MeshTasks } from "../operations/tasks/mesh-tasks.ts";
+import { TaskForecaster } from "../operations/tasks/task-forecaster.ts";
+import { UnfinishedOperations } from "../persistence/unfinished-operations.ts";
+import type { FailureClassifier } from "../supervisors/safeguards/failure-classifier.ts";
+import type { Dispatcher } from "./dispatch/dispatcher.ts";
+import type { MainServicesPorts } from "./main-ports.ts";
+
+/** What operations use of main's other services. A function may be called only after construction. */
+export interface MainOperationsParts
+  extends Pick<OrchestratorPorts, "admit" | "gathers" | "isPaused" | "random"> {
+  readonly dispatcher: Pick<Dispatcher, "asks" | "askSender" | "hooks" | "spans" | "thread">;
+  readonly requests: ControlSender;
+  readonly listeners: MeshListeners;
+  readonly isRunning: () => boolean;
+  /** Whether an operation may start. Throws while the mesh is frozen. */
+  readonly mayOperate: () => boolean;
+  readonly failures: () => Pick<FailureClassifier, "contradicted" | "gathered">;
+  readonly conflicts: () => ConflictFacade;
+}
+
+/** Assembles the parts of main that plan, run and record operations and tasks. */
+export class MainOperations {
+  readonly selector: Selector;
+  readonly orchestrator: Orchestrator;
+  readonly delegations: Delegations;
+  readonly tasks: MeshTasks;
+  readonly unfinished: UnfinishedOperations;
+  readonly resends: Resends;
+  readonly dated: DatedOperations;
+  readonly scores: KpiRecorder;
+  readonly live: LiveMesh;
+  readonly past: PastOperations;
+  readonly traces: MessageTraces;
+
+  constructor(outside: MainServicesPorts, parts: MainOperationsParts) {
+    const { plan, capabilities, clock, later, behaviors = [], peers = NO_PEERS } = outside;
+    const { gathers, requests, listeners, random, failures } = parts;
+    const { thread, hooks, spans, asks, askSender } = parts.dispatcher;
+    const { view } = thread;
+    const selector = new Selector(view.topology, view.registry, capabilities, view.routes);
+    const forecasts = new Forecasts(plan, view, behaviors, outside.named?.deviceConnections);
+    this.selector = selector;
+    this.resends = new Resends(thread, gathers);
+
+    this.scores = new KpiRecorder(clock.nowMs());
+    listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
+    this.live = new LiveMesh(view, gathers, this.scores, clock);
+    const history = new OperationHistory(view, gathers, clock);
+    // Watches after `live`, because it reads each operation's result from there.
+    this.past = new PastOperations(this.live, parts.conflicts, outside.store !== undefined);
+    gathers.watch(this.past);
+    gathers.watch(new OperationSpans(spans, view.topology));
+    this.dated = new DatedOperations(thread, gathers);
+    gathers.watch(this.dated);
+    this.traces = new MessageTraces(view, {
+      operation: async (id, options) => history.trace(id, options),
+      history: (limit) => this.past.list(limit),
+    });
+
+    const ports = {
+      ...{ thread, spans, asks, askSender, forecasts, selector, random, later },
+      isRunning: parts.isRunning,
+      contradicted: (liars) => failures().contradicted(liars),
+      scoreAnswers: (kind, answers, elapsedMs) =>
+        this.scores.answers(kind, answers, clock.nowMs(), elapsedMs),
+    } satisfies DelegationPorts;
+    this.delegations = new Delegations(ports);
+    const journal = outside.journal && new OperationJournal(thread, hooks, outside.journal);
+    this.orchestrator = new Orchestrator({
+      ...ports,
+      journal,
+      gathers,
+      isRunning: parts.mayOperate,
+      isPaused: parts.isPaused,
+      admit: parts.admit,
+      ended: (gather) => {
+        failures().gathered(gather);
+        this.resends.ended(gather);
+      },
+      capabilityBits: (names) => bitsOf(capabilities, names),
+      score: (kind, attempts, othersSkipped) => {
+        this.scores.operation(kind, attempts, othersSkipped);
+        const missed = missedQuorumOf(kind, attempts);
+        if (missed !== undefined) listeners.emit("quorumMissed", missed);
+      },
+    });
+    this.unfinished = new UnfinishedOperations(thread, this.orchestrator, journal, peers);
+
+    const { taskTable } = this.delegations;
+    const openTasksOf = (agent: number): number => this.delegations.openTasksOf(agent);
+    const outlook = new TaskForecaster({ view, selector, forecasts, capabilities, openTasksOf });
+    this.tasks = new MeshTasks({
+      peers,
+      thread,
+      taskTable,
+      outlook,
+      capabilities,
+      requests,
+      later,
+    });
+  }
+}
