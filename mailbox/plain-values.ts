@@ -32,7 +32,7 @@ export function isPlainBigInt(value: bigint): boolean {
 }
 
 /** The objects seen in one walk in exact mode, where an object that occurs twice must keep its identity. */
-class MetObjects {
+export class MetObjects {
   readonly #few: (object | undefined)[] = new Array(FEW_OBJECTS).fill(undefined);
   #count = 0;
   #many: Set<object> | undefined;

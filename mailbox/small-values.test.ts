@@ -83,16 +83,16 @@ describe("small values", () => {
     expect(read(packr.pack("é".repeat(40)))).toBe(UNREAD);
   });
 
-  test("may be a short Buffer, a declared tuple, or a flat object with inline keys", () => {
+  test("may be a short Buffer, a declared tuple, or an object with inline keys", () => {
     const { writer, packr } = parts(SHAPES, true);
     const written = (length: number) => packr.unpack(Buffer.from(writer.bytes.slice(0, length)));
     expect(written(writer.write(Buffer.from("abc")))).toEqual(Buffer.from("abc"));
     const flat = { t: 1 };
     const call = ["lamp:a", 70, flat];
-    expect(writer.write(call)).toBe(NOT_SMALL);
+    expect(written(writer.write(call))).toEqual(call);
     declareTuple(call);
     expect(written(writer.write(call))).toEqual(call);
-    for (const shared of [[flat, flat], [{ t: flat }], [[1]]]) {
+    for (const shared of [[flat, flat], [flat, { t: flat }], [Object.assign([1], flat)]]) {
       declareTuple(shared);
       expect(writer.write(shared)).toBe(NOT_SMALL);
     }
@@ -214,4 +214,28 @@ describe("small values", () => {
     const output = execFileSync(process.execPath, [...flags, "-e", script], { encoding: "utf8" });
     expect(JSON.parse(output)).toEqual({ t: "a", n: 7 });
   });
+});
+
+test("nested states have msgpackr's bytes, so that an unchanged stored state stays unchanged", () => {
+  const writer = new SmallWriter(true);
+  const general = new PayloadCodec(undefined, { mode: "exact" });
+  let small = 0;
+  fc.assert(
+    fc.property(fc.json({ maxDepth: 3 }), fc.nat(300), (text, n) => {
+      const state = { list: [n, {}], nested: JSON.parse(text) };
+      const length = writer.writeKeyed(state);
+      if (length === NOT_SMALL) return;
+      small++;
+      const written = [...writer.bytes.subarray(0, length)];
+      const expected = general.encodeKeyed(state);
+      expect(written).toEqual([...general.bytes.subarray(0, expected)]);
+    }),
+  );
+  expect(small).toBeGreaterThan(20);
+  const twice = [];
+  const circular = { list: [] };
+  circular.list.push(circular);
+  const extended = Object.assign([1], { more: 2 });
+  for (const state of [{ a: twice, b: { twice } }, circular, { extended }, { a: [].keys() }])
+    expect(writer.writeKeyed(state)).toBe(NOT_SMALL);
 });

@@ -3,7 +3,7 @@
  * one pass checks the value and writes the same bytes as msgpackr would. Anything else is left to msgpackr.
  */
 import { interned } from "./interned.ts";
-import { isPlainKey } from "./plain-values.ts";
+import { isPlainKey, MetObjects } from "./plain-values.ts";
 import type { Shape } from "./shapes.ts";
 
 /** Longest encoding of a small value, bytes. A larger one wastes the work done up to here. */
@@ -28,10 +28,14 @@ const buffer = Buffer.from(memory);
 const { hasOwnProperty: hasOwn } = Object.prototype;
 
 let tuple: unknown;
+/** Set during a write in exact mode. */
+let isExactWrite = false;
+/** The nested objects of that write. A reference to its root is circular, and ends at the limit on depth. */
+const met = new MetObjects();
 
 /**
- * Declares that an array has no properties besides its items, which takes longer to check than to write it. Exact mode
- * then writes it as a small value. It holds until the next array is declared.
+ * Declares that an array has no properties besides its items, which takes longer to check than to write it. It applies
+ * to the next write.
  */
 export function declareTuple(array: readonly unknown[]): void {
   tuple = array;
@@ -70,7 +74,7 @@ export class SmallWriter {
   readonly #isExact: boolean;
   #shapes = new KeyNode("", undefined);
 
-  /** `isExact`: write only flat objects, since nested ones may be shared and arrays may have further properties. */
+  /** `isExact`: an object that occurs twice, and an array with further properties, are not small. */
   constructor(isExact: boolean) {
     this.#isExact = isExact;
   }
@@ -87,35 +91,44 @@ export class SmallWriter {
 
   /** Encodes `value` and returns its length, bytes, or {@link NOT_SMALL}. */
   write(value: unknown): number {
-    let end: number;
-    if (typeof value !== "object" || value === null) end = writePrimitive(value, 0);
-    else if (Array.isArray(value))
-      end = this.#isExact
-        ? writeTuple(value, this.#shapes)
-        : writeArray(value, 0, SMALL_DEPTH, this.#shapes);
-    else if (value.constructor === Buffer) end = writeBinary(value as Buffer);
-    else end = writeRecord(value, 0, this.#isExact ? 0 : SMALL_DEPTH, this.#shapes);
-    return end <= SMALL_BYTES ? end : NOT_SMALL;
+    return writeRoot(value, this.#shapes, this.#isExact);
   }
 
-  /** Like {@link write}, with inline keys instead of a shape, for a primitive or a flat object. */
+  /** Like {@link write}, with inline keys instead of shapes. */
   writeKeyed(value: unknown): number {
-    const isObject = typeof value === "object" && value !== null;
-    const end = isObject ? writeKeyedRecord(value, this.#shapes) : writePrimitive(value, 0);
-    return end <= SMALL_BYTES ? end : NOT_SMALL;
+    return writeRoot(value, undefined, this.#isExact);
   }
+}
+
+/** The root of the trie, or undefined for inline keys. */
+type Shapes = KeyNode | undefined;
+
+function writeRoot(value: unknown, shapes: Shapes, isExact: boolean): number {
+  let end: number;
+  isExactWrite = isExact;
+  if (typeof value !== "object" || value === null) end = writePrimitive(value, 0);
+  else if (!Array.isArray(value) && value.constructor === Buffer) end = writeBinary(value);
+  else end = writeObject(value, 0, SMALL_DEPTH, shapes);
+  if (isExact) met.clear();
+  tuple = undefined;
+  return end <= SMALL_BYTES ? end : NOT_SMALL;
 }
 
 // Each function below writes at `at` and returns the position after its value, or NOT_SMALL. `depth` is the number of
 // levels that may still follow.
 
-function writeMember(value: unknown, at: number, depth: number, shapes: KeyNode): number {
+function writeMember(value: unknown, at: number, depth: number, shapes: Shapes): number {
   if (at >= SMALL_BYTES) return NOT_SMALL;
   if (typeof value !== "object" || value === null) return writePrimitive(value, at);
-  if (depth === 0) return NOT_SMALL;
-  return Array.isArray(value)
-    ? writeArray(value, at, depth - 1, shapes)
-    : writeRecord(value, at, depth - 1, shapes);
+  if (depth === 0 || (isExactWrite && !met.add(value))) return NOT_SMALL;
+  return writeObject(value, at, depth - 1, shapes);
+}
+
+function writeObject(value: object, at: number, depth: number, shapes: Shapes): number {
+  if (Array.isArray(value)) return writeArray(value, at, depth, shapes);
+  return shapes === undefined
+    ? writeKeyedRecord(value, at, depth)
+    : writeRecord(value, at, depth, shapes);
 }
 
 function writeRecord(record: object, at: number, depth: number, shapes: KeyNode): number {
@@ -136,7 +149,7 @@ function writeRecord(record: object, at: number, depth: number, shapes: KeyNode)
   return node.shape === 0 ? NOT_SMALL : end;
 }
 
-function writeArray(array: readonly unknown[], at: number, depth: number, shapes: KeyNode): number {
+function writeArray(array: readonly unknown[], at: number, depth: number, shapes: Shapes): number {
   const { length } = array;
   if (at + length > SMALL_BYTES || array.constructor !== Array) return NOT_SMALL;
   let end = length < 16 ? write8(0x90 | length, at) : write16(0xdc, length, at);
@@ -145,41 +158,30 @@ function writeArray(array: readonly unknown[], at: number, depth: number, shapes
     // It may be a hole.
     end = item === undefined ? NOT_SMALL : writeMember(item, end, depth, shapes);
   }
-  return end;
+  if (!isExactWrite || array === tuple || end === NOT_SMALL) return end;
+  return Object.values(array).length === length ? end : NOT_SMALL;
 }
 
-/** A declared tuple of primitives and at most one flat object: two objects might be the same one. */
-function writeTuple(array: readonly unknown[], shapes: KeyNode): number {
-  if (array !== tuple) return NOT_SMALL;
-  tuple = undefined;
-  let objects = 0;
-  for (let i = 0; i < array.length; i++) {
-    const item = array[i];
-    if (typeof item === "object" && item !== null && (Array.isArray(item) || ++objects > 1))
-      return NOT_SMALL;
-  }
-  return writeArray(array, 0, 1, shapes);
-}
-
-function writeKeyedRecord(record: object, shapes: KeyNode): number {
+function writeKeyedRecord(record: object, at: number, depth: number): number {
   if (record.constructor !== Object) return NOT_SMALL;
-  let end = 3;
+  let end = at + 3;
   let count = 0;
   for (const key in record) {
     // msgpackr reserves keys that begin with underscores: see `isPlainKey`.
     if (end >= SMALL_BYTES || key.charCodeAt(0) === 0x5f || !hasOwn.call(record, key))
       return NOT_SMALL;
     end = writeText(key, end);
-    if (end !== NOT_SMALL) end = writeMember(record[key as keyof object], end, 0, shapes);
+    if (end !== NOT_SMALL) end = writeMember(record[key as keyof object], end, depth, undefined);
     if (end === NOT_SMALL) return NOT_SMALL;
     count++;
   }
-  write16(0xde, count, 0);
+  write16(0xde, count, at);
   // An iterator also has no keys.
-  return count === 0 ? NOT_SMALL : end;
+  return count === 0 && Object.getPrototypeOf(record) !== Object.prototype ? NOT_SMALL : end;
 }
 
-function writeBinary(binary: Buffer): number {
+function writeBinary(binary: object): number {
+  if (!Buffer.isBuffer(binary)) return NOT_SMALL;
   const { length } = binary;
   if (length > 0xff) return NOT_SMALL;
   bytes.set(binary, write8(length, write8(0xc4, 0)));
