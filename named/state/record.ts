@@ -148,6 +148,16 @@ export function rowsIn(record: Buffer): Buffer | undefined {
   return record.subarray(bodyAt(record) + ROWS_LENGTH_BYTES, scheduleAt(record));
 }
 
+/** The length of {@link rowsIn}, bytes; −1 if there is none. */
+export function rowBytesIn(record: Buffer): number {
+  return hasRows(record) ? record.readUInt32LE(bodyAt(record)) : -1;
+}
+
+/** Replaces the row writes of a whole record in place, by others of the same length. */
+export function overwriteRows(record: Buffer, rows: Uint8Array): void {
+  record.set(rows, bodyAt(record) + ROWS_LENGTH_BYTES);
+}
+
 /** A view of the schedule in a whole record. */
 export function scheduleIn(record: Buffer): Buffer {
   return record.subarray(scheduleAt(record), stateAt(record));

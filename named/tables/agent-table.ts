@@ -25,6 +25,17 @@ export interface TableScope {
   readStore?<T>(read: () => Promise<T>): Promise<T>;
 }
 
+/** By table. Their names are declared in code, so there are few. */
+const prefixes = new Map<string, ByteString>();
+
+function prefixOf(name: string): ByteString {
+  const known = prefixes.get(name);
+  if (known !== undefined) return known;
+  const prefix = encodeScalar(name);
+  prefixes.set(name, prefix);
+  return prefix;
+}
+
 /** One table of a loaded agent. The runtime's own have names that begin with `#`, and need no declaration. */
 export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
   implements Table<Key, Value>
@@ -38,7 +49,7 @@ export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
     this.#parts = parts;
     this.#scope = scope;
     this.#name = name;
-    this.#prefix = encodeScalar(name);
+    this.#prefix = prefixOf(name);
   }
 
   set(key: Key, value: Value): void {

@@ -29,7 +29,8 @@ export class PendingRows {
   /** `encoded` are the writes in the record of this revision. */
   constructor(encoded: Uint8Array, revision: number) {
     this.#replacedIn = replacesRows(encoded) ? revision : undefined;
-    this.add(readWrites(encoded), revision);
+    // A copy, because a commit may overwrite the record.
+    this.add(readWrites(new Uint8Array(encoded)), revision);
   }
 
   /** Whether these are all of the agent's rows, so that the store need not be read. */

@@ -1,6 +1,6 @@
 /** The tables' part of a commit. */
 import { MeshError } from "../../api/actor/errors.ts";
-import { rowsIn } from "../state/record.ts";
+import { rowBytesIn, rowsIn } from "../state/record.ts";
 import { appendWrites, CLEAR_ROWS } from "../stores/row-writes.ts";
 import type { Transaction } from "../transaction.ts";
 import { PendingRows } from "./pending-rows.ts";
@@ -34,5 +34,5 @@ export function adoptWrites(
     activation.rows = new PendingRows(CLEAR_ROWS, activation.revision);
   if (isDestroying) return true;
   activation.rows.add(rowWrites ?? [], activation.revision);
-  return rowWrites !== undefined && (rowsIn(record) as Buffer).length > SAVE_BYTES;
+  return rowWrites !== undefined && rowBytesIn(record) > SAVE_BYTES;
 }

@@ -11,7 +11,9 @@ import {
   createRecord,
   hasRows,
   MAX_STATE_BYTES,
+  overwriteRows,
   resized,
+  rowBytesIn,
   setRevision,
   stateAt,
   withoutBody,
@@ -126,18 +128,25 @@ export class Committer implements SnapshotListener {
       isChanged = !this.#codec.equals(length, before, at);
       // The usual change keeps the rest of the record as it is.
       const keepsRest = length <= MAX_STATE_BYTES && activation.rows?.isTrimmed !== true;
-      if (isChanged && keepsRest && this.#fits(transaction, at + length)) {
-        const record = at + length === before.length ? before : resized(before, at + length);
-        this.#codec.copyTo(length, record, at);
-        setRevision(record, activation.revision + 1);
-        return this.#apply(transaction, record, record);
-      }
+      if (isChanged && keepsRest && this.#fits(transaction, at + length))
+        return this.#overwriteState(transaction, length);
       if (isChanged) return this.#change(transaction, activation.scheduleBytes, length);
     }
     if (isChanged) return this.#rewrite(transaction);
     if (transaction.sends === undefined || this.#fits(transaction, 0))
       return this.#apply(transaction, undefined, undefined);
     return new PendingCommit(transaction, undefined, undefined);
+  }
+
+  /** Commits the state in the codec's scratch buffer into the record's own memory. The caller has checked that it fits. */
+  #overwriteState(transaction: Transaction, length: number): unknown {
+    const { activation } = transaction;
+    const before = activation.record as Buffer;
+    const at = stateAt(before);
+    const record = at + length === before.length ? before : resized(before, at + length);
+    this.#codec.copyTo(length, record, at);
+    setRevision(record, activation.revision + 1);
+    return this.#apply(transaction, record, record);
   }
 
   /** Throws if `index` fails for a state that the action has made. A stored one must remain readable. */
@@ -175,13 +184,18 @@ export class Committer implements SnapshotListener {
   #change(transaction: Transaction, schedule: Uint8Array, length: number | undefined): unknown {
     const { activation, kind, newSchedule } = transaction;
     const { name } = activation;
-    for (const [part, bytes = 0] of [
-      ["state", length],
-      ["schedule", schedule.length],
-    ] as const) {
-      if (bytes <= MAX_STATE_BYTES) continue;
-      const text = `the ${part} of ${name} would be ${bytes} bytes, at most ${MAX_STATE_BYTES}; the earlier one is kept`;
-      throw new MeshError("MESH_STATE_TOO_LARGE", text);
+    checkSize(name, "state", length ?? 0);
+    checkSize(name, "schedule", schedule.length);
+    const rows = nextRows(transaction);
+    const before = activation.record as Buffer;
+    const keepsLayout =
+      rows !== undefined &&
+      length !== undefined &&
+      newSchedule === undefined &&
+      rowBytesIn(before) === rows.length;
+    if (keepsLayout && this.#fits(transaction, stateAt(before) + length)) {
+      overwriteRows(before, rows);
+      return this.#overwriteState(transaction, length);
     }
     const head = {
       name,
@@ -193,7 +207,7 @@ export class Committer implements SnapshotListener {
       head,
       schedule,
       length === undefined ? length : this.#codec.view(length),
-      nextRows(transaction),
+      rows,
     );
     if (this.#fits(transaction, record.length)) return this.#apply(transaction, record, record);
     const snapshot = this.#fitsCustody(record.length) ? record : withoutBody(record);
@@ -324,4 +338,10 @@ export class Committer implements SnapshotListener {
 
 function dueAfter(activation: Activation, schedule: Transaction["newSchedule"]): number {
   return schedule === undefined ? activation.dueMs : dueOf(schedule);
+}
+
+function checkSize(name: string, part: string, bytes: number): void {
+  if (bytes <= MAX_STATE_BYTES) return;
+  const text = `the ${part} of ${name} would be ${bytes} bytes, at most ${MAX_STATE_BYTES}; the earlier one is kept`;
+  throw new MeshError("MESH_STATE_TOO_LARGE", text);
 }
