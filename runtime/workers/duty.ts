@@ -10,9 +10,9 @@ export const SETTLE_TURNS = 4;
 /** A sleep shorter than this is not worth its two system calls, ms. */
 const SHORT_SLEEP_MS = 0.15;
 /** How long to spin before a sleep that is expected to be short, ms. */
-const LOOK_MS = 0.06;
+const SPIN_MS = 0.06;
 /** Lane polls between two clock readings. */
-const LOOKS = 16;
+const POLLS = 16;
 
 /**
  * For a release due within this time the thread blocks instead of yielding, ms. Event loop timers fire a millisecond or
@@ -62,11 +62,11 @@ class SpinBudget {
 }
 
 /** Spins briefly; true if work arrived. */
-function lookLonger(dispatcher: Dispatcher): boolean {
+function spin(dispatcher: Dispatcher): boolean {
   const { clock } = dispatcher.ports;
-  const untilMs = clock.nowMs() + LOOK_MS;
+  const untilMs = clock.nowMs() + SPIN_MS;
   do {
-    for (let i = 0; i < LOOKS; i++) if (!dispatcher.view.lanes.empty) return true;
+    for (let i = 0; i < POLLS; i++) if (!dispatcher.view.lanes.empty) return true;
   } while (clock.nowMs() < untilMs);
   return false;
 }
@@ -105,7 +105,7 @@ export async function runDuty(dispatcher: Dispatcher, done: () => boolean): Prom
       }
       dispatcher.thread.clockStale = true;
       if (spinBudget.pays && !dispatcher.busy) {
-        const found = lookLonger(dispatcher);
+        const found = spin(dispatcher);
         spinBudget.learn(found);
         if (found) continue;
       }

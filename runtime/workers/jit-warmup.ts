@@ -57,11 +57,11 @@ const MANY = 5;
 
 /** Real time for which the warm-up may block the thread, ms. */
 const SLICE_MS = 1;
-/** The spare thread's pause while the mesh is busy, ms, and the most such pauses between two slices. */
+/** The warm-up's pause while the mesh is busy, ms, and the most such pauses between two slices. */
 const BUSY_PAUSE_MS = 20;
 const MOST_PAUSES = 5;
-/** A worker is busy above this rate of turns. */
-const BUSY_TURNS_PER_MS = 200;
+/** A worker is busy above this rate of turns. The first call of a named agent takes as long as fifty tells. */
+const [BUSY_TURNS_PER_MS, BUSY_NAMED_TURNS_PER_MS] = [200, 4];
 /** The spare pauses this long before and after a T, ms: the compiler's threads take a while to finish their jobs. */
 const BEFORE_T_MS = 400;
 const AFTER_T_MS = 100;
@@ -133,7 +133,7 @@ export async function warmUp(
 }
 
 /**
- * What the spare thread awaits between the slices of its warm-up: up to 100 ms while a worker is busy. At full speed,
+ * What a thread awaits between the slices of its warm-up: up to 100 ms while a worker is busy. At full speed,
  * the warm-up and its compiler threads take a whole core for seconds. Under a moderate load it does not wait, so that
  * the spare is soon ready for a crash. It also waits around an operation's T, when the workers need every core.
  */
@@ -141,15 +141,16 @@ export function yieldToWorkers(plan: MeshPlan, clock: Clock = systemClock): () =
   const controls = Array.from({ length: plan.threads - 1 }, (_, worker) =>
     controlOf(plan.memory.control, worker + 1),
   );
-  const look = () => ({
+  const readTurns = () => ({
     atMs: clock.nowMs(),
     turns: controls.map((control) => Atomics.load(control, CONTROL_TURNS)),
   });
-  let last = look();
+  const busyRate = plan.topology.named ? BUSY_NAMED_TURNS_PER_MS : BUSY_TURNS_PER_MS;
+  let last = readTurns();
   const isBusy = (): boolean => {
     const before = last;
-    last = look();
-    const most = BUSY_TURNS_PER_MS * (last.atMs - before.atMs);
+    last = readTurns();
+    const most = busyRate * (last.atMs - before.atMs);
     // The counters wrap around.
     return last.turns.some((turns, worker) => ((turns - before.turns[worker]) | 0) > most);
   };
@@ -165,7 +166,7 @@ export function yieldToWorkers(plan: MeshPlan, clock: Clock = systemClock): () =
     for (let pauses = 0; pauses < MOST_PAUSES && isBusy(); pauses++) await pause();
     for (; leftMs > 0 && isNearT(); leftMs -= BUSY_PAUSE_MS) {
       await pause();
-      last = look();
+      last = readTurns();
     }
     await turnOfEventLoop();
   };

@@ -190,7 +190,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
       if (!isOpen(gate)) shrinkHeapIfIdle(dispatcher, () => isOver() || isOpen(gate));
       await untilOpen(gate);
       if (isOver()) return;
-      await warmUp(plan, isOver);
+      await warmUp(plan, isOver, false, yieldToWorkers(plan));
       await shrinkHeapIfIdle(dispatcher, isOver);
     };
     const warn = (error: unknown): void => log.warn({ error }, "JIT warm-up failed");
