@@ -2,7 +2,7 @@
 // modules takes twice as long to start. All code on a thread shares one copy of each module, so agents and the runtime
 // use the same error classes. The compiler's output is kept for benchmarks and tests that import single modules.
 import { readFileSync, rmSync } from "node:fs";
-import { relative } from "node:path";
+import { relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 
@@ -52,6 +52,15 @@ const REAL_TIMERS = Object.fromEntries(
   ].map((name) => [name, [`${root}platform/real-timers.ts`, name]]),
 );
 
+/** Matches the modules that a file imports statically. Loading a chunk costs a thread a millisecond, however small. */
+function importedBy(file) {
+  const statements = readFileSync(root + file, "utf8").matchAll(
+    /^(?:import|export) (?!type )[^;]*? from "(\.[^"]+)";/gm,
+  );
+  const paths = new Set(Array.from(statements, ([, path]) => resolve(root, file, "..", path)));
+  return (id) => paths.has(id);
+}
+
 /** Each group includes its dependencies; a module in no group goes into the chunk that imports it. */
 const GROUPS = [
   // Loaded by the import of the package, so the clock and the timers are taken before a test can fake them.
@@ -59,12 +68,14 @@ const GROUPS = [
     name: "words",
     test: /\/(api\/actor|coordination)\/|\/platform\/(clock|real-timers|package-files|back-off|pending-requests)\.ts/,
   },
-  { name: "thread", test: /\/(runtime\/dispatch\/dispatcher|persistence\/freeze\/cut-file)\.ts/ },
+  { name: "api", test: importedBy("index.ts") },
+  { name: "thread", test: importedBy("runtime/workers/shard.ts") },
   // What named agents need of the adapters, so that a mesh without adapters does not load them all.
   {
     name: "llm",
     test: /\/(adapters\/(llm\/(mesh-model|model-settings)|shared\/message-body)|platform\/until-aborted)\.ts/,
   },
+  { name: "named", test: importedBy("named/named-agent.ts") },
   { name: "adapters", test: /\/adapters\//, minShareCount: 2 },
 ];
 
