@@ -79,6 +79,8 @@ export class Directory {
   readonly #bytes: Buffer;
   readonly #rows = new Map<string, number>();
   readonly #activations = new Map<number, Activation>();
+  /** The same by row: a lookup in a large Map misses the CPU's cache twice. */
+  readonly #byRow: (Activation | undefined)[];
   /** A shortcut for most calls. Of agents with the same hash it has only one. */
   readonly #byQuickHash = new Map<number, Activation>();
   readonly #sectors = new Map<number, SectorRows>();
@@ -88,6 +90,7 @@ export class Directory {
   constructor(parts: DirectoryParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
+    this.#byRow = new Array(parts.thread.view.topology.agents).fill(undefined);
     this.#bytes = Buffer.from(parts.thread.view.custody.bytes.buffer);
   }
 
@@ -110,11 +113,11 @@ export class Directory {
   }
 
   at(row: number): Activation | undefined {
-    return this.#activations.get(row);
+    return row < 0 ? undefined : this.#byRow[row];
   }
 
   find(name: string): Activation | undefined {
-    return this.#activations.get(this.#rows.get(name) ?? -1);
+    return this.at(this.#rows.get(name) ?? -1);
   }
 
   /**
@@ -219,12 +222,13 @@ export class Directory {
     const name = table.nameOf(row) as string;
     const kind = catalog.find(kindOfName(name));
     const activation = new Activation(row, name, kind, codec, this.#thread.context.nowMs);
-    const previous = this.#activations.get(row);
+    const previous = this.at(row);
     if (previous !== undefined) {
       activation.continueFrom(previous);
       this.#parts.onEnd(previous);
     }
     this.#activations.set(row, activation);
+    this.#byRow[row] = activation;
     this.#byQuickHash.set(quickHashOf(name), activation);
     return activation;
   }
@@ -416,10 +420,11 @@ export class Directory {
   }
 
   #unbind(row: number): void {
-    const activation = this.#activations.get(row);
+    const activation = this.at(row);
     if (activation === undefined) return;
     this.#rows.delete(activation.name);
     this.#activations.delete(row);
+    this.#byRow[row] = undefined;
     this.#byQuickHash.delete(quickHashOf(activation.name));
     this.#parts.table.unbind(row);
     this.#parts.onEnd(activation);
