@@ -15,7 +15,7 @@ import {
 import { withConnectionTableBytes } from "./remote/connection-table.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { remoteStore } from "./stores/store-rpc.ts";
-import type { StateInspector } from "./turns/action-runner.ts";
+import type { StateInspector } from "./turns/action-outcomes.ts";
 
 /** The module's options. */
 export interface NamedModuleOptions {
