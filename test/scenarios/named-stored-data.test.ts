@@ -149,3 +149,29 @@ test.each(["data", "frozen.mesh"])("the fixture's %s opens intact", async (name)
     { state: "new", scheduled: 0 },
   ]);
 });
+
+test("a client's stored results answer its resent calls, also after later calls have rewritten rows", async () => {
+  const dataDir = temporaryDirectory();
+  cpSync(
+    new URL("../fixtures/tickets/agents.sqlite", import.meta.url),
+    join(dataDir, "journal", "agents.sqlite"),
+  );
+  const add = (mesh, number, settled) =>
+    mesh.named.port.call(
+      "counter",
+      "a",
+      "add",
+      [10],
+      {},
+      { ticket: { session: "a".repeat(24), number, settled } },
+    );
+  {
+    await using mesh = await startNamed({ dataDir });
+    for (const number of [2, 1, 3]) expect(await add(mesh, number, 0)).toBe(10 * number);
+    for (let number = 4; number <= 20; number++)
+      expect(await add(mesh, number, number - 1)).toBe(10 * number);
+  }
+  await using mesh = await startNamed({ dataDir });
+  expect(await add(mesh, 20, 19)).toBe(200);
+  expect(await mesh.get("counter", "a").read()).toBe(200);
+});
