@@ -148,7 +148,7 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
    */
   adoptContext?(state: State, context: unknown, ctx: ActorContext<Message, NoInfer<State>>): State;
   /**
-   * For agents that proxy a remote system: called at each heartbeat to measure its latency and processing time.
+   * For agents that proxy an external system: called at each heartbeat to measure its latency and processing time.
    * In-process agents need no probe, because the runtime measures them. A promise that rejects or never settles is a
    * missed heartbeat (TRANSIENT_NETWORK). A synchronous throw is a failure of the agent.
    */
@@ -184,15 +184,15 @@ export function proportionOf(behavior: Weighing | undefined, weight: number): nu
 /** The same limit as for `payloadWeight`. */
 const MAX_WEIGHT = 1e6;
 
-/** A measurement of a remote system. */
+/** A measurement of an external system. */
 export interface Probe {
-  /** Round-trip time to the remote system, ms. */
+  /** Round-trip time to the external system, ms. */
   readonly rttMs?: number;
-  /** Processing time at the remote system, ms. */
+  /** Processing time at the external system, ms. */
   readonly processingMs?: number;
   /**
-   * The remote clock's time when it received the probe, ms since the epoch. The mesh estimates the clock offset from it
-   * and converts T to that clock (`operation.localArrivalMs`).
+   * The external clock's time when it received the probe, ms since the epoch. The mesh estimates the clock offset from
+   * it and converts T to that clock (`operation.localArrivalMs`).
    */
   readonly clockMs?: number;
 }

@@ -144,8 +144,8 @@ export interface OperationEnvelope {
   /** T, when agents should be READY, ms of the mesh clock; undefined means as soon as possible. */
   readonly arrivalMs: number | undefined;
   /**
-   * T on the clock of the remote system that the agent proxies, as estimated from its exchanges; on the mesh clock if
-   * there is no estimate. For adapters whose remote side waits for T and acts itself.
+   * T on the clock of the external system that the agent proxies, as estimated from its exchanges; on the mesh clock if
+   * there is no estimate. For adapters whose external system waits for T and acts itself.
    */
   readonly localArrivalMs: number | undefined;
   /** True in `act`, false in `receive`. */
@@ -175,7 +175,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
   readonly random: Random;
   readonly log: Log;
   readonly timers: Timers<Message>;
-  /** For an agent that stands for a remote system: reports its clock, presence and queue, and when it acted. */
+  /** For an agent that stands for an external system: reports its clock, presence and queue, and when it acted. */
   readonly remote: RemoteSystem;
   /** The agent's state, for timers and callbacks that outlive a turn. */
   readonly state: unknown;
@@ -233,7 +233,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
    * the mesh has no keys.
    */
   passOn(token: Uint8Array | string, grant: TokenRequest): Promise<Uint8Array>;
-  /** Reports this turn's measurements of the remote system, which replace the runtime's own. */
+  /** Reports this turn's measurements of the external system, which replace the runtime's own. */
   measured(rttMs: number, processingMs: number): void;
 }
 

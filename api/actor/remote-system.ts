@@ -1,6 +1,6 @@
 /**
- * Whether the remote system behind an agent can be reached. Unless it is `present`, the agent counts as offline; tells
- * and asks still reach its mailbox.
+ * Whether the external system behind an agent can be reached. Unless it is `present`, the agent counts as offline;
+ * tells and asks still reach its mailbox.
  *
  * - `unconfirmed`: not heard from, and only a message can tell. Operations are still sent to it, but forecasts expect
  *   no answer, and it gets a task only if no other agent can take it.
@@ -9,30 +9,31 @@
 export type Presence = "present" | "unconfirmed" | "absent";
 
 /**
- * What an agent tells the mesh about the remote system that it stands for. It may be used between turns, and does
+ * What an agent tells the mesh about the external system that it stands for. It may be used between turns, and does
  * nothing after the incarnation has ended.
  */
 export interface RemoteSystem {
   /**
-   * Records a request and its answer, for the estimate of the remote clock's offset and drift. `sentMs` and `heardMs`
-   * are by the mesh clock, `receivedMs` and `answeredMs` by the remote one. Returns false for impossible times.
+   * Records a request and its answer, for the estimate of the external clock's offset and drift. `sentMs` and `heardMs`
+   * are by the mesh clock, `receivedMs` and `answeredMs` by the external one. Returns false for impossible times.
    */
   exchanged(sentMs: number, receivedMs: number, answeredMs: number, heardMs: number): boolean;
-  /** Converts a time of the remote clock to the mesh clock, ms; unchanged before the first exchange. */
+  /** Converts a time of the external clock to the mesh clock, ms; unchanged before the first exchange. */
   toMeshMs(remoteMs: number): number;
   /** Makes the next measured latency and processing time replace the estimates, for example after a change of route. */
   resetTimes(): void;
   /** An agent starts as `present`, and keeps its presence across restarts. Throws RangeError for another value. */
   setPresence(presence: Presence): void;
-  /** Sets the number of messages that wait at the remote system. Predictions add it to the agent's mailbox. */
+  /** Sets the number of messages that wait at the external system. Predictions add it to the agent's mailbox. */
   setQueueDepth(depth: number): void;
   /**
-   * In a turn of a timed operation: when the remote system acted, ms of the mesh clock, or undefined if it has not
+   * In a turn of a timed operation: when the external system acted, ms of the mesh clock, or undefined if it has not
    * reported that. The last call of the turn counts, and replaces the mesh's own timing in results and KPIs.
    *
    * - Without a time, the agent is READY but has not acted.
    * - Called in `receive`, it is final, and `act` is not called.
-   * - In `act`, call it with undefined before waiting for the report. If the operation ends first, the agent is TRANSIT.
+   * - In `act`, call it with undefined before waiting for the report. If the operation ends first, the agent is
+   *   TRANSIT.
    */
   actedAt(meshMs: number | undefined): void;
 }

@@ -74,11 +74,11 @@ export type AgentsByClass = { readonly [Name in ImpedanceClass | "default"]?: Ag
 
 /**
  * Agents behind HTTP: webhooks, edge workers, serverless functions, devices. Each message is one POST of `{ id, agent,
- * message, deadlineMs?, operation? }`. `operation` has `id`, `verb` and `arrivalMs`, which is T on the remote clock;
- * the remote side waits for T itself.
+ * message, deadlineMs?, operation? }`. `operation` has `id`, `verb` and `arrivalMs`, which is T on the external clock;
+ * the external system waits for T itself.
  *
  * The idempotency key (`id`, and the headers `idempotency-key` and `webhook-id`) and the body are the same for every
- * attempt and redelivery. The effect happens once if the remote side answers a known key as before.
+ * attempt and redelivery. The effect happens once if the external system answers a known key as before.
  *
  * - 2xx with `{ state: 1, value }` is READY, with `{ state: -1, conflict }` CONFLICT. `{ state: 0 }` and 202 mean not
  *   done yet. Any other 2xx is READY with its JSON as the value.
@@ -142,7 +142,7 @@ export interface NatsAgentOptions {
    */
   readonly prefix?: string;
   /**
-   * Sends requests only if the remote process has announced its presence within this time, ms, 10 to 3,600,000. It
+   * Sends requests only if the external process has announced its presence within this time, ms, 10 to 3,600,000. It
    * announces at `PREFIX.here`, or at `PREFIX.here.1`, `….1.2` or `….1.2.3` for a part of the mesh. Default: presence
    * is not checked.
    */
@@ -172,12 +172,12 @@ export interface NatsAgentOptions {
 }
 
 /**
- * Proxies for remote A2A agents, protocol version 1.0 or 0.3. The adapter fetches the agent card, sends each message
+ * Proxies for external A2A agents, protocol version 1.0 or 0.3. The adapter fetches the agent card, sends each message
  * and polls its task until it ends. Requires the package `@a2a-js/sdk`.
  *
  * A message is one `SendMessage`, followed by `GetTask` until the task ends. Connection errors, 408, 425, 429, 5xx and
  * internal errors are retried as for HTTP; other protocol errors and oversized answers fail the agent at once. A
- * redelivered message keeps its `messageId`, so deduplication is up to the remote agent.
+ * redelivered message keeps its `messageId`, so deduplication is up to the external agent.
  *
  * The card is cached for five minutes. A card with the mesh's impedance extension also serves as a probe, unless each
  * agent has its own URL; a failed fetch does not count as a missed heartbeat.
@@ -186,7 +186,7 @@ export interface A2aAgentOptions {
   /** Base URL of `/.well-known/agent-card.json`. May contain `{address}`, as in {@link HttpAgentOptions}. */
   readonly url: string;
   /**
-   * Id of one of the card's skills, sent with each message as `metadata.skill`. If the remote agent is a mesh, it
+   * Id of one of the card's skills, sent with each message as `metadata.skill`. If the external agent is a mesh, it
    * routes the message only to agents with that capability.
    */
   readonly skill?: string;
@@ -194,7 +194,7 @@ export interface A2aAgentOptions {
   readonly headers?: Readonly<Record<string, Secret>>;
   /**
    * Origins other than that of `url`, such as `https://api.example`, to which the card may direct messages and
-   * `headers`. Default: none, because the remote side controls the card.
+   * `headers`. Default: none, because the external system controls the card.
    */
   readonly origins?: readonly string[];
   /** How long one request may take, ms, 1 to 3,600,000. Default 30,000. */

@@ -19,7 +19,7 @@ import type { Threat } from "./threat-api.ts";
 /**
  * A consistent snapshot of a whole mesh, as plain data. It holds what replacement workers would recover if all workers
  * died between two cycles at once, plus the agents' timers, spawned children and death watches. An unfinished turn
- * counts as not started, so its message is still waiting. A mesh can start from a cut, with any number of workers.
+ * counts as not started, so its message is still waiting. A mesh can start from it, with any number of workers.
  *
  * When a mesh starts from one:
  * - Messages are delivered in order, as `redelivered`, with their remaining TTL. States and durable messages are
@@ -39,23 +39,28 @@ export interface Cut {
   /** When it was taken, ms of the mesh clock. That is wall-clock time, so it is comparable across processes. */
   readonly takenMs: number;
   readonly topology: TopologySize & Pick<TopologyOptions, "classes">;
-  /** Highest epoch of any thread. A mesh that starts from the cut continues from it, so that ids stay unique. */
+  /**
+   * Highest epoch of any thread. A mesh that starts from the mesh snapshot continues from it, so that ids stay unique.
+   */
   readonly epoch: number;
-  /** The shapes (`mailbox/shapes.ts`) of all payloads in the cut, by number. */
+  /** The shapes (`mailbox/shapes.ts`) of all payloads in the mesh snapshot, by number. */
   readonly shapes: readonly Shape[];
   /** States of the agents that save them, by index. */
   readonly snapshots: readonly CutSnapshot[];
-  /** The named agents in the store, in opaque chunks; absent without `kinds`. A snapshot is newer, if there is one. */
+  /**
+   * The named agents in the store, in opaque chunks; absent without `kinds`. An agent's snapshot is newer, if there is
+   * one.
+   */
   readonly stored?: readonly Uint8Array[];
   /** Accepted, unfinished messages, in delivery order for each target. */
   readonly messages: readonly CutMessage[];
-  /** Durable messages that became dead letters, oldest first; absent in a cut of 0.1.0. */
+  /** Durable messages that became dead letters, oldest first; absent in a mesh snapshot of 0.1.0. */
   readonly deadLetters?: readonly CutDeadLetter[];
   /** The agents' timers, children, watches and open sends, in creation order; a child comes after its parent. */
   readonly belongings: readonly ActorResource[];
   /** Each sector's part of the running operations. */
   readonly operations: readonly CutOperation[];
-  /** The orchestrator's state of running operations. A mesh that starts from the cut resumes them. */
+  /** The orchestrator's state of running operations. A mesh that starts from the mesh snapshot resumes them. */
   readonly gathers: readonly CutGather[];
   /** The registry's rows. */
   readonly registry: CutRegistry;
@@ -63,12 +68,12 @@ export interface Cut {
   readonly arrivals: CutArrivals;
   /** Targets that traffic is routed around. */
   readonly routes: readonly AvoidedRoute[];
-  /** Isolations, restrictions and suspensions; absent in a cut recovered from a crash. */
+  /** Isolations, restrictions and suspensions; absent in a mesh snapshot recovered from a crash. */
   readonly guards?: CutGuards;
   readonly counts: CutCounts;
 }
 
-/** A cut of a running mesh, and how long the mesh paused for it, ms: 0 if the mesh stays frozen. */
+/** A snapshot of a running mesh, and how long the mesh paused for it, ms: 0 if the mesh stays frozen. */
 export interface LiveCut {
   readonly cut: Cut;
   readonly stoodMs: number;
@@ -95,7 +100,7 @@ export interface CutMessage {
   /** With the sender it identifies the message. */
   readonly sequence: number;
   readonly createdMs: number;
-  /** TTL that was left when the cut was taken, ms; Infinity if there is none. */
+  /** TTL that was left when the mesh snapshot was taken, ms; Infinity if there is none. */
   readonly leftMs: number;
   /** Encoded bytes, a number, or no payload. */
   readonly payload: { readonly bytes: Uint8Array } | { readonly number: number } | undefined;
@@ -229,7 +234,7 @@ export interface CutArrivals {
   readonly shares: readonly ArrivalShare[];
 }
 
-/** Counts since the mesh began. `inFlight` is what the cut holds: messages and parts of operations. */
+/** Counts since the mesh began. `inFlight` is what the mesh snapshot holds: messages and parts of operations. */
 export interface CutCounts {
   readonly sent: number;
   readonly accepted: number;
@@ -243,14 +248,14 @@ export interface CutCounts {
   readonly heartbeats: number;
 }
 
-/** No mesh can start from this cut. The message names the invalid part and the reason. */
+/** No mesh can start from this mesh snapshot. The message names the invalid part and the reason. */
 export class CutError extends MeshError {
   constructor(part: string, text: string) {
     super("MESH_CUT", `${part}: ${text}`);
   }
 }
 
-/** Maximum delay or period of a timer in a cut, and the most by which one may be overdue, ms. */
+/** Maximum delay or period of a timer in a mesh snapshot, and the most by which one may be overdue, ms. */
 const MAX_TIMER_MS = 2 ** 41;
 /** Module indices are 16 bits. */
 const MAX_MODULES = 65_535;
@@ -258,8 +263,8 @@ const MAX_MODULES = 65_535;
 const MAX_EPOCH = 8000;
 
 /**
- * Throws CutError unless the cut is consistent: every index is within its topology, and accepted = handled + expired +
- * deadLettered + the messages and operation parts in the cut.
+ * Throws CutError unless the mesh snapshot is consistent: every index is within its topology, and accepted = handled +
+ * expired + deadLettered + the messages and operation parts in the mesh snapshot.
  */
 export function checkCut(cut: Cut): void {
   if (cut.version !== CUT_VERSION)

@@ -174,7 +174,7 @@ export interface Inspection {
   readonly incidents: readonly Incident[];
   /** The agent's state as its shard printed it, or why it is unavailable (its shard is blocked). */
   readonly state: { readonly value: string } | { readonly unavailable: string };
-  /** The clock of the remote system behind the agent, once it has been measured. */
+  /** The clock of the external system behind the agent, once it has been measured. */
   readonly clock?: RemoteClockReading;
   readonly cluster?: ClusterSummary;
   readonly sector?: SectorSummary;
@@ -472,7 +472,7 @@ export interface Mesh extends AsyncDisposable {
   /** The state of the mesh while it is frozen as a whole, as plain data. */
   cut(): Cut;
   /**
-   * Takes a cut of a running mesh, pausing it briefly. The mesh stays frozen if it was frozen before or is frozen
+   * Takes a snapshot of a running mesh, pausing it briefly. The mesh stays frozen if it was frozen before or is frozen
    * meanwhile. Waits for a freeze or thaw in progress. Rejects while only a part is frozen, and if a worker does not
    * pause in time.
    */
@@ -563,8 +563,8 @@ export interface MeshOptions {
   /** Default: that of `from`, or else 100 sectors of 10 clusters of 30 agents. */
   readonly topology?: TopologyOptions;
   /**
-   * A cut to start from, such as one from `readCut`. Restores its states, messages and learned timings. The topology
-   * must match; the number of workers may differ.
+   * A mesh snapshot to start from, such as one from `readCut`. Restores its states, messages and learned timings. The
+   * topology must match; the number of workers may differ.
    */
   readonly from?: Cut;
   /** Threads that run agents. Default: one per core. */

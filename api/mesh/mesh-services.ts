@@ -5,9 +5,9 @@ import type { Answer } from "../actor/result.ts";
 import type { Mesh, MeshStatus } from "./mesh-api.ts";
 import type { AskGroups, AskSelection } from "./operation-api.ts";
 
-/** Freezes, thaws and cuts a mesh. */
+/** Freezes, thaws and snapshots a mesh. */
 export interface MeshFreezer extends Pick<Mesh, "freeze" | "thaw" | "cut" | "liveCut"> {
-  /** Whether the whole mesh is frozen. A pause for a live cut does not count. */
+  /** Whether the whole mesh is frozen. A pause for a live mesh snapshot does not count. */
   readonly isFrozen: boolean;
 }
 

@@ -73,8 +73,8 @@ export interface OperatorOptions {
   /**
    * Called once when the mode becomes DEGRADED_SEVERE or worse: writes the state of the mesh to disk.
    *
-   * By default a cut is written to the data directory, if there is one. While a part is frozen nothing is saved, and an
-   * incident says so.
+   * By default a mesh snapshot is written to the data directory, if there is one. While a part is frozen nothing is
+   * saved, and an incident says so.
    */
   readonly preserve?: (mode: OperatingMode) => Promise<void>;
 }

@@ -187,7 +187,10 @@ export interface SharedConfig {
   readonly forced: boolean;
   /** The revision that froze the mesh; null while it runs. */
   readonly frozen: number | null;
-  /** Key of the node whose live cut has paused the mesh; null otherwise, and once the mesh is frozen explicitly. */
+  /**
+   * Key of the node whose live mesh snapshot has paused the mesh; null otherwise, and once the mesh is frozen
+   * explicitly.
+   */
   readonly passing: string | null;
   /** Targets that traffic is routed around. */
   readonly avoided: readonly AvoidedRoute[];
@@ -199,7 +202,7 @@ export interface SharedConfig {
   readonly seats?: readonly SectorPopulation[];
   /** See {@link Nodes.changes}. */
   readonly changes: readonly unknown[];
-  /** Name of the cut that the mesh started from; null if there was none. */
+  /** Name of the mesh snapshot that the mesh started from; null if there was none. */
   readonly cut: string | null;
   /** Null until the first node has written it. */
   readonly size: MeshShape | null;

@@ -121,7 +121,7 @@ export interface Scale {
    *
    * New agents can be addressed directly at once. They are admitted in steps of 10, 25, 50 and 100%, a heartbeat apart.
    * One that reports a conflict meanwhile is routed around again, and admission halts when over 5% do. A mesh that
-   * starts from a cut or a journal admits all the agents that it had, including those held back.
+   * starts from a mesh snapshot or a journal admits all the agents that it had, including those held back.
    */
   add(count: number, options?: GrowOptions): Promise<GrowResult>;
   /** Retries admission for all agents that were held back. */

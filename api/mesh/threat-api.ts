@@ -9,7 +9,7 @@ import type {
 export type { ActKind } from "./trust-types.ts";
 export type { Enrolment, Operator, OperatorAct, OperatorRule, OperatorSign };
 
-/** The kinds of threat that the mesh detects. */
+/** The types of threat that the mesh detects. */
 export type ThreatKind =
   | "rogue_agent"
   | "cluster_compromise"
