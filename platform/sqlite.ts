@@ -1,3 +1,4 @@
+import { closeSync, openSync } from "node:fs";
 import { createRequire } from "node:module";
 import { MeshError } from "../api/actor/errors.ts";
 
@@ -30,6 +31,38 @@ export function openSqlite(
   const own = ownSqlite();
   if (own !== undefined) return new own.DatabaseSync(path, { readOnly });
   return new (packagedSqlite())(path, { readonly: readOnly });
+}
+
+/** Like {@link openSqlite}, but only its owner can read a new file. SQLite would make it world-readable. */
+export function openPrivateSqlite(path: string): SqliteDatabase {
+  closeSync(openSync(path, "a", 0o600));
+  return openSqlite(path);
+}
+
+/** A `prepare` that keeps every statement, so the number of different texts must be bounded. */
+export function cachedPrepare(db: SqliteDatabase): SqliteDatabase["prepare"] {
+  const statements = new Map<string, SqliteStatement>();
+  return (text) => {
+    const statement = statements.get(text) ?? db.prepare(text);
+    statements.set(text, statement);
+    return statement;
+  };
+}
+
+/** Runs `write` in a transaction. If that or the commit throws, nothing is written. */
+export function transaction(db: SqliteDatabase, write: () => void): void {
+  db.exec("BEGIN IMMEDIATE");
+  try {
+    write();
+    db.exec("COMMIT");
+  } catch (error) {
+    try {
+      db.exec("ROLLBACK");
+    } catch {
+      // On a full disk SQLite may already have rolled back.
+    }
+    throw error;
+  }
 }
 
 interface OwnSqlite {

@@ -33,7 +33,8 @@ import { headSigner, signHead } from "../../trust/crypto/signed-head.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
 import { logSigner } from "../../trust/keys/log-signer.ts";
 import { randomSecret } from "../../trust/keys/sealed-file.ts";
-import { type Anchored, ChainAnchor, readAnchor } from "./chain-anchor.ts";
+import { type Anchored, ChainAnchor, readAnchor } from "../../trust/logs/chain-anchor.ts";
+import { SignedCheck } from "../../trust/logs/signed-check.ts";
 import { LogQueries, type LogQuery, surplusOf } from "./log-queries.ts";
 import {
   auditOf,
@@ -50,7 +51,6 @@ import {
 } from "./log-rows.ts";
 import { assertReadable, type LinkListener, PostgresConnections } from "./postgres-connections.ts";
 import { POSTGRES_DIALECT, SCHEMA_NAME } from "./postgres-schema.ts";
-import { SignedCheck } from "./signed-check.ts";
 import type { StorePlan } from "./store-plan.ts";
 
 /** Entries read per page when verifying the chains. */

@@ -30,10 +30,12 @@ import {
 import { syncFolder } from "../../platform/atomic-write.ts";
 import { systemClock } from "../../platform/clock.ts";
 import {
+  cachedPrepare,
+  openPrivateSqlite,
   openSqlite,
   type SqliteDatabase,
-  type SqliteStatement,
   type SqliteValue,
+  transaction,
 } from "../../platform/sqlite.ts";
 import { fingerprintOf } from "../../trust/crypto/identity.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
@@ -46,7 +48,13 @@ import {
   openLogSigner,
   sealForConflicts,
 } from "../../trust/keys/log-signer.ts";
-import { type Anchored, ChainAnchor, readAnchor, readUnsignedAnchor } from "./chain-anchor.ts";
+import {
+  type Anchored,
+  ChainAnchor,
+  readAnchor,
+  readUnsignedAnchor,
+} from "../../trust/logs/chain-anchor.ts";
+import { SignedCheck } from "../../trust/logs/signed-check.ts";
 import { type LogDialect, LogQueries, type LogQuery, surplusOf } from "./log-queries.ts";
 import {
   auditOf,
@@ -58,7 +66,6 @@ import {
   sizeOf,
   sumsOf,
 } from "./log-rows.ts";
-import { SignedCheck } from "./signed-check.ts";
 
 /** File names in the data directory. */
 const LOG_FILE = "conflicts.sqlite";
@@ -144,7 +151,7 @@ export class SqliteLog implements ConflictFile {
   readonly #signer: Signer | undefined;
   /** Fingerprint of the expected signing key, if known. */
   readonly #signerName: string | undefined;
-  readonly #statements = new Map<string, SqliteStatement>();
+  readonly #sql: SqliteDatabase["prepare"];
   #head: ChainHead = EMPTY_CHAIN;
   /** Number of existing entries, if this instance adopted an older, unsigned log. */
   readonly takenOver: number | undefined;
@@ -171,9 +178,8 @@ export class SqliteLog implements ConflictFile {
       this.#signerName = this.#signer
         ? fingerprintOf(this.#signer.publicKey)
         : logSignerName(dataDir);
-      // Create the file here, because SQLite would make it world-readable.
-      if (!toRead) closeSync(openSync(log, "a", 0o600));
-      this.#db = toRead ? openToRead(log) : openSqlite(log);
+      this.#db = toRead ? openToRead(log) : openPrivateSqlite(log);
+      this.#sql = cachedPrepare(this.#db);
       this.#configure(toRead);
       if (opened === undefined) return;
       const anchored = readAnchor(anchor, NAME);
@@ -259,8 +265,7 @@ export class SqliteLog implements ConflictFile {
     const texts = entries.map(entryText);
     if (after !== undefined && this.#hasAlready(after, texts)) return this.#head;
     let head = this.#head;
-    this.#db.exec("BEGIN IMMEDIATE");
-    try {
+    transaction(this.#db, () => {
       const add = this.#sql("INSERT INTO log (seq, hash, body, signature) VALUES (?, ?, ?, ?)");
       for (let i = 0; i < entries.length; i++) {
         const { entry, data } = entries[i];
@@ -270,11 +275,7 @@ export class SqliteLog implements ConflictFile {
         add.run(head.count, head.hash, texts[i], signature);
         if (data !== undefined && entry.kind === "conflict") this.#hold(entry.record, data);
       }
-      this.#db.exec("COMMIT");
-    } catch (error) {
-      this.#rollback();
-      throw error;
-    }
+    });
     this.#head = head;
     // Only after the commit: an anchor ahead of the log would make an intact log look truncated.
     this.#anchor?.write(head);
@@ -294,14 +295,6 @@ export class SqliteLog implements ConflictFile {
       Buffer.byteLength(data),
       data,
     );
-  }
-
-  #rollback(): void {
-    try {
-      this.#db.exec("ROLLBACK");
-    } catch {
-      // On a full disk SQLite has already rolled back.
-    }
   }
 
   head(): ChainHead {
@@ -432,15 +425,6 @@ export class SqliteLog implements ConflictFile {
 
   #all({ text, values }: LogQuery): Row[] {
     return this.#sql(text).all(...values);
-  }
-
-  #sql(text: string): SqliteStatement {
-    let statement = this.#statements.get(text);
-    if (statement === undefined) {
-      statement = this.#db.prepare(text);
-      this.#statements.set(text, statement);
-    }
-    return statement;
   }
 }
 

@@ -2,12 +2,12 @@
 import { createReadStream, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { readAnchor } from "../../conflicts/store/chain-anchor.ts";
 import { ChainCheck, type ChainHead, EMPTY_CHAIN } from "../../coordination/conflicts/log-chain.ts";
 import { fingerprintOf } from "../../trust/crypto/identity.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { headSigner } from "../../trust/crypto/signed-head.ts";
 import { logSignerKey } from "../../trust/keys/log-signer.ts";
+import { readAnchor } from "../../trust/logs/chain-anchor.ts";
 import type { AuditEntry, NumberedEntry } from "./audit-entry.ts";
 import {
   ANCHORED,

@@ -21,7 +21,6 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { ChainAnchor, readAnchor, readUnsignedAnchor } from "../../conflicts/store/chain-anchor.ts";
 import {
   type ChainHead,
   EMPTY_CHAIN,
@@ -34,6 +33,7 @@ import type { Signer } from "../../trust/crypto/signatures.ts";
 import { signHead } from "../../trust/crypto/signed-head.ts";
 import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
 import { logSigner } from "../../trust/keys/log-signer.ts";
+import { ChainAnchor, readAnchor, readUnsignedAnchor } from "../../trust/logs/chain-anchor.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import type { AuditEntry, NumberedEntry } from "./audit-entry.ts";
 import {

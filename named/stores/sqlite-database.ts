@@ -1,7 +1,12 @@
-import { closeSync, openSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncFolder } from "../../platform/atomic-write.ts";
-import { openSqlite, type SqliteDatabase, type SqliteStatement } from "../../platform/sqlite.ts";
+import {
+  cachedPrepare,
+  openPrivateSqlite,
+  type SqliteDatabase,
+  transaction,
+} from "../../platform/sqlite.ts";
 import { hasRows } from "../state/record.ts";
 import { type Dump, DumpWriter, FIRST_ROWS } from "./dump.ts";
 import { changedEntries, type IndexHit } from "./index-entries.ts";
@@ -92,16 +97,15 @@ export const NO_STORE = "it is missing or empty";
  */
 export class SqliteAgents {
   readonly #db: SqliteDatabase;
-  readonly #statements = new Map<string, SqliteStatement>();
+  #sql: SqliteDatabase["prepare"];
   #hasTables: boolean;
 
   /** Opens the file, or creates it. Throws if it is damaged, of a later format, or lost. */
   constructor({ path, mayCreate }: SqliteFile) {
     // Before SQLite sees an empty file, because it would delete that file's log.
     if (!mayCreate && !statSync(path, { throwIfNoEntry: false })?.size) throw new Error(NO_STORE);
-    // Create the file here, because SQLite would make it world-readable.
-    closeSync(openSync(path, "a", 0o600));
-    this.#db = openSqlite(path);
+    this.#db = openPrivateSqlite(path);
+    this.#sql = cachedPrepare(this.#db);
     // This keeps the log's index in memory instead of a file, so the store also opens on a full disk.
     this.#db.exec("PRAGMA locking_mode = EXCLUSIVE");
     const format = this.#pragma("user_version");
@@ -115,7 +119,7 @@ export class SqliteAgents {
     this.#sql("PRAGMA journal_mode = WAL").get();
     this.#sql(`PRAGMA journal_size_limit = ${WAL_BYTES}`).get();
     this.#db.exec(`PRAGMA synchronous = FULL; PRAGMA cache_size = -${CACHE_KIB}`);
-    if (format === 0) this.#transaction(() => this.#db.exec(SCHEMA));
+    if (format === 0) transaction(this.#db, () => this.#db.exec(SCHEMA));
     syncFolder(dirname(path));
     this.#convertIfMostlyFree();
   }
@@ -138,11 +142,11 @@ export class SqliteAgents {
 
   #save(agents: readonly StoredAgent[]): void {
     if (!this.#hasTables && agents.some(({ rows, fields }) => (rows ?? fields) !== undefined)) {
-      this.#transaction(() => this.#db.exec(TABLES_SCHEMA));
-      this.#statements.clear();
+      transaction(this.#db, () => this.#db.exec(TABLES_SCHEMA));
+      this.#sql = cachedPrepare(this.#db);
       this.#hasTables = true;
     }
-    this.#transaction(() => {
+    transaction(this.#db, () => {
       const hasBodies = this.#sql("SELECT 1 FROM bodies LIMIT 1").get() !== undefined;
       for (const agent of agents) {
         if (this.#hasTables) this.#putWithContents(agent, hasBodies);
@@ -333,26 +337,5 @@ export class SqliteAgents {
       // The disk is full. The log stays, and the next start reads it.
     }
     this.#db.close();
-  }
-
-  #transaction(write: () => void): void {
-    this.#db.exec("BEGIN");
-    try {
-      write();
-      this.#db.exec("COMMIT");
-    } catch (error) {
-      try {
-        this.#db.exec("ROLLBACK");
-      } catch {
-        // SQLite has rolled back by itself, as it may on a full disk.
-      }
-      throw error;
-    }
-  }
-
-  #sql(text: string): SqliteStatement {
-    const statement = this.#statements.get(text) ?? this.#db.prepare(text);
-    this.#statements.set(text, statement);
-    return statement;
   }
 }

@@ -1,7 +1,5 @@
-import { Worker } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
-import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
-import { PendingRequests } from "../../platform/pending-requests.ts";
+import { DatabaseThread } from "../../platform/database-thread.ts";
 import { hashOf } from "../../thread/names.ts";
 import type { Dump } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
@@ -11,24 +9,6 @@ import { packAgents } from "./packed-agents.ts";
 import { NO_STORE, type SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
-/** A method call for the store's thread. */
-export interface SqliteRequest {
-  readonly id: number;
-  readonly method: keyof SqliteAgents;
-  readonly args: readonly unknown[];
-}
-
-/** Its result, or the message of its error. */
-export interface SqliteAnswer {
-  readonly id: number;
-  readonly value?: unknown;
-  readonly error?: string;
-  /** Set if the error was a MeshError. */
-  readonly code?: string;
-}
-
-/** The thread's young generation, MiB. Its garbage is short-lived, and a larger one would only hold more of it. */
-const YOUNG_MIB = 4;
 /** Names that are read at a time for the filter. Other requests wait for one such page. */
 const FILTER_PAGE = 1024;
 
@@ -39,8 +19,7 @@ const FILTER_PAGE = 1024;
 export class SqliteStore implements AgentStore {
   readonly #path: string;
   #mayCreate: boolean;
-  readonly #pending = new PendingRequests();
-  #worker: Worker | undefined;
+  #thread: DatabaseThread | undefined;
   #closed: Promise<void> | undefined;
   #filter: NameFilter | undefined;
   #filled: Promise<SharedArrayBuffer | undefined> | undefined;
@@ -146,13 +125,8 @@ export class SqliteStore implements AgentStore {
   }
 
   close(): Promise<void> {
-    const worker = this.#worker;
-    // libsql releases the file only when its thread ends.
-    this.#closed ??= new Promise((resolve) => {
-      if (worker === undefined) return resolve();
-      worker.once("exit", () => resolve());
-      this.#call("close").catch(() => {});
-    });
+    if (this.#closed === undefined) this.#thread?.call("close").catch(() => {});
+    this.#closed ??= this.#thread?.exited ?? Promise.resolve();
     return this.#closed;
   }
 
@@ -161,35 +135,12 @@ export class SqliteStore implements AgentStore {
     ...args: Parameters<SqliteAgents[Method]>
   ): Promise<ReturnType<SqliteAgents[Method]>> {
     if (this.#closed !== undefined) return Promise.reject(this.#error("it is closed"));
-    this.#worker ??= this.#start();
-    const worker = this.#worker;
-    return new Promise((resolve, reject) => {
-      this.#pending.add({ resolve, reject }, (id) =>
-        worker.postMessage({ id, method, args } satisfies SqliteRequest),
-      );
-    });
-  }
-
-  #start(): Worker {
-    const worker = new Worker(codeUrl("named/stores/sqlite-thread.ts"), {
-      workerData: { path: this.#path, mayCreate: this.#mayCreate } satisfies SqliteFile,
-      execArgv: loaderFlags(),
-      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
-    });
-    let reason = "its thread has exited";
-    worker.on("message", ({ id, value, error, code }: SqliteAnswer) => {
-      const waiter = this.#pending.take(id);
-      if (error === undefined) waiter?.resolve(value);
-      else waiter?.reject(code === undefined ? this.#error(error) : new MeshError(code, error));
-    });
-    worker.on("error", (error) => {
-      reason = error.message;
-    });
-    worker.on("exit", () => {
-      this.#worker = undefined;
-      this.#pending.rejectAll(this.#error(reason));
-    });
-    return worker;
+    if (this.#thread === undefined || this.#thread.hasExited)
+      this.#thread = new DatabaseThread("named/stores/sqlite-thread.ts", {
+        workerData: { path: this.#path, mayCreate: this.#mayCreate } satisfies SqliteFile,
+        toError: ({ message }) => this.#error(message),
+      });
+    return this.#thread.call(method, args);
   }
 
   #error(reason: string): MeshError {

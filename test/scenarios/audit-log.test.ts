@@ -14,7 +14,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { ChainAnchor } from "../../conflicts/store/chain-anchor.ts";
 import { checkAudit, readAudit } from "../../console/operator/audit-check.ts";
 import {
   ANCHORED,
@@ -31,6 +30,7 @@ import { seededRandom, systemSeed } from "../../platform/clock.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import type { Signer } from "../../trust/crypto/signatures.ts";
 import { logSigner } from "../../trust/keys/log-signer.ts";
+import { ChainAnchor } from "../../trust/logs/chain-anchor.ts";
 import { until } from "../support/mesh.ts";
 
 const BIN = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));

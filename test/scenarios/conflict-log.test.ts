@@ -4,13 +4,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, describe, test } from "vitest";
 import { type LogExpectation, promised, type Verification } from "../../api/mesh/conflict-log.ts";
-import { ChainAnchor } from "../../conflicts/store/chain-anchor.ts";
 import { MemoryLog } from "../../conflicts/store/memory-log.ts";
 import { adoptLog, logFiles, SqliteLog } from "../../conflicts/store/sqlite-log.ts";
 import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
 import { openSqlite } from "../../platform/sqlite.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { signHead } from "../../trust/crypto/signed-head.ts";
+import { ChainAnchor } from "../../trust/logs/chain-anchor.ts";
 import { conflict, conflictLogContract, resolved } from "../support/conflict-log-contract.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
 

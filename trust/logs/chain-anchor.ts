@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { closeSync, constants, fdatasyncSync, openSync, readFileSync, writeSync } from "node:fs";
 import { type ChainHead, EMPTY_CHAIN } from "../../coordination/conflicts/log-chain.ts";
-import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
-import type { Signer } from "../../trust/crypto/signatures.ts";
-import { HEAD_SIGNATURE_LENGTH, headSigner, signHead } from "../../trust/crypto/signed-head.ts";
+import { nativeSignatures } from "../crypto/native-signatures.ts";
+import type { Signer } from "../crypto/signatures.ts";
+import { HEAD_SIGNATURE_LENGTH, headSigner, signHead } from "../crypto/signed-head.ts";
 
 /**
  * The anchor is a small signed file next to a log, which records the log's length at its last write. It has two

@@ -1,6 +1,6 @@
 import { ChainCheck, type ChainHead, EMPTY_CHAIN } from "../../coordination/conflicts/log-chain.ts";
-import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
-import { headSigner } from "../../trust/crypto/signed-head.ts";
+import { nativeSignatures } from "../crypto/native-signatures.ts";
+import { headSigner } from "../crypto/signed-head.ts";
 import type { Anchored } from "./chain-anchor.ts";
 
 /** What a log is verified against. */
