@@ -1,6 +1,7 @@
 import { childStampAt } from "../actors/messaging/child-stamp.ts";
-import { DEAD_LETTER_REASONS, STORED_LETTER } from "../actors/messaging/dead-letter-code.ts";
+import { STORED_LETTER } from "../actors/messaging/dead-letter-code.ts";
 import type { CutDeadLetter } from "../api/mesh/cut.ts";
+import { DEAD_LETTER_REASONS } from "../api/mesh/dead-letter-reasons.ts";
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../api/mesh/mesh-api.ts";
 import { refWithTag } from "../coordination/registry/child-ref.ts";
 import {

@@ -1,5 +1,5 @@
-import { DEAD_LETTER_REASONS } from "../actors/messaging/dead-letter-code.ts";
 import { InvalidOptionError } from "../api/actor/errors.ts";
+import { DEAD_LETTER_REASONS } from "../api/mesh/dead-letter-reasons.ts";
 import type { DeadLetters } from "../api/mesh/mesh-api.ts";
 
 /** Letters that are resent together, so that they share a write of the journal. */

@@ -1,24 +1,4 @@
-import type { DeadLetterReason } from "../../api/mesh/mesh-api.ts";
-
-/** Reasons as they travel in a frame; journals store these positions, so new ones go at the end. */
-export const DEAD_LETTER_REASONS: readonly DeadLetterReason[] = [
-  "mailbox-full",
-  "dropped-oldest",
-  "expired",
-  "stopped",
-  "quarantined",
-  "poison",
-  "unknown-actor",
-  "undecodable",
-  "mesh-stopping",
-  "capability",
-  "circuit-open",
-  "volatile",
-  "untrusted",
-  "revoked",
-  "refused",
-];
-
+/** Positions in `DEAD_LETTER_REASONS`. */
 export const DeadLetterCode = {
   MAILBOX_FULL: 0,
   DROPPED_OLDEST: 1,

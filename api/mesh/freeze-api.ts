@@ -82,3 +82,13 @@ export interface ThawResult {
   /** Time from the request until every worker had resumed, ms. */
   readonly thawMs: number;
 }
+
+/** Describes the late workers for an error message. */
+export function describeLateWorkers(late: readonly LateWorker[]): string {
+  return late
+    .map(({ worker, address, sinceMs }) => {
+      const who = address === undefined ? "" : `, held up by ${address}`;
+      return `${worker} has not reached a turn boundary for ${Math.round(sinceMs)} ms${who}`;
+    })
+    .join("; ");
+}

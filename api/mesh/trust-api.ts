@@ -130,3 +130,6 @@ export interface Trust {
     options?: { readonly withinMs?: number },
   ): Promise<Evidence | undefined>;
 }
+
+/** The values of the option `trust`. */
+export const TRUST_LEVELS: readonly TrustLevel[] = ["all", "boundary", "nodes", "off"];

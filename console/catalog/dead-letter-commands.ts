@@ -1,8 +1,7 @@
 /** `dead-letters`: lists, counts and replays undeliverable messages. */
 
-import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
+import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import type { DeadLetter, DeadLetters } from "../../api/mesh/mesh-api.ts";
-import { type ReplayCounts, replayAll } from "../../inspection/replay-all.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, flag, text, wholeNumber } from "../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
@@ -18,7 +17,7 @@ type Outcome =
   | ({ readonly letters: readonly DeadLetter[] } & Silence)
   | ({ readonly summary: ReturnType<DeadLetters["summary"]> } & Silence)
   | { readonly replayed: number; readonly accepted: boolean }
-  | { readonly counts: ReplayCounts };
+  | { readonly counts: Awaited<ReturnType<DeadLetters["replayAll"]>> };
 
 const COLUMNS: readonly Column[] = [
   { heading: "ID", align: "right" },
@@ -107,7 +106,7 @@ export const deadLettersCommand: MeshCommand = meshCommand({
       ...(limit !== undefined && { limit }),
     };
     if (action === "replay")
-      return { counts: await replayAll(mesh.deadLetters, { ...filter, ...(node && { node }) }) };
+      return { counts: await mesh.deadLetters.replayAll({ ...filter, ...(node && { node }) }) };
     const silence = silenceOf(mesh.status().nodes);
     if (action === "summary") return { summary: mesh.deadLetters.summary(), ...silence };
     return { ...silence, letters: mesh.deadLetters.list({ limit: 50, ...filter }) };

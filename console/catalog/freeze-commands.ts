@@ -1,10 +1,10 @@
 /** `freeze`, `thaw` and `diff`: pause and resume a mesh, and compare two snapshots. */
 import { resolve } from "node:path";
 import type { FreezeResult, ThawResult } from "../../api/mesh/freeze-api.ts";
+import { describeLateWorkers } from "../../api/mesh/freeze-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { type CutDiff, diffCuts } from "../../persistence/freeze/cut-diff.ts";
 import { readCut } from "../../persistence/freeze/cut-file.ts";
-import { sentenceOf } from "../../persistence/freeze/freezer.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { flag, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
@@ -94,7 +94,7 @@ function renderFreeze(result: FreezeResult, style: Style): string {
     if (preserved.file === undefined) facts.push("in this process only");
   }
   lines.push(style.dim(facts.join("; ")));
-  if (late.length > 0) lines.push(style.red(`${sentenceOf(late)}; no state is preserved`));
+  if (late.length > 0) lines.push(style.red(`${describeLateWorkers(late)}; no state is preserved`));
   return lines.join("\n");
 }
 

@@ -14,12 +14,12 @@ import {
   type SharedStoreKind,
 } from "../../api/mesh/node-api.ts";
 import type { RestartType } from "../../api/mesh/supervision.ts";
+import { TRUST_LEVELS, type TrustLevel } from "../../api/mesh/trust-api.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
 import type { ClassShares } from "../../coordination/topology/class-mix.ts";
 import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
 import { VALUE_MODES, type ValueMode } from "../../mailbox/value-rewriter.ts";
-import { TRUST_LEVELS, type TrustLevel } from "../../trust/lanes/trust-plan.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 import type { ListenAddress } from "./listen-address.ts";
 import {

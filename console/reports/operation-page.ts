@@ -1,6 +1,6 @@
 /** Renders operation results and forecasts. */
 import type { AgentPlan, Forecast, SkipCounts } from "../../api/mesh/operation-api.ts";
-import { describeSkips } from "../../operations/orchestrator/skips.ts";
+import { describeSkips } from "../../api/mesh/skip-counts.ts";
 import {
   formatDuration,
   formatMoment,

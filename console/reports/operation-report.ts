@@ -14,9 +14,9 @@ import type {
   SkipCounts,
   TierReceipt,
 } from "../../api/mesh/operation-api.ts";
+import { addSkipCounts } from "../../api/mesh/skip-counts.ts";
 import type { QuorumDecision } from "../../coordination/planning/quorum.ts";
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
-import { addSkipCounts } from "../../operations/orchestrator/skips.ts";
 
 /** Maximum conflicts, and refusals, listed in a document. All of them are counted. */
 const MAX_CONFLICTS = 20;

@@ -7,12 +7,13 @@ import type {
   LateWorker,
   ThawResult,
 } from "../../api/mesh/freeze-api.ts";
+import { describeLateWorkers } from "../../api/mesh/freeze-api.ts";
 import type { MeshFreezer } from "../../api/mesh/mesh-services.ts";
 import type { SharedConfig } from "../../api/mesh/node-api.ts";
 import { decodeCut, encodeCut } from "../../persistence/freeze/cut-codec.ts";
 import { assertReplaceable, frozenFile, writeCut } from "../../persistence/freeze/cut-file.ts";
 import { type CutPart, joinCuts } from "../../persistence/freeze/cut-join.ts";
-import { assertNoFrozenParts, type Freezer, sentenceOf } from "../../persistence/freeze/freezer.ts";
+import { assertNoFrozenParts, type Freezer } from "../../persistence/freeze/freezer.ts";
 import { thawedTogether } from "../../persistence/freeze/paused-parts.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
@@ -203,7 +204,8 @@ export class DistributedFreezer implements MeshFreezer {
   async #takeLiveCut(frozen: number): Promise<LiveCut> {
     try {
       const { late } = await this.#pauseAll(frozen, TIMEOUT_MS);
-      if (late.length > 0) throw new MeshError("MESH_FREEZE_LATE", `cut: ${sentenceOf(late)}`);
+      if (late.length > 0)
+        throw new MeshError("MESH_FREEZE_LATE", `cut: ${describeLateWorkers(late)}`);
       const cut = await this.#joined();
       return { cut, stoodMs: await this.#endLiveCut(frozen) };
     } catch (error) {

@@ -7,13 +7,14 @@ import type {
   ResumeOptions,
   TierReceipt,
 } from "../../api/mesh/operation-api.ts";
+import { addSkipCounts } from "../../api/mesh/skip-counts.ts";
 import type { QuorumDecision } from "../../coordination/planning/quorum.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { conclude, type Ended } from "./ended.ts";
 import type { Gather, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";
-import { addSkipCounts, countSkips, type Skip } from "./skips.ts";
+import { countSkips, type Skip } from "./skips.ts";
 
 /**
  * The result of a cascade: its phases combined, and its progress on each tier. `unphased` are selected agents that are

@@ -15,6 +15,7 @@ import type {
   ResumeOptions,
   SkipCounts,
 } from "../../api/mesh/operation-api.ts";
+import { addSkipCounts, describeSkips } from "../../api/mesh/skip-counts.ts";
 import { writeMeaning } from "../../coordination/conflicts/written-value.ts";
 import type { OperationKind } from "../../coordination/kpis/operation-record.ts";
 import { deviceTrafficMs } from "../../coordination/planning/device-traffic.ts";
@@ -61,14 +62,7 @@ import { readCarried } from "./resumed-operation.ts";
 import type { GatherAbout } from "./scatter-gather.ts";
 import { limitSectorTier } from "./sector-tier.ts";
 import { SkipStreaks } from "./skip-streaks.ts";
-import {
-  addSkipCounts,
-  countSkips,
-  describeSkips,
-  type Skip,
-  skippedBySectors,
-  unroutable,
-} from "./skips.ts";
+import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts";
 
 /** Share of the sectors that must confirm before a wave proceeds. */
 const SECTOR_THRESHOLD = 0.98;

@@ -1,4 +1,5 @@
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
+import { describeSkips } from "../../api/mesh/skip-counts.ts";
 import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import {
   bitsOf,
@@ -17,7 +18,7 @@ import {
   sectorOf,
   type Topology,
 } from "../../coordination/topology/topology.ts";
-import { countSkips, describeSkips, unroutable } from "./skips.ts";
+import { countSkips, unroutable } from "./skips.ts";
 
 /** Indices [from, to) of agents. */
 export interface AgentRange {

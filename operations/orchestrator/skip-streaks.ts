@@ -1,9 +1,10 @@
+import { describeSkips } from "../../api/mesh/skip-counts.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Gather } from "./gather.ts";
-import { countSkips, describeSkips, type Skip } from "./skips.ts";
+import { countSkips, type Skip } from "./skips.ts";
 
 /** An agent is logged when this many operations in a row have skipped it. */
 const STREAK = 3;

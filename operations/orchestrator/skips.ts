@@ -98,26 +98,6 @@ export function countSkips(skips: readonly Skip[]): SkipCounts {
   return counts;
 }
 
-/** The sum of several counts, reason by reason. */
-export function addSkipCounts(all: readonly (SkipCounts | undefined)[]): SkipCounts {
-  const sum: Partial<Record<SkipReason, number>> = {};
-  for (const counts of all)
-    for (const [reason, count] of Object.entries(counts ?? {}) as [SkipReason, number][])
-      sum[reason] = (sum[reason] ?? 0) + count;
-  return sum;
-}
-
-/** Counts in words, the largest first: `12 avoided, 3 circuit open`. */
-export function describeSkips(
-  counts: SkipCounts,
-  format: (count: number) => string = String,
-): string {
-  return Object.entries(counts)
-    .sort(([, one], [, other]) => other - one)
-    .map(([reason, count]) => `${format(count)} ${reason.replaceAll("_", " ")}`)
-    .join(", ");
-}
-
 /** A skip as an entry of `plan()` or of a forecast. */
 export function skipPlan(
   { agent, reason, wouldNeedMs = Number.NaN, availableMs = Number.NaN }: Skip,

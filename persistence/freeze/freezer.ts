@@ -10,6 +10,7 @@ import type {
   Preserved,
   ThawResult,
 } from "../../api/mesh/freeze-api.ts";
+import { describeLateWorkers } from "../../api/mesh/freeze-api.ts";
 import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
@@ -202,7 +203,8 @@ export class Freezer {
       throw new MeshError("MESH_NOT_FROZEN", "cut: only a frozen mesh has a state to capture");
     if (this.#isGoing) throw new MeshError("MESH_FREEZE_BUSY", "cut: the mesh is being thawed");
     const late = this.#lateWorkers();
-    if (late.length > 0) throw new MeshError("MESH_FREEZE_LATE", `cut: ${sentenceOf(late)}`);
+    if (late.length > 0)
+      throw new MeshError("MESH_FREEZE_LATE", `cut: ${describeLateWorkers(late)}`);
     return this.#take(frozen.sinceMs);
   }
 
@@ -498,14 +500,4 @@ export function assertNoFrozenParts(frozen: readonly Frozen[]): void {
     "MESH_FROZEN",
     `cut: ${part.scope} is frozen separately and would resume with the mesh: thaw it first, or freeze all`,
   );
-}
-
-/** Describes the late workers for an error message. */
-export function sentenceOf(late: readonly LateWorker[]): string {
-  return late
-    .map(({ worker, address, sinceMs }) => {
-      const who = address === undefined ? "" : `, held up by ${address}`;
-      return `${worker} has not reached a turn boundary for ${Math.round(sinceMs)} ms${who}`;
-    })
-    .join("; ");
 }

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
+import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import { createTopology, sizeInWords, topologySize } from "../../coordination/topology/topology.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
 import {

@@ -1,7 +1,7 @@
 /** Stored dead letters as journal entries: the message's frame, and a DEAD entry that refers to it. */
 
-import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
 import type { CutDeadLetter } from "../../api/mesh/cut.ts";
+import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import { FRAME_BYTES, FRAME_DATA, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { writeHeader } from "../../mailbox/header.ts";
 import {

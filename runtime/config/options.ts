@@ -5,6 +5,7 @@ import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { ReloadOptions } from "../../api/mesh/reload-api.ts";
 import type { RestartType, Supervision } from "../../api/mesh/supervision.ts";
+import { TRUST_LEVELS } from "../../api/mesh/trust-api.ts";
 import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
 import {
@@ -28,7 +29,7 @@ import { systemSeed } from "../../platform/clock.ts";
 import { defaultDataWaitMs } from "../../platform/deploys.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 import { MAX_PAYLOAD_BYTES } from "../../thread/memory.ts";
-import { TRUST_LEVELS, type TrustLevel } from "../../trust/lanes/trust-plan.ts";
+import type { TrustLevel } from "../../trust/lanes/trust-plan.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { MAX_CUSTODY_BYTES } from "./custody-size.ts";
 import { withNamedRows } from "./named-topology.ts";

@@ -38,6 +38,53 @@ const LAYERS = [
 ];
 /** May import anything. Product code never imports them. */
 const NOT_PRODUCT = ["bench", "test", "docs", "examples", "scripts", ".ci"];
+/** What every file of the console may import: the API, and libraries that have no access to a running mesh. */
+const CONSOLE_IMPORTS =
+  /^((console|api|coordination|platform|protocol|trust\/crypto)\/|(thread\/names|mailbox\/value-rewriter)\.ts)/;
+/** The console's other imports, by the start of their path, with the files or folders that may use them. */
+const CONSOLE_EXCEPTIONS = {
+  // Starting a mesh.
+  "runtime/create-mesh": ["main"],
+  "runtime/config/": ["start", "command/config", "catalog/keys-command"],
+  "runtime/join-tokens": ["reports/join-lines"],
+  "runtime/modules/module-watch": ["watch-kinds"],
+  "adapters/trace/": ["command/config", "catalog/simulate-command"],
+  // Files and servers, which it also reads while no mesh runs.
+  "conflicts/store/": [
+    "control/offline-data",
+    "reports/backup-folder",
+    "reports/kept-copies",
+    "catalog/doctor-command",
+  ],
+  "persistence/freeze/cut-": [
+    "start",
+    "running-mesh",
+    "catalog/fork-command",
+    "catalog/freeze-commands",
+    "reports/backup-folder",
+  ],
+  "named/stores/cut-counts": ["running-mesh", "reports/backup-folder"],
+  "nodes/server-checks": ["catalog/doctor-command"],
+  "trust/keys/": [
+    "operator/",
+    "catalog/keys-command",
+    "catalog/certs-command",
+    "catalog/verify-command",
+    "reports/backup-folder",
+  ],
+  "trust/logs/": ["operator/audit-"],
+  // Simulations.
+  "simulator/": ["catalog/simulate-", "catalog/what-if-", "what-if-process"],
+  "testing/": ["catalog/simulate-", "catalog/sweep"],
+  // Protocols.
+  "adapters/a2a/": ["a2a/"],
+  "adapters/llm/": ["grammar/language-model"],
+  "client/options": ["client-server"],
+  "clients/": ["client-server"],
+  "dashboard/wire": ["http/"],
+  "devices/limits": ["http/join-route"],
+  "named/calls/calls": ["command/named-call", "catalog/task-commands"],
+};
 /** The most files that one import cycle may span, type imports included. */
 const MAX_CYCLE = 6;
 
@@ -174,6 +221,25 @@ describe("imports", () => {
             `${at()}: imports ${target}; move the shared part down, or pass it in`,
         ),
     );
+  });
+
+  test("the console reaches a mesh only through api/, and needs each of its exceptions", () => {
+    const imports = ownImports.filter(
+      ({ folder, target }) => folder === "console" && !CONSOLE_IMPORTS.test(target),
+    );
+    const exceptions = Object.entries(CONSOLE_EXCEPTIONS).flatMap(([to, users]) =>
+      users.map((user) => ({ from: `console/${user}`, to })),
+    );
+    const allows = ({ from, to }, { path, target }) =>
+      path.startsWith(from) && target.startsWith(to);
+    assertNone([
+      ...imports
+        .filter((each) => !exceptions.some((exception) => allows(exception, each)))
+        .map(({ target, at }) => `${at()}: imports ${target}; use a service of Mesh instead`),
+      ...exceptions
+        .filter((exception) => !imports.some((each) => allows(exception, each)))
+        .map(({ from, to }) => `${from} does not import ${to}; remove it from CONSOLE_EXCEPTIONS`),
+    ]);
   });
 
   test("sibling subfolders do not import each other in a cycle", () => {

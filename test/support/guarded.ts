@@ -1,8 +1,8 @@
 // Two threads with a mesh's safeguards, on a test clock.
 
-import { DEAD_LETTER_REASONS } from "../../actors/messaging/dead-letter-code.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { CircuitEvent } from "../../api/mesh/circuit-api.ts";
+import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import type { ModeEvent, OperatorOptions } from "../../api/mesh/mode-api.ts";

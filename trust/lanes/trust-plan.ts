@@ -3,8 +3,6 @@ import { CERTIFICATE_BYTES } from "../crypto/certificate.ts";
 
 export type { Refusal, TrustLevel };
 
-export const TRUST_LEVELS: readonly TrustLevel[] = ["all", "boundary", "nodes", "off"];
-
 /** Rejection reasons, in the order of the checks and of their counters. */
 export const REFUSALS: readonly Refusal[] = [
   "form",

@@ -1,0 +1,42 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+
+const ROOT = new URL("../../", import.meta.url);
+const read = (path: string | URL): string => readFileSync(new URL(path, ROOT), "utf8");
+const matches = (text: string, pattern: RegExp): string[] =>
+  Array.from(text.matchAll(pattern), ([, group]) => group);
+
+/** The names of the top-level functions and classes in a folder's source. */
+function declaredIn(folder: string): string[] {
+  return readdirSync(new URL(folder, ROOT), { recursive: true, encoding: "utf8" })
+    .filter((path) => /(?<!\.test)\.ts$/.test(path))
+    .flatMap((path) =>
+      matches(read(`${folder}/${path}`), /^(?:export )?(?:async )?(?:function|class) (\w+)/gm),
+    );
+}
+
+/** Those in built files and in all that they can import, also on demand, unless `serveMesh` is called. */
+function reachableFrom(entries: string[]): string[] {
+  const files = new Set(entries.map((path) => new URL(path, ROOT).href));
+  const names: string[] = [];
+  for (const file of files) {
+    const text = read(file);
+    names.push(...matches(text, /^(?:(?:async )?function|var(?= \S+ = class\b)) (\w+)/gm));
+    for (const path of matches(text, /(?:^import |from |import\()"(\.[^"]+\.js)"/gm))
+      if (!path.includes("/embedded-server-")) files.add(new URL(path, file).href);
+  }
+  return names;
+}
+
+test("no entry point or thread loads the console until serveMesh is called", () => {
+  const folders = matches(read("tsconfig.build.json"), /^ {4}"(?!console|bench)(\w+)",?$/gm);
+  const elsewhere = new Set(folders.flatMap(declaredIn));
+  const own = new Set(declaredIn("console").filter((name) => !elsewhere.has(name)));
+  const loadedBy = (entries: string[]) => reachableFrom(entries).filter((name) => own.has(name));
+  const { files } = JSON.parse(read("package.json"));
+  const entries = files.filter((path: string) => /^dist\/(?!console\/)[\w/-]+\.js$/.test(path));
+  expect(loadedBy(entries)).toEqual(["serveMesh"]);
+  expect(loadedBy(["dist/console/main.js"])).toEqual(
+    expect.arrayContaining(["HttpServer", "isLoopback"]),
+  );
+});
