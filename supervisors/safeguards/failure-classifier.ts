@@ -5,11 +5,7 @@ import type { Incident } from "../../api/mesh/incident-api.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
-import {
-  FLAG_LATENCY_REPORTED,
-  FLAG_SPIKING,
-  type Registry,
-} from "../../coordination/registry/registry.ts";
+import { FLAG_SPIKING, type Registry } from "../../coordination/registry/registry.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routing/routes.ts";
 import { FailureGrowth } from "../../coordination/safeguards/failure-growth.ts";
@@ -182,9 +178,8 @@ export class FailureClassifier implements FailureReport {
     const { flags, state } = registry;
     for (let agent = 0, { agents } = topology; agent < agents; agent++) {
       if ((flags[agent] & FLAG_SPIKING) === 0 || !isBeating(state[agent])) continue;
-      // No other agent can stand in for a device, and one that is told ahead acts at T over a slow link too.
-      const isDevice = isNamedRow(topology, agent) && (flags[agent] & FLAG_LATENCY_REPORTED) !== 0;
-      if (!isDevice) spiking.push(agent);
+      // No other agent can stand in for a named one or a device, so routing around it would only lose its calls.
+      if (!isNamedRow(topology, agent)) spiking.push(agent);
     }
     const { around, back, clusters } = this.#spikes.look(spiking, this.#nowMs());
     for (const agent of around) {
