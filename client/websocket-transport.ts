@@ -6,6 +6,8 @@ import type { Transport } from "./transport.ts";
 const NORMAL_CLOSURE = 1000;
 /** HTTP statuses that a mesh which is starting or overloaded, or its proxy, may answer. */
 const TRANSIENT_STATUS = /^(408|429|5\d\d)$/;
+/** Node's codes for a certificate whose issuer is not trusted. */
+const UNTRUSTED = /SELF_SIGNED|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)/;
 
 /** What the standard WebSocket and the `ws` package have in common. */
 export interface Socket {
@@ -38,7 +40,9 @@ export function webSocketTransport(address: unknown, open: (url: string) => Sock
         // Browsers hide the cause.
         const { message, error } = event as { message?: string; error?: { code?: string } };
         const status = /^Unexpected server response: (\d+)/.exec(message ?? "")?.[1];
-        if (status === undefined) events.close(message || error?.code || "the connection failed");
+        const hint = UNTRUSTED.test(error?.code ?? "") ? " (to trust it, set the option `ca`)" : "";
+        if (status === undefined)
+          events.close((message || error?.code || "the connection failed") + hint);
         else events.close(`the server answered HTTP ${status}`, !TRANSIENT_STATUS.test(status));
       });
       socket.addEventListener("close", ({ code, reason }) =>
