@@ -1,4 +1,4 @@
-/** OpenTelemetry spans of calls and steps. A key is only an attribute, so that spans have few distinct names. */
+/** OpenTelemetry spans of calls, steps and tools. A key is only an attribute, so that spans have few distinct names. */
 import { agentAttributes } from "../actors/messaging/spans.ts";
 import type { Answer } from "../api/actor/result.ts";
 import type { RunningStep } from "../api/named/steps.ts";
@@ -51,6 +51,26 @@ export function inStepSpan<T>(agent: string, step: RunningStep, run: () => Promi
     "mesh.attempt": step.attempt,
   };
   return telemetry.run({ name: `step ${step.name}`, attributes }, run);
+}
+
+/**
+ * Runs a model's tool call in a span, if this thread has an SDK. Arguments and results are left out. `name` is undefined
+ * for a tool that the model has invented.
+ */
+export function inToolSpan<T>(
+  name: string | undefined,
+  id: string,
+  run: () => Promise<T>,
+): Promise<T> {
+  const telemetry = threadTelemetry();
+  if (telemetry === undefined) return run();
+  const attributes = {
+    "gen_ai.operation.name": "execute_tool",
+    "gen_ai.tool.type": "function",
+    "gen_ai.tool.call.id": id,
+    ...(name && { "gen_ai.tool.name": name }),
+  };
+  return telemetry.run({ name: name ? `execute_tool ${name}` : "execute_tool", attributes }, run);
 }
 
 function attributesOf(name: string, action: string): Attributes {

@@ -5,6 +5,7 @@ import type { Kind } from "../../api/named/kind.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { LlmEvent } from "../../api/named/llm.ts";
 import type { ActionTool, FunctionTool, ToolCallContext } from "../../api/named/llm-tools.ts";
+import { inToolSpan } from "../call-spans.ts";
 import type { CallSteps } from "../steps/call-steps.ts";
 import { ModelSchema } from "./model-schema.ts";
 
@@ -63,7 +64,9 @@ export class Toolbox {
     const head = { type: "tool-result", id: call.id, name: call.name } as const;
     try {
       if (index >= MAX_CALLS) throw new Error(`at most ${MAX_CALLS} tool calls are run at once`);
-      return { ...head, content: cut(textOf(await this.#call(call, signal))), isError: false };
+      const name = this.#tools.has(call.name) ? call.name : undefined;
+      const value = await inToolSpan(name, call.id, () => this.#call(call, signal));
+      return { ...head, content: cut(textOf(value)), isError: false };
     } catch (error) {
       const { code, message = error } = Object(error);
       if (code === "MESH_ACTION_ENDED") throw error;

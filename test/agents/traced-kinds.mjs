@@ -30,3 +30,16 @@ export function takeSpans() {
 }
 
 export const probe = defineKind({ state: () => ({}), actions: { takeSpans } });
+
+export const assistant = defineKind({
+  state: () => ({}),
+  actions: {
+    async answer(ctx) {
+      const tools = {
+        greet: () => ctx.get("clerk", "tool").greet(),
+        fail: () => Promise.reject(new Error("broken")),
+      };
+      await ctx.llm.complete({ prompt: "hi", tools });
+    },
+  },
+});

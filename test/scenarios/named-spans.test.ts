@@ -95,3 +95,28 @@ test("a model call has its usage or its error, and none of its text", async () =
   await expect(mesh.get("order", "e").describe()).rejects.toThrow();
   await spanWith({ name: "chat m", parent: null, "error.type": "MESH_LLM_REJECTED" });
 });
+
+test("a tool call has a span with its error and its own calls, and without its arguments", async () => {
+  const tool_calls = ["greet", "fail", "invented"].map((name, index) => ({
+    index,
+    id: `call-${index}`,
+    function: { name, arguments: '{"text":"secret"}' },
+  }));
+  chat.intercept = (response) => {
+    chat.intercept = undefined;
+    const chunk = { choices: [{ delta: { tool_calls }, finish_reason: "tool_calls" }] };
+    response.writeHead(200, { "content-type": "text/event-stream" });
+    return Boolean(response.end(`data: ${JSON.stringify(chunk)}\n\ndata: [DONE]\n\n`));
+  };
+  await traced(() => mesh.get("assistant", "a").answer());
+  const { id: parent } = await spanWith({ name: "assistant.answer" });
+  const span = await spanWith({ name: "execute_tool greet", "gen_ai.tool.name": "greet", parent });
+  expect(JSON.stringify(span)).not.toContain("secret");
+  await spanWith({ name: "clerk.greet", parent: span.id });
+  await spanWith({ name: "execute_tool fail", error: "broken" });
+  await spanWith({
+    name: "execute_tool",
+    "gen_ai.tool.call.id": "call-2",
+    error: expect.any(String),
+  });
+});
