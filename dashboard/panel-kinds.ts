@@ -55,17 +55,7 @@ function showPage(isKinds: boolean): void {
 
 function kindRow(kind: FeedKind, before: FeedKind | undefined, seconds: number): Content[] {
   const { name, active, offline, stored, backlog, subscribers } = kind;
-  if (offline !== undefined)
-    return [
-      name,
-      `${count(active)} of ${count(active + offline)} online`,
-      "–",
-      "–",
-      "–",
-      "–",
-      count(backlog),
-      "–",
-    ];
+  const isRemote = offline !== undefined;
   // A worker that restarts counts from zero.
   const rateOf = (field: "calls" | "errors"): string =>
     before === undefined || seconds <= 0
@@ -73,13 +63,13 @@ function kindRow(kind: FeedKind, before: FeedKind | undefined, seconds: number):
       : rate(Math.max(0, total(kind, field) - total(before, field)) / seconds);
   return [
     name,
-    count(active),
-    count(stored),
+    isRemote ? `${count(active)} of ${count(active + offline)} online` : count(active),
+    isRemote ? "–" : count(stored),
     rateOf("calls"),
     rateOf("errors"),
     errorCount(total(kind, "errors")),
     count(backlog),
-    count(subscribers),
+    isRemote ? "–" : count(subscribers),
   ];
 }
 

@@ -55,5 +55,10 @@ export function openDevices(
   selections.enrolmentOf = (kind) => enrolments.of(kind);
   const maxConnections = Math.min(MAX_CONNECTIONS, Math.floor(openFileLimit() * SHARE_OF_FILES));
   const endpoint = new JoinEndpoint({ hub, keys, maxConnections, ...ports });
-  return Object.assign(hub, { keys, tags: keys.tags, endpoint });
+  const listMqtt: Devices["listMqtt"] = async () => {
+    const kinds = [...hub.kinds.values()].filter(({ mqtt }) => mqtt !== undefined);
+    const all = await Promise.all(kinds.map(({ name }) => selections.enrolmentOf?.(name)));
+    return all.flatMap((enrolment) => enrolment?.listMqtt?.() ?? []);
+  };
+  return Object.assign(hub, { keys, tags: keys.tags, endpoint, listMqtt });
 }

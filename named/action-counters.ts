@@ -2,6 +2,9 @@ import type { ThreadContext } from "../thread/context.ts";
 
 /** An action is timed at most once in this time, ms. The calls in between read no clock and allocate nothing. */
 const SAMPLE_MS = 10;
+/** Devices take any action, so their counters are limited in number and in the length of a name. */
+const [MAX_DEVICE_ACTIONS, MAX_NAME_LENGTH] = [32, 64];
+const OTHER_ACTIONS = "(other)";
 
 /** What a worker reports of one action. The durations are those of the `timed` calls. */
 export type ActionReport = readonly [
@@ -42,4 +45,21 @@ export class ActionCounters {
   report(action: string): ActionReport {
     return [action, this.calls, this.errors, this.#timed, this.#totalMs, this.#maxMs];
   }
+}
+
+/** Counts a finished call to a device, among the counters of its kind. It is not timed. */
+export function countDeviceCall(
+  all: Map<string, ActionCounters>,
+  action: string,
+  isFailed: boolean,
+): void {
+  let counters = all.get(action);
+  if (counters === undefined) {
+    const fits = all.size < MAX_DEVICE_ACTIONS && action.length <= MAX_NAME_LENGTH;
+    const name = fits ? action : OTHER_ACTIONS;
+    counters = all.get(name) ?? new ActionCounters();
+    all.set(name, counters);
+  }
+  counters.calls++;
+  if (isFailed) counters.errors++;
 }

@@ -3,6 +3,7 @@ import { isGenerator, isKind, type Kind } from "../api/named/kind.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
+import { impedanceClassName } from "../coordination/topology/impedance-class.ts";
 import { isKindName, MAX_KIND_BYTES } from "../thread/names.ts";
 import { ActionCounters } from "./action-counters.ts";
 import { streamNeedsReader } from "./calls/stream-reader.ts";
@@ -34,7 +35,7 @@ export interface KindEntry {
   readonly deadlineMs: number;
   /** Every action as a plain call, in which a generator throws and `{ prepare, act }` runs both. */
   readonly actions: ReadonlyMap<string, ActionFunction>;
-  readonly counters: ReadonlyMap<string, ActionCounters>;
+  readonly counters: Map<string, ActionCounters>;
   readonly streams: ReadonlyMap<string, ActionFunction>;
   /** Undefined if it has no `read` action. They take a `ReadContext`. */
   readonly reads: ReadonlyMap<string, ActionFunction> | undefined;
@@ -162,9 +163,10 @@ function entryOf(
 
 /** A remote kind has no state or actions here. */
 function remoteEntryOf(remote: RemoteKindSettings, index: number, codec: StateCodec): KindEntry {
-  const { name, idleMs } = remote;
+  const { name, idleMs, classIndex } = remote;
+  const ofClass = classIndex !== undefined && { impedanceClass: impedanceClassName(classIndex) };
   const entry = entryOf(name, index, { state: () => null, actions: {}, idleMs }, codec);
-  return { ...entry, remote, outline: { ...entry.outline, remote: true } };
+  return { ...entry, remote, outline: { ...entry.outline, remote: true, ...ofClass } };
 }
 
 /** An action that is not a plain function, as `defineKind` has checked it. */

@@ -40,13 +40,16 @@ export class ActivityReader {
       }),
     );
     const backlogs = this.#backlogs(kinds.length);
-    return kinds.map(({ name, actions }, i) => {
+    return kinds.map(({ name, actions, remote }, i) => {
       const reports = [...this.#reports.values()].flatMap((report) => report.kinds[i] ?? []);
+      const names = remote
+        ? [...new Set(reports.map(([action]) => action))].sort()
+        : Object.keys(actions);
       return {
         name,
         backlog: backlogs[i],
         subscribers: subscribers.get(name) ?? 0,
-        actions: Object.keys(actions).flatMap((action) => merged(action, reports) ?? []),
+        actions: names.flatMap((action) => merged(action, reports) ?? []),
       };
     });
   }

@@ -105,6 +105,14 @@ export interface OnlineDevice {
   readonly clock: DeviceClock | undefined;
 }
 
+/** A device that has a presence message at its MQTT broker. It has no key and no connection to the endpoint. */
+export interface MqttDeviceStatus {
+  readonly address: string;
+  readonly isOnline: boolean;
+  /** One way, ms. Undefined unless it is online and has replied to this node. */
+  readonly latencyMs: number | undefined;
+}
+
 /** Speaks the join protocol over any transport. */
 export interface DeviceEndpoint {
   /** The connection may be closed at once, if the mesh is full or stopping. */
@@ -118,4 +126,6 @@ export interface Devices extends DeviceHub {
   readonly keys: DeviceKeys;
   readonly tags: DeviceTags;
   readonly endpoint: DeviceEndpoint;
+  /** The devices of all kinds with `mqtt`, whichever node serves them. */
+  listMqtt(): Promise<MqttDeviceStatus[]>;
 }

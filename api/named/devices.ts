@@ -27,7 +27,10 @@ export interface RemoteKindOptions {
    * fails with MESH_CALL_UNCERTAIN. Other actions are begun up to three times.
    */
   readonly atMostOnce?: readonly string[] | undefined;
-  /** The class by which its devices are scored and reported. Default CLASS_A_EDGE. */
+  /**
+   * The class by which its devices are scored, reported and selected. By default they count as CLASS_A_EDGE, and no
+   * class selects them.
+   */
   readonly impedanceClass?: ImpedanceClass | undefined;
   /**
    * A kind of the `kinds` module. Its agent with the device's key gets one-way calls of `online()`, `offline()` and,

@@ -1,3 +1,4 @@
+import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import type { ClientPort } from "./client-port.ts";
 import type { CallOptions, NamedAccess, OneWayOptions } from "./handle.ts";
 import type { Match } from "./queries.ts";
@@ -32,6 +33,8 @@ export interface KindOutline {
   readonly timeoutMs?: number;
   /** Its agents join from outside. They take any action, so `actions` is empty. */
   readonly remote?: true;
+  /** The class that a remote kind names. */
+  readonly impedanceClass?: ImpedanceClass;
 }
 
 /** The agents of one kind. An agent that was loaded from the store is in both counts. */

@@ -5,6 +5,7 @@ import type {
   DeviceEndpointStatus,
   DeviceKey,
   Devices,
+  MqttDeviceStatus,
   OnlineDevice,
   Tags,
 } from "../../api/named/device-access.ts";
@@ -33,7 +34,9 @@ const COLUMNS: readonly Column[] = [
   { heading: "ENROLLED" },
 ];
 
-interface Listed extends DeviceKey {
+/** An MQTT device has none of the fields of a key. */
+interface Listed extends Partial<DeviceKey> {
+  readonly address: string;
   readonly presence: "online" | "offline" | "revoked";
   /** One way; null unless it is online, like `offsetMs`. */
   readonly latencyMs: number | null;
@@ -140,6 +143,18 @@ export const devicesCommand: MeshCommand = meshCommand({
         endpoint: devices.endpoint.status(),
       };
     }
+    const keyless =
+      action === "list" && (await devices.listMqtt()).find((each) => each.address === address);
+    if (keyless) {
+      const endpoint = devices.endpoint.status();
+      return {
+        action,
+        total: 1,
+        online: Number(keyless.isOnline),
+        devices: [listedMqtt(keyless)],
+        endpoint,
+      };
+    }
     const key = await (action === "list"
       ? keyOf(devices, address)
       : action === "rotate"
@@ -179,14 +194,19 @@ function devicesOf({ devices }: Mesh): Devices {
   );
 }
 
-async function keyOf({ keys }: Devices, address: string): Promise<DeviceKey> {
+async function keyOf({ keys, kinds }: Devices, address: string): Promise<DeviceKey> {
   const key = await keys.get(address);
   if (key !== undefined) return key;
+  if (kinds.get(kindOfName(address))?.mqtt)
+    throw new UnknownActorError(
+      address,
+      "a device with a key; MQTT devices are managed at their broker",
+    );
   throw new UnknownActorError(address, "a device that has enrolled; `devices` lists them");
 }
 
 async function list(
-  { keys, endpoint, kinds }: Devices,
+  { keys, endpoint, kinds, listMqtt }: Devices,
   kind: string | undefined,
   limit: number,
 ): Promise<Outcome> {
@@ -207,12 +227,18 @@ async function list(
       shown.set(each.address, each);
   const first = await Promise.all([...shown.keys()].sort().map((address) => keys.get(address)));
   const devices = first.flatMap((key) => (key ? listed(key, shown.get(key.address)) : []));
+  const mqtt = (await listMqtt()).filter(
+    ({ address }) => kind === undefined || kindOfName(address) === kind,
+  );
+  mqtt.sort((a, b) => Number(b.isOnline) - Number(a.isOnline) || (a.address < b.address ? -1 : 1));
+  online += mqtt.filter(({ isOnline }) => isOnline).length;
+  devices.push(...mqtt.slice(0, limit).map(listedMqtt));
   for (const [name] of counts) {
     if (devices.length >= limit) break;
     const others = (await keys.list(name, { limit })).filter(({ address }) => !shown.has(address));
     devices.push(...others.map((key) => listed(key, undefined)));
   }
-  const total = counts.reduce((sum, [, count]) => sum + count, 0);
+  const total = counts.reduce((sum, [, count]) => sum + count, mqtt.length);
   return {
     action: "list",
     total,
@@ -231,6 +257,15 @@ function listed(key: DeviceKey, online: OnlineDevice | undefined): Listed {
   };
 }
 
+function listedMqtt({ address, isOnline, latencyMs }: MqttDeviceStatus): Listed {
+  return {
+    address,
+    presence: isOnline ? "online" : "offline",
+    latencyMs: latencyMs ?? null,
+    offsetMs: null,
+  };
+}
+
 function render({ action, total, online, devices, endpoint, tags }: Outcome, style: Style): string {
   if (tags !== undefined) return escapeControls(`tags: ${JSON.stringify(tags)}`);
   if (endpoint === null) return "no devices: start the mesh with --remote-kind NAME";
@@ -243,8 +278,8 @@ function render({ action, total, online, devices, endpoint, tags }: Outcome, sty
     offsetMs === null
       ? formatMs(null)
       : `${offsetMs < 0 ? "-" : "+"}${formatMs(Math.abs(offsetMs))}`,
-    key.publicKey.slice(0, KEY_SHOWN),
-    formatDay(key.enrolledMs),
+    key.publicKey?.slice(0, KEY_SHOWN) ?? "none (MQTT)",
+    key.enrolledMs === undefined ? "" : formatDay(key.enrolledMs),
   ]);
   const refusals = Object.entries(endpoint.refusals).map(
     ([reason, count]) => `${formatNumber(count)} ${reason}`,

@@ -1,4 +1,5 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
+import type { MqttDeviceStatus } from "../../api/named/device-access.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
 import type { MqttOptions } from "../../api/named/mqtt.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
@@ -18,9 +19,10 @@ const MAX_REMOVED = 10_000;
 /** The devices of one kind at one broker. Every node hears all of them, and serves those of its own sectors. */
 export class MqttBridge {
   /** The devices that have a presence message, and those whose message was cleared. A new object after each change. */
-  enrolment: { valid: Set<string>; removed: Set<string> } = {
+  enrolment: { valid: Set<string>; removed: Set<string>; listMqtt(): MqttDeviceStatus[] } = {
     valid: new Set(),
     removed: new Set(),
+    listMqtt: () => this.#list(),
   };
   readonly #hub: LocalDevices;
   readonly #kind: RemoteKind;
@@ -83,6 +85,14 @@ export class MqttBridge {
     await Promise.all(Array.from(this.#devices.values(), ({ attaching }) => attaching));
   }
 
+  #list(): MqttDeviceStatus[] {
+    return Array.from(this.#devices.values(), ({ key, isOnline, latencyMs }) => ({
+      address: this.#nameOf(key),
+      isOnline,
+      latencyMs,
+    })).filter(({ address }) => this.enrolment.valid.has(address));
+  }
+
   #onMessage(levels: readonly string[], payload: Buffer, isRetained: boolean): void {
     if (payload.length > MAX_FRAME_BYTES)
       throw new RangeError(`expected at most ${MAX_FRAME_BYTES} bytes, got ${payload.length}`);
@@ -105,7 +115,7 @@ export class MqttBridge {
 
   #onPresence(key: string, payload: Buffer): void {
     const { valid, removed } = this.enrolment;
-    this.enrolment = { valid, removed };
+    this.enrolment = { ...this.enrolment };
     const name = this.#nameOf(key);
     const device = this.#deviceOf(key);
     this.#setOnline(device, saysOnline(payload, this.#ports.options.presence.online));

@@ -61,6 +61,12 @@ export class MqttDevice implements DeviceSession {
     this.#ports = ports;
   }
 
+  /** One way, ms; undefined unless this node serves it and has had a reply. */
+  get latencyMs(): number | undefined {
+    const isMeasured = this.#roundTripsMs.length > 0 && this.#ports.options.reply !== undefined;
+    return isMeasured && this.link !== undefined ? this.#delayMs : undefined;
+  }
+
   deliver(delivery: Delivery): void {
     const { key, link } = this;
     const { id, act, payload } = delivery;

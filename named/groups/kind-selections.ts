@@ -1,4 +1,5 @@
 import { MeshError } from "../../api/actor/errors.ts";
+import type { MqttDeviceStatus } from "../../api/named/device-access.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
@@ -20,6 +21,8 @@ export interface Enrolment {
   readonly valid: ReadonlySet<string>;
   /** Revoked or forgotten. Their rows may outlast their keys. */
   readonly removed: ReadonlySet<string>;
+  /** Only for a kind with `mqtt`, whose devices enrol by a presence message. */
+  readonly listMqtt?: () => MqttDeviceStatus[];
 }
 
 /** The enrolled devices of a kind. */
@@ -68,7 +71,16 @@ export class KindSelections implements NamedSelections {
     return Int32Array.from(rows);
   }
 
+  rowsOfClass(selection: string, isLocal: boolean): number[] {
+    return this.#selectionsOfClass(selection).flatMap((each) => [
+      ...(this.rowsOf(each, isLocal) ?? []),
+    ]);
+  }
+
   refresh(selection: string): Promise<void> | undefined {
+    const ofClass = this.#selectionsOfClass(selection);
+    if (ofClass.length > 0)
+      return Promise.all(ofClass.map((each) => this.refresh(each))).then(() => {});
     const kind = this.#kindIn(selection);
     if (kind === undefined) return undefined;
     const isLocal = this.#sectors().every((sector) => this.#isHere(sector));
@@ -185,6 +197,12 @@ export class KindSelections implements NamedSelections {
   #listHere(sector: number, kind: string): Listed {
     const index = this.#kinds().findIndex(({ name }) => name === kind);
     return this.#rows.list(sector, index);
+  }
+
+  #selectionsOfClass(selection: string): string[] {
+    return this.#kinds().flatMap(({ name, impedanceClass }) =>
+      impedanceClass === selection ? `${name}:*` : [],
+    );
   }
 
   #kindIn(selection: string): string | undefined {

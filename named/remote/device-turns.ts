@@ -10,6 +10,7 @@ import { OperationFlag, ROW_RELEASE_ERROR } from "../../mailbox/operation-frame.
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import { keyOfName } from "../../thread/names.ts";
 import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
+import { countDeviceCall } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import { UNLOADED } from "../calls/protocol.ts";
@@ -352,6 +353,13 @@ export class DeviceTurns implements TimerTarget {
       part?.row(activation.row - part.firstAgent, ROW_RELEASE_ERROR, Number.NaN);
     // The turn's length is mostly the network's, and must not be learned as the processing time.
     cell.measured(Number.NaN, isActing ? Number.NaN : message.processingMs);
+    const { action, act } = message.delivery;
+    if (!holds && act && action !== undefined && activation.kind !== undefined)
+      countDeviceCall(
+        activation.kind.counters,
+        action,
+        !isAnswered(wait) || message.error !== undefined,
+      );
     if (!isAnswered(wait)) return this.#giveUp(wait);
     activation.usedMs = this.#thread.context.nowMs;
     if (holds) {

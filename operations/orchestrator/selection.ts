@@ -59,6 +59,8 @@ export function pickAgents(agents: Int32Array, isMeant: (agent: number) => boole
 export interface NamedSelections {
   /** Undefined for any other selection. Other nodes' agents are as of the last `refresh`, or with `isLocal` left out. */
   rowsOf(selection: string, isLocal: boolean): Int32Array | undefined;
+  /** The devices whose kinds name this impedance class; none for any other selection. */
+  rowsOfClass(selection: string, isLocal: boolean): number[];
   /** Asks the other nodes for their agents of a selection; undefined if there is nothing to ask. */
   refresh(selection: string): Promise<void> | undefined;
 }
@@ -88,11 +90,14 @@ export class Selector {
   }
 
   /** The agents that a selection names, without vacant places; see {@link selectAgents} and {@link NamedSelections}. */
-  named(selection: string | undefined): Iterable<number> {
-    const rows = this.#namedRows(selection, true);
+  named(selection: string | undefined, isLocal = true): Iterable<number> {
+    const rows = this.#namedRows(selection, isLocal);
     if (rows !== undefined) return rows;
     const named = selectAgents(this.#topology, this.#registry, this.#capabilities, selection);
-    return this.#occupied(named);
+    const devices =
+      selection === undefined ? undefined : this.kinds?.rowsOfClass(selection, isLocal);
+    if (!devices?.length) return this.#occupied(named);
+    return Int32Array.from([...this.#occupied(named), ...devices]).sort();
   }
 
   /** Await it before an operation: see {@link NamedSelections.refresh}. */
@@ -191,7 +196,7 @@ export class Selector {
       const bit = this.#capabilities.bitOf(selection);
       // An address and a class come first, as in `selectAgents`: no capability may hide them.
       if (bit < 0 || isPlace(this.#topology, selection))
-        return Int32Array.from(this.named(selection));
+        return Int32Array.from(this.named(selection, false));
       this.#capable.refresh();
       // Exclude spawned children, which are in no sector's bitmap.
       return pickAgents(this.#capable.having(bit), (agent) => agent < this.#topology.agents);
@@ -229,8 +234,10 @@ export function selectAgents(
     return range(from, to);
   }
   const classIndex = IMPEDANCE_CLASSES.findIndex((profile) => profile.name === selection);
-  if (classIndex >= 0)
-    return filtered(topology.agents, (agent) => topology.classOf[agent] === classIndex);
+  // A device gives its row the class of its kind.
+  const classOf = (agent: number): number =>
+    (isNamedRow(topology, agent) ? registry.class : topology.classOf)[agent];
+  if (classIndex >= 0) return filtered(topology.agents, (agent) => classOf(agent) === classIndex);
   const bit = capabilities.bitOf(selection);
   if (bit >= 0) return filtered(topology.agents, (agent) => hasCapability(registry, agent, bit));
   throw new InvalidOptionError(

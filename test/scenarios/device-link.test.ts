@@ -217,3 +217,36 @@ test("opens stored tags and a stored queue of format 1", async () => {
   await join("a", { queue: { store } });
   await eventually(() => mesh.get("twin", "a").log()).toEqual([new Date(2)]);
 });
+
+test("a class selects the devices of the kinds that name it", async () => {
+  const remoteKinds = {
+    lamp: { joinToken, impedanceClass: "CLASS_C_PERSISTENT" },
+    plug: { joinToken },
+  };
+  const { mesh, join } = await served({}, { remoteKinds });
+  const got = [];
+  for (const kind of ["lamp", "plug"])
+    await join("a", { kind, receive: () => void got.push(kind) });
+  await mesh.broadcast("hi", { select: "CLASS_C_PERSISTENT", timeoutMs: 20_000 });
+  expect(got).toEqual(["lamp"]);
+  await expect(mesh.broadcast("hi", { select: "CLASS_A_EDGE" })).rejects.toMatchObject({
+    code: "MESH_NOBODY",
+  });
+});
+
+test("calls to devices are counted once each, under a limited number of names", async () => {
+  const { mesh, join } = await served();
+  await join("a", { actions: { on() {}, fail: () => Promise.reject(new Error("stuck")) } });
+  const lamp = mesh.get("lamp", "a");
+  const counted = async () => (await mesh.named.activity()).at(-1).actions;
+  await lamp.on();
+  await mesh.all("lamp").on();
+  await mesh.all("lamp", { at: "in 2s" }).on();
+  await expect(lamp.fail()).rejects.toThrow("stuck");
+  await eventually(counted).toEqual([
+    { name: "fail", calls: 1, errors: 1 },
+    { name: "on", calls: 3, errors: 0 },
+  ]);
+  await Promise.allSettled(numbers(40).map((i) => lamp[`unknown${i}`]()));
+  await eventually(counted).toContainEqual({ name: "(other)", calls: 10, errors: 10 });
+});

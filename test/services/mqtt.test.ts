@@ -1,5 +1,6 @@
 // MQTT devices, with a real Mosquitto and simulated firmware.
 import { expect, onTestFinished } from "vitest";
+import { serveMesh } from "../../dist/index.js";
 import { selfSigned } from "../support/certificate.ts";
 import { mqttClient, startMosquitto, TASMOTA, tasmotaPlug } from "../support/mosquitto.ts";
 import { startNamed, temporaryDirectory } from "../support/named.ts";
@@ -43,8 +44,21 @@ test("a plug joins by its retained presence, switches at T, reports, and leaves 
     "offline",
   ]);
   expect(await mesh.all("plug").POWER()).toMatchObject({ ready: 1, skippedBy: { offline: 1 } });
+  await using server = await serveMesh(mesh);
+  const list = async (args) => {
+    const headers = { authorization: `Bearer ${server.token}`, "content-type": "application/json" };
+    const request = { method: "POST", headers, body: JSON.stringify(args) };
+    return (await fetch(`${server.origin}/v1/commands/devices`, request)).json();
+  };
+  const devices = [
+    { address: "plug:hall", presence: "online", latencyMs: expect.any(Number) },
+    { address: "plug:desk", presence: "offline", latencyMs: null },
+  ];
+  expect(await list({})).toMatchObject({ total: 2, online: 1, devices });
+  expect(await list({ device: "plug:desk" })).toMatchObject({ online: 0, devices: [devices[1]] });
   hall.client.publish("tele/desk/LWT", "", { retain: true });
   await eventually(async () => (await mesh.all("plug").POWER()).selected).toBe(1);
+  expect(await mesh.devices.listMqtt()).toMatchObject([{ address: "plug:hall", isOnline: true }]);
 });
 
 test("a key or action cannot change a topic, and an unrelated message is no answer", async () => {
