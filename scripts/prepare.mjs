@@ -9,7 +9,7 @@ const compiler = `${root}node_modules/typescript/bin/tsc`;
 // Without the public entry point there is no package to build.
 if (existsSync(compiler) && existsSync(`${root}index.ts`)) {
   console.error("Compiling and bundling mesh-30k");
-  const build = spawnSync(process.execPath, [`${root}scripts/build.mjs`], {
+  const build = spawnSync(process.execPath, [`${root}scripts/build.mjs`, "--noCheck"], {
     stdio: "inherit",
     cwd: root,
   });

@@ -145,7 +145,7 @@ function durations(tokens: readonly Token[]): readonly Token[] {
   });
   return replaced(tokens, (at) => {
     const next = unit(at + 1);
-    const isHalfMore = [2, 3, 4].map((step) => word(at + step)).join(" ") === "and a half";
+    const isHalfMore = word(at + 2) === "and" && word(at + 3) === "a" && word(at + 4) === "half";
     if (word(at) === "N" && next !== undefined)
       return made(Number(tokens[at].value) + (isHalfMore ? 0.5 : 0), next, isHalfMore ? 5 : 2);
     const isPart = /^(?:half|quarter)$/.test(word(at));

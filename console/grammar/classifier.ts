@@ -50,7 +50,7 @@ export class Classifier {
   readonly #features: ReadonlyMap<string, number>;
   /** By feature, then by label. */
   readonly #weights: Float32Array;
-  readonly #all: Int32Array;
+  readonly #all: readonly number[];
 
   private constructor(
     labels: readonly string[],
@@ -60,38 +60,37 @@ export class Classifier {
     this.labels = labels;
     this.#features = features;
     this.#weights = weights;
-    this.#all = Int32Array.from(labels.keys());
+    this.#all = [...labels.keys()];
   }
 
-  static learn(examples: readonly Example[], training: Partial<TrainingOptions> = {}): Classifier {
+  /** Trains a model. Reads `examples` once, so a generator keeps their millions of strings short-lived. */
+  static learn(examples: Iterable<Example>, training: Partial<TrainingOptions> = {}): Classifier {
     const { rounds, pace, least, decay } = { ...TRAINING, ...training };
-    const labels = [...new Set(examples.map(({ label }) => label))].sort();
-    const seen = new Map<string, number>();
-    for (const { features } of examples)
-      for (const feature of features) seen.set(feature, (seen.get(feature) ?? 0) + 1);
-    const features = new Map<string, number>();
-    for (const [feature, times] of seen) if (times >= least) features.set(feature, features.size);
+    const { features, rows } = encode(examples, least);
+    const labels = [...new Set(rows.map(({ label }) => label))].sort();
     const model = new Classifier(labels, features, new Float32Array(features.size * labels.length));
-    const squares = new Float32Array(model.#weights.length).fill(1e-2);
-    const known = examples.map(({ features: said, label, among }) => ({
-      at: model.#numbers(said),
+    const weights = model.#weights;
+    const squares = new Float32Array(weights.length).fill(1e-2);
+    const shares = new Float64Array(labels.length);
+    const known = rows.map(({ at, label, among }) => ({
+      at,
       label: labels.indexOf(label),
       among: model.#among(among),
     }));
     for (let round = 0; round < rounds; round++)
       for (const index of shuffled(known.length, round)) {
         const { at, label, among } = known[index];
-        const shares = model.#shares(at, among);
+        model.#softmax(at, among, shares);
         const size = sizeOf(at.length);
         for (let which = 0; which < among.length; which++) {
           const to = among[which];
           const error = (shares[which] - (to === label ? 1 : 0)) * size;
           if (error < 1e-3 && error > -1e-3) continue;
-          for (const feature of at) {
-            const cell = feature * labels.length + to;
-            const slope = error + decay * model.#weights[cell];
+          for (let nth = 0; nth < at.length; nth++) {
+            const cell = at[nth] * labels.length + to;
+            const slope = error + decay * weights[cell];
             squares[cell] += slope * slope;
-            model.#weights[cell] -= (pace * slope) / Math.sqrt(squares[cell]);
+            weights[cell] -= (pace * slope) / Math.sqrt(squares[cell]);
           }
         }
       }
@@ -101,7 +100,8 @@ export class Classifier {
   /** Serializes the model with quantized weights, dropping negligible ones. */
   written(): WrittenClassifier {
     let heaviest = 0;
-    for (const weight of this.#weights) heaviest = Math.max(heaviest, Math.abs(weight));
+    for (let at = 0; at < this.#weights.length; at++)
+      heaviest = Math.max(heaviest, Math.abs(this.#weights[at]));
     const step = heaviest / FINEST;
     const names: string[] = [];
     const bytes: number[] = [];
@@ -144,45 +144,115 @@ export class Classifier {
   /** The labels by descending probability, restricted to `among` if given. */
   guesses(features: readonly string[], among?: readonly string[]): readonly Guess[] {
     const numbers = this.#among(among);
-    const shares = this.#shares(this.#numbers(features), numbers);
+    const shares = new Float64Array(numbers.length);
+    this.#softmax(this.#numbers(features), numbers, shares);
     return Array.from(numbers, (label, at) => ({
       label: this.labels[label],
       share: shares[at],
     })).sort((one, other) => other.share - one.share);
   }
 
-  #numbers(features: readonly string[]): Int32Array {
+  #numbers(features: readonly string[]): readonly number[] {
     const numbers = new Set<number>();
     for (const feature of features) {
       const number = this.#features.get(feature);
       if (number !== undefined) numbers.add(number);
     }
-    return Int32Array.from(numbers);
+    return [...numbers];
   }
 
-  #among(labels: readonly string[] | undefined): Int32Array {
+  #among(labels: readonly string[] | undefined): readonly number[] {
     if (labels === undefined) return this.#all;
-    return Int32Array.from(labels, (label) => this.labels.indexOf(label)).filter((at) => at >= 0);
+    return labels.map((label) => this.labels.indexOf(label)).filter((at) => at >= 0);
   }
 
-  /** Softmax probabilities of the candidate labels, normalized for sentence length. */
-  #shares(features: Int32Array, among: Int32Array): Float64Array {
-    const scores = new Float64Array(among.length);
-    for (const feature of features) {
-      const from = feature * this.labels.length;
-      for (let at = 0; at < among.length; at++) scores[at] += this.#weights[from + among[at]];
+  /** Writes the probabilities of the candidate labels into `scores`, normalized for sentence length. */
+  #softmax(features: readonly number[], among: readonly number[], scores: Float64Array): void {
+    const weights = this.#weights;
+    const width = this.labels.length;
+    const count = among.length;
+    for (let at = 0; at < count; at++) scores[at] = 0;
+    let nth = 0;
+    // Four features a pass, because training spends most of its time here.
+    for (; nth + 4 <= features.length; nth += 4) {
+      const a = features[nth] * width;
+      const b = features[nth + 1] * width;
+      const c = features[nth + 2] * width;
+      const d = features[nth + 3] * width;
+      for (let at = 0; at < count; at++) {
+        const to = among[at];
+        scores[at] += weights[a + to] + weights[b + to] + weights[c + to] + weights[d + to];
+      }
+    }
+    for (; nth < features.length; nth++) {
+      const from = features[nth] * width;
+      for (let at = 0; at < count; at++) scores[at] += weights[from + among[at]];
     }
     const size = sizeOf(features.length);
     let most = Number.NEGATIVE_INFINITY;
-    for (const score of scores) if (score > most) most = score;
+    for (let at = 0; at < count; at++) if (scores[at] > most) most = scores[at];
     let sum = 0;
-    for (let at = 0; at < scores.length; at++) {
+    for (let at = 0; at < count; at++) {
       scores[at] = Math.exp((scores[at] - most) * size);
       sum += scores[at];
     }
-    for (let at = 0; at < scores.length; at++) scores[at] /= sum;
-    return scores;
+    for (let at = 0; at < count; at++) scores[at] /= sum;
   }
+}
+
+/** An example whose features are distinct numbers. */
+interface EncodedExample {
+  readonly at: number[];
+  readonly label: string;
+  readonly among: readonly string[] | undefined;
+}
+
+/** Numbers the features that occur at least `least` times, with one lookup for each occurrence. */
+function encode(
+  examples: Iterable<Example>,
+  least: number,
+): { readonly features: ReadonlyMap<string, number>; readonly rows: readonly EncodedExample[] } {
+  const ids = new Map<string, number>();
+  const counts: number[] = [];
+  const idOf = (feature: string): number => {
+    let id = ids.get(feature);
+    if (id === undefined) {
+      id = counts.push(0) - 1;
+      ids.set(feature, id);
+    }
+    counts[id]++;
+    return id;
+  };
+  const rows = Array.from(examples, ({ features, label, among }) => ({
+    at: features.map(idOf),
+    label,
+    among,
+  }));
+  const features = new Map<string, number>();
+  const numbers = new Int32Array(ids.size).fill(-1);
+  for (const [feature, id] of ids) {
+    if (counts[id] < least) continue;
+    numbers[id] = features.size;
+    features.set(feature, features.size);
+  }
+  const lastRow = new Int32Array(ids.size).fill(-1);
+  rows.forEach(({ at }, row) => {
+    let length = 0;
+    for (const id of at) {
+      if (numbers[id] >= 0 && lastRow[id] !== row) at[length++] = numbers[id];
+      lastRow[id] = row;
+    }
+    at.length = length;
+  });
+  return { features, rows };
+}
+
+/** Like `flatMap`, but makes each item's examples only when they are read. */
+export function* examplesFrom<Item>(
+  items: readonly Item[],
+  examplesOf: (item: Item) => readonly Example[],
+): Iterable<Example> {
+  for (const item of items) yield* examplesOf(item);
 }
 
 /** Scale factor that keeps long sentences from outweighing short ones. */
@@ -190,7 +260,7 @@ const sizeOf = (features: number): number => 1 / Math.sqrt(features || 1);
 
 /** A deterministic shuffle, seeded by the round. */
 function shuffled(length: number, round: number): Int32Array {
-  const order = Int32Array.from({ length }, (_, at) => at);
+  const order = new Int32Array(length).map((_, at) => at);
   let seed = round + 1;
   for (let at = length - 1; at > 0; at--) {
     seed = (seed * 48_271) % 2_147_483_647;

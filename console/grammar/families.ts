@@ -57,11 +57,17 @@ export interface Kin {
 /** Maximum words in a family phrase. */
 const LONGEST = 5;
 
-/** Loaded on first use. */
-let families: ReadonlyMap<string, readonly string[]> | undefined;
+/** A trie of phrases by stem: the families of the phrase so far, and its continuations. */
+interface PhraseTrie {
+  readonly names: string[];
+  readonly next: Map<string, PhraseTrie>;
+}
 
-function readFamilies(): ReadonlyMap<string, readonly string[]> {
-  const read = new Map<string, readonly string[]>();
+/** Loaded on first use. */
+let families: PhraseTrie | undefined;
+
+function readFamilies(): PhraseTrie {
+  const root: PhraseTrie = { names: [], next: new Map() };
   const text = readFileSync(new URL("./families.txt", import.meta.url), "utf8");
   for (const [, name, members] of text.matchAll(/^([a-z]+): (.+)$/gm))
     for (const member of members.split(",")) {
@@ -69,23 +75,32 @@ function readFamilies(): ReadonlyMap<string, readonly string[]> {
         .trim()
         .split(/[\s-]+/)
         .map(stemOf);
-      const key = words.filter((word) => !FILLERS.has(word)).join(" ");
-      read.set(key, [...new Set([...(read.get(key) ?? []), name])]);
+      let node = root;
+      for (const word of words) {
+        if (FILLERS.has(word)) continue;
+        const child: PhraseTrie = node.next.get(word) ?? { names: [], next: new Map() };
+        node.next.set(word, child);
+        node = child;
+      }
+      if (!node.names.includes(name)) node.names.push(name);
     }
-  return read;
+  return root;
 }
 
 /** The families of the phrases that start at `at`, longest phrase first. */
 export function kinAt(stems: readonly string[], at: number): readonly Kin[] {
   families ??= readFamilies();
   const kin: Kin[] = [];
-  for (let length = Math.min(LONGEST, stems.length - at); length > 0; length--)
-    for (const name of families.get(stems.slice(at, at + length).join(" ")) ?? [])
-      kin.push({ name, length });
+  let node = families.next.get(stems[at]);
+  for (let length = 1; node !== undefined && length <= LONGEST; length++) {
+    kin.unshift(...node.names.map((name) => ({ name, length })));
+    node = node.next.get(stems[at + length]);
+  }
   return kin;
 }
 
 /** The families of one word. */
 export function familiesOf(word: string): readonly string[] {
-  return kinAt([stemOf(word)], 0).map(({ name }) => name);
+  families ??= readFamilies();
+  return families.next.get(stemOf(word))?.names ?? [];
 }

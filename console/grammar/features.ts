@@ -173,6 +173,19 @@ export function kindOf({ word }: Token): string {
 const stemAt = (tokens: readonly Token[], at: number): string =>
   tokens[at] === undefined ? (at < 0 ? "^" : "$") : stemOf(tokens[at].word);
 
+/** Each feature twice: shared by all meanings, and specific to this one. */
+function withMeaning(
+  prefix: string,
+  meaning: string,
+  features: readonly string[],
+): readonly string[] {
+  const shared = `${prefix} `;
+  const specific = `${shared}${meaning} `;
+  const both: string[] = [];
+  for (const feature of features) both.push(shared + feature, specific + feature);
+  return both;
+}
+
 /** Features for deciding which parameter the token at `at` fills. */
 export function contextOf(
   tokens: readonly Token[],
@@ -202,9 +215,7 @@ export function contextOf(
       if (where !== at && /^[A-Z]$/.test(other.word))
         near.push(`with ${other.word} ${where < at ? "before" : "after"}`);
   }
-  return near
-    .flatMap((feature) => [`${kind} ${feature}`, `${kind} ${meaning} ${feature}`])
-    .concat(`${kind} ${meaning}`);
+  return [...withMeaning(kind, meaning, near), `${kind} ${meaning}`];
 }
 
 /** Features for choosing the implied value of the parameter `name`. */
@@ -228,7 +239,7 @@ export function startOf(tokens: readonly Token[], at: number, meaning: string): 
     `colon behind ${tokens.slice(0, at).some(({ word: one }) => one === ":")}`,
     `at ${Math.min(at, 8)}`,
   );
-  return near.flatMap((feature) => [`s ${feature}`, `s ${meaning} ${feature}`]);
+  return withMeaning("s", meaning, near);
 }
 
 /** Features for deciding whether free text ends at the token at `at`. */
@@ -239,5 +250,5 @@ export function endOf(tokens: readonly Token[], at: number, meaning: string): re
     `left ${Math.min(tokens.length - at, 8)}`,
     `mark ahead ${tokens.slice(at + 1).some(({ word: one }) => /^[ASWCDP]$/.test(one))}`,
   );
-  return near.flatMap((feature) => [`e ${feature}`, `e ${meaning} ${feature}`]);
+  return withMeaning("e", meaning, near);
 }

@@ -3,14 +3,14 @@ import { existsSync, readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { packageUrl } from "../../platform/package-files.ts";
 import type { Command } from "../command/command.ts";
-import { Classifier, type Guess, type WrittenClassifier } from "./classifier.ts";
+import { Classifier, examplesFrom, type Guess, type WrittenClassifier } from "./classifier.ts";
 import { familiesOf } from "./families.ts";
 import { gistOf, moodOf } from "./features.ts";
-import { type Mood, parametersOf } from "./lines.ts";
+import { type Meant, type Mood, meaningOf, parametersOf } from "./lines.ts";
 import { Repertoire } from "./repertoire.ts";
 import { type Filled, Slots, type WrittenSlots } from "./slots.ts";
 import { Spelling } from "./spelling.ts";
-import { NAME, RARE, type Token, tidied, tokensOf } from "./tokens.ts";
+import { NAME, plainTokensOf, RARE, type Token, tidied, tokensOf } from "./tokens.ts";
 import { type TrainingExample, trainingExampleOf } from "./training-examples.ts";
 import { type Likelihood, Wording } from "./wording.ts";
 
@@ -59,34 +59,49 @@ export class Reader {
     return new Reader(JSON.parse(gunzipSync(readFileSync(file)).toString()) as WrittenReader);
   }
 
-  static learn(phrases: readonly Phrase[], commands: readonly Command[]): WrittenReader {
+  /** Trains the model, and calls `onStage` as each stage starts. */
+  static learn(
+    phrases: readonly Phrase[],
+    commands: readonly Command[],
+    onStage: (stage: string) => void,
+  ): WrittenReader {
+    onStage("words (1/4)");
     const times = new Map<string, number>();
     for (const [sentence] of phrases)
-      tokensOf(tidied(sentence), (word) => {
+      plainTokensOf(tidied(sentence), (word) => {
         times.set(word, (times.get(word) ?? 0) + 1);
         return word;
       });
     const said = (least: number): readonly string[] =>
       [...times].filter(([, count]) => count >= least).map(([word]) => word);
     const spelling = new Spelling(said(RIGHT), said(COMMON));
+    // Many sentences share a command line.
+    const parsed = new Map<string, Meant>();
+    const parse = (line: string): Meant => {
+      const meaning = parsed.get(line) ?? meaningOf(line, commands);
+      parsed.set(line, meaning);
+      return meaning;
+    };
     const trainingExamples = phrases.map(([sentence, ...lines]): TrainingExample => {
       const tidy = tidied(sentence);
       const tokens = read(tidy, spelling);
-      return trainingExampleOf(tidy, tokens, lines, commands);
+      return trainingExampleOf(tidy, tokens, lines.map(parse), commands);
     });
     const meant = trainingExamples.filter(({ mood }) => mood !== "nothing");
     const kinds = new Repertoire();
     for (const { meaning, mood } of meant) kinds.add(meaning, mood);
+    onStage("moods (2/4)");
     const moods = Classifier.learn(
-      trainingExamples.map(({ tokens, mood }) => ({
-        features: [...moodOf(tokens), ...gistOf(tokens)],
-        label: mood,
-      })),
+      examplesFrom(trainingExamples, ({ tokens, mood }) => [
+        { features: [...moodOf(tokens), ...gistOf(tokens)], label: mood },
+      ]),
       { decay: 2e-3 },
     );
+    onStage("commands (3/4)");
     const meanings = Classifier.learn(
-      meant.map(({ tokens, meaning }) => ({ features: gistOf(tokens), label: meaning })),
+      examplesFrom(meant, ({ tokens, meaning }) => [{ features: gistOf(tokens), label: meaning }]),
     );
+    onStage("arguments (4/4)");
     return {
       words: said(RIGHT).join(" "),
       common: said(COMMON).join(" "),

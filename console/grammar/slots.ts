@@ -3,7 +3,7 @@
  * starts and ends.
  */
 import type { Parameters } from "../command/command.ts";
-import { Classifier, type Example, type WrittenClassifier } from "./classifier.ts";
+import { Classifier, type Example, examplesFrom, type WrittenClassifier } from "./classifier.ts";
 import { chosenBy, contextOf, endOf, isNamed, kindOf, signsOf, startOf } from "./features.ts";
 import { Repertoire } from "./repertoire.ts";
 import type { Token } from "./tokens.ts";
@@ -301,7 +301,7 @@ function valuesIn(trainingExamples: readonly TrainingExample[]): Repertoire {
 }
 
 function rolesIn(trainingExamples: readonly TrainingExample[], takers: Repertoire): Classifier {
-  const examples = trainingExamples.flatMap(({ tokens, meaning, roles }) =>
+  const examples = examplesFrom(trainingExamples, ({ tokens, meaning, roles }) =>
     tokens.flatMap((token, at): readonly Example[] => {
       const among = takers.of(`${meaning} ${kindOf(token)}`);
       if (among.length === 0) return [];
@@ -318,7 +318,7 @@ function rolesIn(trainingExamples: readonly TrainingExample[], takers: Repertoir
 }
 
 function choicesIn(trainingExamples: readonly TrainingExample[], values: Repertoire): Classifier {
-  const examples = trainingExamples.flatMap(({ tokens, meaning, choices }) => {
+  const examples = examplesFrom(trainingExamples, ({ tokens, meaning, choices }) => {
     const signs = signsOf(tokens);
     const all = values.of(meaning);
     return [...new Set(all.map(nameIn))].flatMap((name): readonly Example[] => {
@@ -333,7 +333,7 @@ function choicesIn(trainingExamples: readonly TrainingExample[], values: Reperto
 }
 
 function startsIn(trainingExamples: readonly TrainingExample[], names: Repertoire): Classifier {
-  const examples = trainingExamples.flatMap(({ tokens, meaning, texts, roles }) => {
+  const examples = examplesFrom(trainingExamples, ({ tokens, meaning, texts, roles }) => {
     const own = names.of(meaning);
     // Skip examples whose text was already found as a quotation.
     if (own.length === 0 || [...roles.values()].some((name) => own.includes(name))) return [];
@@ -347,7 +347,7 @@ function startsIn(trainingExamples: readonly TrainingExample[], names: Repertoir
 }
 
 function endsIn(trainingExamples: readonly TrainingExample[]): Classifier {
-  const examples = trainingExamples.flatMap(({ tokens, meaning, texts }) =>
+  const examples = examplesFrom(trainingExamples, ({ tokens, meaning, texts }) =>
     texts.slice(0, 1).flatMap(({ name, first, last }) =>
       tokens.slice(first).map((_, step) => ({
         features: endOf(tokens, first + step, meaning),

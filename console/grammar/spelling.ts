@@ -16,15 +16,15 @@ export class Spelling {
   /** Known words, which are never corrected. */
   readonly #said: ReadonlySet<string>;
   /** Common words, by length. */
-  readonly #common = new Map<number, string[]>();
+  readonly #common = new Map<number, Set<string>>();
   readonly #found = new Map<string, string>();
 
   constructor(said: Iterable<string>, common: Iterable<string>) {
     this.#said = new Set(said);
     for (const word of common) {
       const list = this.#common.get(word.length);
-      if (list === undefined) this.#common.set(word.length, [word]);
-      else list.push(word);
+      if (list === undefined) this.#common.set(word.length, new Set([word]));
+      else list.add(word);
     }
   }
 
@@ -33,7 +33,7 @@ export class Spelling {
   }
 
   isCommon(word: string): boolean {
-    return this.#common.get(word.length)?.includes(word) === true;
+    return this.#common.get(word.length)?.has(word) === true;
   }
 
   /** Corrects a lowercase word, or returns it unchanged. */

@@ -48,8 +48,14 @@ export function tidied(sentence: string): string {
 
 /** Tokenizes a {@link tidied} sentence. `spell` corrects typos. */
 export function tokensOf(sentence: string, spell: (word: string) => string): readonly Token[] {
-  const scanned = scan(sentence).flatMap((token) => spoken(token, spell));
-  return withRanges(withPlaces(withAmounts(scanned)));
+  return withRanges(withPlaces(withAmounts(plainTokensOf(sentence, spell))));
+}
+
+/** The first stage of {@link tokensOf}, in which spoken amounts and places are still words. */
+export function plainTokensOf(sentence: string, spell: (word: string) => string): readonly Token[] {
+  const tokens: Token[] = [];
+  for (const token of scan(sentence)) tokens.push(...spoken(token, spell));
+  return tokens;
 }
 
 const ADDRESS = String.raw`(?:sector|sec|s)[-_ ]?\d+[/_-]?(?:cluster|cl|c)[-_ ]?\d+(?:[/_-]?(?:agent|ag|a)[-_ ]?\d+)?`;
@@ -82,6 +88,10 @@ function scan(sentence: string): readonly Token[] {
   const tokens: Token[] = [];
   for (let from = 0; from < sentence.length; ) {
     let to = from + 1;
+    if (sentence[from] === " ") {
+      from = to;
+      continue;
+    }
     for (const [kind, pattern] of SHAPES) {
       pattern.lastIndex = from;
       const written = pattern.exec(sentence)?.[0];
@@ -97,40 +107,41 @@ function scan(sentence: string): readonly Token[] {
 }
 
 function scanned(kind: string, written: string, from: number, sentence: string): Token | undefined {
-  const at = { from, to: from + written.length };
+  const to = from + written.length;
   const low = written.toLowerCase();
   if (kind === "own") return undefined;
-  if (kind === "place") return { ...at, word: low, noun: kind };
+  if (kind === "place") return { from, to, word: low, noun: kind };
   // Split constants such as DATA_CONTRADICTION into words.
   if (/^(?!CLASS_)[A-Z]+(?:_[A-Z]+)+$/.test(written))
-    return { ...at, word: low.replaceAll("_", " "), noun: kind };
+    return { from, to, word: low.replaceAll("_", " "), noun: kind };
   if (kind === "word") {
     const isName = /^[A-Z][a-z]/.test(written) && /[\w,;] $/.test(sentence.slice(0, from));
-    return { ...at, word: low, noun: isName ? NAME : kind };
+    return { from, to, word: low, noun: isName ? NAME : kind };
   }
-  if (written === "&") return { ...at, word: "and" };
+  if (written === "&") return { from, to, word: "and" };
   // A hyphen within a word splits it, as a space would.
   if (kind === "stop")
     return /^-$/.test(written) && /\S-\S/.test(sentence.slice(Math.max(0, from - 1), from + 2))
       ? undefined
-      : { ...at, word: written };
+      : { from, to, word: written };
   if (kind === "N") {
     const value = Number(written.replaceAll(",", ""));
-    return { ...at, word: value < 1 && value > 0 ? "P" : kind, value };
+    return { from, to, word: value < 1 && value > 0 ? "P" : kind, value };
   }
   if (kind === "Q") {
     const isJson = /^[{[]/.test(written);
     return {
-      ...at,
+      from,
+      to,
       word: kind,
       value: isJson ? written : written.slice(1, -1),
       noun: isJson ? "json" : "text",
     };
   }
   if (kind === "I")
-    return { ...at, word: kind, value: low, noun: /^[a-z]+/.exec(low)?.[0] ?? "item" };
+    return { from, to, word: kind, value: low, noun: /^[a-z]+/.exec(low)?.[0] ?? "item" };
   const ending = /\.(\w+)$/.exec(low)?.[1] ?? "folder";
-  return { ...at, word: kind, value: written, noun: kind === "F" ? ending : undefined };
+  return { from, to, word: kind, value: written, noun: kind === "F" ? ending : undefined };
 }
 
 /** Abbreviations and contractions, with their expansions. */
@@ -164,17 +175,15 @@ const PRONOUN =
 
 /** Expands contractions and abbreviations: `don't` becomes two tokens. */
 function spoken(token: Token, spell: (word: string) => string): readonly Token[] {
-  const { word, noun } = token;
+  const { word, noun, from, to } = token;
   if (noun !== "word" && noun !== NAME) return [token];
   const parts = (words: string): readonly Token[] =>
-    words.split(" ").map((part) => ({
-      word: part,
-      from: token.from,
-      to: token.to,
-      ...(noun === NAME && { noun }),
-    }));
+    (words.includes(" ") ? words.split(" ") : [words]).map((part) =>
+      noun === NAME ? { from, to, word: part, noun } : { from, to, word: part },
+    );
   const short = SHORT.get(word.replace("'", ""));
   if (short !== undefined && word !== "i'll" && word !== "we'll") return parts(short);
+  if (!word.includes("'")) return parts(spell(word));
   const [, stem = word, ending = ""] = /^(.+?)(n't|'[a-z]+)$/.exec(word) ?? [];
   if (ending === "'s") {
     if (stem === "let") return parts("let us");

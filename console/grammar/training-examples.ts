@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Command, Parameter } from "../command/command.ts";
-import { type Meant, type Mood, meaningOf, parametersOf, type Values } from "./lines.ts";
+import { type Meant, type Mood, parametersOf, type Values } from "./lines.ts";
 import type { Token } from "./tokens.ts";
 
 /** A training sentence aligned with its command. */
@@ -91,12 +91,10 @@ const canonical = (name: string, value: unknown): unknown =>
 export function trainingExampleOf(
   sentence: string,
   tokens: readonly Token[],
-  typed: readonly string[],
+  meanings: readonly Meant[],
   commands: readonly Command[],
 ): TrainingExample {
-  const trainingExamples = typed.map((line) =>
-    explained(sentence, tokens, meaningOf(line, commands), commands),
-  );
+  const trainingExamples = meanings.map((meant) => explained(sentence, tokens, meant, commands));
   return trainingExamples.reduce((best, one) => (one.unexplained < best.unexplained ? one : best));
 }
 

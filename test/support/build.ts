@@ -3,11 +3,11 @@
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 
-/** The compiler's exit code for "wrote the files, but found type errors". */
+/** The compiler's exit code for "wrote the files, but found errors". */
 const EMITTED_WITH_ERRORS = 2;
 
 export default function setup(): void {
-  const build = spawnSync(process.execPath, ["scripts/build.mjs"], {
+  const build = spawnSync(process.execPath, ["scripts/build.mjs", "--noCheck"], {
     cwd: fileURLToPath(new URL("../../", import.meta.url)),
     encoding: "utf8",
   });
@@ -16,7 +16,7 @@ export default function setup(): void {
   // Type errors are left to `npm run typecheck`. The output is up to date, so a half-done change in one directory does
   // not block the tests of another.
   if (build.status === EMITTED_WITH_ERRORS) {
-    process.stderr.write(`type errors in the build before the tests:\n${report}\n`);
+    process.stderr.write(`errors in the build before the tests:\n${report}\n`);
     return;
   }
   throw new Error(`the build before the tests failed:\n${report}`);
