@@ -26,8 +26,8 @@ export const attachCommand: FrontEndCommand = frontEndCommand({
     "With --json, each prints one line of JSON. Exit code 1 if any command failed.",
   parameters: {
     data: {
-      schema: text("the path of a folder").optional(),
-      help: "data folder of the running mesh (default: MESH_DATA, or .mesh-30k here)",
+      schema: text("the path of a directory").optional(),
+      help: "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
       value: "dir",
     },
     role: ROLE_PARAMETER,

@@ -107,7 +107,10 @@ describe("on this machine", () => {
     assert.equal(found.code, 1);
     const person = new Person({ cwd });
     await person.run("doctor", "--data", join(cwd, "file"));
-    assert.match(person.out, /fail +data folder .*is not a folder\n +→ choose a writable folder/);
+    assert.match(
+      person.out,
+      /fail +data folder .*is not a directory\n +→ choose a writable directory/,
+    );
     assert.match(person.out, /cannot run a mesh yet/);
   });
 });

@@ -23,8 +23,8 @@ export const mcpCommand: FrontEndCommand = frontEndCommand({
     "/mcp endpoint, where a running mesh serves MCP clients directly over HTTP.",
   parameters: {
     data: {
-      schema: text("the path of a folder").optional(),
-      help: "data folder of the running mesh (default: MESH_DATA, or .mesh-30k here)",
+      schema: text("the path of a directory").optional(),
+      help: "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
       value: "dir",
     },
     role: ROLE_PARAMETER,

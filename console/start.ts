@@ -43,7 +43,7 @@ export const startCommand: FrontEndCommand = frontEndCommand({
     "variables, and variables override the file. Without --agent, --kinds or --remote-kind, the agents replay measured latencies. On a " +
     "terminal, leaving the REPL (.exit, Ctrl-D) stops the mesh. From a pipe, commands are read line by line, and " +
     "the end of input stops the mesh unless --for is given; /dev/null never stops it. The mesh resumes with the " +
-    "states and messages in its data folder (--fresh sets them aside). SIGINT and SIGTERM stop it gracefully " +
+    "states and messages in its data directory (--fresh sets them aside). SIGINT and SIGTERM stop it gracefully " +
     "(exit code 0); a second signal stops it immediately (130, 143). With --json, the final status is printed as " +
     "one JSON document. By default, the dashboard and HTTP API listen on this machine only and require the token " +
     "in the printed URL. If the default port is in use, another is chosen. Remote access requires a login, and " +
@@ -169,7 +169,7 @@ function startParameters(): Record<string, Parameter> {
   const parameters: Record<string, Parameter> = {
     config: {
       schema: text("the path of a YAML file").optional(),
-      help: "YAML file of settings; relative paths in it resolve against its folder",
+      help: "YAML file of settings; relative paths in it resolve against its directory",
       value: "file",
     },
   };
@@ -195,7 +195,7 @@ function startParameters(): Record<string, Parameter> {
   };
   parameters.fresh = {
     schema: flag().optional(),
-    help: "set aside the states and messages in the data folder, and start empty",
+    help: "set aside the states and messages in the data directory, and start empty",
   };
   parameters.beside = {
     schema: flag().optional(),

@@ -131,7 +131,7 @@ function askFreeze({ session, status }: ActsContext): void {
         "p",
         {},
         `${inFlight} stay in custody, timers are paused, no new work starts, and the state is ` +
-          "saved if the mesh has a data folder. Thaw resumes the mesh.",
+          "saved if the mesh has a data directory. Thaw resumes the mesh.",
       ),
       radiusOf(session, "freeze"),
       element("p", {}, element("code", {}, "freeze")),

@@ -61,7 +61,7 @@ export const auditCommand: MeshCommand = meshCommand({
   name: "audit",
   help: "List, show or verify the audit log: each command with its user, role, front end and outcome.",
   details:
-    "The log is stored under audit/ in the data folder, hash-chained and signed at checkpoints. Beyond 256 MiB, " +
+    "The log is stored under audit/ in the data directory, hash-chained and signed at checkpoints. Beyond 256 MiB, " +
     "the oldest segments are deleted. A command that changes the mesh is logged before it runs, and again with " +
     "its outcome. Repeats of a read-only command within a minute are only counted. verify detects changed, " +
     "truncated, removed and reordered entries. Save the head that it prints somewhere else, pass it back with " +
@@ -188,7 +188,7 @@ function inMemory(
   if (action === "verify")
     throw new ConsoleError(
       "CONSOLE_AUDIT",
-      "audit: this mesh has no data folder: its log is in memory only",
+      "audit: this mesh has no data directory: its log is in memory only",
     );
   const query = { number, who, what, outcome, limit };
   return { action, entries: kept.filter((each) => fits(each.number, each, query)).slice(-limit) };

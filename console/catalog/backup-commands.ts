@@ -52,10 +52,10 @@ type Outcome =
 /** `backup [now|list]`. */
 export const backupCommand: MeshCommand = meshCommand({
   name: "backup",
-  help: "Back up states, learned impedance and the conflict log to a folder, or list backups.",
+  help: "Back up states, learned impedance and the conflict log to a directory, or list backups.",
   details:
     "The mesh pauses while the snapshot is taken, but not while it is written. A frozen mesh stays frozen. The " +
-    "backup is read back before it gets its final name, under backups/ in the data folder or under --to. It " +
+    "backup is read back before it gets its final name, under backups/ in the data directory or under --to. It " +
     "contains the state, what the registry and predictors have learned, queued messages, routes, and the " +
     "conflict log with its quarantine. `backup list` works without a running mesh. --to is not available over " +
     "HTTP or MCP.",
@@ -67,8 +67,8 @@ export const backupCommand: MeshCommand = meshCommand({
       complete: ACTIONS,
     },
     to: {
-      schema: text("the path of a folder").optional(),
-      help: "folder for backups (default: backups/ in the data folder)",
+      schema: text("the path of a directory").optional(),
+      help: "directory for backups (default: backups/ in the data directory)",
       value: "dir",
       file: "elsewhere",
     },
@@ -104,7 +104,7 @@ function folderOf(dataDir: string | undefined, to: string | undefined): string {
   if (to !== undefined) return resolve(to);
   if (dataDir !== undefined) return backupsOf(dataDir);
   throw new UsageError(
-    "backup: this mesh has no data folder: give a destination with --to",
+    "backup: this mesh has no data directory: give a destination with --to",
     "backup",
   );
 }
@@ -159,19 +159,19 @@ function sizeOf({ files }: Backup): number {
 /** `restore DIR [--data DIR]`. */
 export const restoreCommand: FrontEndCommand = frontEndCommand({
   name: "restore",
-  help: "Restore a backup into an empty data folder, ready for start --thaw.",
+  help: "Restore a backup into an empty data directory, ready for start --thaw.",
   details:
     "Every file is checked against the manifest before anything is written. A folder that is not empty is " +
     "refused: name a new one with --data.",
   parameters: {
     from: {
       schema: text("the path of a backup"),
-      help: "folder of the backup, as shown by backup list",
+      help: "directory of the backup, as shown by backup list",
       place: "positional",
     },
     data: {
-      schema: text("the path of a folder").optional(),
-      help: "data folder to restore into (default: MESH_DATA, or .mesh-30k here)",
+      schema: text("the path of a directory").optional(),
+      help: "data directory to restore into (default: MESH_DATA, or .mesh-30k here)",
       value: "dir",
     },
     dryRun: { schema: flag().optional(), help: "check the backup without writing anything" },

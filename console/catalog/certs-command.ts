@@ -51,7 +51,7 @@ export const certsCommand: MeshCommand = meshCommand({
   name: "certs",
   help: "Create, list and renew the TLS certificates used between machines.",
   details:
-    "The files are under certs/ in the data folder. ca.pem is the certificate authority (CA) that all machines " +
+    "The files are under certs/ in the data directory. ca.pem is the certificate authority (CA) that all machines " +
     "trust. NAME.pem is one machine's certificate and key, readable only by its owner. The CA's key is encrypted " +
     "as for `keys`: with MESH_KEYS_PASSPHRASE, or the key file keys/seal.key or MESH_KEYS_FILE. init creates the " +
     "CA and certificates for a server (nats-server, PostgreSQL), the orchestrator and a first node. issue NAME " +
@@ -113,7 +113,7 @@ export const certsCommand: MeshCommand = meshCommand({
   },
   run: async ({ mesh }, args): Promise<Outcome> => {
     if (mesh.dataDir === undefined)
-      throw new UsageError("certs: this mesh has no data folder: start it with --data", "certs");
+      throw new UsageError("certs: this mesh has no data directory: start it with --data", "certs");
     return act(mesh.dataDir, args, process.env);
   },
   withoutMesh: (dataDir, args, { env }) => act(dataDir, args, env),

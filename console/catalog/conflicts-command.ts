@@ -68,7 +68,7 @@ export const conflictsCommand: MeshCommand = meshCommand({
   name: "conflicts",
   help: "List, show or resolve conflicts, or verify the conflict log.",
   details:
-    "Without a running mesh, list, show and verify read the --data folder, or the store named by MESH_STORE. " +
+    "Without a running mesh, list, show and verify read the --data directory, or the store named by MESH_STORE. " +
     "verify detects entries that were changed, truncated or added by anyone but the log's signer. Save the head " +
     "that it prints somewhere else, pass it back with --head, and pin the signer with --signer. Exit code 1 if " +
     "verification fails, or if resolve leaves the conflict to a person.",

@@ -40,10 +40,10 @@ const COARSE_CLOCK_MS = 0.1;
 /** `doctor [--port N] [--data DIR]`. */
 export const doctorCommand: FrontEndCommand = frontEndCommand({
   name: "doctor",
-  help: "Check this machine: cores, memory, Node, limits, clock, native modules, data folder, port, socket.",
+  help: "Check this machine: cores, memory, Node, limits, clock, native modules, data directory, port, socket.",
   details:
     "Needs no running mesh. Each check is ok, warn or fail, with a fix for any problem. A port in use is only a " +
-    "warning, since this data folder's mesh may hold it. With a store or a NATS server, it also checks " +
+    "warning, since this data directory's mesh may hold it. With a store or a NATS server, it also checks " +
     "that they keep what they acknowledge. Exit code 1 if a check fails.",
   parameters: {
     port: {
@@ -52,8 +52,8 @@ export const doctorCommand: FrontEndCommand = frontEndCommand({
       value: "N",
     },
     data: {
-      schema: text("the path of a folder").optional(),
-      help: "data folder (default: MESH_DATA, or .mesh-30k here)",
+      schema: text("the path of a directory").optional(),
+      help: "data directory (default: MESH_DATA, or .mesh-30k here)",
       value: "dir",
     },
     store: {
@@ -191,14 +191,15 @@ function codec({ nativeCodec }: Machine): Check {
 
 function sqlite({ sqlite: driver }: Machine): Check {
   if (driver !== undefined) return line("sqlite", "ok", driver);
-  const fix = "a mesh with a data folder needs it: npm install libsql, or run Node 22.13 or later";
+  const fix =
+    "a mesh with a data directory needs it: npm install libsql, or run Node 22.13 or later";
   return line("sqlite", "fail", "neither node:sqlite nor libsql", fix);
 }
 
 function folder({ data }: Machine): Check {
   const { path, exists, trouble } = data;
   const found = trouble ?? `${path} ${exists ? "is writable" : "can be created"}`;
-  const fix = "choose a writable folder: --data DIR or MESH_DATA";
+  const fix = "choose a writable directory: --data DIR or MESH_DATA";
   return line("data folder", trouble === undefined ? "ok" : "fail", found, fix);
 }
 
@@ -206,8 +207,8 @@ function disk({ data: { freeBytes } }: Machine): Check {
   if (freeBytes === undefined)
     return line("disk", "warn", "free space unknown", "check it with: df");
   const grade = freeBytes < MIN_DISK ? "fail" : freeBytes < LITTLE_DISK ? "warn" : "ok";
-  const fix = "free some space, or choose a folder on another disk: --data DIR";
-  return line("disk", grade, `${formatBytes(freeBytes)} free for the data folder`, fix);
+  const fix = "free some space, or choose a directory on another disk: --data DIR";
+  return line("disk", grade, `${formatBytes(freeBytes)} free for the data directory`, fix);
 }
 
 function port({ port: { number, trouble } }: Machine): Check {
@@ -219,7 +220,12 @@ function port({ port: { number, trouble } }: Machine): Check {
 function socket({ socket: found }: Machine): Check {
   if ("path" in found)
     return line("socket", "ok", `${found.path} (${Buffer.byteLength(found.path)} bytes)`);
-  return line("socket", "fail", found.trouble, "choose a folder with a shorter path: --data DIR");
+  return line(
+    "socket",
+    "fail",
+    found.trouble,
+    "choose a directory with a shorter path: --data DIR",
+  );
 }
 
 function renderDiagnosis({ verdict, checks }: Diagnosis, style: Style): string {

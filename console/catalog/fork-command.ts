@@ -62,7 +62,7 @@ export const forkCommand: MeshCommand = meshCommand({
   details:
     "Without a file, the mesh pauses for a snapshot and resumes, and the copy starts from that snapshot. The " +
     "copy has the same agents and settings, except for the HTTP address, store, nodes and log file. Settings in " +
-    "--config override them. The copy has its own data folder, socket and log under forks/ in the data folder, " +
+    "--config override them. The copy has its own data directory, socket and log under forks/ in the data directory, " +
     "and runs until stopped, even if this terminal closes. Its agents repeat their external side effects, so " +
     "fork only when that is safe. With a file, no running mesh is needed; agents and settings then come from " +
     "--agent, --config and MESH_* variables.",
@@ -106,7 +106,10 @@ export const forkCommand: MeshCommand = meshCommand({
     "stopping" in outcome ? undefined : { command: "fork", args: { stop: outcome.id } },
   run: async ({ mesh, tell }, { file, stop, ...named }): Promise<Outcome> => {
     if (mesh.dataDir === undefined)
-      throw new ConsoleError("CONSOLE_FORK", "fork: this mesh has no data folder to put copies in");
+      throw new ConsoleError(
+        "CONSOLE_FORK",
+        "fork: this mesh has no data directory to put copies in",
+      );
     const dataDir = resolve(mesh.dataDir);
     if (stop !== undefined) return stopFork(dataDir, stop);
     const settings = settingsOf(named, mesh);

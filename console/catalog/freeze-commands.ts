@@ -28,7 +28,7 @@ export const freezeCommand: MeshCommand = meshCommand({
   help: "Pause all agents, or a sector or cluster, between messages, and save the state.",
   details:
     "Messages stay queued, and TTLs and timers pause. Freezing the whole mesh saves its state to a file under " +
-    "frozen/ in the data folder; start --thaw FILE resumes from it elsewhere. A part of the mesh is frozen in " +
+    "frozen/ in the data directory; start --thaw FILE resumes from it elsewhere. A part of the mesh is frozen in " +
     "memory only, and operations skip it. Exit code 1 if a worker did not pause in time; the output names it, " +
     "and it pauses as soon as it can. Over HTTP and MCP, --to can only name a new file under frozen/.",
   parameters: {
@@ -164,7 +164,7 @@ export const diffCommand: MeshCommand = meshCommand({
   details:
     "If the second file is omitted or is `live`, compares with the running mesh, which pauses for a snapshot. A " +
     "frozen mesh stays frozen. Comparing two files needs no running mesh. Over HTTP and MCP, the files must be " +
-    "in the data folder.",
+    "in the data directory.",
   parameters: {
     first: {
       schema: text("the path of a file"),

@@ -89,7 +89,7 @@ export const keysCommand: MeshCommand = meshCommand({
   name: "keys",
   help: "Create, list, rotate and revoke agent identities.",
   details:
-    "The files are under keys/ in the data folder. Certificates are public. Seeds are encrypted with " +
+    "The files are under keys/ in the data directory. Certificates are public. Seeds are encrypted with " +
     "AES-256-GCM, using the passphrase in MESH_KEYS_PASSPHRASE or else the key file named by MESH_KEYS_FILE " +
     "(default: keys/seal.key, created by init and readable only by its owner; keep it on another disk). Rotation " +
     "issues new keys, and the old ones stay valid until they expire. Unless trust is off, a running mesh rotates " +
@@ -154,7 +154,7 @@ export const keysCommand: MeshCommand = meshCommand({
   },
   run: async ({ mesh, tell }, args): Promise<Outcome> => {
     if (mesh.dataDir === undefined)
-      throw new UsageError("keys: this mesh has no data folder: start it with --data", "keys");
+      throw new UsageError("keys: this mesh has no data directory: start it with --data", "keys");
     const asker = { env: process.env, ...(tell && { tell }) };
     const isUsed = mesh.trust?.status().kept === true;
     if (args.action === "revoke" && args.dryRun !== true && !isUsed && hasKeys(mesh.dataDir))

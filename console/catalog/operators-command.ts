@@ -74,7 +74,7 @@ export const operatorsCommand: MeshCommand = meshCommand({
     "authenticator can view and freeze the mesh, and nothing else. Once an operator is enrolled, the token in " +
     "the printed URL is read-only (see --token-role). `limit` sets the addresses an operator may log in from, " +
     "and the hours in which they may destroy, grant or revoke. A violation suspends the operator and freezes the " +
-    "mesh (see threats). Operators are stored under operators/ in the data folder.",
+    "mesh (see threats). Operators are stored under operators/ in the data directory.",
   parameters: {
     action: {
       schema: choice(ACTIONS).optional(),

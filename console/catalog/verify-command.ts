@@ -41,7 +41,7 @@ export const evidenceCommand: MeshCommand = meshCommand({
   help: "Wait for an agent's next message, sent or received, and print proof of it for a third party.",
   details:
     "The message must cross threads, and trust must not be off. Prints JSON with the message, its " +
-    "proof and the certificate chain; `verify` can check it anywhere. If the data folder has keys, the sender's " +
+    "proof and the certificate chain; `verify` can check it anywhere. If the data directory has keys, the sender's " +
     "own identity vouches for the message; otherwise its thread does. Exit code 1 if no such message came in " +
     "time.",
   parameters: {
@@ -95,9 +95,9 @@ export const verifyCommand: FrontEndCommand = frontEndCommand({
   name: "verify",
   help: "Verify the evidence for a message: its proof, signature and certificate chain.",
   details:
-    "Needs no running mesh. The root is compared with --root, or with the root of the keys in the data folder. " +
+    "Needs no running mesh. The root is compared with --root, or with the root of the keys in the data directory. " +
     "With neither, compare its fingerprint yourself with the one that `keys list` prints for the mesh you trust. " +
-    "Evidence from an agent that has since been revoked is invalid. The data folder's revocation list is used if " +
+    "Evidence from an agent that has since been revoked is invalid. The data directory's revocation list is used if " +
     "it belongs to the same mesh; otherwise only the list in the file, which may be out of date. Exit code 1, " +
     "with the reason, if the evidence is invalid.",
   parameters: {
@@ -112,8 +112,8 @@ export const verifyCommand: FrontEndCommand = frontEndCommand({
       value: "fingerprint",
     },
     data: {
-      schema: text("the path of a folder").optional(),
-      help: "data folder whose root is trusted (default: MESH_DATA, or .mesh-30k here)",
+      schema: text("the path of a directory").optional(),
+      help: "data directory whose root is trusted (default: MESH_DATA, or .mesh-30k here)",
       value: "dir",
     },
   },

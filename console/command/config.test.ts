@@ -232,12 +232,12 @@ describe("errors name the key, the value, what was expected and the source", () 
     [
       "traces that are a file",
       { flags: { traces: "conf/agent.js" } },
-      /^traces: expected an existing folder, .*is not a folder$/,
+      /^traces: expected an existing directory, .*is not a directory$/,
     ],
     [
       "traces that are not there",
       { flags: { traces: "conf/series" } },
-      /^traces: expected a folder of traces \(\*\.csv, \*\.tsv, \*\.csv\.gz\), got ".*series" \(--traces\); it has none$/,
+      /^traces: expected a directory of traces \(\*\.csv, \*\.tsv, \*\.csv\.gz\), got ".*series" \(--traces\); it has none$/,
     ],
     [
       "more agents than fit",

@@ -190,7 +190,7 @@ function checkTraces(folder: unknown, source: string, problems: string[]): void 
   if (typeof folder !== "string" || !existsSync(folder) || !statSync(folder).isDirectory()) return;
   if (traceFilesAmong(readdirSync(folder)).length > 0) return;
   problems.push(
-    `traces: expected a folder of traces (${TRACE_PATTERNS}), got ${briefly(folder)} (${source}); it has none`,
+    `traces: expected a directory of traces (${TRACE_PATTERNS}), got ${briefly(folder)} (${source}); it has none`,
   );
 }
 

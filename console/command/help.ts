@@ -6,7 +6,10 @@ import { flagOf } from "./settings.ts";
 const FRONT_END_HELP: Readonly<Record<string, readonly [string, string]>> = {
   help: ["-h, --help", "show this page"],
   json: ["--json", "print data as JSON on stdout"],
-  data: ["--data <dir>", "data folder of the running mesh (default: MESH_DATA, or .mesh-30k here)"],
+  data: [
+    "--data <dir>",
+    "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
+  ],
 };
 
 const WIDTH = 96;

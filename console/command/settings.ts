@@ -140,7 +140,7 @@ export interface Setting {
   /** The value may contain a secret, so errors do not quote it. */
   readonly isSecret?: true;
   /** The value is a path, relative to the working directory or to the config file that sets it. */
-  readonly path?: "file" | "folder" | "new" | "agent";
+  readonly path?: "file" | "directory" | "new" | "agent";
 }
 
 /** Durations are capped at 24 days, the limit of Node's timers. */
@@ -173,7 +173,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   ),
   growth: setting(
     "number of agents that can be added at run time, in whole clusters per sector (default: as stored in the " +
-      "data folder, otherwise a thirtieth of the agents; 0 with --join)",
+      "data directory, otherwise a thirtieth of the agents; 0 with --join)",
     "N",
     wholeNumber(0, 1_000_000),
   ),
@@ -213,8 +213,8 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     flag(),
   ),
   traces: {
-    ...setting("folder of latency traces to replay", "dir", text("the path of a folder")),
-    path: "folder",
+    ...setting("directory of latency traces to replay", "dir", text("the path of a directory")),
+    path: "directory",
   },
   thaw: {
     ...setting(
@@ -228,9 +228,9 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   // is deleted with the project.
   data: {
     ...setting(
-      "folder for the control socket and persistent data",
+      "directory for the control socket and persistent data",
       "dir",
-      text("the path of a folder"),
+      text("the path of a directory"),
       ".mesh-30k",
     ),
     path: "new",
@@ -241,7 +241,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     text("the address of a database"),
   ),
   storeNode: setting(
-    "name of this node in the store (default: --node, otherwise a name kept in the data folder)",
+    "name of this node in the store (default: --node, otherwise a name kept in the data directory)",
     "name",
     text("a name"),
   ),
@@ -273,7 +273,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   ),
   clientTokenFile: {
     ...setting(
-      "file with the token of --clients, which may call everything; created if missing (default: client.token in the data folder)",
+      "file with the token of --clients, which may call everything; created if missing (default: client.token in the data directory)",
       "file",
       text("the path of a file"),
     ),
@@ -478,7 +478,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   },
   logFile: {
     ...setting(
-      "log file (default: stderr, or mesh.log in the data folder when a REPL is open)",
+      "log file (default: stderr, or mesh.log in the data directory when a REPL is open)",
       "file",
       text("the path of a file"),
     ),

@@ -46,7 +46,7 @@ export function makeFolders(data: string, socket: string): void {
   if (!found.isDirectory() || foreign || (found.mode & 0o077) !== 0) {
     throw new ConsoleError(
       "CONSOLE_SOCKET_PATH",
-      `${folder}: expected a folder that you own with mode 0700 for the control socket`,
+      `${folder}: expected a directory that you own with mode 0700 for the control socket`,
     );
   }
 }
@@ -67,7 +67,7 @@ function makePrivate(folder: string): void {
   } catch (error) {
     throw new ConsoleError(
       "CONSOLE_DATA",
-      `data: expected a folder that can be created and written, got ${JSON.stringify(folder)}: ${errorMessageOf(error)}`,
+      `data: expected a directory that can be created and written, got ${JSON.stringify(folder)}: ${errorMessageOf(error)}`,
       EXIT.usage,
     );
   }

@@ -202,7 +202,7 @@ export class ControlClient implements MeshConnection {
 }
 
 function unreachable(error: NodeJS.ErrnoException, data: string, path: string): Error {
-  const advice = "start one with `mesh-30k start`, or name its folder with --data";
+  const advice = "start one with `mesh-30k start`, or name its directory with --data";
   if (error.code === "ENOENT" || error.code === "ENOTDIR") {
     return new NoMeshError(`no mesh is running in ${data}: ${advice}`);
   }

@@ -428,7 +428,10 @@ describe("the socket file", () => {
     data = join(file, "data");
     const error = await failure(open());
     assert.equal(error.exitCode, 2);
-    assert.match(error.message, /^data: expected a folder that can be created and written, got /);
+    assert.match(
+      error.message,
+      /^data: expected a directory that can be created and written, got /,
+    );
   });
 });
 

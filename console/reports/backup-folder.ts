@@ -169,7 +169,7 @@ export async function restoreBackup(
   const backup = await verifyBackup(from);
   const inside = await readdir(data).catch(() => []);
   if (inside.length > 0) {
-    const message = `restore: ${data} is in use (it has ${inside[0]}): expected an empty or a new folder (--data)`;
+    const message = `restore: ${data} is in use (it has ${inside[0]}): expected an empty or a new directory (--data)`;
     throw new ConsoleError("CONSOLE_DATA_USED", message);
   }
   const restored = { backup, data, state: frozenFile(data, backup.takenMs) };

@@ -392,7 +392,7 @@ function impedanceLines({ looked, clusters, slow }: ImpedanceSurvey): readonly H
 function copiesLine(copies: KeptCopies | undefined, uptimeMs: number, nowMs: number): HealthLine {
   if (copies === undefined) {
     const found =
-      "this mesh has no data folder: its latency statistics are lost when the process exits";
+      "this mesh has no data directory: its latency statistics are lost when the process exits";
     return line("backups", "attention", found, "backup --to DIR");
   }
   const { backups, frozen, logBytes } = copies;

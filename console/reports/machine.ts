@@ -141,7 +141,7 @@ function dataFolderAt(path: string): DataFolder {
 
 function writeError(folder: string, isData: boolean): string | undefined {
   try {
-    if (!statSync(folder).isDirectory()) return `${folder} is not a folder`;
+    if (!statSync(folder).isDirectory()) return `${folder} is not a directory`;
     if (!isData) {
       accessSync(folder, constants.W_OK | constants.X_OK);
       return undefined;

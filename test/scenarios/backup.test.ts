@@ -114,7 +114,7 @@ test("a mesh started from a restored directory has the original's states and log
   }
   const again = await restore(made.backup.path, "--data", folder);
   expect(again.code).toBe(1);
-  expect(again.talk).toMatch(/is in use .*expected an empty or a new folder/);
+  expect(again.talk).toMatch(/is in use .*expected an empty or a new directory/);
 });
 
 test("a modified backup is rejected before anything is written", async () => {
