@@ -53,7 +53,7 @@ export class ContextIntegrity {
       return;
     }
     this.#reloading.add(agent);
-    supervisor.found(agent, what, "reload", "CONTEXT_CORRUPTION", true);
+    supervisor.reportIncident(agent, what, "reload", "CONTEXT_CORRUPTION", true);
     lifecycle.restart(agent);
   }
 

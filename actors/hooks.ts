@@ -220,7 +220,7 @@ export interface SupervisorHooks {
   /** Records an ask from this thread that the agent could have answered and did not. */
   silent(agent: number): void;
   /** Queues an incident for main about a fault detected in an agent. */
-  found(
+  reportIncident(
     subject: number,
     text: string,
     decision: Incident["decision"],

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { createTopology } from "../coordination/topology/topology.ts";
 import { lanesBytes } from "../mailbox/lanes.ts";
 import { CONTROL_WORDS } from "../mailbox/layout.ts";
-import { passingConductor, SessionIssuer } from "../trust/authority/session-issuer.ts";
+import { ephemeralConductor, SessionIssuer } from "../trust/authority/session-issuer.ts";
 import { KeyStore } from "../trust/keys/key-store.ts";
 import { EvidenceTap } from "../trust/lanes/evidence-tap.ts";
 import {
@@ -94,7 +94,7 @@ async function run({ messages, ...traffic }: Traffic, way?: Way): Promise<Outcom
 }
 
 function trustOf({ level, from }: Way): NonNullable<TrustData["trust"]> {
-  const conductor = passingConductor(nowMs());
+  const conductor = ephemeralConductor(nowMs());
   const memory = new SharedArrayBuffer(TrustMemory.bytes(THREADS, ROWS));
   const sessionIssuer = new SessionIssuer(new TrustMemory(memory, THREADS, ROWS), conductor);
   const plan: TrustPlan = {

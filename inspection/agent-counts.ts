@@ -73,15 +73,15 @@ export function countFreeNamedRows({ registry, topology }: ThreadView): number {
 }
 
 /** Counts the agents that are not active through no fault of the mesh: they stopped themselves, or their device is offline. */
-export function countExcused(view: ThreadView): number {
+export function countExpectedInactive(view: ThreadView): number {
   const { state, presence, stoppedItself } = view.registry;
-  let excused = 0;
+  let inactive = 0;
   for (let row = 0; row < view.topology.agents; row++) {
     const isAway = state[row] === ACTIVE && presence[row] !== PRESENT;
     const hasFinished = state[row] === STOPPED && stoppedItself[row] !== 0;
-    if ((isAway || hasFinished) && isMember(view, row)) excused++;
+    if ((isAway || hasFinished) && isMember(view, row)) inactive++;
   }
-  return excused;
+  return inactive;
 }
 
 /** Whether an inactive agent counts as a member. A joining agent that is not up yet does not count as missing. */

@@ -27,7 +27,7 @@ export class GroupLoads {
     const size = sizeOf(topology, level);
     const handled = new Uint32Array(topology.agents / size);
     const sums = Array.from(handled, (_, group) => this.#add(group, size, handled));
-    const perS = this.#rates[level].look(handled, this.#clock.nowMs());
+    const perS = this.#rates[level].sample(handled, this.#clock.nowMs());
     return sums.map((sum, group) => {
       // Other nodes do not report their agents' handled counts.
       const isCounted = placement[group * size] !== 0 && !Number.isNaN(perS[group]);

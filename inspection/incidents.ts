@@ -9,7 +9,7 @@ const LINES_PER_SECOND = 200;
 /** Failures and their supervisors' decisions. Each is logged, listed and emitted to listeners. */
 export class Incidents {
   readonly #log: Log;
-  readonly #tell: (incident: Incident) => void;
+  readonly #notify: (incident: Incident) => void;
   #incidents: Incident[] = [];
   /** The total number of incidents so far. */
   count = 0;
@@ -18,7 +18,7 @@ export class Incidents {
 
   constructor(log: Log, tell: (incident: Incident) => void) {
     this.#log = log;
-    this.#tell = tell;
+    this.#notify = tell;
   }
 
   add(incident: Incident): void {
@@ -26,7 +26,7 @@ export class Incidents {
     this.count++;
     if (this.#incidents.length > KEPT * 1.25) this.#incidents = this.#incidents.slice(-KEPT);
     this.#write(incident);
-    this.#tell(incident);
+    this.#notify(incident);
   }
 
   /** Newest first. */

@@ -75,8 +75,8 @@ export class StatusReader {
   }
 
   /** Samples the impedance scores; called about once a second while the mesh runs. */
-  look(): void {
-    this.#lasting.look(this.#view.registry.score);
+  sampleScores(): void {
+    this.#lasting.sample(this.#view.registry.score);
   }
 
   read(state: MeshStatus["state"], stats: GlobalStats): MeshStatus {

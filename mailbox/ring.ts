@@ -72,7 +72,7 @@ export class Ring {
   #published: number;
   #headSeen: number;
   #head: number;
-  /** Position from which nothing is released until {@link letGo}; undefined without a hold. */
+  /** Position from which nothing is released until {@link endHold}; undefined without a hold. */
   #held: number | undefined;
 
   /** A view of `capacityBytes` at `offset` (a multiple of 8) of `memory`; each side makes its own. */
@@ -226,7 +226,7 @@ export class Ring {
   }
 
   /**
-   * Releases nothing from `position` on until {@link letGo}, so that a successor finds the whole of a partly consumed
+   * Releases nothing from `position` on until {@link endHold}, so that a successor finds the whole of a partly consumed
    * batch. Consumer only.
    */
   hold(position: number): void {
@@ -234,7 +234,7 @@ export class Ring {
   }
 
   /** Ends {@link hold}. Frames consumed meanwhile are released with the next ones. */
-  letGo(): void {
+  endHold(): void {
     this.#held = undefined;
   }
 

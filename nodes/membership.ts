@@ -173,7 +173,7 @@ export class Membership {
       size: shapeOf(this.#ports.endpoint.topology),
       write: (write) => this.#write(write),
     });
-    await this.#states.giveBack();
+    await this.#states.restoreFromDisk();
     // Before sending anything, find out which journal entries other nodes have taken over.
     await this.#states.journal?.copy.open();
     this.#hasBegun = true;
@@ -464,7 +464,8 @@ export class Membership {
     while (clock.nowMs() < endMs) {
       // Also wait for unacknowledged messages in both directions, while this node can still handle them.
       const isFree = this.#leases.held === 0 && this.#moves.size === 0;
-      if (isFree && endpoint.held === 0 && endpoint.owed === 0 && !this.isSending) return;
+      if (isFree && endpoint.held === 0 && endpoint.unfinishedInbound === 0 && !this.isSending)
+        return;
       await this.#wait(10);
     }
   }

@@ -146,7 +146,7 @@ export class NodeLayer implements Nodes {
 
   #applyConfig(config: SharedConfig): void {
     const { local, trust, clock } = this.#ports;
-    trust?.revoked.obey(config.keyOrders ?? [], clock.nowMs());
+    trust?.revoked.applyKeyOrders(config.keyOrders ?? [], clock.nowMs());
     local.modes.take(config.mode, config.forced);
     this.services.route.applyConfig(config);
     if (local.state() !== "starting") this.services.freezer.applyConfig(config);

@@ -74,7 +74,7 @@ export class NodePeers {
   constructor(ports: NodePeersPorts) {
     this.#ports = ports;
     ports.endpoint.wanted = (key) => this.#want(key);
-    ports.endpoint.owes = (key) => this.#scheduleAck(key);
+    ports.endpoint.onAcksPending = (key) => this.#scheduleAck(key);
     ports.bus.subscribe(`link.*.${ports.name}`, (bytes) => this.#onLink(bytes, false));
     // Subscribe to both transports, whichever one this node sends on.
     ports.bus.subscribe(streamedSubject("*", ports.name), (bytes) => this.#onLink(bytes, true));

@@ -8,7 +8,7 @@ import type { ThreadContext } from "../thread/context.ts";
 
 /** Timeout and polling interval for a worker's error report, ms. */
 const REPORT_MS = 2000;
-const LOOK_MS = 10;
+const POLL_MS = 10;
 /** Maximum number of unrestored agents listed in the status. */
 const NAMED = 3;
 
@@ -59,10 +59,10 @@ async function firstReport(
   incidents: () => readonly Incident[],
   pause: Pause,
 ): Promise<Incident | undefined> {
-  for (let waitedMs = 0; waitedMs < REPORT_MS; waitedMs += LOOK_MS) {
+  for (let waitedMs = 0; waitedMs < REPORT_MS; waitedMs += POLL_MS) {
     const found = incidents().find(({ decision }) => decision === "keep-state");
     if (found !== undefined) return found;
-    await pause(LOOK_MS);
+    await pause(POLL_MS);
   }
   return undefined;
 }

@@ -24,7 +24,7 @@ export function replaceFile(path: string, bytes: Uint8Array): void {
     unlinkSync(part);
     throw error;
   }
-  syncFolder(dirname(path));
+  syncDirectory(dirname(path));
 }
 
 /** Creates an owner-only file unless it exists. If several processes race, one wins and all see its contents. */
@@ -39,7 +39,7 @@ export function makeFile(path: string, bytes: Uint8Array): void {
   } finally {
     rmSync(part, { force: true });
   }
-  syncFolder(dirname(path));
+  syncDirectory(dirname(path));
 }
 
 /** Writes the bytes to a temporary file beside `path`, and returns its name. On a full disk it leaves none. */
@@ -55,7 +55,7 @@ function writePart(path: string, bytes: Uint8Array): string {
 }
 
 /** Syncs a directory, which makes the names of new files durable. */
-export function syncFolder(path: string): void {
+export function syncDirectory(path: string): void {
   // Windows cannot sync a directory, and devices that keep their keys with these functions may run on it.
   if (process.platform === "win32") return;
   const folder = openSync(path, "r");

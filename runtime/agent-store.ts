@@ -9,7 +9,7 @@ import { MemoryStore } from "../named/stores/memory-store.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
 import { SqliteStore } from "../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
-import { JOURNAL_FOLDER } from "../persistence/journal/journal-files.ts";
+import { JOURNAL_DIRECTORY } from "../persistence/journal/journal-files.ts";
 import { sizeOfJournal } from "../persistence/journal/journal-size.ts";
 import { replaceFile } from "../platform/atomic-write.ts";
 import type { Settings } from "./config/options.ts";
@@ -33,7 +33,7 @@ export async function openStore(
   { nodes, from }: MeshOptions,
 ): Promise<AgentStore> {
   if (dataDir === undefined) return withAgentsOf(from, new MemoryStore());
-  const folder = join(dataDir, JOURNAL_FOLDER);
+  const folder = join(dataDir, JOURNAL_DIRECTORY);
   const [sqlite, shared] = [join(folder, SQLITE_FILE), join(folder, SHARED_FILE)];
   if (nodes === undefined) {
     if (existsSync(shared)) throw otherStore(dataDir, "several nodes, in PostgreSQL");

@@ -27,7 +27,7 @@ import { startTicker } from "../platform/ticker.ts";
 import { systemDebugger } from "../platform/worker-stack.ts";
 import { Watchdog } from "../supervisors/watchdog.ts";
 import type { MeshPlan } from "../thread/memory.ts";
-import { passOn, TrustService } from "../trust/authority/trust-service.ts";
+import { delegateToken, TrustService } from "../trust/authority/trust-service.ts";
 import { withdrawConsents } from "./approvals.ts";
 import { planMesh } from "./config/mesh-plan.ts";
 import type { Settings } from "./config/options.ts";
@@ -172,7 +172,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       this.#adapterServices.opened,
       versions,
       trust?.openSession,
-      async (thread, request) => passOn(trust, thread, request),
+      async (thread, request) => delegateToken(trust, thread, request),
     );
     this.#reloads = new Reloads(
       {

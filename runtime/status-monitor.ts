@@ -18,7 +18,7 @@ import type { ThreadContext } from "../thread/context.ts";
 export interface MonitoredServices {
   readonly state: MeshStatus["state"];
   readonly thread: ThreadContext;
-  readonly statusReader: Pick<StatusReader, "read" | "look">;
+  readonly statusReader: Pick<StatusReader, "read" | "sampleScores">;
   readonly incidents: Pick<Incidents, "add">;
   readonly adminActions: Pick<AdminActions, "requestReport">;
   readonly deadLetterStore: Pick<DeadLetterStore, "summary">;
@@ -65,7 +65,7 @@ export class StatusMonitor {
     const traffic = { sent: messages.sent, shed: background + normal + high, dropped };
     this.#stalls.tick(this.#clock.nowMs(), state !== "running" || freezer.frozen.length > 0);
     if (this.#main.state !== "running") return;
-    statusReader.look();
+    statusReader.sampleScores();
     const active = Math.min(agents.total, agents.active + (nodes?.inTransit() ?? 0));
     guards.tick(active + free, agents.total + free, traffic);
   }

@@ -15,7 +15,7 @@ export class SimulatedCrash extends Error {
 const LIARS = 11;
 const CLOCKS = 12;
 const CONSPIRATORS = 13;
-const NOBODY = { share: 0, factor: 1 };
+const NO_AGENTS = { share: 0, factor: 1 };
 
 /** Random agent faults: crashes, lies and clock skew. */
 export class AgentFaults {
@@ -26,9 +26,9 @@ export class AgentFaults {
   readonly #time: VirtualTime;
   readonly #seed: number;
   /** Agents whose next turn throws. */
-  readonly #doomed = new Set<number>();
+  readonly #failingNextTurn = new Set<number>();
   #isWell = false;
-  #conspiracy = NOBODY;
+  #conspiracy = NO_AGENTS;
   readonly #corrupt = new Set<number>();
 
   constructor(ports: {
@@ -50,20 +50,21 @@ export class AgentFaults {
   /** Ends all agent faults. */
   heal(): void {
     this.#isWell = true;
-    this.#doomed.clear();
-    this.#conspiracy = NOBODY;
+    this.#failingNextTurn.clear();
+    this.#conspiracy = NO_AGENTS;
     this.#corrupt.clear();
   }
 
   /** Makes the agent's next turn throw. */
-  doom(agent: number): void {
-    this.#doomed.add(agent);
+  failNextTurn(agent: number): void {
+    this.#failingNextTurn.add(agent);
   }
 
   /** Throws if this turn is chosen to crash. */
   crash(agent: number): void {
     if (this.#isWell) return;
-    if (!this.#doomed.delete(agent) && !this.#chance.happens(this.#profile.crashes)) return;
+    if (!this.#failingNextTurn.delete(agent) && !this.#chance.happens(this.#profile.crashes))
+      return;
     this.#note("crash-agent", agent);
     throw new SimulatedCrash(agent);
   }

@@ -63,53 +63,53 @@ export class Chaos {
       const place = chance.below(FAILPOINTS.length + 2);
       const at = FAILPOINTS[place];
       const thread = worker();
-      this.inflict({
+      this.inject({
         kind: "kill-worker",
         thread,
         ...(at === undefined ? { blameless: true } : { at }),
       });
     });
     this.#hourly(profile.workerHangsAnHour, () =>
-      this.inflict({ kind: "hang-worker", thread: worker() }),
+      this.inject({ kind: "hang-worker", thread: worker() }),
     );
     this.#hourly(profile.workerOutagesAnHour, () =>
-      this.inflict({
+      this.inject({
         kind: "lose-worker",
         thread: worker(),
         ms: chance.between(0.5, 1) * profile.workerOutageMs,
       }),
     );
     this.#hourly(profile.workerStallsAnHour, () =>
-      this.inflict({ kind: "stall", thread: worker(), ms: chance.wait(profile.workerStallMs) }),
+      this.inject({ kind: "stall", thread: worker(), ms: chance.wait(profile.workerStallMs) }),
     );
     this.#hourly(profile.mainStallsAnHour, () =>
-      this.inflict({ kind: "stall", thread: 0, ms: chance.wait(profile.mainStallMs) }),
+      this.inject({ kind: "stall", thread: 0, ms: chance.wait(profile.mainStallMs) }),
     );
     this.#hourly(profile.diskFaultsAnHour, () =>
-      this.inflict({
+      this.inject({
         kind: "spoil-disk",
         how: chance.pick(DISK_FAULTS),
         ms: chance.wait(profile.diskFaultMs),
       }),
     );
     this.#hourly(profile.clusterFailuresAnHour, () =>
-      this.inflict({ kind: "fail-cluster", cluster: chance.below(topology.clusters) }),
+      this.inject({ kind: "fail-cluster", cluster: chance.below(topology.clusters) }),
     );
     this.#hourly(profile.coordinatorDeathsAnHour, () =>
-      this.inflict({ kind: "kill-coordinator", sector: chance.below(topology.sectors) }),
+      this.inject({ kind: "kill-coordinator", sector: chance.below(topology.sectors) }),
     );
     this.#hourly(profile.leadDeathsAnHour, () =>
-      this.inflict({ kind: "kill-lead", cluster: chance.below(topology.clusters) }),
+      this.inject({ kind: "kill-lead", cluster: chance.below(topology.clusters) }),
     );
     this.#hourly(profile.partitionsAnHour, () =>
-      this.inflict({
+      this.inject({
         kind: "partition",
         share: profile.partitionShare,
         ms: chance.wait(profile.partitionMs),
       }),
     );
     this.#hourly(profile.floodsAnHour, () =>
-      this.inflict({
+      this.inject({
         kind: "flood",
         agent: chance.below(topology.agents),
         messages: profile.floodMessages,
@@ -139,7 +139,7 @@ export class Chaos {
   }
 
   /** Injects a fault, and counts it if it took effect. */
-  inflict(fault: Fault): void {
+  inject(fault: Fault): void {
     const { threads, agentFaults, mainServices } = this.#ports;
     const { topology } = mainServices.dispatcher.view;
     switch (fault.kind) {
@@ -166,10 +166,10 @@ export class Chaos {
         return;
       case "spoil-disk":
         this.#note("spoil-disk", DISK_FAULTS.indexOf(fault.how));
-        this.#ports.disk.spoil(fault.how, this.#ports.time.currentMs + fault.ms);
+        this.#ports.disk.injectFault(fault.how, this.#ports.time.currentMs + fault.ms);
         return;
       case "crash-agent":
-        agentFaults.doom(fault.agent);
+        agentFaults.failNextTurn(fault.agent);
         return;
       case "fail-cluster":
         this.#failCluster(fault.cluster);

@@ -22,7 +22,7 @@ export class Disk {
   }
 
   /** Makes the disk fail in this way until `untilMs`. */
-  spoil(fault: DiskFault, untilMs: number): void {
+  injectFault(fault: DiskFault, untilMs: number): void {
     this.#fault = fault;
     this.#untilMs = untilMs;
   }

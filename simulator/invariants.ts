@@ -41,7 +41,7 @@ export class Invariants {
   }
 
   /** Checks that each thread accounts for every accepted message, and that no count decreases. */
-  lookAtCounts(): void {
+  checkCounts(): void {
     // With a journal, SENT includes an answer only while it waits for the disk.
     const hasJournal = this.#main.plan.journal !== undefined;
     const mayFall = (count: number): boolean =>
@@ -71,7 +71,7 @@ export class Invariants {
   }
 
   /** Checks that every agent is running, has ended, or is restarting in time. */
-  lookAtTree(nowMs: number): void {
+  checkSupervisionTree(nowMs: number): void {
     const { registry, topology } = this.#main.view;
     for (let agent = 0; agent < topology.agents; agent++) {
       const state = registry.state[agent];
@@ -91,14 +91,14 @@ export class Invariants {
   }
 
   /** Checks that the conflict log only grows: its previous last entry is still there and unchanged. */
-  lookAtLog({ file }: Disk): void {
+  checkConflictLog({ file }: Disk): void {
     if (!file.hasGrownFrom(this.#logHead))
       this.#oracle.accuse("monotone", `the log no longer has its entry ${this.#logHead.count}`);
     this.#logHead = file.head();
   }
 
   /** Checks that nothing is in flight at the end of a run. */
-  lookAtEnd(): void {
+  checkNothingInFlight(): void {
     let inFlight = 0;
     let sent = 0;
     let accepted = 0;
@@ -134,7 +134,7 @@ export class Invariants {
 const MOST_CONFLICTS = 50_000;
 
 /** Checks a settled mesh: every reported conflict is on disk exactly once, and the log's hash chain is intact. */
-export function lookAtConflicts(counts: ConflictCounts, { file }: Disk, oracle: Oracle): void {
+export function checkConflicts(counts: ConflictCounts, { file }: Disk, oracle: Oracle): void {
   const { ok, fault } = file.verify();
   if (!ok) oracle.accuse("recorded", `the chain of the log is broken: ${fault}`);
   if (counts.waiting > 0) oracle.accuse("recorded", `${counts.waiting} entries are never written`);

@@ -67,7 +67,7 @@ export class JournalDisk implements JournalFolder {
     this.#files.delete(name);
   }
 
-  syncFolder(): void {}
+  syncDirectory(): void {}
 
   /** Simulates a machine crash and reboot. */
   crash(): void {

@@ -20,7 +20,7 @@ export class Network {
   /** By agent: the time until which it is unreachable. */
   readonly #cutUntilMs: Float64Array;
   /** By agent: the number of good frames before the next faulty one. */
-  readonly #spoiled = new Map<number, number>();
+  readonly #framesUntilFault = new Map<number, number>();
   #isWell = false;
 
   constructor(ports: {
@@ -64,7 +64,7 @@ export class Network {
     const { loss, duplication, reordering } = this.#profile;
     const wrong = 1 - (1 - loss - duplication - reordering) ** frames;
     if (!this.#chance.happens(wrong)) return true;
-    this.#spoiled.set(agent, this.#chance.below(frames));
+    this.#framesUntilFault.set(agent, this.#chance.below(frames));
     return false;
   }
 
@@ -76,15 +76,15 @@ export class Network {
       return;
     }
     const { loss, duplication, reordering } = this.#profile;
-    const fate = this.#fateOf(agent);
-    if (fate < loss) {
+    const faultDraw = this.#drawFault(agent);
+    if (faultDraw < loss) {
       this.#note(agent, "lost");
       return;
     }
-    if (fate < loss + duplication) {
+    if (faultDraw < loss + duplication) {
       this.#note(agent, "duplicated");
       this.#time.later(this.#heldUp(delayMs), arrive);
-    } else if (fate < loss + duplication + reordering) {
+    } else if (faultDraw < loss + duplication + reordering) {
       this.#note(agent, "reordered");
       this.#time.later(this.#heldUp(delayMs), arrive);
       return;
@@ -93,14 +93,14 @@ export class Network {
   }
 
   /** A number from 0 to 1 that selects the frame's fault, if any, by the profile's probabilities. */
-  #fateOf(agent: number): number {
-    const left = this.#spoiled.get(agent);
+  #drawFault(agent: number): number {
+    const left = this.#framesUntilFault.get(agent);
     if (left === undefined) return this.#chance.next();
     if (left > 0) {
-      this.#spoiled.set(agent, left - 1);
+      this.#framesUntilFault.set(agent, left - 1);
       return 1;
     }
-    this.#spoiled.delete(agent);
+    this.#framesUntilFault.delete(agent);
     const { loss, duplication, reordering } = this.#profile;
     return this.#chance.next() * (loss + duplication + reordering);
   }

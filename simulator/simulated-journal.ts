@@ -62,7 +62,7 @@ export class SimulatedJournal implements RunningJournal {
   readonly #disk: JournalDisk;
   readonly #isAlive: () => boolean;
   readonly #options: SimulatedJournalOptions;
-  #found: RecoveredJournal;
+  #recovered: RecoveredJournal;
   readonly #mesh: NonNullable<RecoveredJournal["mesh"]>;
   readonly #rings: readonly Ring[];
   readonly #control: Int32Array;
@@ -85,7 +85,7 @@ export class SimulatedJournal implements RunningJournal {
     this.#isAlive = isAlive;
     const found = recoverJournal(disk);
     const { mesh, live, read, epoch } = found;
-    this.#found = found;
+    this.#recovered = found;
     this.cut = live.isEmpty ? undefined : cutOfJournal(found, predictor, time.currentMs);
     const [id, run] = [mesh?.id ?? number * RUNS, (mesh?.run ?? 0) + 1];
     this.#mesh = {
@@ -116,7 +116,7 @@ export class SimulatedJournal implements RunningJournal {
 
   /** Starts the writer. `inside` runs its notifications in main's event loop. */
   begin({ plan, view }: Dispatcher, inside: (act: () => void) => void): void {
-    const { read, live } = this.#found;
+    const { read, live } = this.#recovered;
     const { run, epoch } = this.#mesh;
     const { control } = plan.memory;
     this.#inside = inside;
@@ -182,8 +182,8 @@ export class SimulatedJournal implements RunningJournal {
   }
 
   takeUnfinished(): ReturnType<RunningJournal["takeUnfinished"]> {
-    const { live } = this.#found;
-    this.#found = { ...this.#found, live: new LiveEntries() };
+    const { live } = this.#recovered;
+    this.#recovered = { ...this.#recovered, live: new LiveEntries() };
     return live;
   }
 

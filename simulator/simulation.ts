@@ -39,7 +39,7 @@ import {
   noFaults,
   type ScriptedFault,
 } from "./faults.ts";
-import { Invariants, lookAtConflicts } from "./invariants.ts";
+import { checkConflicts, Invariants } from "./invariants.ts";
 import { type LivePicture, measuredOf } from "./live-picture.ts";
 import { Network } from "./network.ts";
 import { Oracle, type Violation } from "./oracle.ts";
@@ -106,9 +106,9 @@ export interface MeshInUse {
   /** Extends the time limit to at least `ms` from now. */
   readonly runFor: (ms: number) => void;
   /** Injects a fault now. */
-  readonly inflict: (fault: Fault) => void;
+  readonly inject: (fault: Fault) => void;
   /** Whether an agent is currently part of a timing attack. */
-  readonly misleads: (agent: number) => boolean;
+  readonly isInTimingAttack: (agent: number) => boolean;
 }
 
 /** Hooks that inject bugs into a simulated mesh. */
@@ -289,9 +289,9 @@ class Simulation {
     this.#watch();
     const beginMs = this.#time.currentMs;
     for (const { atMs, fault } of script)
-      this.#time.at(beginMs + atMs, () => this.#chaos.inflict(fault));
+      this.#time.at(beginMs + atMs, () => this.#chaos.inject(fault));
     this.#chaos.begin();
-    await this.#beUsed(beginMs + forMs);
+    await this.#runLoad(beginMs + forMs);
     const kpis = this.#mainServices.kpis();
     await this.#rest();
     const status = this.#mainServices.status();
@@ -310,7 +310,7 @@ class Simulation {
   }
 
   /** Runs the load until `untilMs`, or runs `use` if it is given. */
-  async #beUsed(untilMs: number): Promise<void> {
+  async #runLoad(untilMs: number): Promise<void> {
     const { use } = this.#options;
     if (use === undefined) {
       this.#workload.begin();
@@ -330,8 +330,8 @@ class Simulation {
       runFor: (ms) => {
         endMs = Math.max(endMs, time.currentMs + ms);
       },
-      inflict: (fault) => this.#chaos.inflict(fault),
-      misleads: (agent) => this.#agentFaults.conspires(agent),
+      inject: (fault) => this.#chaos.inject(fault),
+      isInTimingAttack: (agent) => this.#agentFaults.conspires(agent),
     }).then(
       () => {
         end = {};
@@ -340,8 +340,8 @@ class Simulation {
         end = { error };
       },
     );
-    const goesOn = (): boolean => end === undefined && time.currentMs < endMs;
-    while (goesOn() && this.#oracle.violation === undefined)
+    const shouldContinue = (): boolean => end === undefined && time.currentMs < endMs;
+    while (shouldContinue() && this.#oracle.violation === undefined)
       await this.#passUntil(endMs, () => end !== undefined);
     if (end !== undefined && "error" in end) throw end.error;
     if (end === undefined && this.#oracle.violation === undefined)
@@ -362,16 +362,16 @@ class Simulation {
         await turnOfEventLoop();
         loopMs = time.currentMs;
       }
-      const happened = time.happen();
+      const happened = time.runDueEvents();
       const step = threads.step();
       if (step !== "none" || happened > 0) {
         // As in `duty.ts`: awaiting handlers get a few microtask turns after work, and all of them before a sleep.
         if (step === "worked") for (let i = 0; i < SETTLE_TURNS; i++) await SETTLED;
         else await microtasksDone();
-        if (++steps % this.#countsEvery === 0) this.#invariants.lookAtCounts();
+        if (++steps % this.#countsEvery === 0) this.#invariants.checkCounts();
         continue;
       }
-      if (++rests % this.#countsEvery === 0) threads.lookForSleepers();
+      if (++rests % this.#countsEvery === 0) threads.checkMissedWakeups();
       if (isDone()) return;
       time.jumpTo(Math.min(untilMs, time.nextMs, threads.nextMs));
     }
@@ -384,7 +384,7 @@ class Simulation {
     let quietSinceMs = 0;
     const restedMs = this.#time.currentMs + REST_MS;
     const isAtRest = (): boolean => {
-      this.#invariants.lookAtCounts();
+      this.#invariants.checkCounts();
       const { waiting } = this.#mainServices.conflicts.conflicts.counts();
       const isDone = this.#workload.open === 0 && this.#invariants.inFlight === 0 && waiting === 0;
       // A dead worker's books can be read only once its successor has them.
@@ -403,13 +403,13 @@ class Simulation {
     if (this.#oracle.violation !== undefined) return;
     if (this.#workload.open > 0)
       this.#oracle.accuse("settles", `${this.#workload.open} requests never finish`);
-    this.#invariants.lookAtEnd();
-    lookAtConflicts(this.#mainServices.conflicts.conflicts.counts(), this.#disk, this.#oracle);
+    this.#invariants.checkNothingInFlight();
+    checkConflicts(this.#mainServices.conflicts.conflicts.counts(), this.#disk, this.#oracle);
     this.#audit();
   }
 
   #audit(): void {
-    const books = this.#stored.look();
+    const books = this.#stored.check();
     const { total } = this.#mainServices.deadLetterStore.summary();
     const all = Object.values(total).reduce((sum, count) => sum + count, 0);
     this.#accounts.audit(books, all - this.#trace.count("dead-letter"), this.#oracle);
@@ -434,7 +434,7 @@ class Simulation {
       this.#trace.note(this.#time.elapsedMs, Event.incident, delayMs, 0);
       // Check now, before a lost state shows up as messages out of order.
       const agent = indexOfAddress(this.#mainServices.dispatcher.view.topology, subject);
-      if (this.#countsEvery === 1 && this.#bookkeepers.includes(agent)) this.#stored.look();
+      if (this.#countsEvery === 1 && this.#bookkeepers.includes(agent)) this.#stored.check();
     });
   }
 
@@ -442,11 +442,11 @@ class Simulation {
     this.#time.later(TICK_MS, () => {
       this.#tick();
       this.#threads.inside(0, () => this.#mainServices.tick());
-      this.#invariants.lookAtTree(this.#time.currentMs);
-      this.#invariants.lookAtLog(this.#disk);
-      this.#transitions.look();
+      this.#invariants.checkSupervisionTree(this.#time.currentMs);
+      this.#invariants.checkConflictLog(this.#disk);
+      this.#transitions.check();
       // Reading every snapshot costs too much to do each second in a large mesh.
-      if (this.#countsEvery === 1) this.#stored.look();
+      if (this.#countsEvery === 1) this.#stored.check();
       this.#options.onProgress?.(this.#time.elapsedMs);
     });
   }

@@ -21,7 +21,7 @@ export class StoredStates {
   }
 
   /** Checks the committed snapshots against the previous check, and returns them by agent. */
-  look(): ReadonlyMap<number, Books> {
+  check(): ReadonlyMap<number, Books> {
     const stored = this.#read();
     for (const [agent, before] of this.#entries)
       if (!stored.has(agent))

@@ -234,7 +234,7 @@ export class Threads implements WorkerHost {
   }
 
   /** Call it when no thread can run. A sleeping thread that has work is then reported as a lost wake-up. */
-  lookForSleepers(): void {
+  checkMissedWakeups(): void {
     const nowMs = this.#ports.time.currentMs;
     for (const { index, dispatcher, booting, stalledUntilMs, dueMs } of this.#threads) {
       if (dispatcher === undefined || booting || stalledUntilMs > nowMs) continue;
@@ -286,11 +286,11 @@ export class Threads implements WorkerHost {
 
   kill(index: number, reason: string): void {
     this.#threads[index].blameless = true;
-    this.#condemn(index, reason);
+    this.#scheduleKill(index, reason);
   }
 
   replace(index: number, reason: string): void {
-    this.#condemn(index, reason);
+    this.#scheduleKill(index, reason);
   }
 
   /** Kills a worker whose successor starts only after `absentMs`. */
@@ -313,7 +313,7 @@ export class Threads implements WorkerHost {
   }
 
   /** Schedules a deliberate kill, so that it does not happen inside a cycle. */
-  #condemn(index: number, reason: string): void {
+  #scheduleKill(index: number, reason: string): void {
     const { dispatcher } = this.#threads[index];
     const { time } = this.#ports;
     time.at(time.currentMs, () => {
@@ -419,12 +419,12 @@ function silence(dispatcher: Dispatcher): void {
   const { cells, view } = dispatcher;
   const { topology } = view;
   const { from, to } = cells.range;
-  for (let agent = from; agent < to; agent++) hush(dispatcher, agent);
+  for (let agent = from; agent < to; agent++) silenceAgent(dispatcher, agent);
   for (let agent = topology.spawnBase; agent < topology.rows; agent++)
-    if (view.placement[agent] === view.thread) hush(dispatcher, agent);
+    if (view.placement[agent] === view.thread) silenceAgent(dispatcher, agent);
 }
 
-function hush(dispatcher: Dispatcher, agent: number): void {
+function silenceAgent(dispatcher: Dispatcher, agent: number): void {
   const cell = dispatcher.cells.cellOf(agent);
   if (cell !== undefined) cell.alive = false;
 }

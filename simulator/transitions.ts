@@ -69,7 +69,7 @@ export class Transitions {
   }
 
   /** Compares the mesh's reported state, and the state that its threads read, with its events. */
-  look(): void {
+  check(): void {
     const { guards, dispatcher } = this.#mainServices;
     this.#follow();
     const { mode } = guards.modes;
@@ -144,8 +144,8 @@ export class Transitions {
     }
     const lastedMs = nowMs - this.#modeSinceMs + TOLERANCE_MS;
     const share = this.#activeShare();
-    const said = `${from} → ${to} at ${(activeRate * 100).toFixed(1)} %`;
-    const accuse = (why: string): void => this.#oracle.accuse("modes", `${said}, ${why}`);
+    const description = `${from} → ${to} at ${(activeRate * 100).toFixed(1)} %`;
+    const accuse = (why: string): void => this.#oracle.accuse("modes", `${description}, ${why}`);
     const isWorse = rankOf(to) > rankOf(from);
     if (forced) accuse("which was not requested");
     if (from !== this.#mode) accuse(`where ${this.#mode} was the mode`);

@@ -81,18 +81,18 @@ export class VirtualTime implements Clock {
     return this.#agenda.schedule(Math.max(atMs, this.#nowMs), target, data);
   }
 
-  takeOff(id: TimerId): void {
+  unschedule(id: TimerId): void {
     this.#agenda.cancel(id);
   }
 
   /** Main's timers: schedules `act` after a delay and returns a function that cancels it. */
   readonly later: Scheduler = (delayMs, act) => {
     const id = this.at(this.#nowMs + delayMs, act);
-    return () => this.takeOff(id);
+    return () => this.unschedule(id);
   };
 
   /** Runs all events that are due, and returns their number. */
-  happen(): number {
+  runDueEvents(): number {
     return this.#agenda.advance(this.#nowMs);
   }
 }

@@ -69,7 +69,7 @@ export async function simulateWhatIf(options: WhatIfOptions): Promise<WhatIfOutc
     custodyBytes: custodyBytesFor(picture.rttMs.length),
     live: picture,
     use: async (mesh) => {
-      makeAlike(mesh, picture);
+      applyLiveState(mesh, picture);
       await mesh.pause(WARM_UP_MS);
       const beginMs = mesh.elapsedMs();
       lose(mesh, options.loss);
@@ -96,7 +96,10 @@ export async function simulateWhatIf(options: WhatIfOptions): Promise<WhatIfOutc
 }
 
 /** Applies the picture's absent agents, avoided routes, open breakers and mode to the simulated mesh. */
-function makeAlike({ mainServices }: MeshInUse, { away, avoided, open, mode }: LivePicture): void {
+function applyLiveState(
+  { mainServices }: MeshInUse,
+  { away, avoided, open, mode }: LivePicture,
+): void {
   const { route, guards } = mainServices;
   for (const target of away) route.avoid(target, { reason: "away" });
   for (const { target, ...options } of avoided) route.avoid(target, options);
@@ -110,10 +113,10 @@ function lose(mesh: MeshInUse, loss: Loss | undefined): void {
     case undefined:
       return;
     case "worker":
-      mesh.inflict({ kind: "kill-worker", thread: loss.thread, blameless: true });
+      mesh.inject({ kind: "kill-worker", thread: loss.thread, blameless: true });
       return;
     case "sector":
-      mesh.inflict({
+      mesh.inject({
         kind: "partition",
         share: 1,
         sector: loss.sector - 1,

@@ -43,7 +43,7 @@ const SLACK_MS = 5000;
 const OPERATION_MS = 5000;
 const WINDOW_MS = 500;
 /** Maximum hops of a forwarded message. */
-const HANDS = 3;
+const MAX_HOPS = 3;
 
 /** What a workload needs. */
 export interface WorkloadPorts {
@@ -87,11 +87,11 @@ export class Workload {
 
   begin(): void {
     const { load } = this.#ports;
-    this.#regularly(load.cascadeEveryMs, () => this.#cascade());
-    this.#regularly(load.scatterEveryMs, () => this.#scatter());
-    this.#regularly(load.askEveryMs, () => this.#ask());
-    this.#regularly(load.delegateEveryMs, () => this.#delegate());
-    this.#regularly(load.tellEveryMs, () => this.#tell());
+    this.#repeatEvery(load.cascadeEveryMs, () => this.#cascade());
+    this.#repeatEvery(load.scatterEveryMs, () => this.#scatter());
+    this.#repeatEvery(load.askEveryMs, () => this.#ask());
+    this.#repeatEvery(load.delegateEveryMs, () => this.#delegate());
+    this.#repeatEvery(load.tellEveryMs, () => this.#tell());
   }
 
   /** Stops making requests. */
@@ -99,7 +99,7 @@ export class Workload {
     this.#isOver = true;
   }
 
-  #regularly(everyMs: number, act: () => void): void {
+  #repeatEvery(everyMs: number, act: () => void): void {
     if (everyMs <= 0) return;
     const { time, chance, threads } = this.#ports;
     const again = (): void => {
@@ -207,13 +207,13 @@ export class Workload {
     const stalledMs = threads.stalledMsOf(0);
     this.#expect(what, withinMs, started, (result) => {
       trace.note(time.elapsedMs, Event.operation, result.ready, result.addressed);
-      this.#judgeTime(what, result.arrivalMs, latestT, threads.stalledMsOf(0) - stalledMs);
+      this.#checkTiming(what, result.arrivalMs, latestT, threads.stalledMsOf(0) - stalledMs);
       checkOperation(result, oracle, dispatcher.view.topology, operation.verb === "observe");
     });
   }
 
   /** Checks that T is no later than forecast, and that the operation ended within the window after T. */
-  #judgeTime(
+  #checkTiming(
     what: string,
     arrivalMs: number | undefined,
     latestT: number,
@@ -252,16 +252,16 @@ export class Workload {
     const to = chance.pick(bookkeepers);
     const priority = chance.pick([1, 1, 1, 2, 3] as const);
     const takesMs = chance.happens(0.1) ? 40 : undefined;
-    const pass = takesMs === undefined && chance.happens(0.3) ? this.#hands() : [];
+    const pass = takesMs === undefined && chance.happens(0.3) ? this.#pickHops() : [];
     const entry = accounts.next(to, priority, pass, takesMs);
     const options = { priority, ...(chance.happens(0.05) && { ttlMs: 30 }) };
     const receipt = mainServices.tell(to, entry, options);
     this.#noteReceipt(to, priority, receipt);
   }
 
-  #hands(): number[] {
+  #pickHops(): number[] {
     const { chance, bookkeepers } = this.#ports;
-    return Array.from({ length: 1 + chance.below(HANDS) }, () => chance.pick(bookkeepers));
+    return Array.from({ length: 1 + chance.below(MAX_HOPS) }, () => chance.pick(bookkeepers));
   }
 
   #noteReceipt(to: number, priority: number, receipt: Receipt): void {

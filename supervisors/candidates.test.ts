@@ -8,7 +8,7 @@ import {
 } from "../coordination/registry/registry.ts";
 import { createTopology } from "../coordination/topology/topology.ts";
 import { RoleTable, roleTableBytes, VACANT } from "../thread/role-table.ts";
-import { backupThread, fittestAdopter, fittestLead } from "./candidates.ts";
+import { backupThread, chooseAdopter, chooseLead } from "./candidates.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 3, agentsPerCluster: 3 });
 
@@ -28,42 +28,42 @@ describe("the fittest lead", () => {
   test("is the agent with the lowest impedance, the first on a tie", () => {
     const { registry } = mesh();
     registry.score.set([200, 100, 100], 3);
-    expect(fittestLead(registry, topology, 1)).toBe(1);
+    expect(chooseLead(registry, topology, 1)).toBe(1);
   });
 
   test("is preferably available, not degraded, and not the previous lead", () => {
     const { registry } = mesh();
     registry.score.set([1, 900, 950], 3);
     registry.flags[3] |= FLAG_DEGRADED;
-    expect(fittestLead(registry, topology, 1)).toBe(1);
-    expect(fittestLead(registry, topology, 1, 1)).toBe(2);
+    expect(chooseLead(registry, topology, 1)).toBe(1);
+    expect(chooseLead(registry, topology, 1, 1)).toBe(2);
     registry.state[5] = OFFLINE;
-    expect(fittestLead(registry, topology, 1, 1)).toBe(0);
+    expect(chooseLead(registry, topology, 1, 1)).toBe(0);
     registry.state[3] = STOPPED;
     registry.state[4] = QUARANTINED;
-    expect(fittestLead(registry, topology, 1)).toBe(2);
+    expect(chooseLead(registry, topology, 1)).toBe(2);
     registry.state[5] = STOPPED;
-    expect(fittestLead(registry, topology, 1)).toBe(VACANT);
+    expect(chooseLead(registry, topology, 1)).toBe(VACANT);
   });
 });
 
 describe("the fittest adopter", () => {
   test("is the sector's other cluster with the most active agents, the next one on a tie", () => {
     const { registry, roleTable } = mesh();
-    expect(fittestAdopter(registry, topology, roleTable, 4)).toBe(5);
+    expect(chooseAdopter(registry, topology, roleTable, 4)).toBe(5);
     registry.state[5 * 3] = STOPPED;
-    expect(fittestAdopter(registry, topology, roleTable, 4)).toBe(3);
+    expect(chooseAdopter(registry, topology, roleTable, 4)).toBe(3);
   });
 
   test("has a lead and an active agent, and is not itself adopted", () => {
     const { registry, roleTable } = mesh();
     roleTable.adopt(5, 3);
-    expect(fittestAdopter(registry, topology, roleTable, 4)).toBe(3);
+    expect(chooseAdopter(registry, topology, roleTable, 4)).toBe(3);
     roleTable.promoteLead(3, 1, VACANT);
-    expect(fittestAdopter(registry, topology, roleTable, 4)).toBe(-1);
+    expect(chooseAdopter(registry, topology, roleTable, 4)).toBe(-1);
     roleTable.adopt(5, -1);
     registry.state.fill(QUARANTINED, 15, 18);
-    expect(fittestAdopter(registry, topology, roleTable, 4)).toBe(-1);
+    expect(chooseAdopter(registry, topology, roleTable, 4)).toBe(-1);
   });
 });
 

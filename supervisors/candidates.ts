@@ -9,7 +9,7 @@ import { type RoleTable, VACANT } from "../thread/role-table.ts";
  * `not`, one that is neither slow nor spiking, the lowest impedance, and the lowest position. Returns VACANT if no
  * agent may lead.
  */
-export function fittestLead(
+export function chooseLead(
   registry: Registry,
   topology: Topology,
   cluster: number,
@@ -43,7 +43,7 @@ export function mayLead(state: number): boolean {
  * and are not themselves adopted. The one with the most active agents wins; a tie goes to the next cluster in order.
  * Returns −1 if there is none.
  */
-export function fittestAdopter(
+export function chooseAdopter(
   registry: Registry,
   topology: Topology,
   roleTable: RoleTable,

@@ -87,7 +87,7 @@ export class OperatorRestarts {
     }
     const reply = { restarted: waits.length, ...(journal !== undefined && { statesReset }) };
     this.#evict();
-    if (earlier === undefined) this.#bringHome(from, to);
+    if (earlier === undefined) this.#endAdoptions(from, to);
     else if (journal !== undefined)
       waits.push(new Promise((resolve, reject) => journal.onDisk(resolve, reject)));
     return waits.some(Boolean) ? Promise.all(waits).then(() => reply) : reply;
@@ -122,7 +122,7 @@ export class OperatorRestarts {
   }
 
   /** Ends the adoption of clusters that restart as a whole. */
-  #bringHome(from: number, to: number): void {
+  #endAdoptions(from: number, to: number): void {
     const { view } = this.#thread;
     const { agentsPerCluster, agents } = view.topology;
     const first = Math.ceil(from / agentsPerCluster);

@@ -99,8 +99,8 @@ export function restartGroup(strategy: RestartStrategy, child: number, count: nu
   }
 }
 
-function expect(field: string, value: unknown, isFine: boolean, expected: string): void {
-  if (isFine) return;
+function expect(field: string, value: unknown, isValid: boolean, expected: string): void {
+  if (isValid) return;
   const shown = typeof value === "string" ? JSON.stringify(value) : String(value);
   throw new RangeError(`supervision.${field}: expected ${expected}, got ${shown}`);
 }

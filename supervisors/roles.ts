@@ -5,7 +5,7 @@ import { addressOf, clusterAddress } from "../coordination/topology/address.ts";
 import { clusterOf, coordinatorOf, leadOf } from "../coordination/topology/topology.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { VACANT } from "../thread/role-table.ts";
-import { fittestAdopter, fittestLead, mayLead } from "./candidates.ts";
+import { chooseAdopter, chooseLead, mayLead } from "./candidates.ts";
 import type { SupervisionTree } from "./supervision-tree.ts";
 
 /**
@@ -81,7 +81,7 @@ export class Roles implements RoleHooks {
   elect(cluster: number): number {
     const { roleTable, registry, topology } = this.#thread.view;
     const { holder, term } = roleTable.lead(cluster);
-    const next = fittestLead(registry, topology, cluster, holder);
+    const next = chooseLead(registry, topology, cluster, holder);
     // Only this thread assigns the leads of its clusters, so the term cannot have changed.
     roleTable.promoteLead(cluster, term, next);
     return next;
@@ -157,7 +157,7 @@ export class Roles implements RoleHooks {
    */
   adopt(cluster: number, why: string): boolean {
     const { roleTable, registry, topology } = this.#thread.view;
-    const by = fittestAdopter(registry, topology, roleTable, cluster);
+    const by = chooseAdopter(registry, topology, roleTable, cluster);
     if (by < 0) return false;
     roleTable.adopt(cluster, by);
     // Clusters that this one had adopted move to the new adopter too.

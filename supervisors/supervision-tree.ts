@@ -97,7 +97,7 @@ export class SupervisionTree implements SupervisorHooks {
   }
 
   /** Reports an error outside any turn, which is no agent's failure; `skipped` more were not reported. */
-  stray(error: unknown, skipped: number): void {
+  reportStrayError(error: unknown, skipped: number): void {
     if (this.#unreported.length >= MAX_WAITING_STRAYS) return;
     const { view } = this.#thread;
     const exception = this.#describe(error);
@@ -147,14 +147,14 @@ export class SupervisionTree implements SupervisorHooks {
     if (cluster >= 0)
       this.#lead(cluster).quarantine(agent - cluster * view.topology.agentsPerCluster);
     this.#lifecycle.quarantine(agent, "failed");
-    this.found(agent, text, "quarantine", failure, true);
+    this.reportIncident(agent, text, "quarantine", failure, true);
   }
 
   /** Records an ask from this thread that the agent could have answered and did not. */
   silent(agent: number): void {
     const { registry } = this.#thread.view;
     if (this.#silences.note(agent, registry.handled[agent]) === "escalated")
-      this.found(
+      this.reportIncident(
         agent,
         "3 consecutive asks were not answered",
         "escalate",
@@ -164,7 +164,7 @@ export class SupervisionTree implements SupervisorHooks {
   }
 
   /** Queues an incident for main about a fault detected in an agent. */
-  found(
+  reportIncident(
     subject: number,
     text: string,
     decision: Incident["decision"],
@@ -238,7 +238,7 @@ export class SupervisionTree implements SupervisorHooks {
     const first = cluster * view.topology.agentsPerCluster;
     const lead = this.#lead(cluster);
     const decision = lead.decide(agent - first, exitOf(reason), nowMs);
-    if (reason !== "stopped") this.#tell(agent, text, decision, thrown);
+    if (reason !== "stopped") this.#reportDecision(agent, text, decision, thrown);
     if (decision.action === "escalate") this.#escalate(cluster, text, agent, reason);
     else
       this.#applyDecision(decision, first, agent, reason, () => this.#leads.get(cluster) === lead);
@@ -273,7 +273,7 @@ export class SupervisionTree implements SupervisorHooks {
     const decision = supervisor.decide(0, exitOf(reason), nowMs);
     const { parent } = cell;
     if (reason !== "stopped") {
-      this.#tell(child, text, decision, thrown);
+      this.#reportDecision(child, text, decision, thrown);
       if (parent >= 0) {
         const { action } = decision;
         this.#outbox.signal(child, parent, {
@@ -347,7 +347,7 @@ export class SupervisionTree implements SupervisorHooks {
     const firstCluster = sector * topology.clustersPerSector;
     const coordinator = this.#coordinator(sector);
     const decision = coordinator.decide(cluster - firstCluster, "failed", nowMs);
-    this.#tell(leadOf(topology, cluster), text, decision);
+    this.#reportDecision(leadOf(topology, cluster), text, decision);
     const clusters =
       decision.action === "restart"
         ? decision.children.map((child) => firstCluster + child)
@@ -394,8 +394,8 @@ export class SupervisionTree implements SupervisorHooks {
   #lead(cluster: number): Supervisor {
     const known = this.#leads.get(cluster);
     if (known !== undefined) return known;
-    const isGuest = this.#thread.view.roleTable.adopterOf(cluster) >= 0;
-    const lead = this.#getOrCreate(this.#leads, cluster, this.#agentSpecs, isGuest);
+    const isAdopted = this.#thread.view.roleTable.adopterOf(cluster) >= 0;
+    const lead = this.#getOrCreate(this.#leads, cluster, this.#agentSpecs, isAdopted);
     // On a replacement worker: a sibling's restart must not revive agents that the previous lead had ended.
     const { registry, topology } = this.#thread.view;
     for (let child = 0; child < topology.agentsPerCluster; child++) {
@@ -413,13 +413,13 @@ export class SupervisionTree implements SupervisorHooks {
     map: Map<number, Supervisor>,
     key: number,
     specs: readonly ChildSpec[],
-    ofGuests = false,
+    ofAdopted = false,
   ): Supervisor {
     const known = map.get(key);
     if (known !== undefined) return known;
     const { plan, ports } = this.#thread;
     // An adopted agent never escalates to its adopter.
-    const supervision: Supervision = ofGuests
+    const supervision: Supervision = ofAdopted
       ? { ...plan.supervision, whenExceeded: "quarantine" }
       : plan.supervision;
     const supervisor = new Supervisor(specs, supervision, ports.random);
@@ -428,7 +428,12 @@ export class SupervisionTree implements SupervisorHooks {
     return supervisor;
   }
 
-  #tell(subject: number, error: string, decision: RestartDecision, thrown?: Thrown): void {
+  #reportDecision(
+    subject: number,
+    error: string,
+    decision: RestartDecision,
+    thrown?: Thrown,
+  ): void {
     this.#report(subject, error, decision.action, decision.delayMs, thrown);
   }
 

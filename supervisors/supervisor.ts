@@ -36,7 +36,7 @@ const NOT_RUNNING = 0;
 const RUNNING = 1;
 const QUARANTINED = 2;
 
-const NOBODY: readonly number[] = Object.freeze([]);
+const NO_CHILDREN: readonly number[] = Object.freeze([]);
 
 const NOTHING_TO_DO: RestartDecision = Object.freeze({
   action: "stop",
@@ -140,7 +140,7 @@ export class Supervisor {
     if (this.#supervision.strategy === "one-for-one") {
       // Fast path for the common case, since a thousand agents may fail at once.
       this.#phases[child] = RUNNING;
-      return { action: "restart", children: [child], stopFirst: NOBODY, delayMs };
+      return { action: "restart", children: [child], stopFirst: NO_CHILDREN, delayMs };
     }
     const group = this.#group(child);
     const stopFirst = this.#running(group).reverse();

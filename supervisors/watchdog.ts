@@ -50,16 +50,16 @@ interface Seen {
 }
 
 /** Maximum polling interval, ms. Both the start of a hang and its deadline can be noticed this much late. */
-const LOOK_MS = 80;
+const POLL_MS = 80;
 /** The polling interval while no thread runs a turn, ms, and how long that must have lasted. */
-const IDLE_LOOK_MS = 500;
+const IDLE_POLL_MS = 500;
 const IDLE_AFTER_MS = 2_000;
 /** An idle thread is woken to prove that it is alive after this share of the limit without progress. */
 const RING_SHARE = 0.5;
 /** With an open inspector, a thread without progress is checked for a breakpoint this often, ms. */
 const DEBUG_EVERY_MS = 250;
 /** Multiplier of the limit for one `init` during startup, which runs once and may load a lot. */
-const START_PATIENCE = 5;
+const START_LIMIT_FACTOR = 5;
 
 /**
  * Polls each thread's control words. Reports a thread that has started no turn or cycle within the limit, or that hangs
@@ -92,7 +92,7 @@ export class Watchdog {
     this.#plan = plan;
     this.#clock = clock;
     this.#limitMs = limitMs;
-    this.#everyMs = Math.max(10, Math.min(LOOK_MS, limitMs / 4));
+    this.#everyMs = Math.max(10, Math.min(POLL_MS, limitMs / 4));
     this.#intervalMs = this.#everyMs;
     this.#activeMs = clock.nowMs();
     this.#onHang = onHang;
@@ -115,7 +115,7 @@ export class Watchdog {
   /** Chooses the time until the next {@link check}, ms. Call it at most once between two looks. */
   nextIntervalMs(): number {
     const isIdle = this.#clock.nowMs() - this.#activeMs >= IDLE_AFTER_MS;
-    const idleMs = Math.max(this.#everyMs, Math.min(IDLE_LOOK_MS, this.#limitMs / 4));
+    const idleMs = Math.max(this.#everyMs, Math.min(IDLE_POLL_MS, this.#limitMs / 4));
     this.#intervalMs = isIdle ? idleMs : this.#everyMs;
     this.#pauses.delayPulse(this.#intervalMs - this.#everyMs);
     return this.#intervalMs;
@@ -176,7 +176,7 @@ export class Watchdog {
     const movedMs = Math.min(seen.movedMs, Math.max(sinceMs, earliestMs));
     if (debug !== undefined && this.#mayBeDebugged(debug, control, seen, movedMs, nowMs)) return;
     const stillMs = nowMs - movedMs - seen.pausedMs;
-    const limitMs = this.#limitMs * (starting ? START_PATIENCE : 1);
+    const limitMs = this.#limitMs * (starting ? START_LIMIT_FACTOR : 1);
     if (stillMs < limitMs) {
       // An idle thread proves that it is alive by waking.
       const overdueMs = stillMs - limitMs * RING_SHARE;

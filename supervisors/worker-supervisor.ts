@@ -41,7 +41,7 @@ export class WorkerSupervisor implements PoolListener {
   /** By agent: the consecutive worker deaths that it caused, and the time of the last. One entry per agent at most. */
   readonly #kills = new Map<number, { readonly count: number; readonly atMs: number }>();
   /** By thread: the agent that its next worker starts without, and how many deaths it has caused. */
-  readonly #accused = new Map<number, { readonly agent: number; readonly count: number }>();
+  readonly #suspects = new Map<number, { readonly agent: number; readonly count: number }>();
   #startFailure: Error | undefined;
 
   constructor(ports: LossPorts) {
@@ -79,9 +79,9 @@ export class WorkerSupervisor implements PoolListener {
   #blame(thread: number): void {
     const { plan, view, ports } = this.#ports.thread;
     // The worker failed to start without that agent too, so that agent was not the cause.
-    const acquitted = this.#accused.get(thread);
-    if (acquitted !== undefined) view.registry.state[acquitted.agent] = OFFLINE;
-    this.#accused.delete(thread);
+    const formerSuspect = this.#suspects.get(thread);
+    if (formerSuspect !== undefined) view.registry.state[formerSuspect.agent] = OFFLINE;
+    this.#suspects.delete(thread);
     const agent = Atomics.load(controlOf(plan.memory.control, thread), CONTROL_CURRENT) - 1;
     if (agent < 0 || agent >= view.topology.agents) return;
     const atMs = ports.clock.nowMs();
@@ -93,14 +93,14 @@ export class WorkerSupervisor implements PoolListener {
     if (count <= Math.max(maxRestarts, plan.maxDeliveries)) return;
     this.#kills.delete(agent);
     view.registry.state[agent] = QUARANTINED;
-    this.#accused.set(thread, { agent, count });
+    this.#suspects.set(thread, { agent, count });
   }
 
   /** The worker is back without the agent that was blamed, which confirms the quarantine. */
   #confirmQuarantine(threadId: number): void {
-    const accused = this.#accused.get(threadId);
+    const accused = this.#suspects.get(threadId);
     if (accused === undefined) return;
-    this.#accused.delete(threadId);
+    this.#suspects.delete(threadId);
     const { thread, incidents } = this.#ports;
     const { agent, count } = accused;
     incidents.add({

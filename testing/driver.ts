@@ -111,7 +111,7 @@ export class Driver {
         await turnOfEventLoop();
         this.#yieldedMs = systemClock.nowMs();
       }
-      const hasHappened = time.happen() > 0;
+      const hasHappened = time.runDueEvents() > 0;
       if (!process().step() && !hasHappened) return;
       await microtasksDone();
       onStep();

@@ -173,7 +173,7 @@ export class TestRun {
   #onStep(): void {
     const process = this.#process;
     const { oracle, settings } = this.machine;
-    process.invariants.lookAtCounts();
+    process.invariants.checkCounts();
     if (oracle.violation !== undefined) {
       const { sentence, detail } = oracle.violation;
       const text = `a bug in mesh-30k (seed ${settings.seed}): expected that ${sentence}, but ${detail}`;

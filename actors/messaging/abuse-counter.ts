@@ -42,6 +42,6 @@ export class AbuseCounter {
     known.count++;
     if (known.count % REFUSALS_AN_ANOMALY !== 0) return;
     const text = `${known.count} refused within a minute, the last: ${why}`;
-    supervisor.found(sender, text, "watch", this.#failure, false);
+    supervisor.reportIncident(sender, text, "watch", this.#failure, false);
   }
 }

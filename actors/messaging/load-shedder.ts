@@ -1,5 +1,10 @@
 import type { Priority } from "../../api/actor/context.ts";
-import { CIRCUIT_MARKS, isSealed, isShut, RouteMark } from "../../coordination/routing/routes.ts";
+import {
+  CIRCUIT_MARKS,
+  isBlockedByBreaker,
+  isSealed,
+  RouteMark,
+} from "../../coordination/routing/routes.ts";
 import { FloodGate } from "../../coordination/safeguards/flood-gate.ts";
 import { UrgentShare } from "../../coordination/safeguards/urgent-share.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
@@ -99,7 +104,7 @@ export class LoadShedder {
     return (
       this.isRevoked(source) ||
       isSealed(routes, topology, source, target) ||
-      (priority < 3 && isShut(routes, topology, source, target))
+      (priority < 3 && isBlockedByBreaker(routes, topology, source, target))
     );
   }
 

@@ -27,7 +27,7 @@ import {
   EMPTY_CHAIN,
   extendChain,
 } from "../../coordination/conflicts/log-chain.ts";
-import { syncFolder } from "../../platform/atomic-write.ts";
+import { syncDirectory } from "../../platform/atomic-write.ts";
 import { systemClock } from "../../platform/clock.ts";
 import {
   cachedPrepare,
@@ -187,7 +187,7 @@ export class SqliteLog implements ConflictFile {
       else this.#head = this.#verifyHead(anchored);
       this.#anchor = new ChainAnchor(anchor, NAME, opened.signer);
       if (this.takenOver !== undefined) this.#anchor.write(this.#head);
-      syncFolder(dataDir);
+      syncDirectory(dataDir);
       // Done last, so that after an earlier crash the next process can still adopt the log.
       if (!opened.hasConflicts) sealForConflicts(dataDir, env);
     } catch (error) {

@@ -50,7 +50,7 @@ async function idleMesh() {
         observeProcessing(registry, agent, processingMs + (late?.agent === agent ? late.ms : 0));
         heartbeat(registry, agent, nowMs);
       }
-      lasting.look(registry.score);
+      lasting.sample(registry.score);
     }
   }
   const mesh = {

@@ -38,7 +38,7 @@ const MEMORY_MS = 900_000;
 /** An estimate from fewer exchanges than this is too rough to measure drift from. */
 const SETTLED = 4;
 /** An estimate is much rougher than another if its bounds are twice as far apart, and this much more, ms. */
-const ROUGHER_MS = 10;
+const NOISIER_MS = 10;
 
 // The fields of a row. Bounds are kept for the current and the previous block of exchanges, instead of for each one.
 const EXCHANGES = 0;
@@ -181,12 +181,12 @@ export class RemoteClocks {
     const widthMs = this.#high(at) - this.#low(at);
     const errorMs = RESOLUTION_MS + JITTER_SHARE * widthMs;
     // Congestion moves the estimate, not the clock. So drift is measured across it, unless it lasts.
-    const isRougher = widthMs > 2 * table[at + BASELINE_WIDTH] + ROUGHER_MS;
-    if (isRougher && elapsedMs < MEMORY_MS) return;
-    const wasRougher = table[at + BASELINE_WIDTH] > 2 * widthMs + ROUGHER_MS;
+    const isNoisier = widthMs > 2 * table[at + BASELINE_WIDTH] + NOISIER_MS;
+    if (isNoisier && elapsedMs < MEMORY_MS) return;
+    const wasNoisier = table[at + BASELINE_WIDTH] > 2 * widthMs + NOISIER_MS;
     this.#beginBaseline(at);
-    if (wasRougher) table[at + DRIFT] = table[at + DRIFTED_MS] = table[at + OBSERVED_MS] = 0;
-    if (isRougher || wasRougher) return;
+    if (wasNoisier) table[at + DRIFT] = table[at + DRIFTED_MS] = table[at + OBSERVED_MS] = 0;
+    if (isNoisier || wasNoisier) return;
     if (Math.abs(movedMs) > MAX_DRIFT * elapsedMs + errorMs) return;
     const kept = Math.min(1, MEMORY_MS / (table[at + OBSERVED_MS] + elapsedMs));
     const driftedMs = (table[at + DRIFTED_MS] + movedMs) * kept;

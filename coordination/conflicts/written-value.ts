@@ -71,7 +71,9 @@ export function readValue(text: string): unknown {
 function plain(value: unknown, isExact: boolean): unknown {
   switch (typeof value) {
     case "number":
-      return Number.isFinite(value) && !Object.is(value, -0) ? value : { [NUMBER]: spelled(value) };
+      return Number.isFinite(value) && !Object.is(value, -0)
+        ? value
+        : { [NUMBER]: formatNumber(value) };
     case "bigint":
       return { [BIGINT]: String(value) };
     case "undefined":
@@ -83,7 +85,7 @@ function plain(value: unknown, isExact: boolean): unknown {
   }
 }
 
-function spelled(value: number): string {
+function formatNumber(value: number): string {
   return Object.is(value, -0) ? "-0" : String(value);
 }
 

@@ -43,8 +43,8 @@ abstract class PlainPredictor implements Predictor {
     const row = agent * this.#stride;
     if (this.words[row + COUNT] > 0) return Math.max(0, this.lead(agent, row, q, load));
     const { priorLatencyMs, priorProcessingMs } = IMPEDANCE_CLASSES[this.classOf[agent]];
-    const believed = priorLatencyMs + priorProcessingMs;
-    return believed * (1 + normalQuantile(q) / 2);
+    const priorMs = priorLatencyMs + priorProcessingMs;
+    return priorMs * (1 + normalQuantile(q) / 2);
   }
 
   observe(agent: number, seen: Observation): void {

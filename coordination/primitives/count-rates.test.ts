@@ -3,7 +3,7 @@ import { CountRates } from "./count-rates.ts";
 
 const looks = (...all: readonly (readonly [count: number, atMs: number])[]): number[] => {
   const rates = new CountRates(1);
-  return all.map(([count, atMs]) => rates.look(Uint32Array.of(count), atMs)[0]);
+  return all.map(([count, atMs]) => rates.sample(Uint32Array.of(count), atMs)[0]);
 };
 
 test("a rate is the count between two readings, even when the counter wraps", () => {

@@ -10,7 +10,7 @@ const LONGEST_RATE_MS = 10_000;
 export class CountRates {
   readonly #counts: Uint32Array;
   readonly #perS: Float64Array;
-  #lookedMs = Number.NEGATIVE_INFINITY;
+  #sampledMs = Number.NEGATIVE_INFINITY;
 
   constructor(counts: number) {
     this.#counts = new Uint32Array(counts);
@@ -18,15 +18,15 @@ export class CountRates {
   }
 
   /** Each counter's increase per second; counters may wrap at 2³². NaN if the last read was over ten seconds ago. */
-  look(counts: Uint32Array, nowMs: number): Readonly<Float64Array> {
-    const sinceMs = nowMs - this.#lookedMs;
+  sample(counts: Uint32Array, nowMs: number): Readonly<Float64Array> {
+    const sinceMs = nowMs - this.#sampledMs;
     if (sinceMs < SHORTEST_RATE_MS) return this.#perS;
     for (let i = 0; i < counts.length; i++) {
       const grown = (counts[i] - this.#counts[i]) >>> 0;
       this.#perS[i] = sinceMs > LONGEST_RATE_MS ? Number.NaN : (grown * 1_000) / sinceMs;
     }
     this.#counts.set(counts);
-    this.#lookedMs = nowMs;
+    this.#sampledMs = nowMs;
     return this.#perS;
   }
 }

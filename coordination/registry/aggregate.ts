@@ -22,7 +22,7 @@ const GONE = OFFLINE;
 const LOCKED_UP = QUARANTINED;
 /** Width of the range of state codes that have a score. */
 const SCORED_STATES = QUARANTINED - ACTIVE;
-const NOBODY = VACANT_SLOT;
+const VACANT = VACANT_SLOT;
 const SLOW = FLAG_DEGRADED;
 const UNSTABLE = FLAG_UNSTABLE;
 const SPIKING = FLAG_SPIKING;
@@ -64,7 +64,7 @@ export function foldCluster(
     const state = reportedState(registry, row);
     // One unsigned comparison checks both ends of the range.
     if ((state - HAS_SCORE) >>> 0 > SCORED_STATES) {
-      if (state === NOBODY) vacant++;
+      if (state === VACANT) vacant++;
       continue;
     }
     if (isBeating(state)) {
@@ -122,7 +122,7 @@ export function foldSector(
   let active = 0;
   let sum = 0;
   let healthiest = from;
-  let sickest = from;
+  let leastHealthy = from;
   for (let cluster = from; cluster < to; cluster++) {
     if (clusters.lastUpdatedMs[cluster] === 0 || clusters.agentCount[cluster] === 0) continue;
     reported++;
@@ -131,7 +131,7 @@ export function foldSector(
     if (clusters.scoredCount[cluster] === 0) continue;
     const mean = clusters.meanImpedance[cluster];
     if (scored === 0 || mean < clusters.meanImpedance[healthiest]) healthiest = cluster;
-    if (scored === 0 || mean > clusters.meanImpedance[sickest]) sickest = cluster;
+    if (scored === 0 || mean > clusters.meanImpedance[leastHealthy]) leastHealthy = cluster;
     scored++;
     sum += mean;
   }
@@ -141,7 +141,7 @@ export function foldSector(
   sectors.scoredClusters[sector] = scored;
   sectors.meanImpedance[sector] = scored > 0 ? sum / scored : 0;
   sectors.healthiestCluster[sector] = healthiest;
-  sectors.sickestCluster[sector] = sickest;
+  sectors.sickestCluster[sector] = leastHealthy;
   sectors.lastUpdatedMs[sector] = nowMs;
 }
 

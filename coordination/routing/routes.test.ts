@@ -2,8 +2,8 @@ import { beforeEach, expect, test } from "vitest";
 import { createTopology } from "../topology/topology.ts";
 import {
   CIRCUIT_MARKS,
+  isBlockedByBreaker,
   isSealed,
-  isShut,
   RouteMark,
   RouteMarks,
   RouteTable,
@@ -162,7 +162,7 @@ test("every thread reads the mode", () => {
 test("a circuit isolates its agents, which can still reach each other", () => {
   const outside = topology.orchestrator;
   const shut = (target: number): boolean[] =>
-    [outside, 0, 3, 6].map((source) => isShut(elsewhere, topology, source, target));
+    [outside, 0, 3, 6].map((source) => isBlockedByBreaker(elsewhere, topology, source, target));
   expect(shut(1)).toEqual([false, false, false, false]);
   table.setCircuit({ level: "cluster", index: 0 }, "OPEN", 0, 10);
   expect(shut(1)).toEqual([true, false, true, true]);
@@ -182,7 +182,7 @@ test("children share the circuits of the agent they descend from, and count as i
   const { orchestrator } = topology;
   const shut = (target: number): boolean[] =>
     [orchestrator, 3, child, grandchild, 0, stranger].map((source) =>
-      isShut(elsewhere, topology, source, target),
+      isBlockedByBreaker(elsewhere, topology, source, target),
     );
   table.setCircuit({ level: "cluster", index: 1 }, "OPEN", 0, 10);
   for (const inside of [3, 4, child, grandchild])

@@ -69,7 +69,7 @@ function homesAt({ rows }: Topology): number {
  * Whether an open breaker blocks a message from `source` to `target`. A breaker blocks traffic from outside its
  * cluster, sector or mesh; traffic inside continues. A spawned child counts as being where its parent is.
  */
-export function isShut(
+export function isBlockedByBreaker(
   routes: RouteMarks,
   topology: Topology,
   source: number,
@@ -91,7 +91,7 @@ export function isShut(
 
 /**
  * Whether a message from `source` to `target` would enter or leave a compromised region. Main is not an agent, so only
- * {@link isShut} applies to its messages.
+ * {@link isBlockedByBreaker} applies to its messages.
  */
 export function isSealed(
   routes: RouteMarks,

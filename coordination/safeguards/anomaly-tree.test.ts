@@ -57,7 +57,7 @@ test("each finding is reported once, and again after an operator has lifted it",
   const cluster = (): string[] => [0, 1, 2].flatMap((agent) => said(tree.note(agent, true, 5)));
   expect(cluster()).toEqual(["agent 0", "agent 1", "agent 2", "cluster 0"]);
   expect(cluster()).toEqual([]);
-  tree.forgive({ level: "cluster", index: 0 });
+  tree.clearFindings({ level: "cluster", index: 0 });
   expect(cluster()).toEqual(["agent 0", "agent 1", "agent 2", "cluster 0"]);
 });
 

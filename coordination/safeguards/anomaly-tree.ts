@@ -61,7 +61,7 @@ export class AnomalyTree {
     const { agents, agentsPerCluster, clustersPerSector } = this.#topology;
     if (!(agent >= 0 && agent < agents)) return [];
     this.#forget(nowMs);
-    if (!isStrong && !this.#isWorn(agent, nowMs)) return [];
+    if (!isStrong && !this.#recordWeakAnomaly(agent, nowMs)) return [];
     const found: Escalation[] = [];
     if (this.#mark(this.#rogues, agent, nowMs)) found.push({ level: "agent", index: agent });
     const cluster = Math.floor(agent / agentsPerCluster);
@@ -78,7 +78,7 @@ export class AnomalyTree {
   }
 
   /** Clears the findings for an agent, cluster or sector after a person has reviewed them. */
-  forgive({ level, index }: Escalation): void {
+  clearFindings({ level, index }: Escalation): void {
     const { agentsPerCluster, agentsPerSector, clustersPerSector } = this.#topology;
     const size = { agent: 1, cluster: agentsPerCluster, sector: agentsPerSector }[level];
     for (let agent = index * size; agent < (index + 1) * size; agent++) {
@@ -97,7 +97,7 @@ export class AnomalyTree {
   }
 
   /** Records a weak anomaly and returns whether it reaches the threshold. */
-  #isWorn(agent: number, nowMs: number): boolean {
+  #recordWeakAnomaly(agent: number, nowMs: number): boolean {
     const { windowMs, weakToRogue } = this.#settings;
     const times = (this.#weak.get(agent) ?? []).filter((atMs) => nowMs - atMs <= windowMs);
     times.push(nowMs);

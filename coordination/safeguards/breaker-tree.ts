@@ -260,18 +260,18 @@ export class BreakerTree {
     if (from === "OPEN") this.#openSectors--;
     if (to !== "OPEN") return;
     this.#openSectors++;
-    this.#judge(nowMs);
+    this.#evaluateGlobalBreaker(nowMs);
   }
 
   /** Sets the number of sectors that are OPEN at other nodes. */
   setElsewhere(count: number, nowMs: number): void {
     const isMore = count > this.#remoteOpenSectors;
     this.#remoteOpenSectors = count;
-    if (isMore) this.#judge(nowMs);
+    if (isMore) this.#evaluateGlobalBreaker(nowMs);
   }
 
   /** Re-evaluates the global breaker after more sectors have opened. */
-  #judge(nowMs: number): void {
+  #evaluateGlobalBreaker(nowMs: number): void {
     if (this.#ports.isLeader?.() === false) return;
     const open = this.#openSectors + this.#remoteOpenSectors;
     const reason = `${open} sectors are open`;

@@ -20,7 +20,7 @@ function taken(count: number, priority: number, nowMs: number, fill: number): nu
 describe("flood gate", () => {
   test("without pressure everything is admitted, at any rate", () => {
     for (const priority of [0, 1, 2]) expect(taken(100_000, priority, 0, 0.24)).toBe(100_000);
-    expect(gate.isPressed).toBe(false);
+    expect(gate.isOverloaded).toBe(false);
   });
 
   test.each([
@@ -55,7 +55,7 @@ describe("flood gate", () => {
     taken(1_000, 1, 0, 0.3);
     expect(taken(10, 1, 0, 0.2)).toBe(0);
     expect(taken(10, 1, 0, 0.12)).toBe(10);
-    expect(gate.isPressed).toBe(false);
+    expect(gate.isOverloaded).toBe(false);
   });
 
   test("the usual rate is learned while there is no pressure, and not from a flood", () => {

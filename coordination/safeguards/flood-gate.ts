@@ -71,7 +71,7 @@ export class FloodGate {
     return this.#baseline;
   }
 
-  get isPressed(): boolean {
+  get isOverloaded(): boolean {
     return this.#isOverloaded;
   }
 

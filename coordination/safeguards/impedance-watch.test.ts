@@ -17,9 +17,9 @@ describe("an agent's self-reported timing", () => {
     const reports = new SelfReports(1);
     for (let i = 0; i < 10; i++) {
       reports.take(0, 100 + (i % 3), i * 1000);
-      reports.see(0, "operation", 120 + (i % 3), i * 1000);
+      reports.recordMeasurement(0, "operation", 120 + (i % 3), i * 1000);
     }
-    if (seenMs !== undefined) reports.see(0, "operation", seenMs, 9000);
+    if (seenMs !== undefined) reports.recordMeasurement(0, "operation", seenMs, 9000);
     return reports.take(0, ms, 9500) ?? Number.NaN;
   }
 
@@ -44,7 +44,8 @@ describe("an agent's self-reported timing", () => {
 
   test("is not needed once the mesh has measured the agent often and recently enough", () => {
     const reports = new SelfReports(1);
-    for (let i = 0; i < 8; i++) reports.see(0, i % 2 === 0 ? "operation" : "ask", 50, i);
+    for (let i = 0; i < 8; i++)
+      reports.recordMeasurement(0, i % 2 === 0 ? "operation" : "ask", 50, i);
     expect([reports.isMeasured(0, 100), reports.isMeasured(0, 200_000)]).toEqual([true, false]);
   });
 });
@@ -53,17 +54,17 @@ describe("agents that shift their self-reports together", () => {
   test("are detected and located within the ten-second window", () => {
     const watch = new ImpedanceWatch(topology.clusters);
     const counts = countsOf();
-    watch.look(counts, 0);
+    watch.check(counts, 0);
     for (let second = 1; second <= 60; second++) {
       for (let cluster = 0; cluster < 20; cluster++) counts.reports[cluster] += 3;
-      expect(watch.look(counts, second * 1000)).toBeUndefined();
+      expect(watch.check(counts, second * 1000)).toBeUndefined();
     }
     let foundMs = 0;
     for (let second = 61; foundMs === 0; second++) {
       for (let cluster = 0; cluster < 20; cluster++) counts.reports[cluster] += 3;
       // One of ten.
       for (let cluster = 0; cluster < 6; cluster++) counts.faster[cluster]++;
-      const found = watch.look(counts, second * 1000);
+      const found = watch.check(counts, second * 1000);
       if (found === undefined) continue;
       foundMs = second * 1000 - 60_000;
       expect(found).toMatchObject({ way: "faster", clusters: 6 });
@@ -80,7 +81,7 @@ describe("agents that shift their self-reports together", () => {
       for (let cluster = 0; cluster < 20; cluster++) counts.reports[cluster] += 3;
       for (let cluster = 0; second > 60 && cluster < moving; cluster++)
         counts.faster[cluster] += 6 / moving;
-      if (watch.look(counts, second * 1000) !== undefined) found++;
+      if (watch.check(counts, second * 1000) !== undefined) found++;
     }
     return found;
   }
@@ -97,7 +98,7 @@ describe("agents that shift their self-reports together", () => {
       for (let cluster = 0; cluster < 20; cluster++) counts.reports[cluster] += 6;
       counts.slower[3] += 6;
       if (second % 2 === 0) counts.faster[second % 20]++;
-      expect(watch.look(counts, second * 1000)).toBeUndefined();
+      expect(watch.check(counts, second * 1000)).toBeUndefined();
     }
   });
 
@@ -116,14 +117,14 @@ describe("agents that shift their self-reports together", () => {
         counts.reports.fill(0xffff_fff0);
         counts.faster.fill(0xffff_fff0);
         let nowMs = 0;
-        watch.look(counts, nowMs);
+        watch.check(counts, nowMs);
         const recent: { atMs: number; reports: number; faster: number }[] = [];
         for (const { afterMs, cluster, reports, faster } of steps) {
           nowMs += afterMs;
           counts.reports[cluster] += reports + faster;
           counts.faster[cluster] += faster;
           recent.push({ atMs: nowMs, reports: reports + faster, faster });
-          const found = watch.look(counts, nowMs);
+          const found = watch.check(counts, nowMs);
           if (found === undefined) continue;
           const within = recent.filter(({ atMs }) => nowMs - atMs <= 11_000);
           const sum = (of: "reports" | "faster"): number =>

@@ -80,7 +80,7 @@ export class ImpedanceWatch {
   }
 
   /** Reads the current counts and returns a coordinated shift, if there is one. */
-  look(counts: ReportCounts, nowMs: number): CoordinatedMove | undefined {
+  check(counts: ReportCounts, nowMs: number): CoordinatedMove | undefined {
     const slotMs = this.#settings.windowMs / SLOTS;
     if (Number.isNaN(this.#slotMs)) {
       this.#slotMs = nowMs;
@@ -89,13 +89,13 @@ export class ImpedanceWatch {
     }
     // After a long pause, expire each slot only once.
     const due = Math.min(SLOTS, Math.floor((nowMs - this.#slotMs) / slotMs));
-    for (let turned = 0; turned < due; turned++) this.#turn();
+    for (let advanced = 0; advanced < due; advanced++) this.#advanceSlot();
     if (due > 0) this.#slotMs = due === SLOTS ? nowMs : this.#slotMs + due * slotMs;
     this.#add(counts);
     const reports = sumOf(this.#window.reports);
     const isKnown = this.#learned >= this.#settings.learning;
     const found = isKnown
-      ? (this.#found("faster", reports) ?? this.#found("slower", reports))
+      ? (this.#coordinatedMove("faster", reports) ?? this.#coordinatedMove("slower", reports))
       : undefined;
     this.#isFound = found !== undefined;
     return found;
@@ -117,7 +117,7 @@ export class ImpedanceWatch {
     }
   }
 
-  #found(way: "faster" | "slower", reports: number): CoordinatedMove | undefined {
+  #coordinatedMove(way: "faster" | "slower", reports: number): CoordinatedMove | undefined {
     const { share, deviations, clusters: least, moves } = this.#settings;
     const column = this.#window[way];
     const moved = sumOf(column);
@@ -133,7 +133,7 @@ export class ImpedanceWatch {
     return { way, moved, reports, clusters };
   }
 
-  #turn(): void {
+  #advanceSlot(): void {
     this.#slot = (this.#slot + 1) % SLOTS;
     // Learn only from the slot that leaves the window, so that a starting attack does not raise the usual share.
     if (!this.#isFound) this.#learn(this.#slot);

@@ -1,5 +1,5 @@
 /** Samples per window: five minutes at one per second. */
-const WINDOW_LOOKS = 300;
+const WINDOW_SAMPLES = 300;
 
 /**
  * Each agent's lowest impedance score over the last five to ten minutes. This separates a consistently slow agent,
@@ -12,14 +12,14 @@ export class LastingScores {
   readonly #before: Float32Array;
   #samples = 0;
 
-  constructor(agents: number, windowLooks: number = WINDOW_LOOKS) {
-    this.#windowSamples = windowLooks;
+  constructor(agents: number, windowSamples: number = WINDOW_SAMPLES) {
+    this.#windowSamples = windowSamples;
     this.#now = new Float32Array(agents).fill(Infinity);
     this.#before = new Float32Array(agents);
   }
 
   /** Samples the current scores, indexed by agent. Call at regular intervals. */
-  look(scores: Float32Array): void {
+  sample(scores: Float32Array): void {
     if (this.#samples === this.#windowSamples) {
       this.#before.set(this.#now);
       this.#now.fill(Infinity);

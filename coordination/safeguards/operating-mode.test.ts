@@ -14,7 +14,7 @@ function specified(active: number): OperatingMode {
 
 /** The mode after the count has been steady for ten seconds. */
 function settled(watch: ModeWatch, active: number, fromMs: number): OperatingMode {
-  for (let ms = 0; ms <= 10_000; ms += 1_000) watch.look(active, TOTAL, fromMs + ms);
+  for (let ms = 0; ms <= 10_000; ms += 1_000) watch.update(active, TOTAL, fromMs + ms);
   return watch.mode;
 }
 
@@ -48,11 +48,11 @@ describe("operating mode", () => {
 
   test("a dip shorter than five seconds changes nothing, one of five does", () => {
     const watch = new ModeWatch();
-    watch.look(0, TOTAL, 0);
-    expect(watch.look(0, TOTAL, 4_999)).toBe(false);
-    expect(watch.look(TOTAL, TOTAL, 5_000)).toBe(false);
-    watch.look(0, TOTAL, 6_000);
-    expect(watch.look(0, TOTAL, 11_000)).toBe(true);
+    watch.update(0, TOTAL, 0);
+    expect(watch.update(0, TOTAL, 4_999)).toBe(false);
+    expect(watch.update(TOTAL, TOTAL, 5_000)).toBe(false);
+    watch.update(0, TOTAL, 6_000);
+    expect(watch.update(0, TOTAL, 11_000)).toBe(true);
     expect(watch.mode).toBe("EMERGENCY");
   });
 
@@ -73,7 +73,7 @@ describe("operating mode", () => {
           let nowMs = 0;
           for (const [offset, waitMs] of swings) {
             nowMs += waitMs;
-            if (watch.look(bound + offset, TOTAL, nowMs)) changes++;
+            if (watch.update(bound + offset, TOTAL, nowMs)) changes++;
           }
           expect(changes).toBeLessThanOrEqual(1);
         },

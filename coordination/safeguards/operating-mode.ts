@@ -170,7 +170,7 @@ export class ModeWatch {
    * breakers refuse traffic for most agents (`isMostlyIsolated`) the mode is not FULL. They make it no worse than
    * DEGRADED_LIGHT, because the worse modes would refuse work for the agents that are still reachable.
    */
-  look(active: number, total: number, nowMs: number, isMostlyIsolated = false): boolean {
+  update(active: number, total: number, nowMs: number, isMostlyIsolated = false): boolean {
     const least = isMostlyIsolated ? rankOf("DEGRADED_LIGHT") : 0;
     if (this.#rank < least) return this.#take(least);
     const { worseAfterMs, betterAfterMs, margin } = this.#hysteresis;

@@ -14,7 +14,7 @@ function pass(
     from.nowMs += 1000;
     from.sent += rate;
     from.refused += rate * refused;
-    const news = watch.look(from.sent, from.refused, from.nowMs);
+    const news = watch.check(from.sent, from.refused, from.nowMs);
     if (news !== undefined) told.push(news.state);
   }
   return told;
@@ -49,8 +49,8 @@ describe("a flood", () => {
 
   test("is not distorted by a stopped clock or by counters that reset", () => {
     const watch = new RateWatch();
-    expect(watch.look(0, 0, 1000)).toBeUndefined();
-    expect(watch.look(1e9, 1e9, 1000)).toBeUndefined();
-    expect(watch.look(0, 0, 2000)).toBeUndefined();
+    expect(watch.check(0, 0, 1000)).toBeUndefined();
+    expect(watch.check(1e9, 1e9, 1000)).toBeUndefined();
+    expect(watch.check(0, 0, 2000)).toBeUndefined();
   });
 });

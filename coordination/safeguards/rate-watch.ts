@@ -61,11 +61,11 @@ export class RateWatch {
    * Reads the current counters: all messages, and those that found no capacity. Returns undefined unless there is a
    * flood.
    */
-  look(count: number, refused: number, nowMs: number): RateAlert | undefined {
+  check(count: number, refused: number, nowMs: number): RateAlert | undefined {
     // Called about once a second, first after the mesh has run for one second with counters starting at 0.
     const seconds = Number.isNaN(this.#atMs) ? 1 : (nowMs - this.#atMs) / 1000;
     const before = this.#count;
-    const isPressed = refused > this.#refused;
+    const hasNewRefusals = refused > this.#refused;
     if (!(seconds <= 0)) {
       this.#count = count;
       this.#refused = refused;
@@ -88,7 +88,7 @@ export class RateWatch {
       }
       return { state: "goes-on", ...alert };
     }
-    if (peak > limit && isPressed) {
+    if (peak > limit && hasNewRefusals) {
       this.#quietSinceMs = nowMs;
       return { state: "begins", ...alert };
     }

@@ -60,16 +60,17 @@ export class SelfReports {
    */
   take(agent: number, ms: number, nowMs: number): Move | undefined {
     if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) return undefined;
-    const said = this.#reported;
-    const move = said.counts[agent] < KNOWN ? undefined : moveOf(said, agent, ms, FAR_FACTOR);
-    track(said, agent, ms, move !== undefined && move !== 0);
+    const reported = this.#reported;
+    const move =
+      reported.counts[agent] < KNOWN ? undefined : moveOf(reported, agent, ms, FAR_FACTOR);
+    track(reported, agent, ms, move !== undefined && move !== 0);
     if (move === 0 || move === undefined) return move;
     const isSeen = nowMs - this.#seenAtMs[agent] < MEASURED_MS && this.#seenMove[agent] === move;
     return isSeen ? 0 : move;
   }
 
   /** Records a time that the mesh measured with its own clock, ms: for an operation, or an ask's round trip. */
-  see(agent: number, of: "operation" | "ask", ms: number, nowMs: number): void {
+  recordMeasurement(agent: number, of: "operation" | "ask", ms: number, nowMs: number): void {
     if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) return;
     const seen = of === "operation" ? this.#measured : this.#asked;
     this.#seenMove[agent] = seen.counts[agent] < KNOWN ? 0 : wayOf(seen, agent, ms, SEEN_FACTOR);

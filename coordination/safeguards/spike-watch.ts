@@ -44,7 +44,7 @@ export class SpikeWatch {
   }
 
   /** Processes the agents that are spiking now. */
-  look(spiking: readonly number[], nowMs: number): SpikeReport {
+  check(spiking: readonly number[], nowMs: number): SpikeReport {
     const clusters = this.#affected(spiking);
     const before = this.#clusters;
     this.#clusters = clusters;
@@ -64,14 +64,14 @@ export class SpikeWatch {
   }
 
   #avoid(spiking: readonly number[], nowMs: number): readonly number[] {
-    const turned: number[] = [];
+    const newlyAvoided: number[] = [];
     for (const agent of spiking) {
       if (this.#avoided.has(agent) || nowMs < (this.#trials.get(agent) ?? 0)) continue;
       this.#trials.delete(agent);
       this.#avoided.set(agent, nowMs + SPIKE_TIMES.aroundMs);
-      turned.push(agent);
+      newlyAvoided.push(agent);
     }
-    return turned;
+    return newlyAvoided;
   }
 
   #readmit(spiking: ReadonlySet<number>, nowMs: number): readonly number[] {

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { classCounts, dealClasses } from "./class-mix.ts";
+import { assignClasses, classCounts } from "./class-mix.ts";
 
 const share = fc.integer({ min: 0, max: 10_000 });
 const sixShares = fc.tuple(share, share, share, share, share, share).map((values) => ({
@@ -41,14 +41,14 @@ describe("class mix", () => {
       fc.property(size, size, size, sixShares, (sectors, clusters, agents, shares) => {
         const counts = classCounts(sectors * clusters * agents, shares);
         const dealt = [0, 0, 0, 0, 0, 0];
-        for (const found of dealClasses(sectors, clusters, agents, counts)) dealt[found]++;
+        for (const found of assignClasses(sectors, clusters, agents, counts)) dealt[found]++;
         expect(dealt).toEqual(counts);
       }),
     );
   });
 
   test("at most five clusters hold more than one class, one for each change of class", () => {
-    const classOf = dealClasses(100, 10, 30, classCounts(30_000));
+    const classOf = assignClasses(100, 10, 30, classCounts(30_000));
     let mixed = 0;
     for (let cluster = 0; cluster < 1_000; cluster++) {
       const members = classOf.subarray(cluster * 30, cluster * 30 + 30);
@@ -58,7 +58,7 @@ describe("class mix", () => {
   });
 
   test("every sector of the full mesh has three or four clusters of the largest class", () => {
-    const classOf = dealClasses(100, 10, 30, classCounts(30_000));
+    const classOf = assignClasses(100, 10, 30, classCounts(30_000));
     for (let sector = 0; sector < 100; sector++) {
       const members = classOf.subarray(sector * 300, sector * 300 + 300);
       const edge = members.filter((found) => found === 0).length;

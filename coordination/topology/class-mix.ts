@@ -42,7 +42,7 @@ export function classCounts(total: number, shares?: ClassShares): number[] {
  * Class index of every agent in index order. Every sector gets its first cluster before any gets its
  * second, so two sectors never differ by more than one cluster of a class.
  */
-export function dealClasses(
+export function assignClasses(
   sectors: number,
   clustersPerSector: number,
   agentsPerCluster: number,
@@ -50,14 +50,14 @@ export function dealClasses(
 ): Uint8Array {
   const classOf = new Uint8Array(sectors * clustersPerSector * agentsPerCluster);
   const stride = goldenStride(sectors);
-  let dealt = 0;
+  let assigned = 0;
   let current = 0;
   let until = counts[0];
   for (let step = 0; step < sectors * clustersPerSector; step++) {
     const sector = (step * stride) % sectors;
     const from = (sector * clustersPerSector + Math.floor(step / sectors)) * agentsPerCluster;
-    for (let agent = 0; agent < agentsPerCluster; agent++, dealt++) {
-      while (dealt >= until) until += counts[++current];
+    for (let agent = 0; agent < agentsPerCluster; agent++, assigned++) {
+      while (assigned >= until) until += counts[++current];
       classOf[from + agent] = current;
     }
   }

@@ -57,10 +57,10 @@ export function spawnRangeOfShard(
 ): IndexRange {
   wholeNumber("shard", shard, 1, shards);
   const first = Math.min(topology.rows, topology.spawnBase + round * rowsPerRound(shards));
-  const dealt = Math.min(rowsPerRound(shards), topology.rows - first);
+  const assigned = Math.min(rowsPerRound(shards), topology.rows - first);
   return {
-    from: first + Math.ceil(((shard - 1) * dealt) / shards),
-    to: first + Math.ceil((shard * dealt) / shards),
+    from: first + Math.ceil(((shard - 1) * assigned) / shards),
+    to: first + Math.ceil((shard * assigned) / shards),
   };
 }
 

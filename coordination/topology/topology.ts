@@ -12,7 +12,7 @@
  * agents already have addresses and no address ever changes. The clusters of named agents come after those.
  */
 import { wholeNumber } from "../primitives/check.ts";
-import { type ClassShares, classCounts, dealClasses } from "./class-mix.ts";
+import { assignClasses, type ClassShares, classCounts } from "./class-mix.ts";
 import { IMPEDANCE_CLASSES } from "./impedance-class.ts";
 import { DEFAULT_SHAPE, MAX_AGENTS, MAX_SHAPE, type Shape, shapeFor } from "./shape.ts";
 
@@ -206,16 +206,16 @@ function classesOf(
   agentsPerCluster: number,
   shares: ClassShares | undefined,
 ): Uint8Array {
-  const deal = (clusters: number): Uint8Array =>
-    dealClasses(
+  const assign = (clusters: number): Uint8Array =>
+    assignClasses(
       sectors,
       clusters,
       agentsPerCluster,
       classCounts(sectors * clusters * agentsPerCluster, shares),
     );
-  const there = deal(starting);
+  const there = assign(starting);
   if (reserved + named === 0) return there;
-  const spare = deal(reserved);
+  const spare = assign(reserved);
   const [mine, more] = [starting * agentsPerCluster, reserved * agentsPerCluster];
   // Named agents run in the process, and keep class 0, the fastest.
   const classOf = new Uint8Array(there.length + spare.length + sectors * named * agentsPerCluster);

@@ -1,6 +1,6 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
-import { syncFolder } from "../../platform/atomic-write.ts";
+import { syncDirectory } from "../../platform/atomic-write.ts";
 import {
   cachedPrepare,
   openPrivateSqlite,
@@ -120,7 +120,7 @@ export class SqliteAgents {
     this.#sql(`PRAGMA journal_size_limit = ${WAL_BYTES}`).get();
     this.#db.exec(`PRAGMA synchronous = FULL; PRAGMA cache_size = -${CACHE_KIB}`);
     if (format === 0) transaction(this.#db, () => this.#db.exec(SCHEMA));
-    syncFolder(dirname(path));
+    syncDirectory(dirname(path));
     this.#convertIfMostlyFree();
   }
 

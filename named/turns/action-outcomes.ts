@@ -100,7 +100,8 @@ export class ActionOutcomes {
     const { streams, inspectState } = this.#parts;
     const { sectorCoordinator, supervisor } = this.#thread;
     const problem = inspectState?.(activation.name, kind.name, activation.state);
-    if (problem !== undefined) supervisor.found(activation.row, problem, "watch", undefined, false);
+    if (problem !== undefined)
+      supervisor.reportIncident(activation.row, problem, "watch", undefined, false);
     activation.isPrepared &&= sectorCoordinator.isAddressed(activation.row);
     if (!activation.isPrepared && !streams.usesState(activation)) activation.detachState(next);
   }

@@ -93,11 +93,11 @@ export class InboundMessages {
       }
       this.#take(node, block, word, offsetMs);
     }
-    if (!lanes.isEmpty) this.#leaveToWaiting(block);
+    if (!lanes.isEmpty) this.#releaseAfterWaiting(block);
   }
 
   /** Waiting messages still read from this block, so it returns to the pool only after the last of them. */
-  #leaveToWaiting(block: MessageBlock): void {
+  #releaseAfterWaiting(block: MessageBlock): void {
     this.#block = this.#spare.pop() ?? new MessageBlock();
     this.#ports.lanes.place(() => {
       if (this.#spare.length < SPARE_BLOCKS) this.#spare.push(block);

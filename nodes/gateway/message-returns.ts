@@ -27,7 +27,7 @@ import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
 /** Flags of a message whose completion must be reported. */
 export const PROMISED: number = FrameFlag.RECEIPT | FrameFlag.DURABLE;
 /** Flags that a message keeps when it returns to a local agent. */
-const BROUGHT = FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.REDELIVERED | PROMISED;
+const KEPT_FLAGS = FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.REDELIVERED | PROMISED;
 
 /** The result of a return: forwarded to its agent, already known, no room yet, or undecodable. */
 export type Returned = "home" | "known" | "full" | "unreadable";
@@ -75,7 +75,7 @@ export class MessageReturns {
       return "unreadable";
     }
     const type = custody.words[at + FRAME_TYPE];
-    header.flags |= frameFlags(type) & BROUGHT;
+    header.flags |= frameFlags(type) & KEPT_FLAGS;
     const sent = broughtSendsAt(custody, at);
     length = this.#frames.name(header, length, firstNameAt(custody, at), sent);
     if (!this.#frames.place(header, length)) return "full";

@@ -59,7 +59,7 @@ export class NodeEndpoint {
   /** Called when there is something to send to a node. */
   wanted: (node: string) => void = () => {};
   /** Like `wanted`, for messages that can wait briefly to be batched. */
-  owes: (node: string) => void = () => {};
+  onAcksPending: (node: string) => void = () => {};
   /** Whether the server's copy of the journal has all that is on disk. */
   isCopied: () => boolean = () => true;
   /** Whether named agents' answers to other nodes wait for {@link isCopied}. */
@@ -123,7 +123,7 @@ export class NodeEndpoint {
       rows,
       {
         wanted: (node) => this.wanted(node),
-        owes: (node) => this.owes(node),
+        onAcksPending: (node) => this.onAcksPending(node),
         isCopied: () => this.isCopied(),
         losses: () => (this.confirmsAnswers ? this.losses : undefined),
       },
@@ -144,13 +144,13 @@ export class NodeEndpoint {
     gathers.relay = this.operations;
   }
 
-  /** Number of outbound messages that other nodes have not finished. `owed` counts the unfinished inbound ones. */
+  /** Number of outbound messages that other nodes have not finished. */
   get held(): number {
     return this.gateway.held;
   }
 
-  get owed(): number {
-    return this.gateway.owed;
+  get unfinishedInbound(): number {
+    return this.gateway.unfinishedInbound;
   }
 
   /** Whether no message is in transit through this node. */
@@ -342,7 +342,7 @@ export class NodeEndpoint {
           this.gateway.done(node, message[1]);
           break;
         case NodeKind.BACK:
-          this.gateway.back(node, message[1]);
+          this.gateway.onReturned(node, message[1]);
           break;
         case NodeKind.DIVERGED:
           this.#divergences.compare(message[1], message[2]);

@@ -36,7 +36,7 @@ async function node(behavior: Partial<Behavior>, other?: string) {
     rows,
     {
       wanted: () => said.push("at once"),
-      owes: () => said.push("soon"),
+      onAcksPending: () => said.push("soon"),
     },
   );
   main.hooks.bind({ gateway });
@@ -84,12 +84,12 @@ test("an ask that expires before its turn leaves no acknowledgement pending fore
   main.outbox.ask(0, AGENT, "second", 1, 1, deadlineMs, undefined, -1);
   one.settle();
   two.receive("node.one 1", one.next("node.two 1"));
-  expect(two.gateway.owed).toBe(2);
+  expect(two.gateway.unfinishedInbound).toBe(2);
   two.clock.nowMs += 200;
   end();
   await turnOfEventLoop();
   two.settle();
-  expect(two.gateway.owed).toBe(0);
+  expect(two.gateway.unfinishedInbound).toBe(0);
 });
 
 test("an urgent message keeps its priority when the in-flight limit for a remote agent is reached", async () => {

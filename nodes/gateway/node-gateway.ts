@@ -89,7 +89,7 @@ export interface GatewayPorts {
   /** Called when there is something to send to a node. */
   readonly wanted: (node: string) => void;
   /** Called when there are completions to send to a node, which are less urgent. */
-  readonly owes: (node: string) => void;
+  readonly onAcksPending: (node: string) => void;
   /** Whether the server's copy of the journal has all that is on disk. */
   readonly isCopied: () => boolean;
   /** How often this node has lost a sector; undefined if answers need not wait for `isCopied`. */
@@ -157,7 +157,7 @@ export class NodeGateway implements Gateway {
     // While sectors are leaving, send completions at once. A sender that hears of the move first would resend finished
     // messages to the next holder.
     this.#pendingAcks = new PendingAcks((node) =>
-      (rows.areLeaving ? ports.wanted : ports.owes)(node),
+      (rows.areLeaving ? ports.wanted : ports.onAcksPending)(node),
     );
     this.#lanes = new LaneQueue(thread);
     this.departures = new OutboundOverflow(thread, rows);
@@ -184,7 +184,7 @@ export class NodeGateway implements Gateway {
       journal && new AwaitingJournal(thread, journal, ports.isCopied, (id) => this.#written(id));
     const { durable } = this;
     this.#returns = new MessageReturns(thread, hooks, payloadReader, outbox, durable);
-    const back = (node: string, id: number): void => this.send(node, [NodeKind.BACK, [id]]);
+    const sendBack = (node: string, id: number): void => this.send(node, [NodeKind.BACK, [id]]);
     this.inbound = new InboundMessages({
       thread,
       hooks,
@@ -195,7 +195,7 @@ export class NodeGateway implements Gateway {
       durable,
       owed: this.#pendingAcks,
       whenCopied: (then) => this.#unwritten?.whenCopied(then),
-      back,
+      back: sendBack,
     });
   }
 
@@ -205,7 +205,7 @@ export class NodeGateway implements Gateway {
   }
 
   /** Number of inbound messages that are not finished here. */
-  get owed(): number {
+  get unfinishedInbound(): number {
     return this.#pendingAcks.size;
   }
 
@@ -289,9 +289,9 @@ export class NodeGateway implements Gateway {
     const at = slot + SLOT_FRAME;
     const releaseFlags = FrameFlag.DURABLE | FrameFlag.VOLATILE;
     if ((frameFlags(words[at + FRAME_TYPE]) & releaseFlags) !== 0) return false;
-    const owed = this.#pendingAcks.giveUp(doubles[(at >>> 1) + FRAME_OPERATION_F64]);
-    if (owed === undefined) return false;
-    this.send(owed.node, [NodeKind.BACK, [owed.id]]);
+    const unfinishedInbound = this.#pendingAcks.giveUp(doubles[(at >>> 1) + FRAME_OPERATION_F64]);
+    if (unfinishedInbound === undefined) return false;
+    this.send(unfinishedInbound.node, [NodeKind.BACK, [unfinishedInbound.id]]);
     this.#end(0, slot);
     return true;
   }
@@ -302,7 +302,7 @@ export class NodeGateway implements Gateway {
     if (this.#map.isHere(held.sector)) {
       held.node = undefined;
       const { id } = held;
-      this.#lanes.place(() => this.#bringHome(id));
+      this.#lanes.place(() => this.#deliverLocally(id));
       return;
     }
     const { node } = this.#map.hostOf(held.sector);
@@ -368,7 +368,7 @@ export class NodeGateway implements Gateway {
   }
 
   /** Delivers a held message whose agent is now local. Returns false if the lane is full. */
-  #bringHome(id: number): boolean {
+  #deliverLocally(id: number): boolean {
     const held = this.#held.get(id);
     if (held === undefined || held.isUnwritten) return true;
     const { slot } = held;
@@ -523,7 +523,7 @@ export class NodeGateway implements Gateway {
   }
 
   /** Handles BACK from another node. The messages are rerouted after a delay, when their sectors may be located. */
-  back(node: string, ids: readonly number[]): void {
+  onReturned(node: string, ids: readonly number[]): void {
     const { wheel, nowMs } = this.#thread;
     const again = ids.filter((id) => this.#held.get(id)?.node === node);
     for (const id of again) (this.#held.get(id) as Held).isSentCall = false;

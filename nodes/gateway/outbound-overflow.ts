@@ -85,17 +85,17 @@ export class OutboundOverflow implements DepartureQueue {
       this.#bytes -= length + ENTRY_BYTES;
       // Main now holds the message, and has counted it.
       if (isCounted) this.#rows.count(target, length, -1);
-      if (this.#bytes === 0) this.#weigh();
+      if (this.#bytes === 0) this.#updateBackpressure();
       return true;
     });
-    this.#weigh();
+    this.#updateBackpressure();
     return true;
   }
 
   /** A message was added. `held` is the new total. */
   begun(held: number): void {
     this.#held = held;
-    if (held >= MAX_HELD) this.#weigh();
+    if (held >= MAX_HELD) this.#updateBackpressure();
   }
 
   /** A message has finished. `held` is the new total. */
@@ -103,11 +103,11 @@ export class OutboundOverflow implements DepartureQueue {
     this.#held = held;
     this.#hasEnded = true;
     this.#isStuck = false;
-    if (this.#maxHeld > 0) this.#weigh();
+    if (this.#maxHeld > 0) this.#updateBackpressure();
   }
 
   /** Updates the backpressure state. */
-  #weigh(): void {
+  #updateBackpressure(): void {
     const held = this.#held;
     if (held >= MAX_HELD || this.#bytes > 0) this.#maxHeld = Math.max(this.#maxHeld, held, 1);
     else if (held <= this.#maxHeld * ROOM_AGAIN) this.#maxHeld = 0;
@@ -126,6 +126,6 @@ export class OutboundOverflow implements DepartureQueue {
   #poll(): void {
     this.#isPolling = false;
     this.#isStuck = !this.#hasEnded;
-    this.#weigh();
+    this.#updateBackpressure();
   }
 }

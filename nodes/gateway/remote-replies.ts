@@ -50,7 +50,7 @@ export class RemoteReplies {
   constructor(
     { thread, payloadReader, outbox, replyRouter, asks }: RemoteRepliesParts,
     map: SectorMap,
-    owed: PendingAcks,
+    pendingAcks: PendingAcks,
     send: (node: string, message: NodeMessage, agent: number) => void,
   ) {
     this.#thread = thread;
@@ -59,7 +59,7 @@ export class RemoteReplies {
     this.#replyRouter = replyRouter;
     this.#asks = asks;
     this.#map = map;
-    this.#pendingAcks = owed;
+    this.#pendingAcks = pendingAcks;
     this.#send = send;
   }
 
@@ -103,8 +103,8 @@ export class RemoteReplies {
     const { words, doubles } = ring;
     const number = doubles[(word >>> 1) + FRAME_OPERATION_F64];
     if (number < GATEWAY_IDS) return this.#forwardToLeaving(ring, word);
-    const owed = this.#pendingAcks.answered(number);
-    if (owed !== undefined) {
+    const pendingAcks = this.#pendingAcks.answered(number);
+    if (pendingAcks !== undefined) {
       const type = words[word + FRAME_TYPE];
       let length: number;
       let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
@@ -118,8 +118,8 @@ export class RemoteReplies {
       }
       const value = this.#wire.bytes.slice(0, length);
       this.#send(
-        owed.node,
-        [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value],
+        pendingAcks.node,
+        [NodeKind.ANSWER, pendingAcks.id, frameTrinary(type), flags, value],
         words[word + FRAME_SOURCE],
       );
     }

@@ -36,7 +36,7 @@ async function takeOver(
     },
     map,
     rows,
-    { wanted() {}, owes() {} },
+    { wanted() {}, onAcksPending() {} },
   );
   const config: string[] = [];
   const ask = async (_lead: number, { verb }: Request): Promise<unknown> => {
@@ -88,7 +88,7 @@ test("messages queued for an individually frozen agent do not block the rest of 
     },
     map,
     rows,
-    { wanted() {}, owes() {} },
+    { wanted() {}, onAcksPending() {} },
   );
   const requests = { ask: async () => ({}) } as unknown as ControlSender;
   let looks = 0;

@@ -9,16 +9,16 @@ export async function discoverNodes(
   clock: Clock,
   wait: (ms: number) => Promise<void>,
 ): Promise<void> {
-  const namesake = (): { readonly beat: number } | undefined =>
+  const nodeWithSameName = (): { readonly beat: number } | undefined =>
     leases.nodes.find(({ name }) => name === leases.name);
-  const before = namesake();
+  const before = nodeWithSameName();
   if (before === undefined && !leases.hasForeign) return;
   const leaseMs = leases.longestMs;
   const endMs = clock.nowMs() + leaseMs * 0.5;
   while (clock.nowMs() < endMs) {
     await wait(leaseMs / 16);
     refuseUntrusted(leases);
-    const now = namesake();
+    const now = nodeWithSameName();
     if (now === undefined || now.beat === before?.beat) continue;
     throw new MeshError(
       "MESH_NODE_NAME",

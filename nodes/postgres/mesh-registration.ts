@@ -92,7 +92,7 @@ class Registration {
       );
       [row] = await this.#query(SQL.mesh);
     }
-    if (row.id !== this.#id) await this.#checkNewcomer(row, hasBucket);
+    if (row.id !== this.#id) await this.#checkJoiningNode(row, hasBucket);
     else if (row.owner !== owner) await this.#query(SQL.setOwner, owner);
     if (this.#id === undefined) files?.replace(ID_FILE, Buffer.from(row.id as string));
     if (wanted !== undefined && wanted !== row.shared_store) await this.#move(wanted);
@@ -127,7 +127,7 @@ class Registration {
       throw this.#refusal("whose leases are not on this NATS server");
   }
 
-  async #checkNewcomer(row: PgRow, hasBucket: boolean): Promise<void> {
+  async #checkJoiningNode(row: PgRow, hasBucket: boolean): Promise<void> {
     const { owner, wanted, files } = this.#node;
     if (this.#id !== undefined) throw this.#refusal("which is not the mesh of this data directory");
     if (row.owner !== owner) throw this.#refusal("with another join secret, keys or trust level");
@@ -135,16 +135,16 @@ class Registration {
       if (hasBucket || wanted !== undefined || files?.list().includes(SECTORS_FILE)) return;
       throw this.#refusal("whose leases are not on this NATS server");
     }
-    if (Number(row.revision) === 0 || (await this.#hearsWrites("postgres"))) return;
+    if (Number(row.revision) === 0 || (await this.#seesLeaseRenewals("postgres"))) return;
     const [later] = await this.#query(SQL.mesh);
-    if (later.revision !== row.revision && !(await this.#hearsWrites("postgres")))
+    if (later.revision !== row.revision && !(await this.#seesLeaseRenewals("postgres")))
       throw this.#refusal("whose running nodes are not on this NATS server");
   }
 
   /** The new store begins empty, and the nodes fill it from their data directories. */
   async #move(to: SharedStoreKind): Promise<void> {
     const { nats, mesh, files } = this.#node;
-    const isRunning = await this.#hearsWrites(to === "postgres" ? "jetstream" : "postgres");
+    const isRunning = await this.#seesLeaseRenewals(to === "postgres" ? "jetstream" : "postgres");
     const hasOldLeases = to === "jetstream" && (await nats.hasBucket());
     if ((await this.#query(SQL.mesh))[0].shared_store === to) return;
     let fix: string | undefined;
@@ -166,7 +166,7 @@ class Registration {
   }
 
   /** Whether nodes on this NATS server renew their leases in that store. */
-  #hearsWrites(store: SharedStoreKind): Promise<boolean> {
+  #seesLeaseRenewals(store: SharedStoreKind): Promise<boolean> {
     const { nats, mesh } = this.#node;
     return nats.hasTraffic(
       store === "postgres" ? `mesh30k.${mesh}.${WRITTEN}` : `$KV.${mesh}.>`,

@@ -23,7 +23,7 @@ const TOGETHER_MS = 10;
  * its data while no node was running.
  */
 export class DiskSectors {
-  readonly #folder: JournalFolder;
+  readonly #directory: JournalFolder;
   readonly #size: TopologySize;
   readonly #later: Scheduler;
   readonly #codec = PayloadCodec.forwarding();
@@ -32,7 +32,7 @@ export class DiskSectors {
 
   /** Ignores a file written by a mesh of another size. Throws if the file cannot be read. */
   constructor(folder: JournalFolder, size: TopologySize, later: Scheduler) {
-    this.#folder = folder;
+    this.#directory = folder;
     this.#size = size;
     this.#later = later;
     this.#sectors = new Map(this.#read());
@@ -67,7 +67,7 @@ export class DiskSectors {
         this.#saving = undefined;
         try {
           const length = this.#codec.encode([this.#size, this.all]);
-          this.#folder.replace(SECTORS_FILE, this.#codec.bytes.subarray(0, length));
+          this.#directory.replace(SECTORS_FILE, this.#codec.bytes.subarray(0, length));
           resolve();
         } catch (error) {
           reject(error);
@@ -78,8 +78,8 @@ export class DiskSectors {
   }
 
   #read(): readonly (readonly [number, DiskSector])[] {
-    if (!this.#folder.list().includes(SECTORS_FILE)) return [];
-    const bytes = this.#folder.read(SECTORS_FILE);
+    if (!this.#directory.list().includes(SECTORS_FILE)) return [];
+    const bytes = this.#directory.read(SECTORS_FILE);
     const [size, sectors] = this.#codec.decodeBytes(bytes) as [
       TopologySize,
       [number, DiskSector][],

@@ -80,7 +80,7 @@ export class JournalReplicator {
   #isSealed = false;
   /** A new log has started, but the sector records do not name it yet. */
   #isNew = false;
-  #isDoubted = false;
+  #needsRecheck = false;
   #hasLostData = false;
   #isUnverified = false;
   #isAtWork = false;
@@ -163,7 +163,7 @@ export class JournalReplicator {
 
   /** The server has lost writes, possibly of this log or its seal. Rechecks and recopies even an idle journal. */
   recheck(): void {
-    this.#isDoubted = true;
+    this.#needsRecheck = true;
     this.#hasLostData = true;
     void this.replicate();
   }
@@ -196,8 +196,8 @@ export class JournalReplicator {
       tail.copied(false);
       return false;
     }
-    if (this.#isDoubted) this.#at = undefined;
-    this.#isDoubted = false;
+    if (this.#needsRecheck) this.#at = undefined;
+    this.#needsRecheck = false;
     if (this.#isSealed || (this.#at === undefined && !(await this.#resume())))
       await this.#openNextLog();
     if (this.#isClosed || !this.#ports.mayCopy()) return false;

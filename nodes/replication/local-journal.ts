@@ -55,7 +55,7 @@ export class LocalJournal {
   /** False until this run may have acknowledged a write. Until then the whole journal is from an earlier run. */
   #hasPromised = false;
   /** Sectors that this node held when it last stopped while cut off from the others. */
-  #hadAlone: readonly number[];
+  #heldWhileIsolated: readonly number[];
   /** The subset of those that other nodes had continued by the time this node returned. */
   #continuedElsewhere: readonly number[] = [];
   /** Sectors on its disk that other nodes had continued with at its start, until its log is known to be intact. */
@@ -72,7 +72,7 @@ export class LocalJournal {
     this.#ports = ports;
     const { endpoint, tail, later, log } = ports;
     this.disk = new DiskSectors(tail.files, topologySize(endpoint.topology), later);
-    this.#hadAlone = tail.wasAlone ? this.#onDisk : [];
+    this.#heldWhileIsolated = tail.wasAlone ? this.#onDisk : [];
     this.#startedAt = tail.end;
     tail.retain(true);
     this.splitBrain = new SplitBrainRepair(ports);
@@ -188,8 +188,8 @@ export class LocalJournal {
   }
 
   /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
-  lost(sector: number, chunks: readonly StateChunk[]): void {
-    this.splitBrain.lost(sector, chunks);
+  onSectorLost(sector: number, chunks: readonly StateChunk[]): void {
+    this.splitBrain.onSectorLost(sector, chunks);
     this.#fenced.lost([sector]);
   }
 
@@ -208,7 +208,7 @@ export class LocalJournal {
     // Record that only this disk has the sector's writes.
     if (!this.copy.isCaughtUp) tail.copied(false);
     this.#hasPromised = true;
-    this.#hadAlone = [];
+    this.#heldWhileIsolated = [];
     this.#continuedElsewhere = [];
   }
 
@@ -239,7 +239,7 @@ export class LocalJournal {
       !mayHavePromised &&
       !isGone &&
       new OrphanedJournal(tail.filesUpTo(this.#startedAt)).nextBatch > orphan.nextBatch + 1;
-    if (isCutShort) this.#hadAlone = this.#onDisk;
+    if (isCutShort) this.#heldWhileIsolated = this.#onDisk;
     if (mayHavePromised || isCutShort) {
       const inboundIsResent = tail.copiedUpTo !== undefined && !isBefore(at, tail.copiedUpTo);
       this.#lastFence = [{ before: orphan, inboundIsResent, inherited }, at];
@@ -258,8 +258,8 @@ export class LocalJournal {
   #onVanished(at: JournalPlace | undefined): void {
     const { tail } = this.#ports;
     if (at === undefined && !tail.wasAlone) this.#discardUnconfirmed();
-    if (at === undefined) this.#hadAlone = this.#continuedElsewhere;
-    if (at === undefined && this.#hadAlone.length === 0) return;
+    if (at === undefined) this.#heldWhileIsolated = this.#continuedElsewhere;
+    if (at === undefined && this.#heldWhileIsolated.length === 0) return;
     // If in doubt, redeliver the whole journal. The sectors know which messages they have finished.
     this.#partWithoutSeal(at ?? tail.copiedUpTo ?? tail.begin);
   }
@@ -293,12 +293,12 @@ export class LocalJournal {
     tail.retain(true);
     if (tail.begin.segment > at.segment + 1)
       log.error({}, "the journal was compacted while disconnected: lost sectors may miss messages");
-    const sectors = [...new Set([...this.#hadAlone, ...this.#onDisk])];
+    const sectors = [...new Set([...this.#heldWhileIsolated, ...this.#onDisk])];
     this.splitBrain.begin(fence.before, { at, posts: sectors }, fence.inboundIsResent);
-    this.splitBrain.queueSectors(this.#hadAlone);
-    this.#fenced.lost(this.#hadAlone);
+    this.splitBrain.queueSectors(this.#heldWhileIsolated);
+    this.#fenced.lost(this.#heldWhileIsolated);
     this.#fenced.begin(fence);
-    this.#hadAlone = [];
+    this.#heldWhileIsolated = [];
     this.#continuedElsewhere = [];
   }
 

@@ -38,7 +38,7 @@ interface OrphanedJournalsPorts {
   readonly clock: Clock;
   readonly later: Scheduler;
   /** Whether the log's open messages still need a successor node. */
-  readonly isOwed: (log: string) => boolean;
+  readonly needsSuccessor: (log: string) => boolean;
 }
 
 /** Reads the replicated journals of lost nodes. */
@@ -111,7 +111,7 @@ export class OrphanedJournals {
 
   #forgetLater(log: string, seal: LogRecord): void {
     this.#later(LEFT_MS, () => {
-      if (this.#ports.isOwed(log)) this.#forgetLater(log, seal);
+      if (this.#ports.needsSuccessor(log)) this.#forgetLater(log, seal);
       else this.#forget(log, seal).catch(() => {});
     });
   }
@@ -125,8 +125,8 @@ export class OrphanedJournals {
     const parts: JournalPart[] = [];
     let aheadMs = 0;
     let lastNumber: number | undefined;
-    const foreseen = await this.#prefetched.get(log);
-    for (const entry of await this.#entries(log, foreseen?.entries ?? [])) {
+    const prefetched = await this.#prefetched.get(log);
+    for (const entry of await this.#entries(log, prefetched?.entries ?? [])) {
       const record = this.#decodeRecord(entry);
       const sinceMs = record.madeMs - entry.writtenMs;
       if (record.kind === "seal") {
@@ -134,8 +134,8 @@ export class OrphanedJournals {
         const last = parts.at(-1);
         const at = last === undefined ? record.at : behind(last);
         this.#forgetLater(log, { ...record, at });
-        const isForeseen = lastNumber === foreseen?.entries.at(-1)?.number;
-        const orphan = (isForeseen && foreseen?.orphan) || new OrphanedJournal(filesOf(parts));
+        const isPrefetched = lastNumber === prefetched?.entries.at(-1)?.number;
+        const orphan = (isPrefetched && prefetched?.orphan) || new OrphanedJournal(filesOf(parts));
         if (last === undefined) return { orphan, offsetMs: 0, at, isGone: true };
         return { orphan, offsetMs: aheadMs - sinceMs, at, isGone: false };
       }

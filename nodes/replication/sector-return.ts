@@ -39,12 +39,12 @@ export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlyS
   for (const [sector, { epoch, left }] of disk.all) {
     if (!(await isLost(sector, epoch, ports))) continue;
     orphan ??= new OrphanedJournal(ports.tail.files);
-    const goods = left ?? handoffOf(orphan, topology, sector);
+    const contents = left ?? handoffOf(orphan, topology, sector);
     log.warn(
       { sector: sector + 1 },
       "the server lost a sector's states: restoring them from this node's disk",
     );
-    await initialize(sector, epoch, goods, ports);
+    await initialize(sector, epoch, contents, ports);
   }
   return new Set(sectors.filter((sector) => !leases.isKnown(sector)));
 }
@@ -70,11 +70,11 @@ function isOlder(sector: number, epoch: number, leases: SectorLeases): boolean {
 async function initialize(
   sector: number,
   epoch: number,
-  goods: Handoff,
+  contents: Handoff,
   { handoff, leases, clock, wait, write }: SectorReturnPorts,
 ): Promise<void> {
-  const hasAny = !isEmpty(goods);
-  if (hasAny) await handoff.leave(sector, epoch, goods);
+  const hasAny = !isEmpty(contents);
+  if (hasAny) await handoff.leave(sector, epoch, contents);
   const endMs = clock.nowMs() + TIMEOUT_MS;
   while (isOlder(sector, epoch, leases) && clock.nowMs() < endMs) {
     const record = leases.initialize(sector, hasAny ? epoch : undefined);

@@ -81,15 +81,15 @@ export class SectorStates {
   /** Logs whose operations this node has already loaded. */
   readonly #inherited = new Set<string>();
   /** Until this time, other nodes may still join with missing states. */
-  #patientMs = 0;
+  #awaitPeersUntilMs = 0;
   #isClosed = false;
 
   constructor(ports: SectorStatesPorts) {
     this.#ports = ports;
     const { bus, tail, config } = ports;
-    const isOwed = (log: string): boolean => config.current.journals?.[log] !== undefined;
+    const needsSuccessor = (log: string): boolean => config.current.journals?.[log] !== undefined;
     this.#handoff = new HandoffState(bus, PayloadCodec.forwarding());
-    this.#orphans = new OrphanedJournals({ ...ports, isOwed });
+    this.#orphans = new OrphanedJournals({ ...ports, needsSuccessor });
     this.journal =
       tail &&
       new LocalJournal({
@@ -110,9 +110,9 @@ export class SectorStates {
   }
 
   /** Restores from this node's disk what the server has lost. Call before claiming any sector. */
-  async giveBack(): Promise<void> {
+  async restoreFromDisk(): Promise<void> {
     const { endpoint, tail, leases, cut, clock, patienceMs } = this.#ports;
-    this.#patientMs = clock.nowMs() + patienceMs;
+    this.#awaitPeersUntilMs = clock.nowMs() + patienceMs;
     if (this.#disk === undefined || tail === undefined || cut !== undefined) return;
     this.journal?.onRestart();
     this.#unknown = await returnSectors({
@@ -154,7 +154,7 @@ export class SectorStates {
   async fetch(sector: number, holds: () => boolean): Promise<Found> {
     const { leases, clock, log } = this.#ports;
     // The nodes that have the states may still be starting.
-    let endMs = Math.max(clock.nowMs() + TIMEOUT_MS, this.#patientMs);
+    let endMs = Math.max(clock.nowMs() + TIMEOUT_MS, this.#awaitPeersUntilMs);
     while (holds() && !this.#isClosed) {
       const states = leases.statesOf(sector);
       try {
@@ -292,7 +292,7 @@ export class SectorStates {
   /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
   reconcile(sector: number, chunks: readonly StateChunk[]): void {
     this.outdated.delete(sector);
-    this.journal?.lost(sector, chunks);
+    this.journal?.onSectorLost(sector, chunks);
   }
 
   /**
@@ -340,7 +340,7 @@ export class SectorStates {
     if (
       leases.holds(sector) ||
       this.outdated.has(sector) ||
-      this.journal?.splitBrain.owes(sector) === true
+      this.journal?.splitBrain.needsRepair(sector) === true
     )
       return;
     const { epoch } = this.#left.get(sector) ?? this.#disk?.get(sector) ?? {};

@@ -83,7 +83,7 @@ export class SplitBrainRepair {
   }
 
   /** Whether a sector was lost and is not repaired yet. */
-  owes(sector: number): boolean {
+  needsRepair(sector: number): boolean {
     return this.sectors.includes(sector);
   }
 
@@ -114,11 +114,12 @@ export class SplitBrainRepair {
     const { endpoint, tail } = this.#ports;
     if (sectors.length === 0) return;
     const orphan = new OrphanedJournal(tail.files);
-    for (const sector of sectors) this.lost(sector, statesOf(orphan, endpoint.topology, sector));
+    for (const sector of sectors)
+      this.onSectorLost(sector, statesOf(orphan, endpoint.topology, sector));
   }
 
   /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
-  lost(sector: number, chunks: readonly StateChunk[]): void {
+  onSectorLost(sector: number, chunks: readonly StateChunk[]): void {
     this.#everLost.add(sector);
     if (!this.#lost.some(([other]) => other === sector))
       this.#lost.push([sector, chunks, this.#ports.clock.nowMs()]);
@@ -136,21 +137,21 @@ export class SplitBrainRepair {
     }
     this.#underRepair = [];
     later(TOGETHER_MS, async () => {
-      const lost = this.#lost.splice(0);
-      this.#underRepair = lost;
+      const onSectorLost = this.#lost.splice(0);
+      this.#underRepair = onSectorLost;
       try {
-        await this.#repair(lost);
+        await this.#repair(onSectorLost);
       } catch (error) {
         log.error({ error: String(error) }, "split-brain repair failed and will be retried");
         this.#againMs = clock.nowMs() + RETRY_MS;
-        this.#lost.push(...lost);
+        this.#lost.push(...onSectorLost);
       }
       this.#underRepair = undefined;
-      for (const [sector] of lost) onRepaired(sector);
+      for (const [sector] of onSectorLost) onRepaired(sector);
     });
   }
 
-  async #repair(lost: readonly LostSector[]): Promise<void> {
+  async #repair(onSectorLost: readonly LostSector[]): Promise<void> {
     const { endpoint, tail, log } = this.#ports;
     const orphan = this.#before;
     if (orphan === undefined) return;
@@ -161,7 +162,7 @@ export class SplitBrainRepair {
       (message) => !isSentAgain(message, isLost, this.#inboundIsResent),
     );
     const { agentsPerSector } = endpoint.topology;
-    const repairs = lost.map(async ([sector, chunks, lostMs]) => {
+    const repairs = onSectorLost.map(async ([sector, chunks, lostMs]) => {
       const from = sector * agentsPerSector;
       const to = from + agentsPerSector;
       const before = new Map(orphan.statesOf(from, to));

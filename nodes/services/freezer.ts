@@ -224,13 +224,15 @@ export class DistributedFreezer implements MeshFreezer {
       // Ignore silent nodes: one with a reason to stay frozen would have requested its own freeze.
       ({ code }) => code === "MESH_NODE_SILENT",
     );
-    let goes = false;
+    let shouldResume = false;
     const config = await this.#ports.nodes.joined.updateConfig((now) => {
       // Another caller may have frozen the mesh in the meantime.
-      goes = mayResume && Boolean(now.passing) && now.frozen === frozen;
-      return now.frozen === frozen ? { frozen: goes ? null : frozen, passing: null } : undefined;
+      shouldResume = mayResume && Boolean(now.passing) && now.frozen === frozen;
+      return now.frozen === frozen
+        ? { frozen: shouldResume ? null : frozen, passing: null }
+        : undefined;
     });
-    if (goes) return (await this.#resumeAll(config)).stoodMs;
+    if (shouldResume) return (await this.#resumeAll(config)).stoodMs;
     if (config.frozen === frozen) return 0;
     throw new MeshError(
       "MESH_NOT_PRESERVED",

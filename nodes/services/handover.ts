@@ -71,10 +71,10 @@ export class DistributedHandover implements SectorListener {
     const isolated = this.#mergeEntries(config.isolated, threats.isolated());
     const paused = this.#mergeEntries(config.paused, freezer.parts.paused());
     const { seats: published = [] } = config;
-    const seats = this.#mergeEntries(published, this.#populations(published));
+    const occupiedSlots = this.#mergeEntries(published, this.#populations(published));
     const isCurrent =
-      isolated === config.isolated && paused === config.paused && seats === published;
-    return isCurrent ? undefined : { isolated, paused, seats };
+      isolated === config.isolated && paused === config.paused && occupiedSlots === published;
+    return isCurrent ? undefined : { isolated, paused, seats: occupiedSlots };
   }
 
   /** The populations of local sectors that differ from the initial one, or are already in the configuration. */

@@ -70,7 +70,7 @@ export class DistributedScale implements Scale {
     const local = this.#local;
     const planned = await local.admit({ ...options, dryRun: true });
     if (options.dryRun === true) return planned;
-    const agents = local.outsiders(options.within);
+    const agents = local.outsidePool(options.within);
     return grown(planned, await this.#share("scale.admit", agents, options));
   }
 
@@ -78,7 +78,9 @@ export class DistributedScale implements Scale {
     const local = this.#local;
     const planned = await local.remove(count, { ...options, dryRun: true });
     if (options.dryRun === true) return planned;
-    const agents = local.leavers(count, options.within).flatMap((cluster) => cluster.agents);
+    const agents = local
+      .selectForRemoval(count, options.within)
+      .flatMap((cluster) => cluster.agents);
     const done = await this.#share("scale.remove", agents, options);
     const removed = sum(done.parts, (part) => part.removed);
     return {

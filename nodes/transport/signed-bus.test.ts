@@ -4,8 +4,8 @@ import { assert, beforeEach, describe, test } from "vitest";
 import { NodeTrust } from "../../trust/authority/node-trust.ts";
 import { RevokedRows } from "../../trust/authority/revoked-rows.ts";
 import {
+  ephemeralConductor,
   type PassingRoot,
-  passingConductor,
   passingRoot,
   SessionIssuer,
 } from "../../trust/authority/session-issuer.ts";
@@ -97,7 +97,7 @@ class Node {
   constructor(of: PassingRoot = root, aheadMs = 0) {
     this.nowMs += aheadMs;
     const memory = new TrustMemory(new SharedArrayBuffer(TrustMemory.bytes(1, 1)), 1, 1);
-    const conductor = passingConductor(this.nowMs, of);
+    const conductor = ephemeralConductor(this.nowMs, of);
     this.sessionIssuer = new SessionIssuer(memory, conductor);
     const [certificate] = conductor.chain;
     const plan = { level: "all", meshId: of.meshId, root: certificate } as const;
@@ -271,7 +271,7 @@ describe("node records", () => {
     const a = await new Node().watch();
     await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 0 });
     a.nowMs += 20 * DAY_MS;
-    a.sessionIssuer.succeed(passingConductor(a.nowMs, root));
+    a.sessionIssuer.succeed(ephemeralConductor(a.nowMs, root));
     await a.bus.write({ key: "node.a", value: leaseId(1), revision: 0 });
     assert.deepEqual(a.foreign, ["sector.1"]);
     await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 1 });

@@ -241,15 +241,15 @@ export class SignedBus implements NodeBus {
     if (known !== undefined) return nowMs < known.notAfterMs ? known : "expired";
     // A legitimate node sends often enough to get through among any number of forgers.
     if (this.#budget.state(nowMs) !== "open") return "throttled";
-    const believed = this.#ports.trust.believe(certificates, lasting, nowMs);
-    if (typeof believed === "string") {
+    const peerIdentity = this.#ports.trust.verifyChain(certificates, lasting, nowMs);
+    if (typeof peerIdentity === "string") {
       this.#budget.failed(nowMs);
-      return believed;
+      return peerIdentity;
     }
     // Evict expired keys. Their certificates are rejected from now on.
     for (const [other, { notAfterMs }] of this.#verified)
       if (nowMs >= notAfterMs) this.#verified.delete(other);
-    const verified = { ...believed, windows: new Map() };
+    const verified = { ...peerIdentity, windows: new Map() };
     this.#verified.set(name, verified);
     return verified;
   }

@@ -72,7 +72,8 @@ export class SelfReportedTiming {
   /** Records the mesh's own measurement of an idle agent: the time from sending to READY, ms. */
   seen(agent: number, of: "operation" | "ask", delayMs: number): void {
     const place = agent - this.#firstAgent;
-    if (this.#isOurs(place)) this.#reports.see(place, of, delayMs, this.#thread.nowMs);
+    if (this.#isOurs(place))
+      this.#reports.recordMeasurement(place, of, delayMs, this.#thread.nowMs);
   }
 
   /** Records that an operation left the agent out, so that its probes count again. */

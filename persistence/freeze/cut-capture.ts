@@ -99,8 +99,8 @@ export function takeCut(
   const snapshots: CutSnapshot[] = [];
   const messages: CutMessage[] = [];
   const operations: CutOperation[] = [];
-  const belongings: ActorResource[] = [];
-  const into = { snapshots, messages, operations, belongings };
+  const resources: ActorResource[] = [];
+  const into = { snapshots, messages, operations, belongings: resources };
   for (let thread = 1; thread < plan.threads; thread++)
     readThread(plan, view, thread, takenMs, into);
   // What follows was sent but not accepted, for lack of custody. The mesh that starts from the cut has space for it.
@@ -125,7 +125,7 @@ export function takeCut(
     snapshots: snapshots.sort((a, b) => a.agent - b.agent),
     messages,
     ...(deadLetters.length > 0 && { deadLetters }),
-    belongings,
+    belongings: resources,
     operations,
     gathers,
     registry: readRegistry(view.registry, view.topology.spawnBase + spawnCapacity),

@@ -297,8 +297,8 @@ function encodeMessage(message: CutMessage, section: Buffer, at: number): number
  * A belonging: kind, owner, counterpart and module (u32 each); time left and period (f64); data length (u32); and the
  * data, which is a timer's message or the name of a child's behavior.
  */
-function encodeResources(belongings: Cut["belongings"]): Buffer {
-  const rows = belongings.map(rowOf);
+function encodeResources(resources: Cut["belongings"]): Buffer {
+  const rows = resources.map(rowOf);
   const section = Buffer.alloc(
     rows.reduce((sum, { bytes }) => sum + RESOURCE_BYTES + bytes.length, 0),
   );
@@ -506,7 +506,7 @@ function decodeMessage(section: Buffer, at: number, length: number): CutMessage 
 }
 
 function decodeResources(section: Buffer): Cut["belongings"] {
-  const belongings: ActorResource[] = [];
+  const resources: ActorResource[] = [];
   for (let at = 0; at < section.length; ) {
     needs("belongings", section, at, RESOURCE_BYTES);
     const length = section.readUInt32LE(at + 32);
@@ -522,10 +522,10 @@ function decodeResources(section: Buffer): Cut["belongings"] {
     };
     const resource = resourceOf(row);
     if (resource === undefined) throw new CutError("belongings", `unknown kind ${row.kind}`);
-    belongings.push(resource);
+    resources.push(resource);
     at += RESOURCE_BYTES + length;
   }
-  return belongings;
+  return resources;
 }
 
 function needs(part: SectionName, section: Buffer, at: number, bytes: number): void {

@@ -43,9 +43,9 @@ async function beginningOf(path: string): Promise<Uint8Array> {
  */
 export async function writeCut(path: string, cut: Cut): Promise<number> {
   await assertReplaceable(path);
-  const folder = dirname(path);
-  await makeFolder(folder);
-  await sweep(folder);
+  const directory = dirname(path);
+  await makeFolder(directory);
+  await sweep(directory);
   const part = `${path}.${process.pid}.part`;
   // Owner only, because agent states are private.
   const file = await open(part, "w", 0o600);
@@ -65,7 +65,7 @@ export async function writeCut(path: string, cut: Cut): Promise<number> {
     throw error;
   }
   // The rename is durable only once the directory is synced.
-  const parent = await open(folder, "r");
+  const parent = await open(directory, "r");
   try {
     await parent.sync();
   } finally {
@@ -97,11 +97,11 @@ export async function readCut(path: string): Promise<Cut> {
 }
 
 /** Removes temporary files left by dead processes. */
-async function sweep(folder: string): Promise<void> {
-  for (const name of await readdir(folder)) {
+async function sweep(directory: string): Promise<void> {
+  for (const name of await readdir(directory)) {
     const pid = PART.exec(name)?.[1];
     if (pid !== undefined && !isAlive(Number(pid)))
-      await unlink(join(folder, name)).catch(() => {});
+      await unlink(join(directory, name)).catch(() => {});
   }
 }
 

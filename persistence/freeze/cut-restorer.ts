@@ -154,10 +154,10 @@ function always(): boolean {
 }
 
 function checkTopology(plan: MeshPlan, cut: Cut): void {
-  const mine = createTopology(plan.topology);
-  const its = createTopology(cut.topology);
+  const current = createTopology(plan.topology);
+  const stored = createTopology(cut.topology);
   for (const field of ["sectors", "clustersPerSector", "agentsPerCluster", "growth"] as const) {
-    const [got, wanted] = [topologySize(mine)[field], topologySize(its)[field]];
+    const [got, wanted] = [topologySize(current)[field], topologySize(stored)[field]];
     if (got !== wanted)
       throw new InvalidOptionError(
         `topology.${field}`,
@@ -165,14 +165,14 @@ function checkTopology(plan: MeshPlan, cut: Cut): void {
         `${wanted}, as in the cut that this mesh is to start from`,
       );
   }
-  const needed = spawnRowsNeeded(cut, its.spawnBase);
-  if (mine.spawnCapacity < needed)
+  const needed = spawnRowsNeeded(cut, stored.spawnBase);
+  if (current.spawnCapacity < needed)
     throw new InvalidOptionError(
       "topology.spawnCapacity",
-      mine.spawnCapacity,
+      current.spawnCapacity,
       `at least ${needed}, for the children of the stored mesh`,
     );
-  if (!isDeepStrictEqual(mine.classOf, its.classOf))
+  if (!isDeepStrictEqual(current.classOf, stored.classOf))
     throw new InvalidOptionError(
       "topology.classes",
       plan.topology.classes,

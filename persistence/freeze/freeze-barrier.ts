@@ -119,15 +119,15 @@ export class FreezeBarrier implements FreezeGate {
 
   #resume(): void {
     const { view, wheel, releases, nowMs } = this.#thread;
-    const stoodMs = view.controlDoubles[CONTROL_STOOD_F64];
+    const pausedMs = view.controlDoubles[CONTROL_STOOD_F64];
     this.#number = 0;
     this.#resourceSnapshots.releaseCopies();
-    this.#shiftMessages(stoodMs);
-    this.#shiftTurns(stoodMs);
+    this.#shiftMessages(pausedMs);
+    this.#shiftTurns(pausedMs);
     wheel.resume(nowMs, true);
     // T is a wall-clock time, so releases are not postponed.
     releases.resume(nowMs, false);
-    this.#outbox.releaseHeld(stoodMs);
+    this.#outbox.releaseHeld(pausedMs);
     Atomics.store(view.control, CONTROL_QUIET, 0);
     Atomics.store(view.control, CONTROL_FROZEN, 0);
     const waiting = this.#waiting;
@@ -135,26 +135,26 @@ export class FreezeBarrier implements FreezeGate {
     for (const continuation of waiting) continuation();
   }
 
-  #shiftMessages(stoodMs: number): void {
+  #shiftMessages(pausedMs: number): void {
     const { view, counters } = this.#thread;
     const { words, doubles } = view.custody;
-    view.gauge.addFrozenMs(view.thread, stoodMs);
+    view.gauge.addFrozenMs(view.thread, pausedMs);
     for (const slot of view.custody.survey(counters.committed).messages) {
       const at = slot + SLOT_FRAME;
       const deadline = (at >>> 1) + FRAME_DEADLINE_F64;
       const kind = frameKind(words[at + FRAME_TYPE]);
       if (doubles[deadline] === 0) continue;
       if (ttlPausesWhenFrozen(kind, words[at + FRAME_SOURCE], view.topology.orchestrator))
-        doubles[deadline] += stoodMs;
+        doubles[deadline] += pausedMs;
     }
   }
 
   /** Excludes the freeze from the duration of suspended turns. */
-  #shiftTurns(stoodMs: number): void {
+  #shiftTurns(pausedMs: number): void {
     const { registry, placement, thread } = this.#thread.view;
     for (let row = 0; row < registry.rows; row++) {
       if (placement[row] === thread && registry.currentSinceMs[row] > 0)
-        registry.currentSinceMs[row] += stoodMs;
+        registry.currentSinceMs[row] += pausedMs;
     }
   }
 }

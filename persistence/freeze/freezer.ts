@@ -40,7 +40,7 @@ import { countStates } from "./cut-states.ts";
 import { PausedParts, thawedTogether } from "./paused-parts.ts";
 
 /** How long a freeze or a thaw waits for the workers, ms. */
-const PATIENCE_MS = 10_000;
+const WORKER_TIMEOUT_MS = 10_000;
 /** Cycles that a paused thread needs before everything sent to it earlier is certain to be in its custody. */
 const QUIET_CYCLES = 2;
 const ALL = "all";
@@ -91,7 +91,7 @@ export class Freezer {
   /** Set while the mesh is paused for a live cut. It resumes automatically unless a freeze arrives meanwhile. */
   #liveSnapshot: { isKept: boolean } | undefined;
   /** True once the workers have been told to resume, after which their memory is no longer a cut. */
-  #isGoing = false;
+  #isResuming = false;
 
   constructor(ports: FreezerPorts) {
     this.#ports = ports;
@@ -124,11 +124,11 @@ export class Freezer {
   }
 
   async freeze(scope: string = ALL, options: FreezeOptions = {}): Promise<FreezeResult> {
-    const timeoutMs = options.timeoutMs ?? PATIENCE_MS;
+    const timeoutMs = options.timeoutMs ?? WORKER_TIMEOUT_MS;
     if (!(timeoutMs >= 0)) throw new InvalidOptionError("timeoutMs", timeoutMs, "ms from 0 up");
     if (typeof options.file === "string") await assertReplaceable(options.file);
     // A mesh that is paused for a live cut can be frozen whole without resuming first.
-    while (this.#liveSnapshot !== undefined && (scope !== ALL || this.#isGoing))
+    while (this.#liveSnapshot !== undefined && (scope !== ALL || this.#isResuming))
       await this.#waitOneTick();
     this.#assertNotBusy("freeze");
     if (this.isFrozen) this.assertNotFrozen("freeze");
@@ -146,7 +146,7 @@ export class Freezer {
     this.#assertNotBusy("freeze");
     if (this.isFrozen) this.assertNotFrozen("freeze");
     return this.#exclusively(async () => {
-      const { barrierMs } = await this.#pauseWorkers(PATIENCE_MS);
+      const { barrierMs } = await this.#pauseWorkers(WORKER_TIMEOUT_MS);
       return { ...this.#markFrozen(), barrierMs, suspended: this.#countSuspended() };
     });
   }
@@ -156,7 +156,9 @@ export class Freezer {
     this.#assertNotBusy("thaw");
     const { parts } = this;
     if (scope !== ALL)
-      return this.#emitThawed(await parts.thaw(scope, PATIENCE_MS, this.#frozen !== undefined));
+      return this.#emitThawed(
+        await parts.thaw(scope, WORKER_TIMEOUT_MS, this.#frozen !== undefined),
+      );
     this.#ports.assertCanThaw();
     const whole = this.#frozen;
     if (whole !== undefined)
@@ -168,7 +170,7 @@ export class Freezer {
     if (parts.list().length === 0)
       throw new MeshError("MESH_NOT_FROZEN", "thaw: nothing is frozen");
     const { agents } = parts;
-    return this.#emitThawed(thawedTogether(await parts.thawAll(PATIENCE_MS), agents));
+    return this.#emitThawed(thawedTogether(await parts.thawAll(WORKER_TIMEOUT_MS), agents));
   }
 
   /** Emits the event for thawed parts. */
@@ -201,7 +203,7 @@ export class Freezer {
     const frozen = this.#frozen;
     if (frozen === undefined)
       throw new MeshError("MESH_NOT_FROZEN", "cut: only a frozen mesh has a state to capture");
-    if (this.#isGoing) throw new MeshError("MESH_FREEZE_BUSY", "cut: the mesh is being thawed");
+    if (this.#isResuming) throw new MeshError("MESH_FREEZE_BUSY", "cut: the mesh is being thawed");
     const late = this.#lateWorkers();
     if (late.length > 0)
       throw new MeshError("MESH_FREEZE_LATE", `cut: ${describeLateWorkers(late)}`);
@@ -211,7 +213,7 @@ export class Freezer {
   /** The cut of a paused mesh, once everything that main held for the agents is in their custody. */
   async settledCut(): Promise<Cut> {
     this.#ports.hooks.cycle.commit();
-    await this.#untilQuiet(this.#number, this.#now() + PATIENCE_MS);
+    await this.#untilQuiet(this.#number, this.#now() + WORKER_TIMEOUT_MS);
     return this.cut();
   }
 
@@ -241,7 +243,7 @@ export class Freezer {
     let cut: Promise<Cut>;
     let stoodMs: number;
     try {
-      await this.#pauseWorkers(PATIENCE_MS);
+      await this.#pauseWorkers(WORKER_TIMEOUT_MS);
       if (!passing.isKept) this.#markFrozen();
       // This throws an error that names any late workers.
       cut = this.#withStored(this.#cutOfMemory());
@@ -394,7 +396,7 @@ export class Freezer {
     const startMs = this.#now();
     const { thread, outbox, listeners } = this.#ports;
     const stoodMs = startMs - whole.sinceMs;
-    this.#isGoing = true;
+    this.#isResuming = true;
     this.#stored = undefined;
     for (const { thread: threadId, control } of this.#threads()) {
       controlDoublesOf(thread.plan.memory.control, threadId)[CONTROL_STOOD_F64] = stoodMs;
@@ -402,8 +404,8 @@ export class Freezer {
       Atomics.compareExchange(control, CONTROL_COMMAND, Command.FREEZE, Command.RUN);
       ringDoorbell(control);
     }
-    await this.#waitForWorkers(PATIENCE_MS, (control) => control[CONTROL_FROZEN] === 0);
-    this.#isGoing = false;
+    await this.#waitForWorkers(WORKER_TIMEOUT_MS, (control) => control[CONTROL_FROZEN] === 0);
+    this.#isResuming = false;
     this.#frozen = undefined;
     thread.refreshClock();
     outbox.releaseHeld(stoodMs);
@@ -437,7 +439,7 @@ export class Freezer {
   /** With all workers paused, waits until each has taken in what the others sent, as far as capacity allows. */
   #untilQuiet(number: number, endMs: number): Promise<boolean> {
     const marks = this.#threads().map(({ control }) => control[CONTROL_CYCLES]);
-    const timeoutMs = Math.max(PATIENCE_MS / 10, endMs - this.#now());
+    const timeoutMs = Math.max(WORKER_TIMEOUT_MS / 10, endMs - this.#now());
     return this.#waitForWorkers(timeoutMs, (control, place) => {
       const cycles = (control[CONTROL_CYCLES] - marks[place]) | 0;
       // A sleeping thread runs no cycles; each doorbell causes one.

@@ -13,8 +13,8 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
-import { syncFolder } from "../../platform/atomic-write.ts";
-import { JOURNAL_FOLDER } from "./journal-files.ts";
+import { syncDirectory } from "../../platform/atomic-write.ts";
+import { JOURNAL_DIRECTORY } from "./journal-files.ts";
 import { type ReadJournal, segmentName } from "./journal-segments.ts";
 
 /** In the data directory and not in the journal's, so that the loss of that whole directory is noticed too. */
@@ -39,18 +39,18 @@ export interface JournalExtent {
  */
 export class ExtentFile {
   readonly #path: string;
-  readonly #folder: string;
+  readonly #directory: string;
 
   constructor(dataDir: string) {
     this.#path = join(dataDir, EXTENT_FILE);
-    this.#folder = join(dataDir, JOURNAL_FOLDER);
+    this.#directory = join(dataDir, JOURNAL_DIRECTORY);
   }
 
   /** Records the extent of the journal with this id, and waits for the disk. False when that fails. */
   write(id: number, extent: JournalExtent): boolean {
     try {
       // After a crash the system may still hold the end of the newest segment in memory only.
-      if (extent.last > 0) syncFolder(join(this.#folder, segmentName(extent.last)));
+      if (extent.last > 0) syncDirectory(join(this.#directory, segmentName(extent.last)));
       const text = `${JSON.stringify({ id, ...extent }).padEnd(FILE_BYTES - 1)}\n`;
       const file = openSync(this.#path, constants.O_WRONLY | constants.O_CREAT, 0o600);
       try {
@@ -68,7 +68,7 @@ export class ExtentFile {
   /** Deletes the record, so that the next start takes the journal as it finds it. */
   remove(): void {
     rmSync(this.#path, { force: true });
-    syncFolder(dirname(this.#path));
+    syncDirectory(dirname(this.#path));
   }
 
   /**
@@ -76,19 +76,19 @@ export class ExtentFile {
    * entries, undefined when it has none.
    */
   check(read: ReadJournal, id: number | undefined): void {
-    const folder = this.#folder;
+    const directory = this.#directory;
     const recorded = this.#read();
     if (recorded === undefined) {
       // Without a record (0.1.0 wrote none), only a journal with no readable header is known to be damaged.
       if (read.segments.length === 0 && read.headerless !== undefined)
-        throw truncated(folder, `${read.headerless} is empty or has no header`, undefined);
+        throw truncated(directory, `${read.headerless} is empty or has no header`, undefined);
       return;
     }
     // Another journal was put in its place, such as one that had been set aside.
     if (id !== undefined && id !== recorded.id) return;
     const loss = lossOf(read, recorded);
     if (loss !== undefined)
-      throw truncated(folder, loss, read.segments.length > 0 ? this.#path : undefined);
+      throw truncated(directory, loss, read.segments.length > 0 ? this.#path : undefined);
   }
 
   /** Undefined when there is no record, or a full disk left it incomplete. */
@@ -121,7 +121,7 @@ function lossOf(
 }
 
 /** `record` is the file to delete in order to start with what is left; undefined when nothing is. */
-function truncated(folder: string, loss: string, record: string | undefined): MeshError {
+function truncated(directory: string, loss: string, record: string | undefined): MeshError {
   const ways = [
     "copy the journal's files back from a complete copy",
     "restore a backup into a new directory (mesh-30k restore BACKUP --data DIR)",
@@ -130,6 +130,6 @@ function truncated(folder: string, loss: string, record: string | undefined): Me
   ];
   return new MeshError(
     "MESH_JOURNAL_CORRUPT",
-    `journal: ${folder} has lost data: ${loss}; nothing was changed. To recover, ${ways.join("; ")}`,
+    `journal: ${directory} has lost data: ${loss}; nothing was changed. To recover, ${ways.join("; ")}`,
   );
 }

@@ -11,10 +11,10 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { replaceFile, syncFolder } from "../../platform/atomic-write.ts";
+import { replaceFile, syncDirectory } from "../../platform/atomic-write.ts";
 
 /** The journal's subdirectory in a data directory. */
-export const JOURNAL_FOLDER = "journal";
+export const JOURNAL_DIRECTORY = "journal";
 
 /** An append-only file. Every method throws the file system's errors. */
 export interface JournalFile {
@@ -41,7 +41,7 @@ export interface JournalFiles extends JournalReader {
   create(name: string): JournalFile;
   remove(name: string): void;
   /** Returns when the directory's entries are on disk. */
-  syncFolder(): void;
+  syncDirectory(): void;
 }
 
 /** The additional operations that a multi-node mesh needs on the same directory. */
@@ -53,18 +53,18 @@ export interface JournalFolder extends JournalFiles {
 }
 
 /** Opens a journal directory on the real file system, creating it if necessary. */
-export function openJournalFiles(folder: string): JournalFolder {
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+export function openJournalFiles(directory: string): JournalFolder {
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
   // Sync the parent too, or a crash could lose the directory with everything in it.
-  syncFolder(dirname(folder));
+  syncDirectory(dirname(directory));
   return {
-    list: () => readdirSync(folder),
-    read: (name) => new Uint8Array(readFileSync(join(folder, name))),
-    create: (name) => createFile(join(folder, name)),
-    remove: (name) => rmSync(join(folder, name)),
-    syncFolder: () => syncFolder(folder),
-    part: (name, offset, length) => readPart(join(folder, name), offset, length),
-    replace: (name, bytes) => replaceFile(join(folder, name), bytes),
+    list: () => readdirSync(directory),
+    read: (name) => new Uint8Array(readFileSync(join(directory, name))),
+    create: (name) => createFile(join(directory, name)),
+    remove: (name) => rmSync(join(directory, name)),
+    syncDirectory: () => syncDirectory(directory),
+    part: (name, offset, length) => readPart(join(directory, name), offset, length),
+    replace: (name, bytes) => replaceFile(join(directory, name), bytes),
   };
 }
 

@@ -92,10 +92,10 @@ export class LiveEntries<Value> {
         this.#sent(doubles[data], doubles[data + 1], subject, keep());
         return;
       case EntryKind.OPENED: {
-        const standing = this.operations.get(doubles[data]);
+        const existing = this.operations.get(doubles[data]);
         this.operations.set(doubles[data], {
           opened: keep(),
-          outcomes: standing?.outcomes ?? new Map(),
+          outcomes: existing?.outcomes ?? new Map(),
         });
         return;
       }

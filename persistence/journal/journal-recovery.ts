@@ -84,7 +84,7 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
   let shapes: readonly Shape[] = [];
   let epoch = 0;
   let stopped = false;
-  const sees = (sequence: number): void => {
+  const noteSequence = (sequence: number): void => {
     epoch = Math.max(epoch, Math.floor(sequence / SEQUENCES_AN_EPOCH));
   };
   const read = readJournal(files, (memory, word, ordinal, segment) => {
@@ -93,10 +93,10 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
     stopped = kind === EntryKind.STOPPED;
     if (kind === EntryKind.RUN) mesh = JSON.parse(textOf(memory, word)) as JournalMesh;
     else if (kind === EntryKind.SHAPES) shapes = JSON.parse(textOf(memory, word)) as Shape[];
-    else if (kind === EntryKind.ACCEPT) sees(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
+    else if (kind === EntryKind.ACCEPT) noteSequence(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
     else if (kind === EntryKind.DONE) {
       const at = (word + ENTRY_DATA) >>> 1;
-      for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) sees(doubles[at + i * 2 + 1]);
+      for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) noteSequence(doubles[at + i * 2 + 1]);
     }
     if (!isForStart) finished.apply(memory, word, ordinal);
     const payloadAt =

@@ -6,7 +6,7 @@ import {
   topologySize,
 } from "../../coordination/topology/topology.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
-import { JOURNAL_FOLDER, openJournalFiles } from "./journal-files.ts";
+import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
 import { recoverJournal } from "./journal-recovery.ts";
 import { segmentName, segmentNumbers } from "./journal-segments.ts";
 
@@ -15,18 +15,18 @@ import { segmentName, segmentNumbers } from "./journal-segments.ts";
  * are reported later, when the mesh opens the journal.
  */
 export function sizeOfJournal(dataDir: string): TopologySize | undefined {
-  const folder = join(dataDir, JOURNAL_FOLDER);
-  if (!existsSync(folder)) return undefined;
+  const directory = join(dataDir, JOURNAL_DIRECTORY);
+  if (!existsSync(directory)) return undefined;
   try {
-    return new PopulationFile(folder).size ?? sizeInSegments(folder);
+    return new PopulationFile(directory).size ?? sizeInSegments(directory);
   } catch {
     return undefined;
   }
 }
 
 /** For a mesh without a population file, which had no growth reserve and never changed size. */
-function sizeInSegments(folder: string): TopologySize | undefined {
-  const files = openJournalFiles(folder);
+function sizeInSegments(directory: string): TopologySize | undefined {
+  const files = openJournalFiles(directory);
   // Every segment records the size, but the last one may be empty.
   const newest = segmentNumbers(files.list()).slice(-2).map(segmentName);
   const { mesh } = recoverJournal({ list: () => newest, read: files.read });

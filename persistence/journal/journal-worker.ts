@@ -121,10 +121,10 @@ function shapesOf(table: ShapeTable): () => string {
   let version = -1;
   let text = "";
   return () => {
-    const standing = table.version;
-    if (standing !== version) {
+    const currentVersion = table.version;
+    if (currentVersion !== version) {
       text = table.text();
-      version = standing;
+      version = currentVersion;
     }
     return text;
   };

@@ -364,7 +364,7 @@ export class JournalWriter {
         }),
       );
       file.sync();
-      files.syncFolder();
+      files.syncDirectory();
     } catch (error) {
       file.close();
       files.remove(name);
@@ -397,7 +397,7 @@ export class JournalWriter {
     if (!this.#recordExtent(SEGMENT_BYTES, number + 1)) this.#ports.extent?.remove();
     files.remove(segmentName(number));
     // Sync before the next deletion. If that one reached the disk first, entries that it ends would be live again.
-    files.syncFolder();
+    files.syncDirectory();
     this.#segments.shift();
     this.#cleaning = undefined;
     // If most of the segment was live, compacting as often would rewrite the same entries repeatedly.

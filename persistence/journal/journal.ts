@@ -36,7 +36,7 @@ import { RetryLock, releaseRetryLock } from "../../thread/retry-lock.ts";
 import { topologyFrom } from "../freeze/cut-topology.ts";
 import { JournalAlarm } from "./journal-alarm.ts";
 import { ExtentFile } from "./journal-extent.ts";
-import { JOURNAL_FOLDER, openJournalFiles } from "./journal-files.ts";
+import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
 import {
   checkJournalMesh,
@@ -65,7 +65,7 @@ const ACTION_SENDS_BYTES = 6.5 * 1024 * 1024;
 /** What the writer allocates is its index of live messages, which a larger young generation would only copy. */
 const WRITER_YOUNG_MIB = 6;
 /** Polling interval while waiting for a write, ms. */
-const LOOK_MS = 1;
+const POLL_MS = 1;
 /** Time that the writer gets to finish at a stop, ms. */
 const STOP_MS = 10_000;
 /** The run numbers available to one journal before they overlap another's, and the number of journal ids. */
@@ -104,7 +104,7 @@ export class MeshJournal implements Journal {
   cut: Cut | undefined;
   #recovered: RecoveredJournal;
   readonly #dataDir: string;
-  readonly #folder: string;
+  readonly #directory: string;
   readonly #lock: FolderLock;
   readonly #overflowFiles: number[] = [];
   readonly #control: Int32Array;
@@ -134,29 +134,29 @@ export class MeshJournal implements Journal {
   ) {
     this.#behaviorOf = (agent) => behaviors[settings.moduleOf?.[agent] ?? 0];
     this.#dataDir = dataDir;
-    this.#folder = join(dataDir, JOURNAL_FOLDER);
+    this.#directory = join(dataDir, JOURNAL_DIRECTORY);
     this.#lock = lockFolder(join(dataDir, LOCK));
-    this.population = new PopulationFile(this.#folder);
+    this.population = new PopulationFile(this.#directory);
     try {
       const extent = new ExtentFile(dataDir);
       if (settings.fresh) {
-        setAside(this.#folder);
+        archiveDirectory(this.#directory);
         extent.remove();
       }
       const nowMs = systemClock.nowMs();
-      const files = openJournalFiles(this.#folder);
+      const files = openJournalFiles(this.#directory);
       const recovered = recoverJournal(files, true);
       this.#recovered = recovered;
       const { mesh, live, read } = recovered;
       extent.check(read, mesh?.id);
       this.#mesh = meshOf(settings, options, recovered);
-      if (mesh !== undefined && !live.isEmpty) checkJournalMesh(this.#folder, mesh, this.#mesh);
-      if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#folder);
+      if (mesh !== undefined && !live.isEmpty) checkJournalMesh(this.#directory, mesh, this.#mesh);
+      if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#directory);
       this.cut = live.isEmpty ? undefined : cutOfJournal(recovered, settings.predictor, nowMs);
       // Main holds the lock, so no other process can be writing this segment.
       if (read.headerless !== undefined) {
         files.remove(read.headerless);
-        files.syncFolder();
+        files.syncDirectory();
       }
       this.#restored = {
         agents: this.cut?.snapshots.length ?? 0,
@@ -186,7 +186,7 @@ export class MeshJournal implements Journal {
   #openTail(id: number): JournalTail {
     const last = this.#recovered.read.segments.at(-1);
     const end = { segment: last?.number ?? 0, offset: last?.bytes ?? 0 };
-    const files = openJournalFiles(this.#folder);
+    const files = openJournalFiles(this.#directory);
     return new JournalTail(id.toString(36), files, this.#control, end);
   }
 
@@ -201,7 +201,7 @@ export class MeshJournal implements Journal {
     const { run, ...mesh } = this.#mesh;
     const task: JournalTask = {
       dataDir: this.#dataDir,
-      folder: this.#folder,
+      folder: this.#directory,
       threads: this.#threads,
       plan: this.plan,
       segmentBytes: this.tail === undefined ? SEGMENT_BYTES : COPIED_SEGMENT_BYTES,
@@ -287,7 +287,7 @@ export class MeshJournal implements Journal {
     while (!isWritten()) {
       if (Atomics.load(this.#control, JOURNAL_STATE) === JournalState.FAILING) throw this.#error();
       if (this.#isOver) throw new MeshStoppedError();
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
   }
 
@@ -399,7 +399,7 @@ function moduleName(url: string): string {
 }
 
 /** Renames an existing journal directory, so that it is kept but not used. */
-function setAside(folder: string): void {
+function archiveDirectory(folder: string): void {
   if (!existsSync(folder)) return;
   let number = 1;
   while (existsSync(`${folder}.aside-${number}`)) number++;

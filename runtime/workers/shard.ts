@@ -150,7 +150,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     afterMicrotasks,
   };
   const dispatcher = new Dispatcher(plan, view, ports);
-  catchStrayErrors((error, skipped) => dispatcher.supervisionTree.stray(error, skipped));
+  catchStrayErrors((error, skipped) => dispatcher.supervisionTree.reportStrayError(error, skipped));
   lifeline.on("message", (said: { readonly kind: string; readonly session: Session }) => {
     if (said.kind === "session") dispatcher.thread.trust?.renew(said.session);
   });

@@ -24,7 +24,7 @@ const WORKER_MS = 30_000;
 const PROBE_MS = 2000;
 /** Maximum agents per request, so that the reply fits in the smallest payload. Also limits concurrent probes. */
 const AT_ONCE = 64;
-const LOOK_MS = 10;
+const POLL_MS = 10;
 
 /** The parts of the mesh that healing uses. */
 export interface HealPorts extends ExaminationPorts {
@@ -81,9 +81,10 @@ export class Healer {
       await this.#verify(course);
     }
     const elapsedMs = clock.nowMs() - course.startMs;
-    const isSick = diagnosis.findings.some(({ remedy }) => remedy !== "none");
-    const healthy = options.dryRun === true ? !isSick : course.failed.size === 0;
-    if (isSick && healthy) this.#ports.recovered(clock.nowMs(), elapsedMs, scopeKind(scope.target));
+    const needsRepair = diagnosis.findings.some(({ remedy }) => remedy !== "none");
+    const healthy = options.dryRun === true ? !needsRepair : course.failed.size === 0;
+    if (needsRepair && healthy)
+      this.#ports.recovered(clock.nowMs(), elapsedMs, scopeKind(scope.target));
     return {
       target: scope.target,
       dryRun: options.dryRun === true,
@@ -166,7 +167,7 @@ export class Healer {
     const endMs = clock.nowMs() + withinMs;
     while (!predicate()) {
       if (clock.nowMs() > endMs) return false;
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }
     return true;
   }
@@ -247,13 +248,13 @@ export class Healer {
       if (remedy === "none" || problem === "circuit-open" || course.failed.has(subject)) continue;
       course.failed.set(subject, `is still ${problem}`);
     }
-    await this.#letTrafficBack(course, circuits);
+    await this.#closeHealthyBreakers(course, circuits);
     // Added last, so that these do not keep the other breakers from closing.
     for (const { address, why } of left) course.failed.set(address, why);
   }
 
   /** Closes the breakers with no failure at or below them. The others keep isolating what is broken. */
-  async #letTrafficBack(course: Course, circuits: readonly string[]): Promise<void> {
+  async #closeHealthyBreakers(course: Course, circuits: readonly string[]): Promise<void> {
     const failed = [...course.failed.keys()];
     for (const circuit of circuits) {
       if (failed.some((subject) => this.#isWithin(circuit, subject))) {

@@ -112,7 +112,12 @@ export class FailureClassifier implements FailureReport {
     this.#count("TRANSIENT_NETWORK", verdict === "escalated", nowMs);
     this.#failed(agent, reason, nowMs);
     if (verdict !== "escalated") return;
-    this.#tell("TRANSIENT_NETWORK", addressIn(this.#ports.thread.view, agent), "escalate", SILENT);
+    this.#reportIncident(
+      "TRANSIENT_NETWORK",
+      addressIn(this.#ports.thread.view, agent),
+      "escalate",
+      SILENT,
+    );
   }
 
   /** Checks a finished operation: a cluster in which most agents did not answer has failed. */
@@ -159,11 +164,11 @@ export class FailureClassifier implements FailureReport {
   }
 
   /** Has the shards quarantine agents that contradicted their peers on a question with one right answer. */
-  contradicted(liars: readonly (readonly [agent: number, answer: string])[]): void {
+  contradicted(dissenters: readonly (readonly [agent: number, answer: string])[]): void {
     const { thread, outbox } = this.#ports;
-    for (const [agent, answer] of liars) {
-      const said = answer.slice(0, EVIDENCE);
-      const reason = `its answer contradicts its peers: ${said}`;
+    for (const [agent, answer] of dissenters) {
+      const evidence = answer.slice(0, EVIDENCE);
+      const reason = `its answer contradicts its peers: ${evidence}`;
       const failure: FailureClass = "BYZANTINE_BEHAVIOR";
       outbox.posts.control(agent, 0, { verb: "quarantine", reason, failure });
     }
@@ -181,13 +186,13 @@ export class FailureClassifier implements FailureReport {
       // No other agent can stand in for a named one or a device, so routing around it would only lose its calls.
       if (!isNamedRow(topology, agent)) spiking.push(agent);
     }
-    const { around, back, clusters } = this.#spikes.look(spiking, this.#nowMs());
+    const { around, back, clusters } = this.#spikes.check(spiking, this.#nowMs());
     for (const agent of around) {
       routes.setMark(agent, 1, RouteMark.SPIKE, true);
       // Every node routes around the agent, but only its own node reports it.
       if (placement[agent] === 0) continue;
       this.#count("IMPEDANCE_SPIKE", false, this.#nowMs());
-      this.#tell(
+      this.#reportIncident(
         "IMPEDANCE_SPIKE",
         addressIn(this.#ports.thread.view, agent),
         "route-around",
@@ -204,7 +209,7 @@ export class FailureClassifier implements FailureReport {
     for (const cluster of clusters) {
       if (placement[cluster * topology.agentsPerCluster] === 0) continue;
       this.#count("IMPEDANCE_SPIKE", true, this.#nowMs());
-      this.#tell(
+      this.#reportIncident(
         "IMPEDANCE_SPIKE",
         clusterAddress(topology, cluster),
         "escalate",
@@ -253,14 +258,14 @@ export class FailureClassifier implements FailureReport {
     const text = `${spread}; the sector with most of them is isolated`;
     this.#count("CASCADE_FAILURE", true, nowMs);
     if (circuits.report({ of: "sector", index: worst, reason: `CASCADE_FAILURE: ${text}` }))
-      this.#tell("CASCADE_FAILURE", sectorAddress(worst), "isolate", text);
+      this.#reportIncident("CASCADE_FAILURE", sectorAddress(worst), "isolate", text);
     else {
       const spared = `${spread}; the sector with most of them is mostly healthy, and is not isolated`;
-      this.#tell("CASCADE_FAILURE", sectorAddress(worst), "escalate", spared);
+      this.#reportIncident("CASCADE_FAILURE", sectorAddress(worst), "escalate", spared);
     }
   }
 
-  #tell(
+  #reportIncident(
     failure: FailureClass,
     subject: string,
     decision: Incident["decision"],

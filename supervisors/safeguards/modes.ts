@@ -13,7 +13,7 @@ import {
   type OperatingMode,
   rankOf,
 } from "../../coordination/safeguards/operating-mode.ts";
-import { countExcused, countIsolated, isMember } from "../../inspection/agent-counts.ts";
+import { countExpectedInactive, countIsolated, isMember } from "../../inspection/agent-counts.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 
 /** Maximum operations waiting for a better mode; further ones are refused. */
@@ -92,12 +92,12 @@ export class MeshModes implements Modes {
     this.#agents = total;
     this.#isolatedRate = total > 0 ? countIsolated(this.#ports.thread.view) / total : 0;
     // Restricting the mesh would not bring back an agent that has stopped itself, or whose device is offline.
-    const well = active < total ? active + countExcused(this.#ports.thread.view) : active;
+    const well = active < total ? active + countExpectedInactive(this.#ports.thread.view) : active;
     const from = this.mode;
     const isDue =
       !this.#forced &&
       this.#ports.peers.isLeader() &&
-      this.#watch.look(well, total, this.#nowMs(), this.#isolatedRate > WIDE_SHARE);
+      this.#watch.update(well, total, this.#nowMs(), this.#isolatedRate > WIDE_SHARE);
     if (isDue) this.#changed(from);
     if (this.limits.healthyOnly) this.#markSectors();
   }
@@ -190,7 +190,7 @@ export class MeshModes implements Modes {
     }
     if (priority < leastPriority) {
       if (leastPriority === 3) throw this.#refusal(`${operation}: only priority 3 is allowed`);
-      await this.#waitForBetter(request);
+      await this.#waitForRecovery(request);
       return this.run(request, work);
     }
     const wide = agents > WIDE_SHARE * this.#agents;
@@ -216,7 +216,7 @@ export class MeshModes implements Modes {
     return new MeshError("MESH_MODE", `${message} in mode ${this.mode}`);
   }
 
-  #waitForBetter(request: OperationRequest): Promise<void> {
+  #waitForRecovery(request: OperationRequest): Promise<void> {
     if (this.#queue.length >= MAX_QUEUED)
       throw this.#refusal(`${request.operation}: ${MAX_QUEUED} operations wait already`);
     request.signal?.throwIfAborted();
@@ -334,10 +334,10 @@ export class MeshModes implements Modes {
         else if (isMember(view, row)) missing++;
       healthy.push(active > HEALTHY_ACTIVE_RATE * (active + missing));
     }
-    const choosy = this.limits.healthyOnly && healthy.includes(true);
+    const isHealthyOnly = this.limits.healthyOnly && healthy.includes(true);
     for (let sector = 0; sector < sectors; sector++) {
       const from = sector * agentsPerSector;
-      routes.setMark(from, agentsPerSector, RouteMark.UNHEALTHY, choosy && !healthy[sector]);
+      routes.setMark(from, agentsPerSector, RouteMark.UNHEALTHY, isHealthyOnly && !healthy[sector]);
     }
   }
 }

@@ -112,7 +112,7 @@ export class OperatorGuard {
       if (threat !== id) continue;
       this.#suspended.delete(name);
       this.#local.delete(name);
-      this.#watch.forgive(name);
+      this.#watch.clearActivity(name);
     }
   }
 

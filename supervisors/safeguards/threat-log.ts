@@ -146,11 +146,11 @@ export class ThreatLog {
     if (this.#threats.size <= KEPT) return;
     const all = [...this.#threats.values()];
     // A threat that freezes the mesh or isolates a part of it can be lifted only while it is kept here.
-    const goes =
+    const evicted =
       all.find(({ state }) => state !== "open") ??
       all.find(({ kind }) => kind === "rogue_agent") ??
       all[0];
-    this.#threats.delete(goes.id);
+    this.#threats.delete(evicted.id);
   }
 }
 

@@ -39,7 +39,7 @@ const KIND_OF = {
   sector: "sector_compromise",
 } as const;
 /** Shedding that lasts fewer consecutive ticks is backpressure on a burst, not a flood. */
-const SHEDDING_LOOKS = 3;
+const SHEDDING_TICKS = 3;
 /** Maximum length of a reason, characters. */
 const MOST_REASON = 500;
 
@@ -83,7 +83,7 @@ export class ThreatResponder implements Threats {
   readonly #places = new Map<string, Escalation>();
   #last: Traffic = { sent: 0, shed: 0, dropped: 0 };
   /** Consecutive ticks in which sends were shed. */
-  #sheddingLooks = 0;
+  #sheddingTicks = 0;
   /** Cumulative messages dropped, or shed for longer than a burst lasts. */
   #refused = 0;
 
@@ -291,8 +291,8 @@ export class ThreatResponder implements Threats {
 
   /** Checks for timing attacks and floods; called about once a second while the mesh runs. */
   tick(traffic: Traffic): void {
-    this.#lookAtImpedance();
-    this.#lookAtTraffic(traffic);
+    this.#checkImpedance();
+    this.#checkTraffic(traffic);
     this.#operators.saveBaseline();
   }
 
@@ -362,16 +362,16 @@ export class ThreatResponder implements Threats {
     const place = this.#places.get(id);
     this.#places.delete(id);
     if (place === undefined) return;
-    this.#anomalies.forgive(place);
+    this.#anomalies.clearFindings(place);
     const { topology } = this.#ports.thread.view;
     if (place.level === "cluster")
       this.#ports.circuits.release(clusterAddress(topology, place.index));
     if (place.level === "sector") this.#ports.circuits.release(sectorAddress(place.index));
   }
 
-  #lookAtImpedance(): void {
+  #checkImpedance(): void {
     const { thread, routes } = this.#ports;
-    const move = this.#impedance.look(thread.view.reports, this.#nowMs());
+    const move = this.#impedance.check(thread.view.reports, this.#nowMs());
     if (move === undefined || thread.view.routes.areWeightsLocked) return;
     const { way, moved, reports, clusters } = move;
     const evidence =
@@ -384,14 +384,14 @@ export class ThreatResponder implements Threats {
     this.#threatLog.respond(threat.id, response, true);
   }
 
-  #lookAtTraffic(traffic: Traffic): void {
+  #checkTraffic(traffic: Traffic): void {
     const shed = traffic.shed - this.#last.shed;
     const dropped = traffic.dropped - this.#last.dropped;
     this.#last = traffic;
-    this.#sheddingLooks = shed > 0 ? this.#sheddingLooks + 1 : 0;
-    const refused = dropped + (this.#sheddingLooks >= SHEDDING_LOOKS ? shed : 0);
+    this.#sheddingTicks = shed > 0 ? this.#sheddingTicks + 1 : 0;
+    const refused = dropped + (this.#sheddingTicks >= SHEDDING_TICKS ? shed : 0);
     this.#refused += refused;
-    const alert = this.#rate.look(traffic.sent + traffic.shed, this.#refused, this.#nowMs());
+    const alert = this.#rate.check(traffic.sent + traffic.shed, this.#refused, this.#nowMs());
     if (alert === undefined) return;
     const threat = this.#threatLog.open("denial_of_service", "mesh");
     if (alert.state === "ends") {

@@ -5,8 +5,8 @@ import type { ThreadContext } from "../../thread/context.ts";
 import type { Population } from "./population.ts";
 
 /** Polling interval, ms, and the number of consecutive polls for which an agent must be idle. */
-const LOOK_MS = 20;
-const LOOKS = 3;
+const POLL_MS = 20;
+const IDLE_POLLS = 3;
 
 /** What draining needs. */
 export interface DrainingPorts {
@@ -34,17 +34,17 @@ export class Draining {
     population.keepOutside(agents, true);
     const markedMs = thread.ports.clock.nowMs();
     const total = agents.length;
-    const looks = new Map(agents.map((agent) => [agent, 0]));
+    const idlePolls = new Map(agents.map((agent) => [agent, 0]));
     let quiet: readonly number[] = [];
-    for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
+    for (let waitedMs = 0; ; waitedMs += POLL_MS) {
       // An operation that started earlier may still be in transit to any of them.
       const isClear = oldestOperationMs() > markedMs;
-      for (const [agent, idle] of looks)
-        looks.set(agent, isClear && this.#isIdle(agent) ? idle + 1 : 0);
-      quiet = agents.filter((agent) => (looks.get(agent) ?? 0) >= LOOKS);
+      for (const [agent, idle] of idlePolls)
+        idlePolls.set(agent, isClear && this.#isIdle(agent) ? idle + 1 : 0);
+      quiet = agents.filter((agent) => (idlePolls.get(agent) ?? 0) >= IDLE_POLLS);
       tell({ action: "remove", phase: "draining", done: quiet.length, total, conflicts: 0 });
       if (quiet.length === total || waitedMs >= drainMs) break;
-      await wait(LOOK_MS);
+      await wait(POLL_MS);
     }
     const done = new Set(quiet);
     return { quiet, busy: agents.filter((agent) => !done.has(agent)) };

@@ -8,7 +8,7 @@ import type { Population } from "./population.ts";
 import { StabilityCheck } from "./stability-check.ts";
 
 /** Stop waiting after this many times the required heartbeats pass with no further agent becoming stable. */
-const PATIENCE = 10;
+const TIMEOUT_FACTOR = 10;
 /** Time that an agent has to answer a probe, ms, and the number of concurrent probes. */
 const PROBE_MS = 5_000;
 const AT_ONCE = 256;
@@ -54,7 +54,7 @@ export class Onboarding {
     const { thread, conflictsOf, population, wait } = this.#ports;
     const { heartbeatMs } = thread.plan;
     const { registry, topology } = thread.view;
-    const lookMs = Math.min(1_000, Math.max(5, heartbeatMs / 4));
+    const pollMs = Math.min(1_000, Math.max(5, heartbeatMs / 4));
     const steadiness = new StabilityCheck(registry, this.#peers(), agents, beats);
     const entry = new CanaryRamp({
       population,
@@ -65,18 +65,20 @@ export class Onboarding {
     });
     let probed = 0;
     let lastMs = Infinity;
-    for (let waitedMs = 0; ; waitedMs += lookMs) {
-      const mostMs = Math.min(timeoutMs, 2 * lastMs + PATIENCE * beats * heartbeatMs);
+    for (let waitedMs = 0; ; waitedMs += pollMs) {
+      const mostMs = Math.min(timeoutMs, 2 * lastMs + TIMEOUT_FACTOR * beats * heartbeatMs);
       const isWatching = waitedMs <= mostMs && probed + steadiness.over.size < agents.length;
       if (isWatching) steadiness.check();
       const fresh = steadiness.steady.slice(probed);
       probed += fresh.length;
       if (fresh.length > 0) lastMs = waitedMs;
       entry.queue(await this.#answering(fresh));
-      if (entry.step(waitedMs)) this.#tell("admitting", entry.admitted.size, agents.length);
-      else if (entry.admitted.size === 0) this.#tell("stabilizing", probed, agents.length);
+      if (entry.step(waitedMs))
+        this.#reportProgress("admitting", entry.admitted.size, agents.length);
+      else if (entry.admitted.size === 0)
+        this.#reportProgress("stabilizing", probed, agents.length);
       if (entry.halted !== undefined || (!isWatching && entry.isQuiet(waitedMs))) break;
-      await wait(lookMs);
+      await wait(pollMs);
     }
     for (const [agent, why] of [...steadiness.over, ...steadiness.undecided, ...entry.refused])
       this.#heldBack.set(agent, why);
@@ -113,7 +115,7 @@ export class Onboarding {
     return well;
   }
 
-  #tell(phase: ScaleProgress["phase"], done: number, total: number): void {
+  #reportProgress(phase: ScaleProgress["phase"], done: number, total: number): void {
     const conflicts = [...this.#ports.conflictsOf.values()].reduce((sum, count) => sum + count, 0);
     this.#ports.tell({ action: this.#action, phase, done, total, conflicts });
   }

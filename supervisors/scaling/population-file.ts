@@ -17,8 +17,8 @@ const NAME = "population.json";
 export class PopulationFile {
   readonly #path: string;
 
-  constructor(folder: string) {
-    this.#path = join(folder, NAME);
+  constructor(directory: string) {
+    this.#path = join(directory, NAME);
   }
 
   /** The size including the reserve; undefined when there is no file. Throws when it cannot be read. */

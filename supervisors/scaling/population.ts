@@ -85,7 +85,7 @@ export class Population {
   }
 
   /** The agents of a range that are outside the routing pool, in ascending order. */
-  outsiders(from = 0, to: number = this.#ports.view.topology.agents): readonly number[] {
+  outsidePool(from = 0, to: number = this.#ports.view.topology.agents): readonly number[] {
     const found: number[] = [];
     for (let agent = from; agent < to; agent++) if (this.isOutside(agent)) found.push(agent);
     return found;
@@ -154,9 +154,9 @@ export class Population {
   }
 
   /** Sets the occupied slots of a sector that is about to start here: see `SectorPopulation`. */
-  setOccupiedSlots(sector: number, seats: string): void {
+  setOccupiedSlots(sector: number, slots: string): void {
     const { state } = this.#ports.view.registry;
-    const bits = Buffer.from(seats, "base64url");
+    const bits = Buffer.from(slots, "base64url");
     for (const [i, agent] of this.#placesOf(sector).entries())
       state[agent] = (bits[i >>> 3] & (1 << (i & 7))) === 0 ? VACANT_SLOT : NOT_STARTED;
     this.learned();

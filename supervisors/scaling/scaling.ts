@@ -35,7 +35,7 @@ const MOST_HELD_BACK = 0.05;
 /** Maximum concurrent commands; each covers agents of one cluster. */
 const ORDERS_AT_ONCE = 32;
 /** Polling interval and timeout for agents whose workers did not answer, ms. */
-const LOOK_MS = 20;
+const POLL_MS = 20;
 const START_MS = 60_000;
 
 /** The parts of the mesh that scaling uses. */
@@ -76,13 +76,13 @@ export class Scaling implements Scale {
 
   status(): ScaleStatus {
     const { population, thread } = this.#ports;
-    const outsiders = population.outsiders();
+    const outsidePool = population.outsidePool();
     return {
       places: thread.view.topology.agents,
       agents: population.agents,
       vacant: population.vacant,
-      outside: outsiders.length,
-      outsiders: outsiders.slice(0, MAX_OUTSIDERS).map((agent) => population.addressOf(agent)),
+      outside: outsidePool.length,
+      outsiders: outsidePool.slice(0, MAX_OUTSIDERS).map((agent) => population.addressOf(agent)),
       ...(this.#progress !== undefined && { under: this.#progress }),
     };
   }
@@ -98,17 +98,17 @@ export class Scaling implements Scale {
     checkCount(count);
     const plan = planGrowth(this.#places, count, this.#rangeOf(within));
     const free = plan.reduce((sum, { agents }) => sum + agents.length, 0);
-    if (free < count) throw this.#noRoom(count, free, within);
+    if (free < count) throw this.#noRoomError(count, free, within);
     return plan;
   }
 
   /** The agents that {@link remove} would remove. Throws MESH_NO_ROOM when there are too few, or none would be left. */
-  leavers(count: number, within: string | undefined): readonly ClusterPlaces[] {
+  selectForRemoval(count: number, within: string | undefined): readonly ClusterPlaces[] {
     const { population } = this.#ports;
     checkCount(count);
     const plan = planShrink(this.#places, count, this.#rangeOf(within), population.latest);
     const found = plan.reduce((sum, { agents }) => sum + agents.length, 0);
-    if (found < count || found === population.agents) throw this.#tooFew(count, found, within);
+    if (found < count || found === population.agents) throw this.#tooFewError(count, found, within);
     return plan;
   }
 
@@ -118,9 +118,9 @@ export class Scaling implements Scale {
   }
 
   /** The agents that are held back from the routing pool. */
-  outsiders(within: string | undefined): readonly number[] {
+  outsidePool(within: string | undefined): readonly number[] {
     const { from, to } = this.#rangeOf(within);
-    return this.#ports.population.outsiders(from, to);
+    return this.#ports.population.outsidePool(from, to);
   }
 
   async add(count: number, options: GrowOptions & Chosen = {}): Promise<GrowResult> {
@@ -150,7 +150,7 @@ export class Scaling implements Scale {
 
   async admit(options: GrowOptions & Chosen = {}): Promise<GrowResult> {
     const growth = readGrowth(options);
-    const agents = options.chosen ?? this.outsiders(options.within);
+    const agents = options.chosen ?? this.outsidePool(options.within);
     const begun = this.#beginning(agents.length, this.#byCluster(agents), options);
     if (options.dryRun === true) return { ...begun.grown("admit"), complete: true };
     return this.#exclusively("admit", options, (tell) =>
@@ -162,7 +162,8 @@ export class Scaling implements Scale {
     const { population, thread } = this.#ports;
     const drainMs = whole("drainMs", options.drainMs ?? 30_000, 1, 86_400_000);
     const { chosen, within } = options;
-    const plan = chosen === undefined ? this.leavers(count, within) : this.#byCluster(chosen);
+    const plan =
+      chosen === undefined ? this.selectForRemoval(count, within) : this.#byCluster(chosen);
     const agents = plan.flatMap((cluster) => cluster.agents);
     const begun = this.#beginning(count, plan, options);
     const shrunk = { ...begun.planned(), action: "remove" as const };
@@ -288,8 +289,8 @@ export class Scaling implements Scale {
       }
       left = left.filter((agent) => !isDone(agent));
       if (left.length === 0) return;
-      await this.#wait(LOOK_MS);
-      waitedMs += LOOK_MS;
+      await this.#wait(POLL_MS);
+      waitedMs += POLL_MS;
     }
   }
 
@@ -297,7 +298,7 @@ export class Scaling implements Scale {
   async #wait(ms: number): Promise<void> {
     const { later, isFrozen } = this.#ports;
     do {
-      await new Promise<void>((resolve) => later(isFrozen() ? LOOK_MS : ms, resolve));
+      await new Promise<void>((resolve) => later(isFrozen() ? POLL_MS : ms, resolve));
       if (!this.#ports.isRunning()) throw new MeshStoppedError();
     } while (isFrozen());
   }
@@ -354,7 +355,7 @@ export class Scaling implements Scale {
     };
   }
 
-  #noRoom(count: number, free: number, within: string | undefined): MeshError {
+  #noRoomError(count: number, free: number, within: string | undefined): MeshError {
     const { topology } = this.#ports.thread.view;
     const where = within ?? "the mesh";
     const fix =
@@ -367,7 +368,7 @@ export class Scaling implements Scale {
     );
   }
 
-  #tooFew(count: number, found: number, within: string | undefined): MeshError {
+  #tooFewError(count: number, found: number, within: string | undefined): MeshError {
     const most = within === undefined ? Math.max(0, found - 1) : found;
     return new MeshError(
       "MESH_NO_ROOM",

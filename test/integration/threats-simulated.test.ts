@@ -92,7 +92,7 @@ test("a compromised operator: twelve playbooks at their own pace, each frozen wi
 
 test("rogue agents: one is detected within a second, three and their cluster within two", async () => {
   await quiet(600, async (mesh) => {
-    const { mainServices, inflict, pause } = mesh;
+    const { mainServices, inject, pause } = mesh;
     const { guards, ingress, dispatcher } = mainServices;
     const { topology } = dispatcher.view;
     // Three of a cluster of five.
@@ -109,10 +109,10 @@ test("rogue agents: one is detected within a second, three and their cluster wit
       ingress.scatterGather(operation, { oneTruth: true, quorum: 0.1 });
     const found = (kind: Threat["kind"], count: number, withinMs: number): Promise<number> =>
       until(mesh, () => only(guards.threats.list(), kind).length >= count, withinMs);
-    inflict({ kind: "corrupt", agents: [first] });
+    inject({ kind: "corrupt", agents: [first] });
     await ask();
     await found("rogue_agent", 1, 1000);
-    inflict({ kind: "corrupt", agents: [second, third] });
+    inject({ kind: "corrupt", agents: [second, third] });
     await ask();
     await found("cluster_compromise", 1, 2000);
     const cluster = only(guards.threats.list(), "cluster_compromise")[0];
@@ -128,7 +128,7 @@ test("rogue agents: one is detected within a second, three and their cluster wit
 test("a sector with three compromised clusters is cut off within 5 s, and gets another coordinator", async () => {
   const places = { sectors: 4, clustersPerSector: 5, agentsPerCluster: 10, spawnCapacity: 0 };
   const cutOff = async (mesh: MeshInUse): Promise<void> => {
-    const { mainServices, inflict } = mesh;
+    const { mainServices, inject } = mesh;
     const { guards, ingress, dispatcher, adminActions } = mainServices;
     const { roles } = adminActions;
     const { topology } = dispatcher.view;
@@ -138,7 +138,7 @@ test("a sector with three compromised clusters is cut off within 5 s, and gets a
     const agents = Array.from({ length: topology.agentsPerSector }, (_, agent) => first + agent);
     const operation = { payload: QUESTION, requiresCapabilities: ["elsewhere"] };
     const before = roles.coordinator("sector-3").term;
-    inflict({ kind: "corrupt", agents });
+    inject({ kind: "corrupt", agents });
     await ingress.scatterGather(operation, { oneTruth: true, quorum: 0.1 });
     const found = (): Threat | undefined => only(guards.threats.list(), "sector_compromise")[0];
     await until(mesh, () => found()?.answeredMs !== undefined, 5000);
@@ -154,10 +154,10 @@ test("a sector with three compromised clusters is cut off within 5 s, and gets a
 
 test("a flood is reported within a second, and so is its end", async () => {
   await quiet(60, async (mesh) => {
-    const { mainServices, inflict, pause } = mesh;
+    const { mainServices, inject, pause } = mesh;
     const { threats } = mainServices.guards;
     await pause(5000);
-    inflict({ kind: "flood", agent: 7, messages: 6000 });
+    inject({ kind: "flood", agent: 7, messages: 6000 });
     await until(mesh, () => only(threats.list(), "denial_of_service").length === 1, 1100);
     await until(mesh, () => threats.list()[0].state === "over", 60_000);
   });

@@ -29,11 +29,11 @@ export async function attackTiming(seed: number, factor: number): Promise<Timing
   let liars = 0;
   const shares: number[] = [];
   const use = async (mesh: MeshInUse): Promise<void> => {
-    const { mainServices, pause, elapsedMs, inflict, misleads } = mesh;
+    const { mainServices, pause, elapsedMs, inject, isInTimingAttack } = mesh;
     const phase = async (): Promise<number> => {
       const sum = { ready: 0, all: 0 };
       for (let nth = 0; nth < OPERATIONS; nth++) {
-        await operate(mesh, misleads, sum);
+        await operate(mesh, isInTimingAttack, sum);
         await pause(PAUSE_MS);
       }
       return sum.ready / sum.all;
@@ -44,12 +44,12 @@ export async function attackTiming(seed: number, factor: number): Promise<Timing
       if (kind === "timing_attack") lockedMs ??= elapsedMs() - beganMs;
     });
     // The attackers are chosen but still report the truth, so that both counts exclude the same agents.
-    inflict({ kind: "timing-attack", share: LIARS, factor: 1 });
+    inject({ kind: "timing-attack", share: LIARS, factor: 1 });
     shares.push(await phase());
     beganMs = elapsedMs();
-    inflict({ kind: "timing-attack", share: LIARS, factor });
+    inject({ kind: "timing-attack", share: LIARS, factor });
     const { agents } = mainServices.dispatcher.view.topology;
-    for (let agent = 0; agent < agents; agent++) if (misleads(agent)) liars++;
+    for (let agent = 0; agent < agents; agent++) if (isInTimingAttack(agent)) liars++;
     shares.push(await phase());
   };
   // Longer than needed, so that the run ends when the scenario does.
@@ -67,14 +67,14 @@ export async function attackTiming(seed: number, factor: number): Promise<Timing
 
 async function operate(
   { mainServices }: MeshInUse,
-  misleads: (agent: number) => boolean,
+  isInTimingAttack: (agent: number) => boolean,
   sum: { ready: number; all: number },
 ): Promise<void> {
   const operation = { payload: { go: 1 }, at: "earliest-quorum" };
   const result = await mainServices.ingress.scatterGather(operation, { quorum: 0.95 });
   let agent = 0;
   for (const { readyErrorMs } of result.outcomes()) {
-    if (misleads(agent++)) continue;
+    if (isInTimingAttack(agent++)) continue;
     sum.all++;
     if (readyErrorMs !== undefined && readyErrorMs <= 0) sum.ready++;
   }

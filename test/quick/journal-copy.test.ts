@@ -76,7 +76,12 @@ beforeEach(async () => {
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 function orphansOf(isOwed = (): boolean => false): OrphanedJournals {
-  return new OrphanedJournals({ bus: line, clock: time, later: time.later, isOwed });
+  return new OrphanedJournals({
+    bus: line,
+    clock: time,
+    later: time.later,
+    needsSuccessor: isOwed,
+  });
 }
 
 /** Lets virtual time pass. */
@@ -86,7 +91,7 @@ async function pass(ms: number): Promise<void> {
     time.currentMs < endMs;
     time.jumpTo(time.currentMs + 0.5)
   ) {
-    time.happen();
+    time.runDueEvents();
     for (let i = 0; i < 8; i++) await undefined;
   }
 }

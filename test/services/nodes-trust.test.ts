@@ -4,7 +4,7 @@ import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, assert, beforeAll, describe } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import type { Answer, Incident, MeshStatus } from "../../index.ts";
-import { passingConductor } from "../../trust/authority/session-issuer.ts";
+import { ephemeralConductor } from "../../trust/authority/session-issuer.ts";
 import { verifyEvidence } from "../../trust/crypto/evidence.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
 import { signWord } from "../../trust/crypto/signed-message.ts";
@@ -108,7 +108,7 @@ describe("two nodes and an intruder on their server", () => {
     const words = heard.slice();
     assert.isAbove(words.length, 10);
     const before = await refusals(b);
-    const root = passingConductor(Date.now());
+    const root = ephemeralConductor(Date.now());
     const key = { signer: root.signer, certificates: [root.chain[1]] };
     const honest = tellB(200);
     for (const [place, word] of words.entries()) {

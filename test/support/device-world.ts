@@ -40,7 +40,7 @@ export class World {
     if (this.#nowMs === undefined) this.#arm(event);
     return () => {
       this.#events.delete(event);
-      this.#time.takeOff(event.timer);
+      this.#time.unschedule(event.timer);
     };
   }
 
@@ -55,7 +55,7 @@ export class World {
   async sleepMesh(ms) {
     this.#nowMs = this.nowMs;
     this.meshWakesMs = this.#nowMs + ms;
-    for (const { timer } of this.#events) this.#time.takeOff(timer);
+    for (const { timer } of this.#events) this.#time.unschedule(timer);
     for (;;) {
       const next = [...this.#events].reduce((a, b) => (b.atMs < a.atMs ? b : a), {
         atMs: Infinity,

@@ -1,7 +1,7 @@
 // Generates forged, bit-flipped, replayed, expired, re-targeted and over-privileged messages, mixes them with honest
 // ones, and passes them through the mesh's real guard and capability check.
 import { BATCH_EPOCH_F64, BATCH_SEQUENCE_F64 } from "../../mailbox/batch.ts";
-import { passingConductor, SessionIssuer } from "../../trust/authority/session-issuer.ts";
+import { ephemeralConductor, SessionIssuer } from "../../trust/authority/session-issuer.ts";
 import { LaneSigner } from "../../trust/lanes/lane-signer.ts";
 import { randomOf } from "./mesh.ts";
 import { OverCapable } from "./over-capable.ts";
@@ -231,7 +231,7 @@ class Attack {
     if (who === "another's row") lanes.send(["of a row elsewhere"], 10 + this.#pick(10));
     else {
       const { number } = lanes.sessionIssuer.open(1, 1, lanes.nowMs);
-      const foreign = new SessionIssuer(lanes.memory, passingConductor(lanes.nowMs));
+      const foreign = new SessionIssuer(lanes.memory, ephemeralConductor(lanes.nowMs));
       const seed = Uint8Array.from({ length: 32 }, () => this.#pick(256));
       const session = who === "another key" ? { number, seed } : foreign.open(1, 1, lanes.nowMs);
       lanes.sender.signer = new LaneSigner(lanes.plan, lanes.memory, 1, session);

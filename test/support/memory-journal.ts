@@ -54,7 +54,7 @@ export class MemoryJournal implements JournalFiles {
     this.files.delete(name);
   }
 
-  syncFolder(): void {
+  syncDirectory(): void {
     this.#step({ do: "sync-folder" });
   }
 

@@ -3,14 +3,14 @@ import type { NodeBus } from "../../nodes/transport/node-bus.ts";
 import { SignedBus } from "../../nodes/transport/signed-bus.ts";
 import { NodeTrust } from "../../trust/authority/node-trust.ts";
 import { RevokedRows } from "../../trust/authority/revoked-rows.ts";
-import { passingConductor, passingRoot } from "../../trust/authority/session-issuer.ts";
+import { ephemeralConductor, passingRoot } from "../../trust/authority/session-issuer.ts";
 import { TrustMemory } from "../../trust/lanes/trust-plan.ts";
 
 /** Wraps node connections so that they sign and verify messages, as they do by default, under one new root key. */
 export function signedLines(clock: Clock): (line: NodeBus) => NodeBus {
   const root = passingRoot();
   return (bus) => {
-    const conductor = passingConductor(clock.nowMs(), root);
+    const conductor = ephemeralConductor(clock.nowMs(), root);
     const memory = new TrustMemory(new SharedArrayBuffer(TrustMemory.bytes(1, 1)), 1, 1);
     const plan = {
       level: "boundary",

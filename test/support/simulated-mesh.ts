@@ -149,7 +149,7 @@ export async function passUntil(
   isDone: () => boolean,
 ): Promise<void> {
   while (time.currentMs < untilMs && oracle.violation === undefined) {
-    const happened = time.happen();
+    const happened = time.runDueEvents();
     let stepped = 0;
     for (const { threads, journal } of meshes()) {
       if (threads.step() !== "none") stepped++;

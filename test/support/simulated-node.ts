@@ -85,7 +85,8 @@ export class SimulatedNode {
     // A simulated node's workers are never stopped, so they would keep running after its journal has ended.
     const { nodes } = this.member.status();
     const isFree =
-      nodes.find(({ here }) => here)?.sectors === 0 && this.mesh.mainServices.nodes?.owed === 0;
+      nodes.find(({ here }) => here)?.sectors === 0 &&
+      this.mesh.mainServices.nodes?.unfinishedInbound === 0;
     if (isFree) await this.member.close();
     this.die();
   }

@@ -15,7 +15,7 @@ import { type InLane, Lanes, lanesBytes, type OutLane } from "../../mailbox/lane
 import { CONTROL_WORDS } from "../../mailbox/layout.ts";
 import type { FrameMemory, Ring } from "../../mailbox/ring.ts";
 import {
-  passingConductor,
+  ephemeralConductor,
   SessionIssuer,
   type SessionSigner,
 } from "../../trust/authority/session-issuer.ts";
@@ -59,7 +59,7 @@ export class TrustLanes {
 
   /** Uses the root key that the test gives, or else a secret one. */
   constructor(known?: { meshId: Uint8Array; signer: Signer; root: Signer }) {
-    this.conductor = known === undefined ? passingConductor(NOW_MS - 1_000) : conductorOf(known);
+    this.conductor = known === undefined ? ephemeralConductor(NOW_MS - 1_000) : conductorOf(known);
     const memory = new SharedArrayBuffer(TrustMemory.bytes(THREADS, ROWS));
     this.memory = new TrustMemory(memory, THREADS, ROWS);
     this.sessionIssuer = new SessionIssuer(this.memory, this.conductor);

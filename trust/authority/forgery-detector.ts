@@ -26,7 +26,7 @@ export class ForgeryDetector {
   }
 
   /** Returns the threads to report now. */
-  look(nowMs: number): readonly Accused[] {
+  check(nowMs: number): readonly Accused[] {
     const found: Accused[] = [];
     for (const [thread, window] of this.#windows.entries()) {
       const now = this.#memory.accusations(thread);

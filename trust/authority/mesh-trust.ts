@@ -31,8 +31,8 @@ import { type Accused, ForgeryDetector } from "./forgery-detector.ts";
 import { NodeTrust } from "./node-trust.ts";
 import { RevokedRows } from "./revoked-rows.ts";
 import {
+  ephemeralConductor,
   type PassingRoot,
-  passingConductor,
   passingRoot,
   RENEW_SESSION_MS,
   SessionIssuer,
@@ -41,10 +41,10 @@ import {
 import { type PassOnRequest, TokenIssuer } from "./token-issuer.ts";
 
 /** How often main polls the evidence tap while it waits for a message, ms. */
-const LOOK_MS = 5;
+const POLL_MS = 5;
 
 /** How often main checks for due identities, and how long it waits after a failed rotation, ms. */
-const LOOK_FOR_DUE_MS = 60_000;
+const DUE_CHECK_MS = 60_000;
 const AFTER_FAILURE_MS = 3_600_000;
 /** Delay before main retries storing other nodes' revocations and renewals, ms. */
 const KEEP_AGAIN_MS = 5_000;
@@ -107,7 +107,7 @@ export class MeshTrust {
   #nextRotationMs = Number.POSITIVE_INFINITY;
   #endMs = Number.POSITIVE_INFINITY;
   #rotationError: string | undefined;
-  #lookMs = 0;
+  #pollMs = 0;
   #rotation: { readonly made: number; readonly total: number } | undefined;
 
   constructor(options: MeshTrustOptions) {
@@ -128,14 +128,14 @@ export class MeshTrust {
     const { nowMs, root = passingRoot } = options;
     this.#root = store === undefined ? root() : undefined;
     this.#conductorMs = nowMs;
-    const conductor = store ? conductorOf(store) : passingConductor(nowMs, this.#root);
+    const conductor = store ? conductorOf(store) : ephemeralConductor(nowMs, this.#root);
     const tap = new SharedArrayBuffer(EvidenceTap.bytes);
     this.#tap = new EvidenceTap(tap);
     this.plan = { level, meshId: conductor.meshId, root: conductor.chain[0], memory, tap };
     this.#sessionIssuer = new SessionIssuer(this.#memory, conductor);
     this.#revoked = new RevokedRows(this.#memory, topology.agents, topology.agentsPerSector);
-    const conducts = (): SessionSigner => this.#sessionIssuer.conductor;
-    this.nodes = new NodeTrust(this.plan, this.#memory, conducts, this.#revoked);
+    const currentConductor = (): SessionSigner => this.#sessionIssuer.conductor;
+    this.nodes = new NodeTrust(this.plan, this.#memory, currentConductor, this.#revoked);
     if (store !== undefined) this.#mark(store, nowMs);
   }
 
@@ -149,7 +149,7 @@ export class MeshTrust {
   renew(nowMs: number, hand: SessionHand): void {
     if (this.#root !== undefined && nowMs - this.#conductorMs >= RENEW_CONDUCTOR_MS) {
       this.#conductorMs = nowMs;
-      this.#sessionIssuer.succeed(passingConductor(nowMs, this.#root));
+      this.#sessionIssuer.succeed(ephemeralConductor(nowMs, this.#root));
     }
     for (const [thread, { epoch, sinceMs }] of [...this.#open])
       if (nowMs - sinceMs >= RENEW_SESSION_MS) hand(thread, this.open(thread, epoch, nowMs));
@@ -157,7 +157,7 @@ export class MeshTrust {
 
   /** Threads with too many recent verification failures to be accidental. Each is reported at most once a minute. */
   accused(nowMs: number): readonly Accused[] {
-    return this.#accused.look(nowMs);
+    return this.#accused.check(nowMs);
   }
 
   /** Called twice a second: picks up external changes to the keys, and renews what is due. */
@@ -187,8 +187,8 @@ export class MeshTrust {
    * fails, for example because the root is stored offline, and retries after an hour.
    */
   async rotateDue(nowMs: number, hand: SessionHand): Promise<{ readonly renewed: number } | null> {
-    if (!this.#kept || this.#rotation !== undefined || nowMs < this.#lookMs) return null;
-    this.#lookMs = nowMs + LOOK_FOR_DUE_MS;
+    if (!this.#kept || this.#rotation !== undefined || nowMs < this.#pollMs) return null;
+    this.#pollMs = nowMs + DUE_CHECK_MS;
     if (nowMs < this.#nextRotationMs) return null;
     this.#rotation = { made: 0, total: 0 };
     try {
@@ -206,10 +206,10 @@ export class MeshTrust {
       this.#rotationError = undefined;
       if (rows === undefined) return null;
       // Check again at the next tick, since another sector may be due.
-      this.#lookMs = nowMs;
+      this.#pollMs = nowMs;
       return { renewed: rows.to - rows.from };
     } catch (error) {
-      this.#lookMs = nowMs + AFTER_FAILURE_MS;
+      this.#pollMs = nowMs + AFTER_FAILURE_MS;
       this.#rotationError = (error as Error).message;
       throw error;
     } finally {
@@ -272,14 +272,22 @@ export class MeshTrust {
   }
 
   /** Delegates a token at the request of an agent on some thread. */
-  passOn(request: PassOnRequest, livesThere: (row: number) => boolean, nowMs: number): Uint8Array {
-    return this.#tokens.passOn(request, livesThere, nowMs);
+  delegateToken(
+    request: PassOnRequest,
+    isOnThread: (row: number) => boolean,
+    nowMs: number,
+  ): Uint8Array {
+    return this.#tokens.delegateToken(request, isOnThread, nowMs);
   }
 
   /** Delegates part of a token on behalf of its holder. Main has the keys of all agents. */
   narrow(token: Uint8Array, tokenRequest: TokenRequest, nowMs: number): Uint8Array {
     const holder = lastLinkOf(token)?.holderRow ?? -1;
-    return this.#tokens.passOn({ kind: "pass-on", holder, token, tokenRequest }, () => true, nowMs);
+    return this.#tokens.delegateToken(
+      { kind: "pass-on", holder, token, tokenRequest },
+      () => true,
+      nowMs,
+    );
   }
 
   /** See `Trust.read`. */
@@ -322,7 +330,7 @@ export class MeshTrust {
         const evidenceRecord = this.#tap.take();
         if (evidenceRecord !== undefined) return this.#write(evidenceRecord);
         if (nowMs() >= endMs) return undefined;
-        await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
       }
     } finally {
       this.#tap.cancel();

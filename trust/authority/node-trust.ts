@@ -78,7 +78,7 @@ export class NodeTrust {
   }
 
   /** Verifies a chain from the root. The last certificate must be a conductor's if `lasting`, otherwise a session's. */
-  believe(
+  verifyChain(
     certificates: readonly Uint8Array[],
     lasting: boolean,
     nowMs: number,

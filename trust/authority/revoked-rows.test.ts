@@ -51,9 +51,9 @@ class Node {
   meet(): void {
     const { revoked } = this.#trust.nodes;
     this.#trust.tick(systemClock.nowMs(), () => {}, LOG);
-    revoked.obey(shared, systemClock.nowMs());
+    revoked.applyKeyOrders(shared, systemClock.nowMs());
     if (revoked.isUnreported) shared = revoked.added(shared);
-    revoked.obey(shared, systemClock.nowMs());
+    revoked.applyKeyOrders(shared, systemClock.nowMs());
     this.#trust.tick(systemClock.nowMs(), () => {}, LOG);
   }
 

@@ -1,6 +1,6 @@
 import type { KeyOrder } from "../../api/mesh/trust-types.ts";
 import type { RouteMarks } from "../../coordination/routing/routes.ts";
-import { believedFromMs, hasKeyOrders, joinKeyOrders } from "../crypto/key-orders.ts";
+import { hasKeyOrders, joinKeyOrders, trustedFromMs } from "../crypto/key-orders.ts";
 import type { TrustMemory } from "../lanes/trust-plan.ts";
 
 const REVOKED = Number.POSITIVE_INFINITY;
@@ -14,7 +14,7 @@ export class RevokedRows {
   onChange: () => void = () => {};
   readonly #memory: TrustMemory;
   readonly #rowsPerSector: number;
-  /** For each row, the result of `believedFromMs`. */
+  /** For each row, the result of `trustedFromMs`. */
   #trustedFromMs: Float64Array;
   #routes: RouteMarks | undefined;
   #orders: readonly KeyOrder[] = [];
@@ -58,7 +58,7 @@ export class RevokedRows {
   }
 
   /** Applies the current list shared by all nodes. */
-  obey(list: readonly KeyOrder[], nowMs: number): void {
+  applyKeyOrders(list: readonly KeyOrder[], nowMs: number): void {
     if (this.#learn(list, nowMs)) this.#memory.revise();
     this.#reported = hasKeyOrders(list, this.#orders) ? this.#orders : list;
   }
@@ -71,10 +71,10 @@ export class RevokedRows {
     if (hasKeyOrders(this.#orders, orders)) return false;
     this.#orders = joinKeyOrders(this.#orders, orders);
     const before = this.#trustedFromMs;
-    this.#trustedFromMs = believedFromMs(this.#orders, before.length, this.#rowsPerSector);
+    this.#trustedFromMs = trustedFromMs(this.#orders, before.length, this.#rowsPerSector);
     for (const [row, fromMs] of this.#trustedFromMs.entries()) {
       if (fromMs === before[row]) continue;
-      this.#memory.believe(row, before[row] === REVOKED ? Math.floor(nowMs) : fromMs);
+      this.#memory.trustFrom(row, before[row] === REVOKED ? Math.floor(nowMs) : fromMs);
       this.#routes?.setRevoked(row, fromMs === REVOKED);
     }
     return true;

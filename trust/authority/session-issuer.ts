@@ -33,7 +33,7 @@ export function passingRoot(): PassingRoot {
 }
 
 /** Creates a conductor for a mesh without a key store. */
-export function passingConductor(
+export function ephemeralConductor(
   nowMs: number,
   { meshId, signer: root }: PassingRoot = passingRoot(),
 ): SessionSigner {

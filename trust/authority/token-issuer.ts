@@ -59,13 +59,17 @@ export class TokenIssuer {
     );
   }
 
-  /** Delegates with the holder's stored key. `livesThere` tells whether a row is on the requesting thread. */
-  passOn(request: PassOnRequest, livesThere: (row: number) => boolean, nowMs: number): Uint8Array {
+  /** Delegates with the holder's stored key. `isOnThread` tells whether a row is on the requesting thread. */
+  delegateToken(
+    request: PassOnRequest,
+    isOnThread: (row: number) => boolean,
+    nowMs: number,
+  ): Uint8Array {
     const { holder, token, tokenRequest } = request;
     const held = lastLinkOf(token);
     if (held === undefined)
       throw new MeshError("MESH_TOKEN", "token: expected a token, got other bytes");
-    if (!livesThere(holder) || held.holderRow !== holder)
+    if (!isOnThread(holder) || held.holderRow !== holder)
       throw new MeshError(
         "MESH_TOKEN",
         "token: expected one that this agent holds, got another agent's",
@@ -115,8 +119,8 @@ export class TokenIssuer {
 
   /** Describes a token, given the result of verifying it. */
   read(token: Uint8Array, found: TrustedToken | string): ReadToken {
-    const said = typeof found === "string" ? lastLinkOf(token) : found;
-    if (said === undefined)
+    const claims = typeof found === "string" ? lastLinkOf(token) : found;
+    if (claims === undefined)
       return {
         fault: `no token: ${found}`,
         capabilities: [],
@@ -124,9 +128,9 @@ export class TokenIssuer {
         notBeforeMs: 0,
         notAfterMs: 0,
       };
-    const { holderRow, capabilities, notBeforeMs, notAfterMs } = said;
+    const { holderRow, capabilities, notBeforeMs, notAfterMs } = claims;
     const holder = addressOf(this.#topology, holderRow);
-    const about = { holder, capabilities, audience: this.#nameOf(said), notBeforeMs, notAfterMs };
+    const about = { holder, capabilities, audience: this.#nameOf(claims), notBeforeMs, notAfterMs };
     if (typeof found === "string") return { ...about, fault: found };
     const granter = found.issuer.kind === "root" ? "root" : this.#nameOf(found.issuer);
     const before = found.holders.slice(0, -1).map((row) => addressOf(this.#topology, row));

@@ -30,14 +30,14 @@ export interface TrustServicePorts {
 }
 
 /** Handles an agent's request to delegate a token. Throws MESH_TOKEN if trust is off. */
-export function passOn(
+export function delegateToken(
   service: TrustService | undefined,
   thread: number,
   request: unknown,
 ): Uint8Array {
   if (service === undefined)
     throw new MeshError("MESH_TOKEN", "tokens need a trust level other than off");
-  return service.passOn(thread, request as PassOnRequest);
+  return service.delegateToken(thread, request as PassOnRequest);
 }
 
 /** The trust service of a mesh whose trust level is not `off`. */
@@ -105,8 +105,8 @@ export class TrustService {
   }
 
   /** Delegates a token at the request of an agent on `thread`. */
-  passOn(thread: number, request: PassOnRequest): Uint8Array {
-    const livesThere = (row: number): boolean => this.#ports.threadOf(row) === thread;
-    return this.#trust.passOn(request, livesThere, this.#ports.clock.nowMs());
+  delegateToken(thread: number, request: PassOnRequest): Uint8Array {
+    const isOnThread = (row: number): boolean => this.#ports.threadOf(row) === thread;
+    return this.#trust.delegateToken(request, isOnThread, this.#ports.clock.nowMs());
   }
 }

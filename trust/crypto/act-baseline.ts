@@ -42,7 +42,7 @@ export class ActBaseline {
   }
 
   /** Actions per active minute, excluding today; 0 if there were none. */
-  aMinute(nowMs: number): number {
+  actionsPerMinute(nowMs: number): number {
     this.#turn(nowMs);
     const today = this.#day % PLACES;
     const before = (values: Float64Array): number =>

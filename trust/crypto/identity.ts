@@ -101,8 +101,8 @@ function issueLong(
   const notBeforeMs = Math.floor(nowMs);
   const notAfterMs = notBeforeMs + LIFETIME_MS[kind];
   const times = { notBeforeMs, notAfterMs };
-  const whose = { kind, meshId, serial, from, to, publicKey };
-  return issueCertificate({ ...whose, ...times, thread: NO_THREAD, epoch: 0 }, issuer);
+  const subject = { kind, meshId, serial, from, to, publicKey };
+  return issueCertificate({ ...subject, ...times, thread: NO_THREAD, epoch: 0 }, issuer);
 }
 
 /** The scope of a session: a thread's incarnation, or a single agent on that thread. */

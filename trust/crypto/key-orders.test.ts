@@ -1,6 +1,6 @@
 import { assert, describe, test } from "vitest";
 import type { KeyOrder } from "../../api/mesh/trust-types.ts";
-import { believedFromMs, hasKeyOrders, joinKeyOrders, nextOrderMs } from "./key-orders.ts";
+import { hasKeyOrders, joinKeyOrders, nextOrderMs, trustedFromMs } from "./key-orders.ts";
 
 /** Two sectors of four rows. */
 const SECTOR = 4;
@@ -14,7 +14,7 @@ function revokedBy(...given: readonly [from: number, to: number, what: "revoke" 
       [from, to, what === "revoke" ? atMs : 0, what === "renew" ? atMs : 0],
     ]);
   }, []);
-  const believed = [...believedFromMs(orders, ALL[1], SECTOR).entries()];
+  const believed = [...trustedFromMs(orders, ALL[1], SECTOR).entries()];
   return believed.filter(([, fromMs]) => fromMs === Number.POSITIVE_INFINITY).map(([row]) => row);
 }
 
@@ -58,6 +58,6 @@ describe("key orders", () => {
 
   test("grants made before an agent was revoked stay invalid after it is renewed", () => {
     const orders = joinKeyOrders([[1, 2, 50, 60]], []);
-    assert.deepEqual([...believedFromMs(orders, 3, SECTOR)], [0, 51, 0]);
+    assert.deepEqual([...trustedFromMs(orders, 3, SECTOR)], [0, 51, 0]);
   });
 });

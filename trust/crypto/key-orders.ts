@@ -32,12 +32,12 @@ export function nextOrderMs(orders: readonly KeyOrder[], nowMs: number): number 
  * otherwise 1 ms after its last revocation. A revocation is lifted for the rows renewed in the same range or a narrower
  * one. Revoking a sector or more is lifted only by renewing whole sectors.
  */
-export function believedFromMs(
+export function trustedFromMs(
   orders: readonly KeyOrder[],
   rows: number,
   rowsPerSector: number,
 ): Float64Array {
-  const believed = new Float64Array(rows);
+  const trustedMs = new Float64Array(rows);
   const renewed = new Float64Array(rows);
   let isWhole = false;
   for (const [from, to, revokedMs, renewedMs] of orders) {
@@ -49,8 +49,11 @@ export function believedFromMs(
       renewed[row] = Math.max(renewed[row], renewedMs);
       if (revokedMs === 0) continue;
       const isRevoked = revokedMs >= renewed[row];
-      believed[row] = Math.max(believed[row], isRevoked ? Number.POSITIVE_INFINITY : revokedMs + 1);
+      trustedMs[row] = Math.max(
+        trustedMs[row],
+        isRevoked ? Number.POSITIVE_INFINITY : revokedMs + 1,
+      );
     }
   }
-  return believed;
+  return trustedMs;
 }

@@ -155,7 +155,7 @@ describe("which actions count", () => {
 
   test("closing each breaker once is cheap, but closing the same ones repeatedly is not", () => {
     expect(rules(48, 5000, (nth) => act("unguard", { target: `cluster-${nth}` }))).toEqual([]);
-    watch.forgive("ada");
+    watch.clearActivity("ada");
     expect(rules(18, 5000, (nth) => act("unguard", { target: `cluster-${nth % 3}` }))).toContain(
       "safeguards",
     );
@@ -228,9 +228,9 @@ test("many actions by the owner at the console are reported but freeze nothing, 
   };
   expect(alarmOf("read")).toBe(false);
   expect(alarmOf("operate")).toBe(false);
-  watch.forgive("owner");
+  watch.clearActivity("owner");
   expect(alarmOf("kill")).toBe(false);
-  watch.forgive("owner");
+  watch.clearActivity("owner");
   expect(alarmOf("revoke")).toBe(true);
 });
 
@@ -253,7 +253,7 @@ test("after a review an operator's counts reset, and other operators are unaffec
         const alarm = both.act(one, atMs);
         if (name === "ada") expect(alone.act(one, atMs)).toEqual(alarm);
       }
-      both.forgive("ada");
+      both.clearActivity("ada");
       // A small, harmless first action breaks no rule.
       expect(both.act(act("operate"), atMs + 1)).toBeUndefined();
     }),

@@ -145,7 +145,7 @@ class Known {
     this.baseline = new ActBaseline(usual);
   }
 
-  forgive(): void {
+  clearActivity(): void {
     for (const window of [
       this.sessions,
       this.badSignatures,
@@ -190,8 +190,8 @@ export class OperatorWatch {
   }
 
   /** Clears an operator's recent activity after a person has reviewed it. The baseline is kept. */
-  forgive(name: string): void {
-    this.#operators.get(name)?.forgive();
+  clearActivity(name: string): void {
+    this.#operators.get(name)?.clearActivity();
   }
 
   /** Checks an action against the rules before it runs. */
@@ -234,11 +234,12 @@ export class OperatorWatch {
     return known;
   }
 
-  #origin({ enrolment: { origins } }: Known, who: Operator): Broken | undefined {
-    if (origins === undefined || who.local || origins.includes(who.origin)) return undefined;
+  #origin({ enrolment: { origins } }: Known, operator: Operator): Broken | undefined {
+    if (origins === undefined || operator.local || origins.includes(operator.origin))
+      return undefined;
     return {
       rule: "origin",
-      why: `${who.origin} is not a known origin for ${who.name}`,
+      why: `${operator.origin} is not a known origin for ${operator.name}`,
     };
   }
 
@@ -291,7 +292,7 @@ export class OperatorWatch {
 
   #rate(known: Known, act: OperatorAct, nowMs: number): Broken | undefined {
     if (!COUNTED.has(act.kind) || this.#isCounted(known, act, nowMs)) return undefined;
-    const usual = known.baseline.aMinute(nowMs);
+    const usual = known.baseline.actionsPerMinute(nowMs);
     const most = Math.min(LIMITS.rateMost, Math.max(LIMITS.rateFloor, LIMITS.rateFactor * usual));
     known.acts.put(`${this.#serial++}`, 1, nowMs);
     const acts = known.acts.count(nowMs);
@@ -382,6 +383,6 @@ function over(rule: OperatorRule, got: number, most: number, what: string): Brok
   return { rule, why: `${Math.ceil(got)} ${what}, above the usual maximum of ${most}` };
 }
 
-function alarmOf(rule: OperatorRule, why: string, who: Operator): OperatorAlarm {
-  return { rule, why, freezes: !(who.local && REPORTED_LOCALLY.has(rule)) };
+function alarmOf(rule: OperatorRule, why: string, operator: Operator): OperatorAlarm {
+  return { rule, why, freezes: !(operator.local && REPORTED_LOCALLY.has(rule)) };
 }

@@ -55,8 +55,8 @@ export function signWord(
   head[5] = certificates.length;
   head.writeBigUInt64BE(BigInt(number), NUMBER_AT);
   const signed = join([head, ...certificates, bytes]);
-  const said = signed.subarray(CERTIFICATES_AT + certificates.length * CERTIFICATE_BYTES);
-  signed.set(signer.sign(statementOf(meshId, { about, number, bytes: said })), SIGNATURE_AT);
+  const content = signed.subarray(CERTIFICATES_AT + certificates.length * CERTIFICATE_BYTES);
+  signed.set(signer.sign(statementOf(meshId, { about, number, bytes: content })), SIGNATURE_AT);
   return signed;
 }
 

@@ -10,7 +10,7 @@
 /** Failures allowed without slowing a peer, for batches damaged by a memory error or left by a dying thread. */
 const FREE_FAILURES = 32;
 /** One failure is forgiven per this many ms, so a peer that always fails gets 100 verifications a second. */
-const FORGIVEN_MS = 10;
+const REFILL_MS = 10;
 /** Consecutive failures after which a peer is refused. */
 const REFUSED_AFTER = 1_000;
 /** How long a peer is refused, ms. */
@@ -61,7 +61,7 @@ export class VerificationBudget {
   #refill(nowMs: number): void {
     // A clock that was set back forgives nothing.
     const passedMs = Math.max(0, nowMs - this.#sinceMs);
-    this.#left = Math.min(FREE_FAILURES, this.#left + passedMs / FORGIVEN_MS);
+    this.#left = Math.min(FREE_FAILURES, this.#left + passedMs / REFILL_MS);
     this.#sinceMs = Math.max(this.#sinceMs, nowMs);
   }
 }

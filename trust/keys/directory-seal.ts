@@ -55,9 +55,17 @@ export function unsealFor(
 }
 
 /** The secret that opens the log signer. A key file next to the signer takes precedence over MESH_KEYS_FILE. */
-export function signerSecret(folder: string, sealed: Uint8Array, env: KeyEnvironment): SealSecret {
-  const isBeside = existsSync(keyFileOf(folder, {}));
-  return openingSecret(folder, sealed, isBeside ? { ...env, MESH_KEYS_FILE: undefined } : env);
+export function signerSecret(
+  directory: string,
+  sealed: Uint8Array,
+  env: KeyEnvironment,
+): SealSecret {
+  const hasLocalKeyFile = existsSync(keyFileOf(directory, {}));
+  return openingSecret(
+    directory,
+    sealed,
+    hasLocalKeyFile ? { ...env, MESH_KEYS_FILE: undefined } : env,
+  );
 }
 
 /**
@@ -87,6 +95,6 @@ export function sealByPassphrase(dataDir: string, env: KeyEnvironment): void {
   for (const { at, sealed } of next) replaceFile(at, sealed);
   // Delete last, since the key files are needed until here. Keep the root's if the sealed root is stored elsewhere.
   const hasRoot = existsSync(join(dataDir, ...ROOT.path));
-  for (const folder of hasRoot ? ["keys", "audit"] : ["audit"])
-    rmSync(keyFileOf(join(dataDir, folder), {}), { force: true });
+  for (const directory of hasRoot ? ["keys", "audit"] : ["audit"])
+    rmSync(keyFileOf(join(dataDir, directory), {}), { force: true });
 }

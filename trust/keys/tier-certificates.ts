@@ -73,11 +73,11 @@ interface Authority extends KeyPair {
 export class TierCertificates {
   readonly folder: string;
   readonly #env: KeyEnvironment;
-  readonly #sealFolder: string;
+  readonly #sealDirectory: string;
 
   constructor(dataDir: string, env: KeyEnvironment) {
     this.folder = join(dataDir, "certs");
-    this.#sealFolder = join(dataDir, "keys");
+    this.#sealDirectory = join(dataDir, "keys");
     this.#env = env;
   }
 
@@ -189,7 +189,7 @@ export class TierCertificates {
   }
 
   #seal(authority: Authority): void {
-    const secret = newSealSecret(this.#sealFolder, this.#env);
+    const secret = newSealSecret(this.#sealDirectory, this.#env);
     const sealed = seal(Buffer.from(JSON.stringify(authority)), secret, PURPOSE);
     replaceFile(join(this.folder, PURPOSE), sealed);
   }
@@ -197,7 +197,7 @@ export class TierCertificates {
   #authority(): Authority {
     this.#assertExists();
     const sealed = readKeys(join(this.folder, PURPOSE));
-    const secret = openingSecret(this.#sealFolder, sealed, this.#env);
+    const secret = openingSecret(this.#sealDirectory, sealed, this.#env);
     return JSON.parse(textOf(unseal(sealed, secret, PURPOSE))) as Authority;
   }
 

@@ -11,7 +11,7 @@ import {
   replay,
   TrustLanes,
 } from "../../test/support/trust-lanes.ts";
-import { passingConductor, SessionIssuer } from "../authority/session-issuer.ts";
+import { ephemeralConductor, SessionIssuer } from "../authority/session-issuer.ts";
 import { LaneSigner } from "./lane-signer.ts";
 import {
   COUNT_REFUSED,
@@ -175,7 +175,7 @@ describe("a guarded lane", () => {
 
   test("a key is valid only for its own thread and incarnation, and from the mesh's own root", () => {
     const lanes = new TrustLanes();
-    const foreign = new SessionIssuer(lanes.memory, passingConductor(NOW_MS));
+    const foreign = new SessionIssuer(lanes.memory, ephemeralConductor(NOW_MS));
     const tries: readonly (readonly [string, () => Session])[] = [
       ["unknown-key", () => lanes.sessionIssuer.open(1, 2, NOW_MS)],
       [
@@ -259,11 +259,11 @@ describe("a guarded lane", () => {
     lanes.send(["of another thread"], 12);
     lanes.send(["of nobody"], -1);
     assert.deepEqual(lanes.drain().refused, ["not-delegated", "not-delegated"]);
-    lanes.memory.believe(4, Number.POSITIVE_INFINITY);
+    lanes.memory.trustFrom(4, Number.POSITIVE_INFINITY);
     lanes.send(["revoked"], 4);
     lanes.send(["not revoked"], 5);
     assert.deepEqual(lanes.drain(), { frames: ["not revoked"], refused: ["revoked"], gaps: 0 });
-    lanes.memory.believe(4, 0);
+    lanes.memory.trustFrom(4, 0);
     lanes.send(["again"], 4);
     assert.deepEqual(lanes.drain().frames, ["again"]);
   });

@@ -218,7 +218,7 @@ export class LaneGuard {
     ring.doubles[RING_SEEN_EPOCH_F64] = this.#epoch;
     this.#count = 0;
     this.#taken = 0;
-    ring.letGo();
+    ring.endHold();
   }
 
   #open(
@@ -232,7 +232,7 @@ export class LaneGuard {
     if (this.#isTaken) this.#close();
     this.#count = 0;
     this.#taken = 0;
-    ring.letGo();
+    ring.endHold();
     const isRefused = this.#budget.state(nowMs) === "refused";
     const refusal =
       this.#copyOut(word, position) ?? (isRefused ? "throttled" : this.#verify(nowMs, again));
@@ -399,12 +399,12 @@ export class LaneGuard {
     const sender = this.#copy.words[at + FRAME_SOURCE];
     if (kind === FrameKind.OPERATION || sender < 0) return "not-delegated";
     // An agent's last frames may arrive after its sector has moved to another node.
-    const isIts = this.#placement[sender] === this.#source || this.passes(sender);
-    return isIts ? undefined : "not-delegated";
+    const isFromSource = this.#placement[sender] === this.#source || this.passes(sender);
+    return isFromSource ? undefined : "not-delegated";
   }
 
   #refuse(refusal: Refusal, frames: number, reader: GuardedReader): void {
-    this.#lane.ring.letGo();
+    this.#lane.ring.endHold();
     this.#refusing = true;
     this.#toSkip = refusal === "form" ? 0 : frames;
     this.#count = 0;

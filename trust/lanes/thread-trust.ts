@@ -72,9 +72,9 @@ export class ThreadTrust {
     this.#signer.renew(session);
   }
 
-  /** Whether a message that an agent sent at `saidMs` (since 1970) is void: the agent is revoked, or was later. */
-  isVoid(row: number, saidMs: number): boolean {
-    return this.#memory.isVoid(row, saidMs);
+  /** Whether a message that an agent sent at `sentMs` (since 1970) is void: the agent is revoked, or was later. */
+  isVoid(row: number, sentMs: number): boolean {
+    return this.#memory.isVoid(row, sentMs);
   }
 
   /** Counts a rejected message from or to a revoked agent on this thread. */

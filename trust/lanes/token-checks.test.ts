@@ -59,8 +59,10 @@ test("a token is delegated only for an agent of the requesting thread", () => {
     token: trust.grant(TOKEN_REQUEST, nowMs),
     tokenRequest,
   } as const;
-  expect(() => trust.passOn(request, () => false, nowMs)).toThrow(/one that this agent holds/);
-  expect(trust.passOn(request, (row) => row === 0, nowMs)).toBeInstanceOf(Uint8Array);
+  expect(() => trust.delegateToken(request, () => false, nowMs)).toThrow(
+    /one that this agent holds/,
+  );
+  expect(trust.delegateToken(request, (row) => row === 0, nowMs)).toBeInstanceOf(Uint8Array);
 });
 
 test("a node that has renewed its own copy of the keys delegates valid tokens, but no forged ones", async () => {

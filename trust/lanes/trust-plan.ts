@@ -61,7 +61,7 @@ export class TrustMemory {
   readonly counts: Int32Array;
   readonly #slots: Int32Array;
   readonly #revoked: Int32Array;
-  readonly #believedMs: Float64Array;
+  readonly #trustedFromMs: Float64Array;
 
   constructor(memory: SharedArrayBuffer, threads: number, rows: number) {
     const slots = threads * TRUST_COUNT_WORDS * 4;
@@ -69,7 +69,7 @@ export class TrustMemory {
     this.#slots = new Int32Array(memory, slots, threads * SESSION_SLOTS * SLOT_WORDS);
     const marks = slots + this.#slots.byteLength;
     this.#revoked = new Int32Array(memory, marks, markWords(rows));
-    this.#believedMs = new Float64Array(memory, marks + this.#revoked.byteLength, rows);
+    this.#trustedFromMs = new Float64Array(memory, marks + this.#revoked.byteLength, rows);
   }
 
   static bytes(threads: number, rows: number): number {
@@ -117,14 +117,14 @@ export class TrustMemory {
   }
 
   /** Trusts a row from `fromMs` on, in ms since 1970: 0 means always, Infinity means revoked. */
-  believe(row: number, fromMs: number): void {
+  trustFrom(row: number, fromMs: number): void {
     const bit = 1 << (row & 31);
     if (fromMs === Number.POSITIVE_INFINITY) {
       Atomics.or(this.#revoked, row >>> 5, bit);
       return;
     }
     // Write the time before clearing the revoked bit, which keeps other threads from reading it.
-    this.#believedMs[row] = fromMs;
+    this.#trustedFromMs[row] = fromMs;
     Atomics.and(this.#revoked, row >>> 5, ~bit);
   }
 
@@ -134,7 +134,7 @@ export class TrustMemory {
 
   /** Whether a row's message or grant from `atMs` is void: the row is revoked, or was after that time. */
   isVoid(row: number, atMs: number): boolean {
-    return this.isRevoked(row) || atMs < this.#believedMs[row];
+    return this.isRevoked(row) || atMs < this.#trustedFromMs[row];
   }
 
   #slotOf(thread: number, number: number): number {
