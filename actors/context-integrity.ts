@@ -53,7 +53,13 @@ export class ContextIntegrity {
       return;
     }
     this.#reloading.add(agent);
-    supervisor.reportIncident(agent, what, "reload", "CONTEXT_CORRUPTION", true);
+    supervisor.reportIncident({
+      agent,
+      text: what,
+      decision: "reload",
+      failure: "CONTEXT_CORRUPTION",
+      escalated: true,
+    });
     lifecycle.restart(agent);
   }
 

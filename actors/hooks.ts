@@ -207,6 +207,15 @@ export interface ConflictSink {
   ): void;
 }
 
+/** A fault of an agent, which becomes an incident. */
+export interface DetectedFault {
+  readonly agent: number;
+  readonly text: string;
+  readonly decision: Incident["decision"];
+  readonly failure?: FailureClass | undefined;
+  readonly escalated?: boolean;
+}
+
 /** Decides what happens to an agent that has failed or ended. Implemented by `SupervisionTree`. */
 export interface SupervisorHooks {
   /** The agent's behavior threw. */
@@ -220,13 +229,7 @@ export interface SupervisorHooks {
   /** Records an ask from this thread that the agent could have answered and did not. */
   silent(agent: number): void;
   /** Queues an incident for main about a fault detected in an agent. */
-  reportIncident(
-    subject: number,
-    text: string,
-    decision: Incident["decision"],
-    failure: FailureClass | undefined,
-    escalated: boolean,
-  ): void;
+  reportIncident(fault: DetectedFault): void;
   /** Clears an agent's failure record at an operator's restart; its supervisor counts it as running. */
   clearFailures(agent: number): void;
   /** Quarantines an agent for a detected fault, until an operator restarts it. */

@@ -108,9 +108,20 @@ export class ProbeRetries implements TimerTarget {
     const reason = why === undefined ? "" : `: ${why.slice(0, MAX_REASON)}`;
     const text = `${silence.missed} ${silence.missed === 1 ? "heartbeat" : "heartbeats"} missed${reason}`;
     if (silence.missed === 1)
-      this.#supervisionTree.reportIncident(agent, text, "retry", "TRANSIENT_NETWORK", false);
+      this.#supervisionTree.reportIncident({
+        agent,
+        text,
+        decision: "retry",
+        failure: "TRANSIENT_NETWORK",
+      });
     else if (silence.missed === ESCALATE_AT)
-      this.#supervisionTree.reportIncident(agent, text, "escalate", "TRANSIENT_NETWORK", true);
+      this.#supervisionTree.reportIncident({
+        agent,
+        text,
+        decision: "escalate",
+        failure: "TRANSIENT_NETWORK",
+        escalated: true,
+      });
     const { patience } = MODES[view.routes.mode].limits;
     const waitMs = retryWaitMs(silence.missed, ports.random.next()) * patience;
     wheel.schedule(nowMs + waitMs, this, agent);

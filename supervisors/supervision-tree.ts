@@ -2,7 +2,7 @@ import type { ActorLifecycle, EndReason } from "../actors/actor-lifecycle.ts";
 import type { AgentCell } from "../actors/cell.ts";
 import type { CellTable } from "../actors/cell-table.ts";
 import type { Checkpoints } from "../actors/checkpoints.ts";
-import type { Hooks, SupervisorHooks } from "../actors/hooks.ts";
+import type { DetectedFault, Hooks, SupervisorHooks } from "../actors/hooks.ts";
 import type { Outbox } from "../actors/messaging/outbox.ts";
 import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
 import type { FailureClass } from "../api/mesh/failure-api.ts";
@@ -147,36 +147,30 @@ export class SupervisionTree implements SupervisorHooks {
     if (cluster >= 0)
       this.#lead(cluster).quarantine(agent - cluster * view.topology.agentsPerCluster);
     this.#lifecycle.quarantine(agent, "failed");
-    this.reportIncident(agent, text, "quarantine", failure, true);
+    this.reportIncident({ agent, text, decision: "quarantine", failure, escalated: true });
   }
 
   /** Records an ask from this thread that the agent could have answered and did not. */
   silent(agent: number): void {
     const { registry } = this.#thread.view;
     if (this.#silences.note(agent, registry.handled[agent]) === "escalated")
-      this.reportIncident(
+      this.reportIncident({
         agent,
-        "3 consecutive asks were not answered",
-        "escalate",
-        "TRANSIENT_NETWORK",
-        true,
-      );
+        text: "3 consecutive asks were not answered",
+        decision: "escalate",
+        failure: "TRANSIENT_NETWORK",
+        escalated: true,
+      });
   }
 
   /** Queues an incident for main about a fault detected in an agent. */
-  reportIncident(
-    subject: number,
-    text: string,
-    decision: Incident["decision"],
-    failure: FailureClass | undefined,
-    escalated: boolean,
-  ): void {
+  reportIncident({ agent, text, decision, failure, escalated = false }: DetectedFault): void {
     const atMs = this.#thread.nowMs;
     const error = text.slice(0, MAX_ERROR_TEXT);
     this.#unreported.push({
       atMs,
-      subject,
-      handled: this.#thread.view.registry.handled[subject],
+      subject: agent,
+      handled: this.#thread.view.registry.handled[agent],
       error,
       decision,
       delayMs: 0,

@@ -42,6 +42,6 @@ export class AbuseCounter {
     known.count++;
     if (known.count % REFUSALS_AN_ANOMALY !== 0) return;
     const text = `${known.count} refused within a minute, the last: ${why}`;
-    supervisor.reportIncident(sender, text, "watch", this.#failure, false);
+    supervisor.reportIncident({ agent: sender, text, decision: "watch", failure: this.#failure });
   }
 }

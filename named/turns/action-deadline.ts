@@ -92,7 +92,7 @@ export class ActionDeadline implements TimerTarget {
 
   #report(text: string, decision: "watch" | "abort"): void {
     const { row } = this.#transaction.activation;
-    this.#thread.supervisor.reportIncident(row, text, decision, undefined, false);
+    this.#thread.supervisor.reportIncident({ agent: row, text, decision });
   }
 
   #wakeAt(atMs: number, dueMs = atMs): void {

@@ -101,7 +101,7 @@ export class ActionOutcomes {
     const { sectorCoordinator, supervisor } = this.#thread;
     const problem = inspectState?.(activation.name, kind.name, activation.state);
     if (problem !== undefined)
-      supervisor.reportIncident(activation.row, problem, "watch", undefined, false);
+      supervisor.reportIncident({ agent: activation.row, text: problem, decision: "watch" });
     activation.isPrepared &&= sectorCoordinator.isAddressed(activation.row);
     if (!activation.isPrepared && !streams.usesState(activation)) activation.detachState(next);
   }
