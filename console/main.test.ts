@@ -161,7 +161,7 @@ describe("start", () => {
   test("without --agent the agents are trace agents, and a terminal's log goes to a file", async () => {
     const person = someone({ terminal: true });
     await person.run("start", ...SMALL, "--for", "1ms");
-    assert.match(String(person.mesh.options?.agent), /\/trace\/trace-agent\.[jt]s$/);
+    assert.match(String(person.mesh.options?.agent), /\/demo\/trace-agent\.[jt]s$/);
     assert.equal(person.mesh.options?.logFile, join(cwd, ".mesh-30k", "mesh.log"));
   });
 

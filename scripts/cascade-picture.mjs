@@ -158,7 +158,7 @@ function picture(mesh, result) {
 }
 
 const mesh = await createMesh({
-  agent: new URL("../dist/adapters/trace/trace-agent.js", import.meta.url),
+  agent: new URL("../dist/demo/trace-agent.js", import.meta.url),
   topology: { sectors: Number(sectors) },
   log: "silent",
 });

@@ -17,7 +17,7 @@ const PHONE = { viewport: { width: 390, height: 844 }, deviceScaleFactor: 2, isM
 
 const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 const mesh = await createMesh({
-  agent: new URL("../dist/adapters/trace/trace-agent.js", import.meta.url),
+  agent: new URL("../dist/demo/trace-agent.js", import.meta.url),
   log: "silent",
 });
 const server = await serveMesh(mesh);

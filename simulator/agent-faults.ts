@@ -1,4 +1,4 @@
-import { hash32 } from "../adapters/trace/synthetic-traces.ts";
+import { hash32 } from "../demo/synthetic-traces.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import { FAULT_NAMES, type FaultCounts, type FaultProfile } from "./faults.ts";
 import type { SeededRandom } from "./random.ts";

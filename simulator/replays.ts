@@ -1,6 +1,6 @@
-import { hash32 } from "../adapters/trace/synthetic-traces.ts";
-import type { TraceMix } from "../adapters/trace/traces.ts";
 import type { ImpedanceClass } from "../coordination/topology/impedance-class.ts";
+import { hash32 } from "../demo/synthetic-traces.ts";
+import type { TraceMix } from "../demo/traces.ts";
 
 /** The round trip when the traces have none, as within one data centre. */
 const NEAR_MS = 1;

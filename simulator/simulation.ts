@@ -1,4 +1,3 @@
-import type { TraceMix } from "../adapters/trace/traces.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { Log } from "../api/actor/ports.ts";
 import type { ConflictLog } from "../api/mesh/conflict-log.ts";
@@ -17,6 +16,7 @@ import {
   type Topology,
   type TopologyOptions,
 } from "../coordination/topology/topology.ts";
+import type { TraceMix } from "../demo/traces.ts";
 import { DEFAULT_BOUNDS } from "../mailbox/overflow.ts";
 import type { DoneIds, LinkReceiver } from "../nodes/transport/link.ts";
 import { microtasksDone, turnOfEventLoop } from "../platform/scheduler.ts";

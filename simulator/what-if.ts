@@ -1,7 +1,7 @@
-import { loadTraceMix } from "../adapters/trace/traces.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { Kpis } from "../coordination/kpis/kpis.ts";
+import { loadTraceMix } from "../demo/traces.ts";
 import type { FaultCounts, FaultProfile } from "./faults.ts";
 import type { LivePicture } from "./live-picture.ts";
 import type { Violation } from "./oracle.ts";

@@ -24,9 +24,9 @@ export interface FreezeResult extends Frozen {
   readonly preserved?: Preserved;
 }
 
-/** A summary of a cut's contents. */
+/** A summary of a mesh snapshot's contents. */
 export interface Preserved {
-  /** The file; undefined if the cut is only in this process's memory. */
+  /** The file; undefined if the mesh snapshot is only in this process's memory. */
   readonly file?: string;
   readonly bytes?: number;
   /** How long it took to write, ms. */

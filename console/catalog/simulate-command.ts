@@ -1,6 +1,7 @@
 /** `simulate`: runs the real runtime code in virtual time with injected faults, for one seed or many. */
-import type { TraceMix } from "../../adapters/trace/traces.ts";
+
 import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { TraceMix } from "../../demo/traces.ts";
 import { FAULT_PROFILES } from "../../simulator/faults.ts";
 import { MAX_SIMULATED_AGENTS } from "../../simulator/shape.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
@@ -218,7 +219,7 @@ async function runOne(
   const [{ simulate }, { loadWithin, shapeOf }, { loadTraceMix }] = await Promise.all([
     import("../../simulator/simulation.ts"),
     import("../../simulator/shape.ts"),
-    import("../../adapters/trace/traces.ts"),
+    import("../../demo/traces.ts"),
   ]);
   const { agents, forMs } = request;
   const shape = readShape(() => shapeOf(agents), request);

@@ -117,5 +117,5 @@ function agentOption(agent: Settings["agent"]): MeshOptions["agent"] {
 
 /** The default agent module. Referenced by URL because workers load it. */
 function traceAgent(): URL {
-  return codeUrl("adapters/trace/trace-agent.ts");
+  return codeUrl("demo/trace-agent.ts");
 }

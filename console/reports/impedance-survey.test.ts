@@ -1,9 +1,4 @@
 import { assert, test } from "vitest";
-import traceAgent, {
-  configure,
-  type TraceSample,
-  type TraceState,
-} from "../../adapters/trace/trace-agent.ts";
 import type { ActorContext } from "../../api/actor/context.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { readRow } from "../../coordination/registry/agent-impedance.ts";
@@ -19,6 +14,11 @@ import { createRegistry, registryBytes } from "../../coordination/registry/regis
 import { LastingScores } from "../../coordination/safeguards/lasting-scores.ts";
 import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
+import traceAgent, {
+  configure,
+  type TraceSample,
+  type TraceState,
+} from "../../demo/trace-agent.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 
 const probeOf = traceAgent.probe as (state: TraceState, ctx: ActorContext) => TraceSample;

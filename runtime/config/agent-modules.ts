@@ -16,7 +16,7 @@ import type { ModelPlan } from "../../named/llm/thread-model.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 import { hasKinds, readRemoteKinds, workerSettingsOf } from "./remote-kinds.ts";
 
-/** Built-in agent kinds; `adapters/` has a module for each. */
+/** Built-in agent kinds. */
 const KINDS: readonly string[] = ["a2a", "http", "human", "llm", "nats", "trace"];
 
 /** The keys of {@link AgentsByClass}. */
@@ -181,7 +181,8 @@ function moduleOf(source: AgentSource, meshOptions: MeshOptions): Module {
 
 /** The URL of a built-in kind's module. It is not imported, because adapters load on demand. */
 function kindUrl(kind: string): string {
-  return codeUrl(`adapters/${kind}/${kind}-agent.ts`).href;
+  const folder = kind === "trace" ? "demo" : `adapters/${kind}`;
+  return codeUrl(`${folder}/${kind}-agent.ts`).href;
 }
 
 /** The URL of the module that runs the rows of named agents. */

@@ -1,8 +1,8 @@
 // The six threat kinds in the simulator, in virtual time: detected and handled within the design limits.
 import { expect, test } from "vitest";
-import { loadTraceMix } from "../../adapters/trace/traces.ts";
 import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
+import { loadTraceMix } from "../../demo/traces.ts";
 import type { Mesh, Threat } from "../../index.ts";
 import { QUESTION } from "../../simulator/remote-agent.ts";
 import { shapeOf } from "../../simulator/shape.ts";

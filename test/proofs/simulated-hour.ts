@@ -52,7 +52,7 @@ async function hour(
   const { simulate } = await built("simulator/simulation.js");
   const { shapeOf, loadWithin } = await built("simulator/shape.js");
   const { FAULT_PROFILES } = await built("simulator/faults.js");
-  const { loadTraceMix } = await built("adapters/trace/traces.js");
+  const { loadTraceMix } = await built("demo/traces.js");
   const shape = shapeOf(agents);
   const before = process.cpuUsage();
   const { kpis, violation, events }: SimulationOutcome = await simulate({

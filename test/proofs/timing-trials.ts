@@ -1,6 +1,6 @@
 // A tenth of the agents in a simulated mesh collude to misreport their timing. Measures the time to detection and the
 // cost to honest agents.
-import { loadTraceMix } from "../../adapters/trace/traces.ts";
+import { loadTraceMix } from "../../demo/traces.ts";
 import { shapeOf } from "../../simulator/shape.ts";
 import { type MeshInUse, simulate } from "../../simulator/simulation.ts";
 import { HOURLY_LOAD } from "../../simulator/workload.ts";

@@ -28,6 +28,7 @@ const LAYERS = [
   "actors",
   "thread",
   "trust",
+  "demo",
   "adapters",
   "client",
   "platform",
@@ -48,7 +49,7 @@ const CONSOLE_EXCEPTIONS = {
   "runtime/config/": ["start", "command/config", "catalog/keys-command"],
   "runtime/join-tokens": ["reports/join-lines"],
   "runtime/modules/module-watch": ["watch-kinds"],
-  "adapters/trace/": ["command/config", "catalog/simulate-command"],
+  "demo/": ["command/config", "catalog/simulate-command"],
   // Files and servers, which it also reads while no mesh runs.
   "conflicts/store/": [
     "control/offline-data",

@@ -14,7 +14,7 @@ const { serveMesh }: typeof import("../../index.ts") = await import(
   new URL("../../dist/index.js", import.meta.url).href
 );
 
-const TRACE_AGENT = new URL("../../dist/adapters/trace/trace-agent.js", import.meta.url);
+const TRACE_AGENT = new URL("../../dist/demo/trace-agent.js", import.meta.url);
 const DESK = { viewport: { width: 1_440, height: 900 } };
 const PHONE = {
   viewport: { width: 390, height: 844 },

@@ -1,5 +1,5 @@
 // Small simulated meshes for tests: sixty agents on three workers, with every kind of fault.
-import { loadTraceMix } from "../../adapters/trace/traces.ts";
+import { loadTraceMix } from "../../demo/traces.ts";
 import { FAULT_PROFILES, type FaultProfile, type ScriptedFault } from "../../simulator/faults.ts";
 import { shapeOf } from "../../simulator/shape.ts";
 import {

@@ -1,10 +1,10 @@
 // Agents that simulate remote systems by replaying measured latencies, for planning, benchmarks and demos. Samples are
 // replayed in their measured order, one per message, regardless of the original time between them. An agent's index
 // alone determines its series and starting point, so runs are repeatable and no state needs saving.
-import { type Behavior, defineAgent, type Probe } from "../../api/actor/behavior.ts";
-import type { ActorContext } from "../../api/actor/context.ts";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { ready } from "../../api/actor/result.ts";
+import { type Behavior, defineAgent, type Probe } from "../api/actor/behavior.ts";
+import type { ActorContext } from "../api/actor/context.ts";
+import { InvalidOptionError } from "../api/actor/errors.ts";
+import { ready } from "../api/actor/result.ts";
 import { hash32 } from "./synthetic-traces.ts";
 import { type ClassTraces, loadTraceMix, type TraceMix } from "./traces.ts";
 

@@ -1,9 +1,9 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
-import { packageUrl } from "../../platform/package-files.ts";
+import { InvalidOptionError } from "../api/actor/errors.ts";
+import type { ImpedanceClass } from "../coordination/topology/impedance-class.ts";
+import { packageUrl } from "../platform/package-files.ts";
 import { drawPeople, drawServerless } from "./synthetic-traces.ts";
 import { readTraceFile, type Series } from "./trace-file.ts";
 import { TRACE_PATTERNS, traceFilesAmong, traceName } from "./trace-names.ts";

@@ -3,7 +3,7 @@
 import { readFile, stat } from "node:fs/promises";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import type { ImpedanceClass } from "../coordination/topology/impedance-class.ts";
 import { plainRows } from "./plain-trace-rows.ts";
 import { type RowVisitor, TraceCsv, TraceFileError, type TraceRows } from "./trace-csv.ts";
 
