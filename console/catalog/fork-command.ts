@@ -23,7 +23,7 @@ const BOOT_MS = 120_000;
 const POLL_MS = 20;
 const MAX_FORKS = 1000;
 /** The default agent module of `start`. */
-const TRACE_AGENT = /\/remote\/trace-agent\.[jt]s$/;
+const TRACE_AGENT = /\/demo\/trace-agent\.[jt]s$/;
 
 /** A copy that runs, or one that was told to stop. */
 type Outcome = Running | { readonly id: string; readonly stopping: number };
