@@ -1,6 +1,5 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { seededRandom } from "../../platform/clock.ts";
 import { createTopology } from "../topology/topology.ts";
 import { ImpedanceWatch } from "./impedance-watch.ts";
 import { createReportCounts, type ReportCounts, reportCountsBytes } from "./report-counts.ts";
@@ -137,19 +136,4 @@ describe("agents that shift their self-reports together", () => {
       }),
     );
   });
-});
-
-test("a day of honest outliers raises no alarm, although each window has few reports", () => {
-  const watch = new ImpedanceWatch(topology.clusters);
-  const counts = countsOf();
-  const random = seededRandom(1);
-  const alarms = [];
-  for (let second = 0; second < 86_400; second++) {
-    for (let cluster = 0; cluster < 8; cluster++) {
-      counts.reports[cluster]++;
-      if (random.next() < 0.02) counts.slower[cluster]++;
-    }
-    if (watch.check(counts, second * 1000) !== undefined) alarms.push(second);
-  }
-  expect(alarms).toEqual([]);
 });

@@ -12,7 +12,7 @@ export interface ImpedanceWatchSettings {
   readonly windowMs: number;
   /** Share of the window's reports that must have shifted in one direction, in excess of the usual share. */
   readonly share: number;
-  /** The excess must also be as unlikely as this many standard deviations. */
+  /** The excess must also be this many standard deviations of the usual count. */
   readonly deviations: number;
   /** Reports needed to learn the usual share before anything is detected. */
   readonly learning: number;
@@ -122,12 +122,9 @@ export class ImpedanceWatch {
     const column = this.#window[way];
     const moved = sumOf(column);
     const usual = Math.max(LEAST_USUAL, this.#baseline[way]);
+    const deviation = Math.sqrt(reports * usual * (1 - usual));
     const excess = moved - usual * reports;
-    if (
-      moved < moves ||
-      excess < share * reports ||
-      deviationsOf(moved, reports, usual) < deviations
-    )
+    if (moved < moves || excess < Math.max(share * reports, deviations * deviation))
       return undefined;
     let clusters = 0;
     for (const count of column) if (count > 0) clusters++;
@@ -164,16 +161,6 @@ export class ImpedanceWatch {
       }
     }
   }
-}
-
-/**
- * How unlikely `moved` of `reports` are at the `usual` share, in standard deviations, by the likelihood ratio (G-test).
- * The normal approximation would give far more false alarms where only a few moves are expected.
- */
-function deviationsOf(moved: number, reports: number, usual: number): number {
-  const term = (count: number, share: number): number =>
-    count > 0 ? count * Math.log(count / (reports * share)) : 0;
-  return Math.sqrt(2 * (term(moved, usual) + term(reports - moved, 1 - usual)));
 }
 
 function sumOf(column: Uint32Array): number {
