@@ -101,7 +101,8 @@ test.each([
     const project = projectWith({ "agent.js": IMPORTS + agent('"hello"'), "main.js": main });
     const run = async (external: RegExp) => {
       const { directory: cwd } = project;
-      const output = { format, file: join(cwd, file), codeSplitting: false };
+      // Not `file`: rolldown emits a chunk for the dynamic import of an unused export, even without code splitting.
+      const output = { format, dir: cwd, entryFileNames: file, codeSplitting: false };
       await build({
         cwd,
         input: "main.js",
