@@ -184,7 +184,6 @@ export type { Kpis } from "./coordination/kpis/kpis.ts";
 export type { ArrivalTime } from "./coordination/planning/arrival-time.ts";
 export type { QuorumDecision, QuorumOf } from "./coordination/planning/quorum.ts";
 export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
-export type { ValueMode } from "./mailbox/value-rewriter.ts";
 export {
   type AgentChange,
   type CutDiff,
@@ -194,5 +193,6 @@ export {
 export { readCut, writeCut } from "./persistence/freeze/cut-file.ts";
 export { notifyReady } from "./platform/deploys.ts";
 export type { CloseReason } from "./protocol/frames.ts";
+export type { ValueMode } from "./protocol/value-modes.ts";
 export { type AskLlmOptions, askLlm } from "./runtime/ask-llm.ts";
 export { createMesh } from "./runtime/create-mesh.ts";

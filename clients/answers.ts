@@ -2,8 +2,8 @@
 import { MeshError } from "../api/actor/errors.ts";
 import { toWire } from "../client/errors.ts";
 import { valueText } from "../client/mesh/values.ts";
-import { MAX_DEPTH } from "../mailbox/value-rewriter.ts";
 import type { ClientError } from "../protocol/client-frames.ts";
+import { MAX_DEPTH } from "../protocol/value-modes.ts";
 
 /** Levels that the result of `all` adds around a value. */
 const ENVELOPE_DEPTH = 4;

@@ -1,10 +1,14 @@
 /** The limits of the join endpoint. docs/join-protocol.md lists them. */
 
-/** Largest frame from a device, and to one, bytes. The second fits the defaults of NATS and of WebSocket libraries. */
-export const MAX_FRAME_BYTES: number = 256 * 1024;
+/** Largest frame to a device, bytes. It fits the defaults of NATS and of WebSocket libraries. */
 export const MAX_SENT_BYTES = 1_000_000;
 
-export { FRAMES_PER_AGENT, FRAMES_PER_SECOND, JSON_BYTES_PER_FRAME } from "../protocol/frames.ts";
+export {
+  FRAMES_PER_AGENT,
+  FRAMES_PER_SECOND,
+  JSON_BYTES_PER_FRAME,
+  MAX_FRAME_BYTES,
+} from "../protocol/frames.ts";
 /** This many bytes of heartbeats count as one more frame. */
 export const HEARTBEAT_BYTES_PER_FRAME = 4096;
 

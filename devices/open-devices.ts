@@ -1,10 +1,10 @@
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
+import { kindOfName } from "../api/named/name.ts";
 import type { KindSelections } from "../named/groups/kind-selections.ts";
 import { openFileLimit } from "../platform/open-files.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
-import { kindOfName } from "../thread/names.ts";
 import { JoinEndpoint } from "./endpoint.ts";
 import { Enrolments } from "./enrolments.ts";
 import type { LocalDevices } from "./hub/hub.ts";

@@ -1,9 +1,10 @@
 import { randomBytes } from "node:crypto";
 import type { DeviceKey } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
+import { keyOfName, kindOfName } from "../api/named/name.ts";
 import { encodeFields } from "../named/queries/fields.ts";
 import { type JoinFrame, proofText, type RekeyFrame } from "../protocol/frames.ts";
-import { checkKey, keyOfName, kindOfName } from "../thread/names.ts";
+import { checkKey } from "../thread/names.ts";
 import type { JoinedAgent } from "./joined-agent.ts";
 import { checkEnrolled, type KeyRegistry } from "./key-registry.ts";
 import { RESUME_MS } from "./limits.ts";

@@ -1,5 +1,6 @@
 /** The slow path of encoding: rewrites a value that is not plain into one that msgpack carries, or refuses it. */
 import { types } from "node:util";
+import { MAX_DEPTH, type ValueMode } from "../protocol/value-modes.ts";
 import { AuthorizedMessage } from "./authorized-message.ts";
 import {
   isPlainBigInt,
@@ -11,17 +12,6 @@ import {
 } from "./plain-values.ts";
 import { ERROR_CLASSES, isKnownView, Tag, type Tagged, tagged } from "./tagged-values.ts";
 
-/**
- * How values are carried. `convert` turns a Map into a plain object, a Set into an array and so on; `exact` carries
- * them as `structuredClone` does, and refuses what it cannot carry.
- */
-export type ValueMode = "convert" | "exact";
-
-/** All value modes, the default first. */
-export const VALUE_MODES: readonly ValueMode[] = ["convert", "exact"];
-
-/** Deepest nesting in a value; a shared object counts as two levels. Every thread has enough stack for this. */
-export const MAX_DEPTH = 1_000;
 /** Levels that the runtime's own records may add around a value that it forwards. */
 const ENVELOPE_DEPTH = 32;
 

@@ -1,5 +1,6 @@
+import { keyOfName } from "../api/named/name.ts";
 import type { RunningStep } from "../api/named/steps.ts";
-import { hashOf, keyOfName } from "../thread/names.ts";
+import { hashOf } from "../thread/names.ts";
 import type { TimerId } from "../thread/timer-wheel.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { Subscribers } from "./events/subscribers.ts";

@@ -1,6 +1,8 @@
 /** OpenTelemetry spans of calls, steps and tools. A key is only an attribute, so that spans have few distinct names. */
 import { agentAttributes } from "../actors/messaging/spans.ts";
 import type { Answer } from "../api/actor/result.ts";
+import { type Call, resultOf } from "../api/named/call.ts";
+import { kindOfName } from "../api/named/name.ts";
 import type { RunningStep } from "../api/named/steps.ts";
 import {
   type Attributes,
@@ -8,9 +10,7 @@ import {
   type Telemetry,
   threadTelemetry,
 } from "../platform/telemetry.ts";
-import { kindOfName } from "../thread/names.ts";
 import { withoutHeader } from "./calls/call-header.ts";
-import { type Call, resultOf } from "./calls/calls.ts";
 import { Verb } from "./calls/protocol.ts";
 
 /** Names the span of an agent's turn after its action. */

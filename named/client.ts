@@ -2,6 +2,7 @@ import { MeshError } from "../api/actor/errors.ts";
 import type { CallOrigin, ClientPort } from "../api/named/client-port.ts";
 import type { SubscribeOptions, Subscription } from "../api/named/events.ts";
 import { NOT_ACTIONS } from "../api/named/handle-display.ts";
+import { keyOfName, kindOfName } from "../api/named/name.ts";
 import type {
   AgentDetails,
   KindActivity,
@@ -17,7 +18,6 @@ import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts
 import { threadTelemetry } from "../platform/telemetry.ts";
 import { coordinatorOfName } from "../thread/addresses.ts";
 import { NameTable } from "../thread/name-table.ts";
-import { keyOfName, kindOfName } from "../thread/names.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";

@@ -1,10 +1,10 @@
 import type { AgentCell } from "../actors/cell.ts";
 import type { PendingSend } from "../actors/commit.ts";
 import { MeshError } from "../api/actor/errors.ts";
+import type { Call } from "../api/named/call.ts";
 import type { RunningStep } from "../api/named/steps.ts";
 import type { Activation } from "./activation.ts";
 import type { CallHeader } from "./calls/call-header.ts";
-import type { Call } from "./calls/calls.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { EventChanges } from "./events/subscribers.ts";
 import { onClock, type ScheduleEntry, type ScheduleTable } from "./schedules/schedule-table.ts";

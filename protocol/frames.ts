@@ -24,6 +24,8 @@ export const FRAMES_PER_SECOND = 2000;
 export const FRAMES_PER_AGENT = 20;
 /** This many bytes count as one more frame. */
 export const JSON_BYTES_PER_FRAME = 1024;
+/** Largest frame from a device, bytes. */
+export const MAX_FRAME_BYTES = 262_144;
 
 /** A frame that carries a user's values. */
 interface WithValues {

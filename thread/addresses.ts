@@ -1,10 +1,11 @@
 /** Translates between rows and the addresses that users see, which for named agents are `kind:key`. */
 
 import { UnknownActorError } from "../api/actor/errors.ts";
+import { kindOfName } from "../api/named/name.ts";
 import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
 import { isNamedRow, type Topology } from "../coordination/topology/topology.ts";
 import type { NameTable } from "./name-table.ts";
-import { hashOf, kindOfName, sectorOfHash } from "./names.ts";
+import { hashOf, sectorOfHash } from "./names.ts";
 
 /** The part of a thread's view that addresses need. */
 export interface AddressView {

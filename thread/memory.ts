@@ -51,8 +51,8 @@ import {
 } from "../mailbox/overflow-memory.ts";
 import { OverflowStore } from "../mailbox/overflow-store.ts";
 import { ShapeTable, shapesBytes } from "../mailbox/shapes.ts";
-import type { ValueMode } from "../mailbox/value-rewriter.ts";
 import { scratchFile } from "../platform/scratch-file.ts";
+import type { ValueMode } from "../protocol/value-modes.ts";
 import type { TrustPlan } from "../trust/lanes/trust-plan.ts";
 import { NameTable } from "./name-table.ts";
 import { RoleTable, roleTableBytes } from "./role-table.ts";

@@ -30,17 +30,6 @@ export function checkKey(key: unknown): asserts key is string {
     throw new InvalidOptionError("key", key, "Unicode text without a lone surrogate");
 }
 
-/** The kind of a name. A kind contains no colon; a key may. */
-export function kindOfName(name: string): string {
-  const colon = name.indexOf(":");
-  return colon < 0 ? name : name.slice(0, colon);
-}
-
-/** The key of a name. */
-export function keyOfName(name: string): string {
-  return name.slice(name.indexOf(":") + 1);
-}
-
 /** The hash state after `text`, to continue from: FNV-1a over UTF-16 code units. */
 export function hashPrefix(text: string, state: number = FNV_OFFSET | 0): number {
   let hash = state;

@@ -1,5 +1,6 @@
 import { UnsupportedValueError } from "../api/actor/unsupported-value.ts";
-import type { ValueMode, ValuePolicy } from "../mailbox/value-rewriter.ts";
+import type { ValuePolicy } from "../mailbox/value-rewriter.ts";
+import type { ValueMode } from "../protocol/value-modes.ts";
 
 /** How a thread encodes users' values. `warn` gets the text of the thread's first lossy conversion. */
 export function valuePolicy(

@@ -1,3 +1,4 @@
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import {
@@ -24,7 +25,6 @@ import {
   type Telemetry,
 } from "../../platform/telemetry.ts";
 import type { ThreadContext } from "../../thread/context.ts";
-import { keyOfName, kindOfName } from "../../thread/names.ts";
 import type { AgentCell } from "../cell.ts";
 import { TurnEnd } from "../turn-end.ts";
 import type { SharedPayloads } from "./shared-payloads.ts";

@@ -4,13 +4,13 @@ import type { ActorContext } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { conflict, type Result, ready } from "../../api/actor/result.ts";
 import type { A2aAgentOptions, AgentHost } from "../../api/mesh/agent-api.ts";
+import { requireA2a } from "../../platform/a2a/a2a-sdk.ts";
 import { type BackOff, backOffMs } from "../../platform/back-off.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import { HttpPool } from "../shared/http-pool.ts";
 import { messageKey } from "../shared/message-key.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
 import { A2aPeers } from "./a2a-peer.ts";
-import { requireA2a } from "./a2a-sdk.ts";
 
 const MEMBERS: readonly (keyof A2aAgentOptions)[] = [
   "url",

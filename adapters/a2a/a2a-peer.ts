@@ -4,14 +4,8 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { ConflictDetail } from "../../coordination/conflicts/conflict.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
-import { retryAfterMs } from "../../platform/back-off.ts";
-import { untilAborted } from "../../platform/until-aborted.ts";
-import { detailOf } from "../shared/http-answer.ts";
-import { splitLogin } from "../shared/http-headers.ts";
-import { type HttpPool, originOf } from "../shared/http-pool.ts";
-import { isRetryableError, isRetryableStatus } from "../shared/http-retry.ts";
-import { etaIn, outcomeIn, tellsImpedance } from "./a2a-impedance.ts";
-import { partsOf, textIn, valueIn } from "./a2a-parts.ts";
+import { etaIn, outcomeIn, tellsImpedance } from "../../platform/a2a/a2a-impedance.ts";
+import { partsOf, textIn, valueIn } from "../../platform/a2a/a2a-parts.ts";
 import {
   type A2aClientSdk,
   type AgentCard,
@@ -19,7 +13,13 @@ import {
   ROLE,
   type SendMessageRequest,
   TASK_STATE,
-} from "./a2a-sdk.ts";
+} from "../../platform/a2a/a2a-sdk.ts";
+import { retryAfterMs } from "../../platform/back-off.ts";
+import { untilAborted } from "../../platform/until-aborted.ts";
+import { detailOf } from "../shared/http-answer.ts";
+import { splitLogin } from "../shared/http-headers.ts";
+import { type HttpPool, originOf } from "../shared/http-pool.ts";
+import { isRetryableError, isRetryableStatus } from "../shared/http-retry.ts";
 
 type A2aClient = InstanceType<A2aClientSdk["Client"]>;
 type Sent = Awaited<ReturnType<A2aClient["sendMessage"]>>;

@@ -1,8 +1,8 @@
 /** Sends webhook notifications: signed, with an idempotency key, retried with backoff, from a bounded queue. */
 import type { Clock, Log, Random } from "../../api/actor/ports.ts";
 import { type BackOff, backOffMs, retryAfterMs } from "../../platform/back-off.ts";
+import { withCollections } from "../../platform/json-collections.ts";
 import { HttpPool, originOf } from "../shared/http-pool.ts";
-import { withCollections } from "../shared/message-body.ts";
 import type { Signer } from "../shared/request-signature.ts";
 
 /** The webhook endpoint. */

@@ -9,12 +9,12 @@ import { isRefusal, RefusalError, reasonOf } from "../../api/actor/refusal.ts";
 import { asResult } from "../../api/actor/result.ts";
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { ValueMode } from "../../mailbox/value-rewriter.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { enableSourceMaps, loadErrorText } from "../../platform/load-error.ts";
 import { exportsOf } from "../../platform/module-exports.ts";
 import { PendingRequests } from "../../platform/pending-requests.ts";
 import { catchStrayErrors, reportStrayError } from "../../platform/stray-errors.ts";
+import type { ValueMode } from "../../protocol/value-modes.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
 import type { ChildMessage, Order } from "./isolated-messages.ts";
 

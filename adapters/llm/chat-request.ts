@@ -1,6 +1,6 @@
 /** Builds chat completion requests and bounds their cost. */
 import type { LlmChatMessage, LlmMessage } from "../../api/mesh/llm-api.ts";
-import { withCollections } from "../shared/message-body.ts";
+import { withCollections } from "../../platform/json-collections.ts";
 import { type Fields, isFields, listOf } from "./json-fields.ts";
 import type { Amount } from "./llm-budget.ts";
 

@@ -1,4 +1,5 @@
 import type { ActorContext } from "../../api/actor/context.ts";
+import { withCollections } from "../../platform/json-collections.ts";
 
 /**
  * The current message as a JSON request body, identical for each attempt. `arrivalMs` is T by the remote system's
@@ -27,10 +28,4 @@ export function messageBody(
     },
     withCollections,
   );
-}
-
-/** A `JSON.stringify` replacer that writes a Map as an object and a Set as an array, instead of `{}`. */
-export function withCollections(_name: string, value: unknown): unknown {
-  if (value instanceof Set) return [...value];
-  return value instanceof Map ? Object.fromEntries(value) : value;
 }

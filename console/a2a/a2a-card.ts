@@ -2,13 +2,14 @@
  * The A2A agent card of a mesh or a part of it. The public card gives the URL and the authentication scheme. Skills
  * (the agents' capabilities) and load figures require the token.
  */
+
+import type { TaskForecast, Tasks } from "../../api/mesh/task-api.ts";
 import {
   type CardImpedance,
   IMPEDANCE_URI,
   type Impedance,
-} from "../../adapters/a2a/a2a-impedance.ts";
-import type { AgentCard } from "../../adapters/a2a/a2a-sdk.ts";
-import type { TaskForecast, Tasks } from "../../api/mesh/task-api.ts";
+} from "../../platform/a2a/a2a-impedance.ts";
+import type { AgentCard } from "../../platform/a2a/a2a-sdk.ts";
 import { packageVersion } from "../../platform/version.ts";
 import { formatNumber } from "../terminal/format.ts";
 

@@ -7,10 +7,10 @@
  * WHERE is what `delegate` takes as `--to`: an address, an impedance class or a capability.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { type A2aServerSdk, type AgentCard, loadA2aServer } from "../../adapters/a2a/a2a-sdk.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Tasks } from "../../api/mesh/task-api.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { type A2aServerSdk, type AgentCard, loadA2aServer } from "../../platform/a2a/a2a-sdk.ts";
 import type { Command } from "../command/command.ts";
 import { HttpError, SAFE_HEADERS, sendJson } from "../http/http-answer.ts";
 import { checkDepth, readBody } from "../http/http-arguments.ts";

@@ -1,5 +1,7 @@
 /** Implements the A2A operations for one request, for any protocol version. */
-import { IMPEDANCE_URI } from "../../adapters/a2a/a2a-impedance.ts";
+
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { IMPEDANCE_URI } from "../../platform/a2a/a2a-impedance.ts";
 import type {
   A2ARequestHandler,
   A2aServerSdk,
@@ -12,8 +14,7 @@ import type {
   ServerCallContext,
   StreamResponse,
   Task,
-} from "../../adapters/a2a/a2a-sdk.ts";
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+} from "../../platform/a2a/a2a-sdk.ts";
 import type { CommandWatch } from "../command/command.ts";
 import { HttpError } from "../http/http-answer.ts";
 import { RefusedError } from "../operator/role.ts";

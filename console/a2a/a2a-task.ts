@@ -1,7 +1,7 @@
 /** A task as A2A clients see it. Its updates go to all subscribers, in order, until it ends. */
 import { randomUUID } from "node:crypto";
-import { IMPEDANCE_URI, type TaskOutcome } from "../../adapters/a2a/a2a-impedance.ts";
-import { partsOf } from "../../adapters/a2a/a2a-parts.ts";
+import { IMPEDANCE_URI, type TaskOutcome } from "../../platform/a2a/a2a-impedance.ts";
+import { partsOf } from "../../platform/a2a/a2a-parts.ts";
 import {
   type Message,
   type Part,
@@ -9,7 +9,7 @@ import {
   type StreamResponse,
   TASK_STATE,
   type Task,
-} from "../../adapters/a2a/a2a-sdk.ts";
+} from "../../platform/a2a/a2a-sdk.ts";
 
 type TaskState = (typeof TASK_STATE)[keyof typeof TASK_STATE];
 

@@ -1,6 +1,6 @@
 import { assert, test } from "vitest";
-import { type Message, ROLE, TASK_STATE } from "../../adapters/a2a/a2a-sdk.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { type Message, ROLE, TASK_STATE } from "../../platform/a2a/a2a-sdk.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { COMMANDS } from "../commands.ts";
 import { Authorizer } from "../operator/authorizer.ts";

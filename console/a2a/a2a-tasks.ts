@@ -5,11 +5,12 @@
  * A repeated message id returns the existing task. A READY answer completes a task, CONFLICT fails or rejects it, and
  * TRANSIT fails it. While a person is being asked, the task is in the input-required state.
  */
-import { partsOf, textIn, valueIn } from "../../adapters/a2a/a2a-parts.ts";
-import { type ListTasksRequest, type Message, TASK_STATE } from "../../adapters/a2a/a2a-sdk.ts";
+
 import type { InboxItem } from "../../api/mesh/conflict-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { DelegationResult } from "../../api/mesh/operation-api.ts";
+import { partsOf, textIn, valueIn } from "../../platform/a2a/a2a-parts.ts";
+import { type ListTasksRequest, type Message, TASK_STATE } from "../../platform/a2a/a2a-sdk.ts";
 import { type Command, type CommandWatch, checkArguments } from "../command/command.ts";
 import { meshCommandNamed, runOnMesh } from "../command/line.ts";
 import { DAY_MS } from "../command/message.ts";

@@ -4,8 +4,8 @@ import type { AskOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { kindOfName } from "../../thread/names.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE_OR_CALL,

@@ -9,7 +9,7 @@ import type {
   OnlineDevice,
   Tags,
 } from "../../api/named/device-access.ts";
-import { kindOfName } from "../../thread/names.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, text, wholeNumber } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";

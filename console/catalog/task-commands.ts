@@ -3,7 +3,7 @@
 import type { Priority } from "../../api/actor/context.ts";
 import { ready } from "../../api/actor/result.ts";
 import type { DelegationResult, PipelineResult } from "../../api/mesh/operation-api.ts";
-import { type Call, isCall, resultOf } from "../../named/calls/calls.ts";
+import { type Call, isCall, resultOf } from "../../api/named/call.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE,

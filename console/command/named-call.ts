@@ -3,8 +3,8 @@
 import type { AskOptions } from "../../api/actor/context.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { isCall } from "../../named/calls/calls.ts";
-import { keyOfName, kindOfName } from "../../thread/names.ts";
+import { isCall } from "../../api/named/call.ts";
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { messageOf } from "./message.ts";
 import { wordsOf } from "./words.ts";

@@ -7,9 +7,8 @@ import type {
   DeviceEndpoint,
   DeviceTransport,
 } from "../../api/named/device-access.ts";
-import { MAX_FRAME_BYTES } from "../../devices/limits.ts";
 import { framed, WebSocket, WebSocketServer } from "../../platform/websocket.ts";
-import { CLOSE_CODES } from "../../protocol/frames.ts";
+import { CLOSE_CODES, MAX_FRAME_BYTES } from "../../protocol/frames.ts";
 import { isLoopback } from "../command/listen-address.ts";
 import { clientAddress } from "../operator/client-address.ts";
 

@@ -2,12 +2,12 @@ import { createHash } from "node:crypto";
 import { AskCycleError } from "../../api/actor/errors.ts";
 import type { CallOrigin, ClientPort } from "../../api/named/client-port.ts";
 import type { DeviceLink, RemoteKind } from "../../api/named/devices.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import type { NamedAgents } from "../../api/named/named-agents.ts";
 import { streamNeedsReader } from "../../named/calls/stream-reader.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadView } from "../../thread/memory.ts";
-import { kindOfName } from "../../thread/names.ts";
 import { checkCall } from "./grants.ts";
 
 /** The delays between searches for a cycle through an unanswered call, which double; ms. */

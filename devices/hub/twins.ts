@@ -1,7 +1,7 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
-import { keyOfName } from "../../thread/names.ts";
+import { keyOfName } from "../../api/named/name.ts";
 import type { Callees } from "./device-calls.ts";
 import type { Warn } from "./warnings.ts";
 

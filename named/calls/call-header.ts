@@ -1,7 +1,7 @@
 /** What a call says about its caller. A call without any such information has no header. */
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { Call } from "../../api/named/call.ts";
 import type { CallOrigin } from "../../api/named/client-port.ts";
-import type { Call } from "./calls.ts";
 import { Verb } from "./protocol.ts";
 
 /** Longest idempotency key, bytes. */

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { deadlineError } from "../../api/actor/errors.ts";
-import { errorReply, resultOf } from "./calls.ts";
+import { resultOf } from "../../api/named/call.ts";
+import { errorReply } from "./calls.ts";
 
 test("a timeout has one code, whether the caller or the action notices it first", () => {
   const byCaller = { state: 0, waitedMs: 20 };

@@ -1,25 +1,12 @@
 /** A call of a named agent, and its reply, as the payloads of an ordinary ask or tell. */
-import { describeError, reviveError } from "../../api/actor/error-details.ts";
-import { MeshError, UndeliverableError } from "../../api/actor/errors.ts";
-import type { Answer } from "../../api/actor/result.ts";
+import { describeError } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import { FRAME_DATA, FRAME_PAYLOAD } from "../../mailbox/frame.ts";
-
-/**
- * `[name, action, ...args]`. Without an action, it wakes the agent to run a scheduled call. With only a kind in place
- * of the name, it is for whichever agent of that kind has the row that it is sent to. A number in place of the
- * action is a verb of `protocol.ts`.
- */
-export type Call = readonly [name: string, action?: string | number, ...args: unknown[]];
 
 /** Default timeout of a call, ms. */
 export const CALL_TIMEOUT_MS = 30_000;
 /** Largest description of an error in a reply, bytes. */
 const MAX_ERROR_BYTES = 8192;
-
-/** Whether a message has the form of a call. */
-export function isCall(message: unknown): message is Call {
-  return Array.isArray(message) && typeof message[0] === "string";
-}
 
 /**
  * The name in the frame at `word`, read without decoding the arguments. Undefined unless the payload is a plain
@@ -93,22 +80,6 @@ export function resultReply(result: unknown, position?: number): unknown {
 export function errorReply(thrown: unknown, maxBytes: number): unknown {
   const room = Math.min(MAX_ERROR_BYTES, maxBytes - 64);
   return { error: JSON.stringify(describeError(thrown, room)) };
-}
-
-/** The result in the answer to a call. Throws the action's error, or MESH_TIMEOUT. */
-export function resultOf(answer: Answer, [name, action]: Call): unknown {
-  if (answer.state === 1) {
-    const reply = answer.value as { result?: unknown; error?: string } | null;
-    if (typeof reply !== "object" || reply === null) return reply;
-    if (reply.error === undefined) return reply.result;
-    const details = JSON.parse(reply.error);
-    if (details.code !== "MESH_DEADLINE") throw reviveError(details);
-    // The action saw the call's deadline before the caller's own timer did.
-    throw new MeshError("MESH_TIMEOUT", `${name} did not finish ${action} within timeoutMs`);
-  }
-  if (answer.state === -1) throw new UndeliverableError(name, answer.conflict.type);
-  const text = `${name} did not answer ${action} within ${Math.round(answer.waitedMs)} ms (timeoutMs); it may still have run`;
-  throw new MeshError("MESH_TIMEOUT", text);
 }
 
 /** An error of the runtime with the agent's name in place of the address of its row or sector. */

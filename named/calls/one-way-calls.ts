@@ -1,8 +1,8 @@
 import { MeshStoppedError, UndeliverableError } from "../../api/actor/errors.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
+import type { Call } from "../../api/named/call.ts";
 import type { OneWayOptions } from "../../api/named/handle.ts";
 import type { NamedMain } from "../main.ts";
-import type { Call } from "./calls.ts";
 
 /** The calls that wait for acceptance under one signal. They share a listener, because there may be thousands. */
 interface Abortable {

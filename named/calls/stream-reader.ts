@@ -3,8 +3,9 @@
 import type { AskOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Clock, Random } from "../../api/actor/ports.ts";
+import { type Call, resultOf } from "../../api/named/call.ts";
 import { type CallHeader, callOf, fieldsOf } from "./call-header.ts";
-import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
+import { CALL_TIMEOUT_MS, withName } from "./calls.ts";
 import { Step, type StreamReply, Verb } from "./protocol.ts";
 import type { Caller } from "./stubs.ts";
 

@@ -8,6 +8,7 @@ import {
   UndeliverableError,
 } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
+import { type Call, resultOf } from "../../api/named/call.ts";
 import type { CallOptions, OneWayOptions } from "../../api/named/handle.ts";
 import { displayAs, NOT_ACTIONS } from "../../api/named/handle-display.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
@@ -23,7 +24,7 @@ import {
   withKey,
   withoutHeader,
 } from "./call-header.ts";
-import { CALL_TIMEOUT_MS, type Call, resultOf, withName } from "./calls.ts";
+import { CALL_TIMEOUT_MS, withName } from "./calls.ts";
 import { Verb } from "./protocol.ts";
 import { readStream, type StreamOptions, streamNeedsReader } from "./stream-reader.ts";
 

@@ -1,8 +1,8 @@
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { EventListener, Listening, ListenRequest } from "../../api/named/client-port.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { kindOfName } from "../../thread/names.ts";
 import { Feed, type FeedPorts, type Member } from "./feed.ts";
 import { type JoinRequest, type Posted, SUBSCRIBE, SWEEP_MS, UNSUBSCRIBE } from "./notices.ts";
 

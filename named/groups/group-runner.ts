@@ -3,6 +3,8 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { Forecast, GatherOptions, Operation } from "../../api/mesh/operation-api.ts";
 import type { AllForecastOptions, AllOptions, AllResult } from "../../api/named/all.ts";
+import { type Call, resultOf } from "../../api/named/call.ts";
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { FindOptions, Match } from "../../api/named/queries.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
@@ -12,9 +14,9 @@ import {
   type ScatterOptions,
 } from "../../operations/orchestrator/operation-plan.ts";
 import { RowSelection } from "../../operations/orchestrator/selection.ts";
-import { hashOf, keyOfName, kindOfName, sectorOfHash } from "../../thread/names.ts";
+import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import { callOf } from "../calls/call-header.ts";
-import { CALL_TIMEOUT_MS, type Call, resultOf } from "../calls/calls.ts";
+import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
 import type { NamedMain } from "../main.ts";
 import type { AgentStore } from "../stores/store.ts";

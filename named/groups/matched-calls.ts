@@ -2,9 +2,10 @@
 import { describeError } from "../../api/actor/error-details.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { AllOptions, AllOutcome } from "../../api/named/all.ts";
+import { resultOf } from "../../api/named/call.ts";
 import { coordinatorOfName } from "../../thread/addresses.ts";
 import { callOf, fieldsOf, NOT_FOUND } from "../calls/call-header.ts";
-import { CALL_TIMEOUT_MS, resultOf } from "../calls/calls.ts";
+import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { NamedMain } from "../main.ts";
 import type { Outcomes } from "./all-result.ts";
 import type { GroupCall } from "./group-calls.ts";

@@ -1,10 +1,10 @@
-import { withCollections } from "../../adapters/shared/message-body.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { LlmAnswer } from "../../api/mesh/llm-api.ts";
 import type { Kind } from "../../api/named/kind.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { LlmEvent } from "../../api/named/llm.ts";
 import type { ActionTool, FunctionTool, ToolCallContext } from "../../api/named/llm-tools.ts";
+import { withCollections } from "../../platform/json-collections.ts";
 import { inToolSpan } from "../call-spans.ts";
 import type { CallSteps } from "../steps/call-steps.ts";
 import { ModelSchema } from "./model-schema.ts";

@@ -1,6 +1,6 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { kindOfName } from "../../thread/names.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import type { Activation } from "../activation.ts";
 import { NewerStateError } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";

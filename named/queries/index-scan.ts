@@ -1,5 +1,5 @@
 /** Answers a query from the store's index: scans the entries of its most selective field, and tests the others. */
-import { keyOfName } from "../../thread/names.ts";
+import { keyOfName } from "../../api/named/name.ts";
 import { encodeScalar, rangeAfter, utf8Of } from "../stores/ordered-keys.ts";
 import type { AgentStore } from "../stores/store.ts";
 import { anyValueOf, type Condition, meets, rangesOf } from "./conditions.ts";

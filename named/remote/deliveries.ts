@@ -1,6 +1,7 @@
 /** Turns the message of a turn into what its device is sent. */
 import { createHash } from "node:crypto";
 import { deadlineOf } from "../../actors/current-message.ts";
+import { type Call, isCall } from "../../api/named/call.ts";
 import type { Delivery } from "../../api/named/devices.ts";
 import { FRAME_SOURCE, FRAME_TYPE, framePriority } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -11,7 +12,6 @@ import { addressIn } from "../../thread/addresses.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import { isOutside, messageIdOf } from "../../thread/message-id.ts";
 import type { Activation } from "../activation.ts";
-import { type Call, isCall } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
 
 /** Characters of an id (132 bits). */

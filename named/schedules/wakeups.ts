@@ -1,6 +1,7 @@
+import { kindOfName } from "../../api/named/name.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
-import { hashOf, kindOfName, sectorOfHash } from "../../thread/names.ts";
+import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { Activation } from "../activation.ts";
 import type { Catalog } from "../catalog.ts";

@@ -1,13 +1,13 @@
 import { isThenable } from "../../actors/awaiting-turns.ts";
 import { describeError, reviveError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import type { Call } from "../../api/named/call.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { RunningStep, StepContext, StepOptions } from "../../api/named/steps.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import { inStepSpan } from "../call-spans.ts";
 import { type CallHeader, callOf, fieldsOf, withKey, withoutHeader } from "../calls/call-header.ts";
-import type { Call } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
 import { linked } from "../linked-signal.ts";
 import { isOneWay } from "../stores/store-outages.ts";

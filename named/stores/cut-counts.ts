@@ -1,6 +1,6 @@
 import type { Cut } from "../../api/mesh/cut.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
-import { kindOfName } from "../../thread/names.ts";
 import { readHead } from "../state/record.ts";
 import { StateCodec } from "../state/state-codec.ts";
 import { readDump } from "./dump.ts";

@@ -1,5 +1,5 @@
 /** The index of all kinds is one ordered set of entries `kind:field value key`, one for each field of each agent. */
-import { keyOfName, kindOfName } from "../../thread/names.ts";
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { type ByteString, encodeScalar, type Scalar, utf8Of } from "./ordered-keys.ts";
 
 /** An entry, with the name of its agent and the JSON of all its fields. */

@@ -1,5 +1,5 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import { kindOfName } from "../../thread/names.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import { type Dump, DumpWriter, FIRST_ROWS } from "./dump.ts";
 import { changedEntries, type IndexHit } from "./index-entries.ts";
 import { type ByteString, blobOf, byteStringOf, type KeyRange } from "./ordered-keys.ts";

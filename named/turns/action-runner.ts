@@ -2,10 +2,12 @@ import type { AgentCell } from "../../actors/cell.ts";
 import type { TurnEnd } from "../../actors/turn-end.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
+import { type Call, isCall } from "../../api/named/call.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { SLOT_DEATHS } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import { hashOf, kindOfName, sectorOfHash } from "../../thread/names.ts";
+import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import type { Activation } from "../activation.ts";
 import { nameTurn } from "../call-spans.ts";
 import {
@@ -14,7 +16,6 @@ import {
   notFound,
   withoutHeader,
 } from "../calls/call-header.ts";
-import { type Call, isCall } from "../calls/calls.ts";
 import { actionFeature, NewerStateError } from "../calls/code-features.ts";
 import { DESTROYED, Verb } from "../calls/protocol.ts";
 import { unknownAction } from "../calls/stubs.ts";

@@ -6,6 +6,7 @@ import { InvalidOptionError, PayloadTooLargeError } from "../../api/actor/errors
 import type { Clock, Log, Random } from "../../api/actor/ports.ts";
 import type { Target } from "../../api/actor/ref.ts";
 import type { Answer } from "../../api/actor/result.ts";
+import type { Call } from "../../api/named/call.ts";
 import type { OneWayOptions } from "../../api/named/handle.ts";
 import { isKind } from "../../api/named/kind.ts";
 import type { EmitOptions, KindContext, Schedule } from "../../api/named/kind-context.ts";
@@ -13,7 +14,6 @@ import type { Llm } from "../../api/named/llm.ts";
 import type { StepContext, StepOptions } from "../../api/named/steps.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { fieldsOf } from "../calls/call-header.ts";
-import type { Call } from "../calls/calls.ts";
 import type { FeatureRequest } from "../calls/code-features.ts";
 import { type Caller, type GetOptions, type Stubs, unknownKind } from "../calls/stubs.ts";
 import type { Catalog, KindEntry } from "../catalog.ts";

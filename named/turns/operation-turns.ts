@@ -1,12 +1,12 @@
 import { isThenable } from "../../actors/awaiting-turns.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { refuse } from "../../api/actor/refusal.ts";
+import type { Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { DeferredEnd } from "../../operations/sector/act-batch.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
-import type { Call } from "../calls/calls.ts";
 import { DESTROYED, UNLOADED, Verb } from "../calls/protocol.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Steps, Transaction } from "../transaction.ts";

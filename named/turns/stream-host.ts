@@ -1,4 +1,5 @@
 import { MeshError } from "../../api/actor/errors.ts";
+import type { Call } from "../../api/named/call.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { coordinatorOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { FRAME_TYPE, FrameKind, frameKind, framePriority } from "../../mailbox/frame.ts";
@@ -7,7 +8,7 @@ import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import type { TimerId } from "../../thread/timer-wheel.ts";
 import type { Activation } from "../activation.ts";
-import { type Call, peekVerb } from "../calls/calls.ts";
+import { peekVerb } from "../calls/calls.ts";
 import { Step, type StreamReply, Verb } from "../calls/protocol.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Steps, Transaction } from "../transaction.ts";

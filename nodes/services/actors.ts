@@ -10,7 +10,7 @@ import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
 import type { RestartOptions, RestartResult } from "../../api/mesh/restart-api.ts";
 import type { Roles } from "../../api/mesh/roles-api.ts";
 import type { Why } from "../../api/mesh/why-api.ts";
-import { keyOfName } from "../../thread/names.ts";
+import { keyOfName } from "../../api/named/name.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import type { Result } from "./calls.ts";
 import type { LocalServices } from "./local-services.ts";

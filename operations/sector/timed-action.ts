@@ -1,7 +1,9 @@
 /** Recognizes the action that an operation's payload calls at named agents. */
+
+import { kindOfName } from "../../api/named/name.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { NameTable } from "../../thread/name-table.ts";
-import { hashOf, kindOfName } from "../../thread/names.ts";
+import { hashOf } from "../../thread/names.ts";
 
 /** An action that is run at T. */
 export interface TimedAction {

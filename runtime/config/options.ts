@@ -22,11 +22,11 @@ import {
   MAX_DISK_OVERFLOW_BYTES,
   MAX_MEMORY_OVERFLOW_BYTES,
 } from "../../mailbox/overflow-memory.ts";
-import { VALUE_MODES, type ValueMode } from "../../mailbox/value-rewriter.ts";
 import { spawnRowsNeeded } from "../../persistence/freeze/cut-rows.ts";
 import { topologyFrom } from "../../persistence/freeze/cut-topology.ts";
 import { systemSeed } from "../../platform/clock.ts";
 import { defaultDataWaitMs } from "../../platform/deploys.ts";
+import { VALUE_MODES, type ValueMode } from "../../protocol/value-modes.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
 import { MAX_PAYLOAD_BYTES } from "../../thread/memory.ts";
 import type { TrustLevel } from "../../trust/lanes/trust-plan.ts";

@@ -78,13 +78,10 @@ const CONSOLE_EXCEPTIONS = {
   "simulator/": ["catalog/simulate-", "catalog/what-if-", "what-if-process"],
   "testing/": ["catalog/simulate-", "catalog/sweep"],
   // Protocols.
-  "adapters/a2a/": ["a2a/"],
   "adapters/llm/": ["grammar/language-model"],
   "client/options": ["client-server"],
   "clients/": ["client-server"],
   "dashboard/wire": ["http/"],
-  "devices/limits": ["http/join-route"],
-  "named/calls/calls": ["command/named-call", "catalog/task-commands"],
 };
 /** The most files that one import cycle may span, type imports included. */
 const MAX_CYCLE = 6;

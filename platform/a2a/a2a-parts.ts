@@ -1,6 +1,6 @@
 /** Converts between mesh values and A2A message parts. */
 
-import { withCollections } from "../shared/message-body.ts";
+import { withCollections } from "../json-collections.ts";
 import type { Part } from "./a2a-sdk.ts";
 
 /** A string becomes a text part, undefined no parts, and any other value a data part. */

@@ -1,0 +1,32 @@
+/** A call of a named agent as a message, and the result in its answer. */
+import { reviveError } from "../actor/error-details.ts";
+import { MeshError, UndeliverableError } from "../actor/errors.ts";
+import type { Answer } from "../actor/result.ts";
+
+/**
+ * `[name, action, ...args]`. Without an action, it wakes the agent to run a scheduled call. With only a kind in place
+ * of the name, it is for whichever agent of that kind has the row that it is sent to. A number in place of the
+ * action is a verb of `named/calls/protocol.ts`.
+ */
+export type Call = readonly [name: string, action?: string | number, ...args: unknown[]];
+
+/** Whether a message has the form of a call. */
+export function isCall(message: unknown): message is Call {
+  return Array.isArray(message) && typeof message[0] === "string";
+}
+
+/** The result in the answer to a call. Throws the action's error, or MESH_TIMEOUT. */
+export function resultOf(answer: Answer, [name, action]: Call): unknown {
+  if (answer.state === 1) {
+    const reply = answer.value as { result?: unknown; error?: string } | null;
+    if (typeof reply !== "object" || reply === null) return reply;
+    if (reply.error === undefined) return reply.result;
+    const details = JSON.parse(reply.error);
+    if (details.code !== "MESH_DEADLINE") throw reviveError(details);
+    // The action saw the call's deadline before the caller's own timer did.
+    throw new MeshError("MESH_TIMEOUT", `${name} did not finish ${action} within timeoutMs`);
+  }
+  if (answer.state === -1) throw new UndeliverableError(name, answer.conflict.type);
+  const text = `${name} did not answer ${action} within ${Math.round(answer.waitedMs)} ms (timeoutMs); it may still have run`;
+  throw new MeshError("MESH_TIMEOUT", text);
+}
