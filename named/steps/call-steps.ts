@@ -114,7 +114,7 @@ export class CallSteps implements StepEnding {
     position: number | undefined,
     run: () => Promise<unknown>,
   ): Promise<unknown> {
-    await this.log.load();
+    await this.log.begin();
     const earlier = this.log.earlier.get(id);
     if (position !== undefined && earlier?.position !== position) this.#checkOrder(name, position);
     if (earlier?.error !== undefined) throw reviveError(JSON.parse(earlier.error));
@@ -253,7 +253,8 @@ export class CallSteps implements StepEnding {
   /** A step that `request` identifies. Beyond the call's limits, its result is not stored. */
   async automatic<T>(name: string, request: unknown): Promise<AutomaticStep<T>> {
     const id = this.#root.innermost.idOf(JSON.stringify([name, request]));
-    await this.log.load();
+    await this.log.begin();
+    this.#transaction.checkOpen();
     const store = async (value: T): Promise<void> => {
       if (!this.#hasRoom) return;
       this.#steps++;

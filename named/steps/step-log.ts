@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
 import { wallNowMs } from "../../platform/clock.ts";
+import { isOneWay } from "../stores/store-outages.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { AgentTable, type TableParts } from "../tables/agent-table.ts";
-import { committed, type NamedThread } from "../thread.ts";
+import { committed, type NamedThread, pause, retryDelayMs, thawed } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
 
 const TABLE = "#steps";
@@ -49,6 +50,7 @@ export class StepLog {
   readonly #rows = new Map<string, boolean>();
   #hasOthers = true;
   #loaded: Promise<void> | undefined;
+  #begun: Promise<void> | undefined;
   #written: Promise<unknown> = Promise.resolve();
 
   /** `call` is a digest that identifies the call. */
@@ -95,6 +97,38 @@ export class StepLog {
     }
   }
 
+  /**
+   * Loads, and resolves when a crash cannot undo what led to the call. A turn may run before its message or schedule
+   * entry is on disk. If that were lost, the call would be made anew, and its steps would run again under other ids.
+   */
+  begin(): Promise<void> {
+    this.#begun ??= this.load().then(async () => {
+      const { thread } = this.#parts;
+      if (thread.journal === undefined) return;
+      await thawed(thread);
+      while (!thread.journal.includeOtherThreads()) {
+        await pause(thread, 1);
+        this.#transaction.checkOpen();
+      }
+      await this.#onDisk();
+    });
+    return this.#begun;
+  }
+
+  /** A caller gets the disk's error. A one-way call waits, or its action would take that for the step's own failure. */
+  async #onDisk(): Promise<void> {
+    const { thread } = this.#parts;
+    for (let failures = 0; ; failures++) {
+      try {
+        return await committed(thread);
+      } catch (error) {
+        this.#transaction.checkOpen();
+        if (!isOneWay(thread, this.#transaction.cell)) throw error;
+        await pause(thread, retryDelayMs(failures));
+      }
+    }
+  }
+
   /** Resolves when a crash cannot lose the row. Rejects if it cannot be stored, or the action has ended. */
   async add(id: string, row: StepRow): Promise<void> {
     const { activation, kind, cell } = this.#transaction;
@@ -107,7 +141,7 @@ export class StepLog {
     );
     this.#written = written.catch(() => {});
     await written;
-    await committed(this.#parts.thread);
+    await this.#onDisk();
   }
 
   /** Deletes the rows in the transaction that ends the call. */

@@ -93,6 +93,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   readonly #deduplicator: SendDeduplicator;
   readonly #checkpoints: Checkpoints;
   readonly #ring: Ring;
+  readonly #otherRings: readonly Ring[];
   readonly #control: Int32Array;
   readonly #checkpointMs: number;
   readonly #isRestored: boolean;
@@ -149,6 +150,9 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     this.#deduplicator = deduplicator;
     this.#checkpoints = checkpoints;
     this.#ring = journalRing(plan, view.thread);
+    this.#otherRings = Array.from({ length: thread.plan.threads }, (_, other) =>
+      journalRing(plan, other),
+    ).toSpliced(view.thread, 1);
     this.#control = journalControl(plan);
     this.origin = originOf(plan.run, view.thread);
     this.writeAhead = view.thread === 0 ? new WriteAhead(thread, this) : undefined;
@@ -327,6 +331,20 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   onDisk(then: () => void, fail?: (error: Error) => void): void {
     this.#open.push({ position: 0, then, fail });
     this.#thread.touch();
+  }
+
+  /**
+   * Makes {@link onDisk} in the open cycle wait also for what the other threads have published. False if there is no
+   * space. Each batch is a consistent cut, so any entry of this cycle does that, even one that ends no message.
+   */
+  includeOtherThreads(): boolean {
+    const ring = this.#ring;
+    if (ring.dirty || this.#otherRings.every(({ tail, head }) => tail === head)) return true;
+    const word = this.hasRoomFor([0]) ? ring.tryClaim(ENTRY_BYTES) : FULL;
+    if (word === FULL) return false;
+    writeEntry(ring.words, word, ENTRY_BYTES, EntryKind.DONE, 0, 0);
+    this.#thread.touch();
+    return true;
   }
 
   /** Records that a message in custody has ended; `handled` says that a turn handled it. */

@@ -1,0 +1,92 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { defineKind } from "../../index.ts";
+import { JournalWriter } from "../../persistence/journal/journal-writer.ts";
+import { JournalDisk } from "../../simulator/journal-disk.ts";
+import { testMesh } from "../../testing/index.ts";
+
+/** Enough agents that some share a thread with their caller, and some do not. */
+const KEYS = ["a", "b", "c", "d", "e", "f"];
+
+/** Stops all journal writes until the returned function is called. */
+function holdJournal() {
+  const held = vi.spyOn(JournalWriter.prototype, "pump").mockReturnValue(false);
+  onTestFinished(() => held.mockRestore());
+  return () => held.mockRestore();
+}
+
+/** `begin` waits for a second and runs `cause`. Every outside effect is listed in `effects`. */
+async function start(cause) {
+  const effects = [];
+  const pay = (ctx) => ctx.step("pay", ({ id }) => effects.push(id));
+  const job = defineKind({
+    state: () => ({}),
+    actions: {
+      async begin(ctx, key) {
+        await ctx.sleep(1000);
+        cause(ctx, key);
+      },
+      async pay(ctx) {
+        await pay(ctx);
+        ctx.schedule.cancel("pay");
+      },
+      nested: (ctx, key) => ctx.get(job, key).pay(),
+      model: (ctx) => ctx.llm.complete("Pay."),
+    },
+  });
+  const llm = { script: () => `answer ${effects.push("model")}` };
+  const mesh = await testMesh({ kinds: { job }, llm, log: "silent", realWaitMs: 1 });
+  onTestFinished(() => mesh.stop());
+  return { mesh, effects };
+}
+
+test.each([
+  ["after", (ctx) => ctx.schedule.after(0, "pay")],
+  ["at", (ctx) => ctx.schedule.at(0, "pay")],
+  ["every", (ctx) => ctx.schedule.every(100, "pay")],
+  ["cron", (ctx) => ctx.schedule.cron("* * * * * *", "pay")],
+  ["a one-way call", (ctx, key) => ctx.get("job", key, { oneWay: true }).pay()],
+  ["an awaited call", (ctx, key) => ctx.schedule.after(0, "nested", key)],
+  ["a model call", (ctx) => ctx.schedule.after(0, "model")],
+])("a step waits until its cause is on disk: %s", async (_, cause) => {
+  const { mesh, effects } = await start(cause);
+  for (const key of KEYS) {
+    await mesh.get("job", "first", { oneWay: true }).begin(key);
+    const release = holdJournal();
+    await mesh.advance(2500);
+    expect(effects).toEqual([]);
+    const crashed = mesh.crash();
+    release();
+    await crashed;
+    await mesh.advance(5000);
+    expect(effects.splice(0)).toHaveLength(1);
+  }
+});
+
+test("a step waits until a one-way call from outside is on disk", async () => {
+  const { mesh, effects } = await start(() => {});
+  const release = holdJournal();
+  const sent = mesh.get("job", "a", { oneWay: true }).pay();
+  await mesh.advance(100);
+  expect(effects).toEqual([]);
+  release();
+  await sent;
+  await mesh.settle();
+  expect(effects).toHaveLength(1);
+});
+
+test("a full disk does not fail a step of a one-way call that has taken effect", async () => {
+  const created = vi.spyOn(JournalDisk.prototype, "create");
+  onTestFinished(() => created.mockRestore());
+  const setFault = (fault) => Object.assign(created.mock.contexts[0], { fault });
+  const outcomes = [];
+  const pay = async (ctx) =>
+    outcomes.push(await ctx.step("pay", () => setFault("full") && "paid").catch(String));
+  const job = defineKind({ state: () => ({}), actions: { pay } });
+  const mesh = await testMesh({ kinds: { job }, log: "silent", realWaitMs: 1 });
+  onTestFinished(() => mesh.stop());
+  await mesh.get("job", "a", { oneWay: true }).pay();
+  await mesh.advance(1000);
+  setFault(undefined);
+  await mesh.advance(5000);
+  expect(outcomes).toEqual(["paid"]);
+});
