@@ -47,7 +47,12 @@ export class AwaitingJournal {
     this.#tails = new Int32Array(this.#rings.length);
   }
 
-  /** Holds a message back if it must wait, and returns whether it did. `isOfTurn`: it is a turn's durable send. */
+  /** Whether the server may lack something that a worker has journaled. */
+  get isBehind(): boolean {
+    return this.#rings.some(({ tail, head }) => tail !== head) || !this.#isCopied();
+  }
+
+  /** Holds a message back if it must wait, and returns whether it did. `isOfTurn`: a turn's durable send or step. */
   keeps(id: number, sender: number, isOfTurn: boolean): boolean {
     const waiting = this.#waiting.get(sender);
     if (!isOfTurn && waiting === undefined) return false;

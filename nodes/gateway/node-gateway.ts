@@ -7,6 +7,7 @@ import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import type { CutMessage } from "../../api/mesh/cut.ts";
+import { isCall } from "../../api/named/call.ts";
 import { isNamedRow, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 import {
@@ -25,6 +26,8 @@ import { isOfMain } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
+import { type CallHeader, fieldsOf } from "../../named/calls/call-header.ts";
+import { Verb } from "../../named/calls/protocol.ts";
 import { NameMap } from "../../persistence/journal/name-map.ts";
 import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
 import type { ThreadContext } from "../../thread/context.ts";
@@ -118,6 +121,7 @@ export class NodeGateway implements Gateway {
   readonly #thread: ThreadContext;
   readonly #hooks: NodeGatewayHooks;
   readonly #deadLetterRouter: DeadLetterRouter;
+  readonly #payloadReader: PayloadReader;
   readonly #map: SectorMap;
   readonly #rows: RemoteRows;
   readonly #ports: GatewayPorts;
@@ -150,6 +154,7 @@ export class NodeGateway implements Gateway {
     this.#thread = thread;
     this.#hooks = hooks;
     this.#deadLetterRouter = deadLetterRouter;
+    this.#payloadReader = payloadReader;
     this.#map = map;
     this.#rows = rows;
     this.#ports = ports;
@@ -233,8 +238,9 @@ export class NodeGateway implements Gateway {
     if (name !== null) this.#named.set(...name, held);
     held.row = this.#rows.rowOf(view.custody, slot + SLOT_FRAME);
     held.counted = this.#rows.count(held.row, words[slot + SLOT_FRAME + FRAME_LENGTH], 1);
-    const isOfTurn = name !== null && this.#dependsOnCopy(name, slot, isTaken);
     const sender = words[slot + SLOT_FRAME + FRAME_SOURCE];
+    const isOfTurn =
+      name === null ? this.#isEarlyStep(held, sender) : this.#dependsOnCopy(name, slot, isTaken);
     held.isUnwritten = this.#unwritten?.keeps(held.id, sender, isOfTurn) === true;
     this.#route(held);
     this.departures.begun(this.#held.size);
@@ -249,6 +255,25 @@ export class NodeGateway implements Gateway {
     const isProvisional =
       (frameFlags(custody.words[at + FRAME_TYPE]) & FrameFlag.PROVISIONAL) !== 0;
     return isProvisional || broughtSendsAt(custody, at).length > 0;
+  }
+
+  /** Whether it is an agent's call with an idempotency key, which may derive from something that is not yet durable. */
+  #isEarlyStep(held: Held, sender: number): boolean {
+    const { custody, topology } = this.#thread.view;
+    if (!isNamedRow(topology, sender) || !this.#isCall(held) || !this.#unwritten?.isBehind)
+      return false;
+    try {
+      const at = held.slot + SLOT_FRAME;
+      const call = this.#payloadReader.decodeAt(custody.words, custody.bytes, at);
+      return (
+        isCall(call) &&
+        call[1] === Verb.HEADER &&
+        fieldsOf(call[2] as CallHeader).idempotencyKey !== undefined
+      );
+    } catch {
+      // It becomes a dead letter on its way.
+      return false;
+    }
   }
 
   /** Whether to hold a durable message. Of two copies, keeps the one that records more of its turn's sends. */

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { gunzipSync } from "node:zlib";
+import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { NatsServer } from "../../bench/nats-server.ts";
 import { schemaSql } from "../../conflicts/store/postgres-schema.ts";
@@ -131,6 +132,43 @@ test(
     for (const node of nodes) await each(node, "add");
     for (const node of nodes) await node.stop();
     await expectSums(await start("three", { url }), 2);
+  },
+  LONG_MS,
+);
+
+test(
+  "a step on any node waits until the database has the scheduled call that leads to it",
+  async () => {
+    const { start, database, root } = await newMesh();
+    const [kinds, effects] = [join(root, "steps.mjs"), join(root, "effects")];
+    writeFileSync(effects, "");
+    writeFileSync(
+      kinds,
+      `${kindsOf(1)}
+      import { appendFileSync } from "node:fs";
+      export const job = defineKind({ state, actions: { ...actions,
+        later: (ctx, keys) => ctx.schedule.after(0, "payAll", keys),
+        payAll: (ctx, keys) => Promise.all(keys.map((key) => ctx.get("job", key).pay())),
+        pay: (ctx) => ctx.step("pay", () => appendFileSync(${JSON.stringify(effects)}, "x")),
+      } });`,
+    );
+    const [mesh] = await Promise.all(
+      ["one", "two"].map((name) => start(name, { kinds, expected: 2, leaseMs: 15_000 })),
+    );
+    await each(mesh, "add", undefined, "job");
+    const url = Object.assign(new URL(postgres.url(database)), { password: OWNER_PASSWORD });
+    const holder = new pg.Client(url.href);
+    await holder.connect();
+    await holder.query("BEGIN; LOCK mesh_30k_nodes.log_entries IN SHARE MODE");
+    const scheduled = mesh.get("job", "first").later(KEYS);
+    await pause(1000);
+    const early = readFileSync(effects, "utf8");
+    await holder.end();
+    await scheduled;
+    expect(early).toBe("");
+    await expect
+      .poll(() => readFileSync(effects, "utf8"), { timeout: 90_000 })
+      .toHaveLength(KEYS.length);
   },
   LONG_MS,
 );
