@@ -5,6 +5,7 @@ import { AwaitingTurns, isThenable } from "./awaiting-turns.ts";
 import type { AgentCell } from "./cell.ts";
 import { Commit } from "./commit.ts";
 import type { Hooks } from "./hooks.ts";
+import type { DeferredEnd } from "./turn-end.ts";
 import type { TurnOutcomes } from "./turn-outcomes.ts";
 import type { TurnTimes } from "./turn-times.ts";
 
@@ -68,7 +69,7 @@ export class OpenTurns {
     }
     if (cell.sendsWaiting > 0) {
       this.#outcomes.discard(cell, snapshot);
-      this.#hold(cell);
+      this.hold(cell);
       this.#whenSent(cell, result);
     } else {
       this.#measure(cell);
@@ -82,17 +83,32 @@ export class OpenTurns {
 
   /** Suspends the turn until the promise settles. */
   #suspend(cell: AgentCell, promise: PromiseLike<unknown>): void {
-    this.#hold(cell);
+    this.hold(cell);
     this.#suspensions.begin(cell, cell.slot, promise);
   }
 
   /** Blocks the agent's other turns until this one resumes. */
-  #hold(cell: AgentCell): void {
+  hold(cell: AgentCell): void {
     const { registry } = this.#thread.view;
     const nowMs = this.#times.suspended(cell.self);
     cell.busy = true;
     registry.currentSinceMs[cell.self] = nowMs;
     if (cell.slot !== 0) registry.currentMessage[cell.self] = this.#sequenceOf(cell.slot);
+  }
+
+  /** Runs the rest of a turn after {@link hold}. */
+  finish(end: DeferredEnd): void {
+    const { cell } = end;
+    const { slot } = cell;
+    let result: unknown;
+    try {
+      result = end.finish();
+    } catch (error) {
+      this.#resume(cell, slot, undefined, error ?? new Error("threw without a reason"));
+      return;
+    }
+    if (isThenable(result)) this.#suspensions.begin(cell, slot, result);
+    else this.#resume(cell, slot, result, undefined);
   }
 
   #resume(cell: AgentCell, slot: number, value: unknown, error: unknown): void {

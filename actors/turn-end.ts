@@ -1,3 +1,5 @@
+import type { AgentCell } from "./cell.ts";
+
 type Callback = (settled: unknown) => void;
 
 /**
@@ -41,6 +43,13 @@ export class TurnEnd implements PromiseLike<unknown> {
       rejected,
     );
   }
+}
+
+/** What an `act` in a batch may return: the rest of its turn, which follows the batch's last action. */
+export abstract class DeferredEnd {
+  abstract readonly cell: AgentCell;
+  /** Returns the turn's result, or a {@link TurnEnd} if that has to wait. */
+  abstract finish(): unknown;
 }
 
 function both(first: Callback | undefined, second: Callback): Callback {

@@ -1,5 +1,6 @@
 import { ready } from "../api/actor/result.ts";
 import type { Signal } from "../api/actor/signal.ts";
+import { isOver } from "../coordination/registry/agent-state.ts";
 import { observeOutcome } from "../coordination/registry/profile.ts";
 import type { Registry } from "../coordination/registry/registry.ts";
 import { RouteMark, type RouteMarks } from "../coordination/routing/routes.ts";
@@ -41,6 +42,7 @@ import type { SendDeduplicator } from "./messaging/send-deduplicator.ts";
 import type { Spans } from "./messaging/spans.ts";
 import { isTraced } from "./messaging/spans.ts";
 import { OpenTurns } from "./open-turns.ts";
+import { DeferredEnd } from "./turn-end.ts";
 import { isRevoked, NO_BAR, PROBE, skipReason } from "./turn-guards.ts";
 import { TurnOutcomes, type TurnOutcomesParts, UNMEASURED } from "./turn-outcomes.ts";
 import { TurnTimes } from "./turn-times.ts";
@@ -65,7 +67,7 @@ const CYCLE_WITH_RELEASES_MS = 0.25;
 /** A deadline further away than this is not compared with the exact time: twice the default limit of a turn, ms. */
 const DISTANT_DEADLINE_MS = 4000;
 
-const { FROZEN } = RouteMark;
+const { FROZEN, REVOKED } = RouteMark;
 const READY = ready();
 const UNDECODABLE = Symbol("undecodable");
 
@@ -128,8 +130,7 @@ export class TurnRunner implements TurnHooks {
   #mayShareClock = false;
   /** Turns that the next cycle may suspend, while there is a backlog; 0 when the last cycle left none. */
   #suspendable = 0;
-  #first: Parameters<TurnRunner["runFirst"]>[0] | undefined = undefined;
-  readonly #serveOne = (agent: number): number => this.#serve(agent);
+  #first: (() => number) | undefined = undefined;
 
   constructor(parts: TurnRunnerParts) {
     const { thread, hooks } = parts;
@@ -166,9 +167,46 @@ export class TurnRunner implements TurnHooks {
     );
   }
 
-  /** Has the next {@link run} begin with `work`, which serves agents out of order and returns the number of turns. */
-  runFirst(work: (serve: (agent: number) => number) => number): void {
+  /** Has the next {@link run} begin with `work`, which may call {@link act} and returns the number of turns. */
+  runFirst(work: () => number): void {
     this.#first = work;
+  }
+
+  /** The agent's cell, if an urgent message would get its turn at once and unchecked. */
+  idleCell(agent: number): AgentCell | undefined {
+    const cell = this.#cells.cellOf(agent);
+    const isIdle =
+      cell?.alive === true &&
+      !cell.busy &&
+      !isOver(this.#registry.state[agent]) &&
+      (this.#marks[agent] & (FROZEN | REVOKED)) === 0 &&
+      this.#delayedUntilMs[agent] === 0 &&
+      !this.#thread.mailboxes.isUrgent(agent);
+    return isIdle ? cell : undefined;
+  }
+
+  /** Runs the `act` of an {@link idleCell} for the operation in `slot`. Pass what it returns to {@link finishAct}. */
+  act(cell: AgentCell, slot: number, message: unknown): DeferredEnd | undefined {
+    this.#enter(cell, slot, false);
+    let result: unknown;
+    try {
+      result = cell.behavior.act?.(cell.state, message, cell.context);
+    } catch (error) {
+      this.#open.threw(cell, error);
+      return undefined;
+    }
+    this.#leave();
+    if (result instanceof DeferredEnd && cell.alive) {
+      this.#open.hold(cell);
+      return result;
+    }
+    this.#open.returned(cell, result);
+    return undefined;
+  }
+
+  /** Runs the rest of a turn that {@link act} has begun. */
+  finishAct(end: DeferredEnd): void {
+    this.#open.finish(end);
   }
 
   /** Serves runnable agents in queue order, within the cycle's budget; returns the number of turns. */
@@ -182,7 +220,7 @@ export class TurnRunner implements TurnHooks {
     this.#mayShareClock = releases.size === 0;
     const first = this.#first;
     this.#first = undefined;
-    let turns = first === undefined ? 0 : first(this.#serveOne);
+    let turns = first === undefined ? 0 : first();
     // What `first` did besides turns is no part of the next one's time.
     if (first !== undefined) this.times.sinceMs = this.#thread.refreshClock();
     while (runQueue.length > 0 && turns < TURNS_PER_CYCLE) {

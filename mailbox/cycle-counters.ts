@@ -22,7 +22,8 @@ export class CycleCounters {
     this.#control = control;
     const committed = control[CONTROL_COMMITTED_F64];
     readCounts(control, this.counts);
-    this.cycle = committed + 1;
+    // As a small integer while it is one: read from doubles, it would be boxed in every field that keeps it.
+    this.cycle = (committed < 2 ** 30 ? committed | 0 : committed) + 1;
   }
 
   get committed(): number {

@@ -1,14 +1,13 @@
 import { isThenable } from "../../actors/awaiting-turns.ts";
-import { TurnEnd } from "../../actors/turn-end.ts";
+import type { AgentCell } from "../../actors/cell.ts";
+import { DeferredEnd } from "../../actors/turn-end.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import type { Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { DeferredEnd } from "../../operations/sector/act-batch.ts";
 import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import { DESTROYED, UNLOADED, Verb } from "../calls/protocol.ts";
-import type { NamedThread } from "../thread.ts";
 import type { Steps, Transaction } from "../transaction.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import { RowPrefetch } from "./row-prefetch.ts";
@@ -139,12 +138,11 @@ export class OperationTurns {
     action: Action,
     args: readonly unknown[],
   ): unknown {
-    const { thread } = this.#parts;
-    const { batch } = thread.sectorCoordinator;
+    const { batch } = this.#parts.thread.sectorCoordinator;
     const ctx = new ActionContext(this.#parts, transaction);
     if (!batch.isOpen || transaction.activation.record === undefined)
       return steps.runStep(transaction, call, stepOf(action, ctx, args));
-    const end = new DeferredCommit(thread, steps, transaction, call);
+    const end = new DeferredCommit(steps, transaction, call);
     transaction.action = call[1] as string;
     transaction.count();
     try {
@@ -155,7 +153,6 @@ export class OperationTurns {
     }
     // The rest of the batch is not this action's time.
     if (!isThenable(end.result)) transaction.endSample();
-    batch.defer(end);
     return end;
   }
 }
@@ -168,34 +165,29 @@ function stepOf(action: Action, ctx: ActionContext, args: readonly unknown[]): (
 }
 
 /** What an action in a batch has returned or thrown. Thousands wait at once, so it is a single object. */
-class DeferredCommit extends TurnEnd implements DeferredEnd {
+class DeferredCommit extends DeferredEnd {
   result: unknown = undefined;
   hasThrown = false;
-  readonly #thread: NamedThread;
   readonly #steps: Steps;
   readonly #transaction: Transaction;
   readonly #call: Call;
 
-  constructor(thread: NamedThread, steps: Steps, transaction: Transaction, call: Call) {
+  constructor(steps: Steps, transaction: Transaction, call: Call) {
     super();
-    this.#thread = thread;
     this.#steps = steps;
     this.#transaction = transaction;
     this.#call = call;
   }
 
-  finish(): void {
-    const { activation, cell } = this.#transaction;
-    const { view, context } = this.#thread;
-    const replay = (): unknown => {
+  get cell(): AgentCell {
+    return this.#transaction.cell;
+  }
+
+  finish(): unknown {
+    return this.#steps.runStep(this.#transaction, this.#call, () => {
       if (this.hasThrown) throw this.result;
       return this.result;
-    };
-    // The other agents' actions must not be learned as this one's processing time.
-    if (cell.alive) view.registry.currentSinceMs[activation.row] = context.nowMs;
-    this.settleWith(() =>
-      cell.alive ? this.#steps.runStep(this.#transaction, this.#call, replay) : undefined,
-    );
+    });
   }
 }
 

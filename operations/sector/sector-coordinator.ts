@@ -17,7 +17,7 @@ import {
 } from "../../coordination/registry/operation-mark.ts";
 import { ABSENT } from "../../coordination/registry/presence.ts";
 import { SKIP_MARKS } from "../../coordination/routing/routes.ts";
-import { isNamedRow } from "../../coordination/topology/topology.ts";
+import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
 import { FRAME_TYPE } from "../../mailbox/frame.ts";
 import { HELD } from "../../mailbox/journal-entry.ts";
 import { CONTROL_ARRIVAL_F64, Count, SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -105,7 +105,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #parts = new Map<number, SectorOperation>();
   #last: SectorOperation | undefined;
   readonly #onRelease: TimerTarget = { onTimer: (data) => this.#due(data) };
-  readonly #onArrival: TimerTarget = { onTimer: (slot) => this.#arrive(slot) };
+  readonly #onArrival: TimerTarget = { onTimer: (slot) => this.#arrive(slot | 0) };
   readonly #onEarlyReport: TimerTarget = {
     onTimer: (slot) => this.#reportEarly(this.#partOf(slot)),
   };
@@ -132,8 +132,14 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#arrivalPlanner = arrivalPlanner;
     this.#probes = probes;
     this.slots = new OperationSlots(thread);
-    const onDone = (part: SectorOperation): void => this.#afterArrival(part);
-    this.batch = new ActBatch({ thread, hooks, turnRunner, onDone });
+    this.batch = new ActBatch({
+      thread,
+      hooks,
+      turnRunner,
+      messageOf: (part) => this.#batchMessage(part),
+      actLater: (part, bit) => this.#act(part, bit),
+      onDone: (part) => this.#afterArrival(part),
+    });
     this.#reports = new SectorReports(thread, hooks, outbox);
     this.#hedges = new HedgedRequests(thread, cells, turnRunner, this);
     this.#gates = new OperationGates(thread);
@@ -358,9 +364,10 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }
 
   #due(data: number): void {
-    const part = this.#partOf(Math.floor(data / BITS));
+    // A timer's data is a double, with which V8 would recompile every function that gets the slot or the agent.
+    const part = this.#partOf((data / BITS) | 0);
     part.scheduled--;
-    this.#send(part, data % BITS);
+    this.#send(part, (data % BITS) | 0);
   }
 
   #send(part: SectorOperation, bit: number): void {
@@ -416,13 +423,9 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
 
   /** Puts the operation into an agent's mailbox. */
   enqueue(part: SectorOperation, agent: number, priority: number): void {
-    this.#queue(part, agent, priority);
-    if (!this.#turnRunner.isBusy(agent)) this.#thread.runQueue.push(agent);
-  }
-
-  #queue(part: SectorOperation, agent: number, priority: number): void {
     this.#thread.mailboxes.push(agent, priority, part.slot, 0);
     part.standing++;
+    if (!this.#turnRunner.isBusy(agent)) this.#thread.runQueue.push(agent);
   }
 
   /** The part in `slot`; undefined when it is over. */
@@ -672,12 +675,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const reportedMs = part.actReports?.get(bit);
     // Do not act if aborted, or if the agent takes no more turns and would keep the operation open forever.
     const isInVain = !this.isOpen(part) || isOver(view.registry.state[agent]);
-    if (reportedMs === undefined && !isInVain && part.action && isNamedRow(view.topology, agent)) {
-      // Every named agent has an `act`. Loading thousands of cells here would delay the first action.
-      this.#queue(part, agent, 3);
-      this.#thread.runQueue.push(agent);
-      return;
-    }
     const acts = reportedMs === undefined && this.#heldActs.has(agent);
     if (acts && !isInVain) {
       this.enqueue(part, agent, 3);
@@ -713,19 +710,38 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     // After a stall, the early report may not have been sent yet.
     if (part.reportTimer !== 0) this.#thread.wheel.cancel(part.reportTimer);
     part.reportTimer = 0;
-    let isBatched = false;
+    const batched: number[] = [];
+    const mayBatch = Boolean(part.action) && !part.has(OperationFlag.HEDGE);
+    const firstNamed = namedRowsOf(this.#thread.view.topology, part.sector).from - part.firstAgent;
     for (let bit = part.nextBit(0); bit < part.agents; bit = part.nextBit(bit + 1)) {
       if (part.holding === 0) break;
       if (!part.progress.isHolding(bit)) continue;
-      this.#act(part, bit);
-      const agent = part.firstAgent + bit;
-      if (!part.action || this.devices?.has(agent) === true) continue;
-      this.batch.addAgent(agent);
-      isBatched = true;
+      const isRemote = part.actReports?.has(bit) || this.devices?.has(part.firstAgent + bit);
+      if (mayBatch && bit >= firstNamed && !isRemote) batched.push(bit);
+      else this.#act(part, bit);
     }
     if (part.has(OperationFlag.HEDGE)) this.#hedges.begin(part);
-    if (isBatched) this.batch.addPart(part);
+    if (batched.length > 0) this.batch.add(part, batched);
     else this.#afterArrival(part);
+  }
+
+  /** The part's message, if the checks of an `act` turn would pass now for any idle agent. */
+  #batchMessage(part: SectorOperation): unknown {
+    const { view, nowMs } = this.#thread;
+    const mayAct =
+      !part.closed &&
+      !part.leavesOut &&
+      part.known === undefined &&
+      this.isOpen(part) &&
+      nowMs + this.#heldActs.lostMs(part) < this.#heldActs.endMs(part) &&
+      !isTraced(view.custody.words[part.slot + SLOT_FRAME + FRAME_TYPE]) &&
+      this.#hooks.journal?.hasRoom !== false;
+    try {
+      return mayAct ? this.payloadOf(part) : undefined;
+    } catch {
+      // The turns report a payload that is gone.
+      return undefined;
+    }
   }
 
   #afterArrival(part: SectorOperation): void {
