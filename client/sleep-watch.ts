@@ -12,7 +12,7 @@ const POLL_MS = 500;
 export class SleepWatch {
   readonly #timing: Timing;
   readonly #onJump: () => void;
-  #offsetMs: number;
+  #offsetMs = 0;
   #totalMs = 0;
   #waits = 0;
   #cancelPoll: Cancel | undefined;

@@ -14,6 +14,7 @@ export interface Socket {
   send(data: string | Uint8Array<ArrayBuffer>): void;
   close(code?: number): void;
   terminate?(): void;
+  on?(type: "message", listener: (data: object, isBinary: boolean) => void): void;
   once?(type: "upgrade", listener: (response: { socket: { bytesRead: number } }) => void): void;
   addEventListener(type: "open", listener: () => void): void;
   addEventListener(type: "message", listener: (event: { data: unknown }) => void): void;
@@ -33,9 +34,14 @@ export function webSocketTransport(address: unknown, open: (url: string) => Sock
     connect(events) {
       const socket = open(url.href);
       socket.addEventListener("open", () => events.open());
-      socket.addEventListener("message", ({ data }) => {
-        if (typeof data === "string") events.frame(data);
-      });
+      // The emitter of `ws` saves an event object for each message.
+      if (socket.terminate && socket.on)
+        socket.on("message", (data, isBinary) => isBinary || events.frame(data.toString()));
+      else
+        socket.addEventListener(
+          "message",
+          ({ data }) => typeof data === "string" && events.frame(data),
+        );
       socket.addEventListener("error", (event) => {
         // Browsers hide the cause.
         const { message, error } = event as { message?: string; error?: { code?: string } };

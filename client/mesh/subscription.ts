@@ -38,7 +38,8 @@ export class ClientSubscription implements Request {
   #opening: { resolve(subscription: Subscription): void; reject(error: unknown): void } | undefined;
   /** The timeout of opening, or the wait before another attempt to resume. */
   #cancelTimer: Cancel;
-  #position: number | undefined;
+  /** NaN, which is sent as null, until the agent has accepted it. A field of only numbers is updated in place. */
+  #position = Number.NaN;
   #attempt = 0;
   #closing: Promise<void> | undefined;
 
@@ -108,12 +109,17 @@ export class ClientSubscription implements Request {
     }
   }
 
-  onEvent([, , position, name, value, atMs]: EventFrame): void {
+  onEvent(frame: EventFrame): void {
+    const run = (): void => guarded(() => this.#handlers[frame[3]]?.(receivedValue(frame[4])));
+    this.#position = frame[2];
+    if (frame[5] === undefined) run();
+    else this.#runAt(frame[5], run);
+  }
+
+  #runAt(atMs: number, run: () => void): void {
     const { serverClock } = this.#requests.connection;
-    const run = (): void => guarded(() => this.#handlers[name]?.(receivedValue(value)));
-    this.#position = position;
     // An overdue event must not overtake one whose timer is about to fire.
-    if (atMs === undefined || (this.#waiting.size === 0 && atMs <= serverClock.nowMs())) run();
+    if (this.#waiting.size === 0 && atMs <= serverClock.nowMs()) run();
     else if (this.#waiting.size >= MAX_WAITING) guarded(() => this.#options.onGap?.());
     else if (this.#closing === undefined) {
       const cancel = serverClock.at(atMs, () => {
