@@ -61,7 +61,7 @@ export class Rollback {
    * message.
    */
   rollBack(cell: AgentCell, endTurn: () => void): void {
-    this.#outbox.dropDurable(cell);
+    this.#outbox.unsent.dropDurable(cell);
     const { more } = cell;
     const { effects, nextBehavior } = more;
     if (effects !== undefined) {
@@ -104,7 +104,7 @@ export class Rollback {
       }
       if (!isOperation || !operations.isReadOnly(slot)) snapshot = this.#checkpoints.prepare(cell);
     }
-    if (more.sends !== undefined) this.#outbox.flush(more.sends);
+    if (more.sends !== undefined) this.#outbox.unsent.flush(more.sends);
     return snapshot;
   }
 }

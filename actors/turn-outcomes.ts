@@ -289,7 +289,8 @@ export class TurnOutcomes {
     const { behavior } = cell;
     // A behavior whose turns return their commit has only `restore`.
     const hasSnapshots = behavior.snapshot !== undefined || behavior.restore !== undefined;
-    if (hasSnapshots && this.#checkpoints.survivesFailure(behavior)) this.#outbox.dropDurable(cell);
+    if (hasSnapshots && this.#checkpoints.survivesFailure(behavior))
+      this.#outbox.unsent.dropDurable(cell);
     unstashRunning(cell);
     const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
     observeOutcome(view.registry, cell.self, false);
@@ -340,7 +341,7 @@ export class TurnOutcomes {
 
   #endTurn(cell: AgentCell): void {
     // What is still deferred belongs to a turn that is not rolled back, such as one that timed out.
-    if (cell.extras?.sends !== undefined) this.#outbox.flush(cell.extras.sends);
+    if (cell.extras?.sends !== undefined) this.#outbox.unsent.flush(cell.extras.sends);
     this.#deduplicator.end(cell);
     cell.slot = 0;
     const { extras } = cell;

@@ -23,6 +23,6 @@ export interface NamedMain {
   readonly orchestrator: Pick<Orchestrator, "forecast">;
   readonly operations: { readonly selector: Pick<Selector, "kinds"> };
   readonly requests: Pick<ControlSender, "ask">;
-  readonly dispatcher: { readonly outbox: Pick<Outbox, "withdraw"> };
+  readonly dispatcher: { readonly outbox: Pick<Outbox, "unsent"> };
   tell(target: number, message: unknown, options?: TellOptions): Receipt;
 }

@@ -342,7 +342,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     }
     this.#localDevices?.close();
     // Before the shards stop: a waiting message that found capacity now would be accepted but never handled.
-    this.#mainServices.dispatcher.outbox.abandon();
+    this.#mainServices.dispatcher.outbox.unsent.abandon();
     this.#signal?.removeEventListener("abort", this.#abort);
     this.#watchdog.stop();
     this.#reloads.close();

@@ -366,7 +366,7 @@ export class VirtualProcess
   async stopWorkers(): Promise<void> {
     this.#transition = "stop";
     this.#devices?.hub.close();
-    this.main.dispatcher.outbox.abandon();
+    this.main.dispatcher.outbox.unsent.abandon();
     await this.threads.stop();
     this.#transition = undefined;
   }

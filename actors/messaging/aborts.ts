@@ -53,7 +53,7 @@ export class Aborts {
     const { view } = this.#thread;
     const { freezeGate } = this.#hooks;
     freezeGate.whenRunning(() => {
-      if (this.#outbox.expireAsk(sequence)) return;
+      if (this.#outbox.unsent.expireAsk(sequence)) return;
       const request: AbortRequest = { verb: "abort", sequence, createdMs };
       if (view.thread !== 0 && view.placement[target] === view.thread)
         this.receive(asker, target, request);

@@ -237,7 +237,7 @@ export class DeadLetterRouter implements DeadLetterSink {
     } else if (isStored && this.#waitingBytes < MAX_WAITING_BYTES) {
       this.#waiting.push(copy().bytes.subarray(0, FRAME_BYTES + carried));
       this.#waitingBytes += FRAME_BYTES + carried;
-      this.#outbox.retrySoon();
+      this.#outbox.unsent.retrySoon();
     } else {
       this.#unlisted.set(code, (this.#unlisted.get(code) ?? 0) + 1);
       return;

@@ -66,7 +66,7 @@ export class OneWayCalls {
     const withdrawn = new WeakSet<Receipt>();
     const onAbort = (): void => {
       for (const receipt of receipts)
-        if (this.#main.dispatcher.outbox.withdraw(receipt)) withdrawn.add(receipt);
+        if (this.#main.dispatcher.outbox.unsent.withdraw(receipt)) withdrawn.add(receipt);
     };
     signal.addEventListener("abort", onAbort, { once: true });
     const abortable = { receipts, withdrawn, onAbort };

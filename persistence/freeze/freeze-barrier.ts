@@ -80,7 +80,7 @@ export class FreezeBarrier implements FreezeGate {
   /** One frozen cycle: drains the lanes, and reports to main when they are quiet. */
   cycle(): boolean {
     const { lanes, control } = this.#thread.view;
-    let work = this.#outbox.retry();
+    let work = this.#outbox.unsent.retry();
     if (!lanes.empty) {
       // Clear the flag first, so that main does not read custody while it changes.
       Atomics.store(control, CONTROL_QUIET, 0);
@@ -108,7 +108,7 @@ export class FreezeBarrier implements FreezeGate {
   #stop(): void {
     const { view, wheel, releases, nowMs } = this.#thread;
     this.#hooks.cycle.commit();
-    this.#outbox.hold();
+    this.#outbox.unsent.hold();
     wheel.stop(nowMs);
     releases.stop(nowMs);
     this.#hasUndrainedFrames = false;
@@ -127,7 +127,7 @@ export class FreezeBarrier implements FreezeGate {
     wheel.resume(nowMs, true);
     // T is a wall-clock time, so releases are not postponed.
     releases.resume(nowMs, false);
-    this.#outbox.releaseHeld(pausedMs);
+    this.#outbox.unsent.releaseHeld(pausedMs);
     Atomics.store(view.control, CONTROL_QUIET, 0);
     Atomics.store(view.control, CONTROL_FROZEN, 0);
     const waiting = this.#waiting;

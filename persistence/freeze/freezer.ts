@@ -352,7 +352,7 @@ export class Freezer {
     const { hooks, outbox } = this.#ports;
     const number = ++this.#number;
     // Publish main's sends before the workers pause, or they would be in no thread's custody.
-    outbox.hold();
+    outbox.unsent.hold();
     hooks.cycle.commit();
     for (const { control } of this.#threads()) {
       Atomics.store(control, CONTROL_FREEZE, number);
@@ -408,7 +408,7 @@ export class Freezer {
     this.#isResuming = false;
     this.#frozen = undefined;
     thread.refreshClock();
-    outbox.releaseHeld(stoodMs);
+    outbox.unsent.releaseHeld(stoodMs);
     thread.nudge();
     const thawMs = this.#now() - startMs;
     const result: ThawResult = { scope: ALL, agents: whole.agents, stoodMs, thawMs };

@@ -66,7 +66,7 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   dispatcher.resourceSnapshots.adopt(found.belongings);
   dispatcher.deduplicator.keep(found.messages);
   resetRows(dispatcher);
-  dispatcher.outbox.adopt(outgoing);
+  dispatcher.outbox.unsent.adopt(outgoing);
   checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
   return {
     redeliver: () => redeliver(dispatcher, messages, suspects, poison, death.current - 1),

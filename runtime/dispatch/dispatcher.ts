@@ -359,7 +359,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
     work += this.thread.releases.advance(this.thread.nowMs);
     const timers = this.thread.wheel.advance(this.thread.nowMs, TIMERS_PER_CYCLE);
     work += timers;
-    work += this.outbox.retry();
+    work += this.outbox.unsent.retry();
     if (this.journal?.poll() === true) work++;
     work += this.turnRunner.run();
     const { supervisionTree } = this;

@@ -52,7 +52,7 @@ export async function stopShard(dispatcher: Dispatcher): Promise<void> {
   await dispatcher.lifecycle.stopAll();
   dispatcher.supervisionTree.report();
   // Messages that still arrive, and those waiting for capacity, become dead letters and are counted.
-  dispatcher.outbox.abandon();
+  dispatcher.outbox.unsent.abandon();
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
   dispatcher.commit();
   Atomics.store(control, CONTROL_STATE, ThreadState.STOPPED);

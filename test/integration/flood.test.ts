@@ -56,7 +56,7 @@ test("low priorities are rejected first, all are counted, control works, and acc
   }
   expect(handled[3]).toBeGreaterThan(before);
   // Waiting messages are abandoned, as when a mesh stops: they are dead-lettered, and so accounted for.
-  main.outbox.abandon();
+  main.outbox.unsent.abandon();
   settle();
   const dropped = mesh.letters.length;
   expect(handled.reduce((sum, count) => sum + count, 0) + dropped).toBe(

@@ -1,0 +1,459 @@
+import { UndeliverableError } from "../../api/actor/errors.ts";
+import { DROPPED, REJECTED, type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
+import { FrameKind, ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
+import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
+import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
+import { addressIn } from "../../thread/addresses.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
+import type { AgentCell } from "../cell.ts";
+import type { Hooks } from "../hooks.ts";
+import { NO_NAME } from "./call-targets.ts";
+import { DeadLetterCode } from "./dead-letter-code.ts";
+import { DeferredSends } from "./deferred-sends.ts";
+import { type DeliveryMode, isDurable } from "./delivery-mode.ts";
+import type { FastSender } from "./fast-sender.ts";
+import type { LoadShedder } from "./load-shedder.ts";
+import type { OutgoingQueues } from "./outgoing-queues.ts";
+import { pollDelayMs } from "./poll-delay.ts";
+import type { Posts } from "./posts.ts";
+import type { PreparedMessage } from "./prepared-message.ts";
+import type { RetryOutcome, SendBacklog, WaitingSend } from "./send-backlog.ts";
+import { traceSend } from "./send-trace.ts";
+import type { TurnSends } from "./turn-sends.ts";
+import type { WriteAhead } from "./write-ahead.ts";
+
+/** A backlog of up to this many queues is retried in every cycle. */
+const RETRY_EACH_CYCLE = 64;
+
+type WaitingHooks = Pick<Hooks, "asks" | "deadLetters" | "journal" | "turns">;
+
+/** The collaborators of {@link UnsentMessages}. */
+export interface UnsentMessagesParts {
+  readonly thread: ThreadContext;
+  readonly hooks: WaitingHooks;
+  readonly prepared: PreparedMessage;
+  readonly deliveryMode: DeliveryMode;
+  readonly backlog: SendBacklog;
+  readonly outgoing: OutgoingQueues;
+  readonly posts: Posts;
+  readonly fast: FastSender;
+  readonly shedder: LoadShedder;
+}
+
+/** The receipt of a message in the backlog. */
+class BacklogReceipt extends WaitingReceipt {
+  /** Undefined once the message has left the backlog. */
+  entry: WaitingSend | undefined;
+}
+
+/** Keeps and retries a thread's messages that wait: for capacity, the journal, the end of a freeze or the outcome of their turn. */
+export class UnsentMessages implements TimerTarget {
+  readonly #thread: ThreadContext;
+  readonly #hooks: WaitingHooks;
+  readonly #prepared: PreparedMessage;
+  readonly #deliveryMode: DeliveryMode;
+  readonly #backlog: SendBacklog;
+  readonly #outgoing: OutgoingQueues;
+  readonly #posts: Posts;
+  readonly #fast: FastSender;
+  readonly #shedder: LoadShedder;
+  readonly #deferred = new DeferredSends();
+  #isFlushScheduled = false;
+  /** Agents whose last waiting send has gone out in this retry, so that their turns can end. */
+  readonly #unblocked: AgentCell[] = [];
+  /** The asks in the backlog, by sequence number. */
+  readonly #waitingAsks = new Map<number, WaitingSend>();
+  #retryTimer: TimerId = 0;
+  /** The retry is set for later than usual, because nothing has moved since `#progressMs`. */
+  #isRetryDelayed = false;
+  #progressMs = 0;
+  #held = false;
+
+  constructor(parts: UnsentMessagesParts) {
+    this.#thread = parts.thread;
+    this.#hooks = parts.hooks;
+    this.#prepared = parts.prepared;
+    this.#deliveryMode = parts.deliveryMode;
+    this.#backlog = parts.backlog;
+    this.#outgoing = parts.outgoing;
+    this.#posts = parts.posts;
+    this.#fast = parts.fast;
+    this.#shedder = parts.shedder;
+  }
+
+  /** Whether the prepared message must wait, whatever its target's capacity. */
+  get holdsBack(): boolean {
+    return this.#held || this.#backlog.holdsBack(this.#prepared.queue);
+  }
+
+  /** Sends that wait for capacity, or for the outcome of their turn. */
+  get waiting(): number {
+    const { deadLetters } = this.#hooks;
+    const messages = this.#backlog.length + this.#deferred.length + this.#outgoing.length;
+    return messages + this.#posts.waiting + deadLetters.waiting;
+  }
+
+  /** Whether the prepared message has to wait for the outcome of its turn: see {@link DeferredSends}. */
+  defers(cell: AgentCell, turn: TurnSends): boolean {
+    if (isDurable(this.#prepared.header)) return cell.behavior.snapshot !== undefined;
+    return this.#deferred.holdsBack(turn, this.#prepared.header.target);
+  }
+
+  /**
+   * Keeps the prepared message with its turn. Whether it is rejected or dropped is decided now, because the handler may
+   * look at the receipt. A dead letter is deferred too: it could be replayed.
+   */
+  defer(length: number, cell: AgentCell, turn: TurnSends, bar: number): Receipt {
+    const header = this.#prepared.header;
+    if (bar < 0) traceSend(this.#thread, header.source, header.target, cell.slot);
+    const waits = this.holdsBack;
+    const ahead =
+      this.#prepared.nameHash === NO_NAME ? this.#deferred.loadOf(header.target) : undefined;
+    const overflow =
+      bar >= 0 ? "dropped" : waits ? "full" : this.#prepared.applyPolicy(length, ahead);
+    const isFull =
+      this.#deferred.isFull(length) ||
+      (waits && this.#backlog.isFull(this.#prepared.queue, length));
+    if (
+      overflow === "rejected" ||
+      (isFull && !this.#prepared.isOfAction(header.kind, header.source))
+    )
+      return REJECTED;
+    const code = bar >= 0 ? bar : DeadLetterCode.MAILBOX_FULL;
+    if (overflow === "dropped" && !isDurable(header)) return this.drop(length, code, cell);
+    const receipt = overflow === "dropped" ? undefined : new WaitingReceipt();
+    const entry = this.#entryOf(length, this.#prepared.queue, receipt, cell);
+    entry.isAdmitted = overflow === undefined;
+    this.#deliveryMode.waits(entry);
+    if (overflow === "dropped") entry.barred = code;
+    if (header.kind === FrameKind.ASK) this.#waitingAsks.set(header.sequence, entry);
+    this.#deferred.add(turn, entry);
+    this.#fast.isOpen = false;
+    this.#scheduleFlush();
+    return receipt === undefined ? DROPPED : this.#prepared.paced(receipt, cell);
+  }
+
+  /**
+   * A handler that awaits may be waiting for what it has sent. By the time the microtask queue is empty, a throw that
+   * followed the send has reached its turn, through however many async functions.
+   */
+  #scheduleFlush(): void {
+    const { afterMicrotasks } = this.#thread.ports;
+    if (afterMicrotasks === undefined) this.retrySoon();
+    if (afterMicrotasks === undefined || this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    afterMicrotasks(() => {
+      this.#isFlushScheduled = false;
+      if (this.#deferred.length === 0) return;
+      this.#flushSuspended();
+      this.#thread.nudge();
+    });
+  }
+
+  #flushSuspended(): void {
+    for (const turn of this.#deferred.turns) if (!turn.isSettled) this.flush(turn);
+  }
+
+  /** Sends what a turn has deferred. Messages that do not fit wait like any other send. */
+  flush(turn: TurnSends): void {
+    if (this.#deferred.length > 0) for (const entry of this.#deferred.take(turn)) this.#send(entry);
+  }
+
+  #send(entry: WaitingSend): void {
+    if (entry.sender !== undefined) entry.sender.sendsWaiting++;
+    if (!this.#held && !this.#backlog.holdsBack(entry.queue) && this.#retryOne(entry) === "done") {
+      this.#release(entry);
+      this.#thread.touch();
+      return;
+    }
+    entry.isAdmitted = false;
+    this.#backlog.push(entry);
+    this.retrySoon();
+  }
+
+  /** Drops the durable sends of the agent's open turn that have not left: the turn is rolled back. */
+  dropDurable(cell: AgentCell): void {
+    const turn = cell.extras?.sends;
+    if (turn === undefined) return;
+    const isDropped = (entry: WaitingSend): boolean => entry.turn === turn;
+    for (const entry of cell.sendsWaiting > 0 ? this.#backlog.entries.filter(isDropped) : []) {
+      this.#backlog.remove(entry);
+      this.#release(entry);
+      entry.receipt?.settle("dropped");
+    }
+    for (const entry of this.#deferred.take(turn)) {
+      if (isDropped(entry)) entry.receipt?.settle("dropped");
+      else this.#send(entry);
+    }
+  }
+
+  /** Dead-letters the prepared message. A durable one may first have to wait for space in the journal. */
+  drop(length: number, code: number, cell: AgentCell | undefined): Receipt {
+    const { deadLetters, journal } = this.#hooks;
+    // A replay that meets the same obstacle: the stored letter stays, and there must not be two.
+    if (this.#writeAhead?.replacing !== undefined) return DROPPED;
+    if (isDurable(this.#prepared.header) && journal?.hasRoomForDead(length) === false)
+      return this.wait(length, cell, false, code);
+    deadLetters.deadLetterUnsent(this.#prepared.header, length, code);
+    this.#deliveryMode.deadLettered(this.#prepared.header);
+    return DROPPED;
+  }
+
+  /** A copy of the prepared frame. */
+  #entryOf(
+    length: number,
+    queue: number,
+    receipt: WaitingReceipt | undefined,
+    sender: AgentCell | undefined,
+  ): WaitingSend {
+    return {
+      header: { ...this.#prepared.header },
+      bytes: this.#backlog.copyOf(this.#thread.codec.bytes, length),
+      length,
+      queue,
+      nameHash: this.#prepared.nameHash,
+      receipt,
+      sender,
+      slot: 0,
+      // Some messages get these next; adding them later would copy the object's fields.
+      turn: undefined,
+      digest: 0,
+      isAdmitted: false,
+      ahead: undefined,
+      replaces: undefined,
+      thread: 0,
+    };
+  }
+
+  /** Puts the prepared message into the backlog. `isBlocked`: its target's mailbox is full. */
+  wait(length: number, cell: AgentCell | undefined, isBlocked: boolean, barred?: number): Receipt {
+    const { kind, source, sequence } = this.#prepared.header;
+    const queue = this.#prepared.queue;
+    if (this.#backlog.isFull(queue, length, isBlocked) && !this.#prepared.isOfAction(kind, source))
+      return REJECTED;
+    const receipt = new BacklogReceipt();
+    const entry = this.#entryOf(length, queue, receipt, cell);
+    receipt.entry = entry;
+    this.#backlog.push(entry, isBlocked);
+    this.#deliveryMode.waits(entry);
+    if (kind === FrameKind.ASK) this.#waitingAsks.set(sequence, entry);
+    if (barred !== undefined) entry.barred = barred;
+    else if (isDurable(entry.header) && this.#writeAhead?.add(entry) === true)
+      this.#handOver(entry);
+    if (cell !== undefined) cell.sendsWaiting++;
+    this.retrySoon();
+    return receipt;
+  }
+
+  get #writeAhead(): WriteAhead | undefined {
+    return this.#hooks.journal?.writeAhead;
+  }
+
+  /** Hands a durable message from outside to the journal if its mailbox has capacity; false if it has to wait. */
+  #handOver(entry: WaitingSend): boolean {
+    this.#prepared.address(entry);
+    if (this.#held || this.#prepared.applyPolicy(entry.length) !== undefined) return false;
+    return this.#writeAhead?.write(entry) === true;
+  }
+
+  /** Expires an ask that is still in the backlog; false if it has already been sent. */
+  expireAsk(sequence: number): boolean {
+    const entry = this.#waitingAsks.get(sequence);
+    if (entry !== undefined) entry.barred = DeadLetterCode.EXPIRED;
+    return entry !== undefined;
+  }
+
+  /** Takes back a tell whose `receipt` is waiting, and rejects it. False if it is on its way, or on its way to the disk. */
+  withdraw(receipt: Receipt): boolean {
+    const entry = receipt instanceof BacklogReceipt ? receipt.entry : undefined;
+    if (entry === undefined || (entry.ahead ?? "unwritten") !== "unwritten") return false;
+    this.#backlog.remove(entry);
+    this.#release(entry);
+    entry.receipt?.settle("rejected");
+    return true;
+  }
+
+  /** Rejects an ask that cannot be sent. */
+  refuseAsk(id: number, source: number, target: number): void {
+    const { view } = this.#thread;
+    const { asks } = this.#hooks;
+    const why = this.#shedder.refusalOf(source, target);
+    asks.reject(id, new UndeliverableError(addressIn(view, target), why));
+  }
+
+  /** Call when something has begun to wait: it is retried after 1 ms, and then ever more rarely. */
+  retrySoon(): void {
+    this.#progressMs = this.#thread.nowMs;
+    this.#reviewFastPath();
+    if (this.#retryTimer === 0 || this.#isRetryDelayed) this.#retryAfter(1, false);
+  }
+
+  #retryAfter(delayMs: number, isDelayed: boolean): void {
+    const { wheel, nowMs } = this.#thread;
+    if (this.#retryTimer !== 0) wheel.cancel(this.#retryTimer);
+    this.#retryTimer = this.#held ? 0 : wheel.schedule(nowMs + delayMs, this, 0);
+    this.#isRetryDelayed = isDelayed;
+  }
+
+  /** A long backlog takes over 1 ms to scan, so back off to leave time for the turns that free capacity. */
+  onTimer(): void {
+    const { clock } = this.#thread.ports;
+    const beganMs = clock.nowMs();
+    const { waiting } = this;
+    this.#isRetryDelayed = false;
+    if (!this.#held) this.#outgoing.retry();
+    this.#retry();
+    this.#retryTimer = 0;
+    if (this.waiting < waiting) this.#progressMs = beganMs;
+    if (this.waiting === 0) return;
+    const scanMs = 2 * (clock.nowMs() - beganMs);
+    const delayMs = pollDelayMs(beganMs - this.#progressMs);
+    this.#retryAfter(delayMs + scanMs, delayMs > 1 + scanMs);
+  }
+
+  /** Retries the backlog as part of a cycle; a long one is left to the timer. Returns how many were sent. */
+  retry(): number {
+    const fast = this.#fast;
+    if (fast.sent > 0) this.#shedder.countAdmitted(fast.sent);
+    fast.sent = 0;
+    this.#reviewFastPath();
+    const { waiting } = this;
+    if (waiting === 0) return 0;
+    if (!this.#held) this.#outgoing.retry();
+    const isDue = this.#held || this.#writeAhead?.hasUpdates === true;
+    if (isDue || this.#backlog.queues <= RETRY_EACH_CYCLE) this.#retry();
+    if (this.waiting < waiting) this.retrySoon();
+    return waiting - this.waiting;
+  }
+
+  /** Call whenever a message may have begun to wait.  */
+  #reviewFastPath(): void {
+    const waiting = this.#backlog.length + this.#deferred.length + this.#outgoing.length;
+    const { fill } = this.#thread.view.gauge;
+    this.#fast.isOpen = !this.#held && waiting === 0 && fill < 1;
+    this.#fast.takesCalls = fill === 0;
+  }
+
+  #retry(): void {
+    if (this.#thread.ports.afterMicrotasks === undefined) this.#flushSuspended();
+    this.#posts.retry();
+    const { view } = this.#thread;
+    const { deadLetters } = this.#hooks;
+    const writeAhead = this.#writeAhead;
+    if (deadLetters.waiting > 0) deadLetters.retry();
+    if (writeAhead !== undefined) writeAhead.hasUpdates = false;
+    if (this.#held) return;
+    this.#backlog.retry(
+      (entry) => {
+        const outcome = this.#retryOne(entry);
+        if (outcome !== "done") return outcome;
+        this.#release(entry);
+        if (entry.sender?.sendsWaiting === 0) this.#unblocked.push(entry.sender);
+        view.control[CONTROL_RESUMED] = (entry.sender?.self ?? -1) + 1;
+        return outcome;
+      },
+      // So that one batch of the journal takes many messages for one agent.
+      writeAhead && ((entry) => entry.ahead !== "unwritten" || this.#handOver(entry)),
+    );
+    // First, because the turns that end now may send.
+    this.#reviewFastPath();
+    for (const cell of this.#unblocked.splice(0)) this.#hooks.turns.onSendsDone(cell);
+  }
+
+  #retryOne(entry: WaitingSend): RetryOutcome {
+    const { header, ahead, length } = entry;
+    if (ahead === "writing") return "waiting";
+    if (ahead === "rejected") return "done";
+    this.#prepared.restore(entry);
+    if (ahead === "written") {
+      if (!this.#prepared.place(length, true)) return "waiting";
+      this.#deliveryMode.settle(entry, "sent");
+      return "done";
+    }
+    // It was never sent, and its sender knows.
+    if (this.#deliveryMode.refuse(entry)) return "done";
+    if (entry.barred !== undefined) return this.#dropWaiting(entry, entry.barred);
+    if (header.deadlineMs !== 0 && header.deadlineMs <= this.#thread.nowMs)
+      return this.#dropWaiting(entry, DeadLetterCode.EXPIRED);
+    const policy = entry.isAdmitted === true ? undefined : this.#prepared.applyPolicy(length);
+    const state = policy ?? (ahead === undefined && this.#prepared.place(length) ? "sent" : "full");
+    if (state === "no-room") return "blocked";
+    if (state === "full") return "waiting";
+    if (state !== "dropped") this.#deliveryMode.settle(entry, state);
+    else if (this.#dropWaiting(entry, DeadLetterCode.MAILBOX_FULL) !== "done") return "waiting";
+    if (state !== "sent" && header.kind === FrameKind.ASK)
+      this.refuseAsk(header.operation, header.source, header.target);
+    return "done";
+  }
+
+  /** Dead-letters a waiting message that is prepared, unless the journal has no space for it yet. */
+  #dropWaiting(entry: WaitingSend, code: number): RetryOutcome {
+    const { deadLetters, journal } = this.#hooks;
+    const { header, length, replaces } = entry;
+    if (replaces === undefined) {
+      // Not "waiting", which would let the journal take this message.
+      if (isDurable(header) && journal?.hasRoomForDead(length) === false) return "blocked";
+      deadLetters.deadLetterUnsent(this.#prepared.header, length, code);
+    }
+    this.#deliveryMode.settle(entry, "dropped");
+    return "done";
+  }
+
+  /** The entry has left the backlog, whether or not it was sent. */
+  #release(entry: WaitingSend): void {
+    if (entry.header.kind === FrameKind.ASK) this.#waitingAsks.delete(entry.header.sequence);
+    if (entry.ahead !== undefined) this.#writeAhead?.release(entry);
+    if (entry.sender !== undefined) entry.sender.sendsWaiting--;
+    if (entry.receipt instanceof BacklogReceipt) entry.receipt.entry = undefined;
+  }
+
+  /** Holds all further messages in the bounded backlog, because the mesh is frozen. */
+  hold(): void {
+    this.#held = true;
+    this.#fast.isOpen = false;
+  }
+
+  /** Releases the held messages in order, with their deadlines extended by `stoodMs`. */
+  releaseHeld(stoodMs: number): void {
+    this.#held = false;
+    const outside = this.#thread.view.topology.orchestrator;
+    for (const { header } of this.#backlog.entries) {
+      if (header.deadlineMs !== 0 && ttlPausesWhenFrozen(header.kind, header.source, outside))
+        header.deadlineMs += stoodMs;
+    }
+    if (this.waiting > 0) this.retrySoon();
+  }
+
+  /** At shutdown: dead-letters the messages that are still waiting. */
+  abandon(): void {
+    const { deadLetters } = this.#hooks;
+    this.#outgoing.abandon();
+    this.#backlog.retry((entry) => {
+      const { ahead, turn, replaces, length } = entry;
+      const isAhead = ahead === "writing" || ahead === "written";
+      const isRepeated = turn?.key !== undefined && !turn.isOver;
+      this.#prepared.restore(entry);
+      if (ahead !== "rejected" && replaces === undefined)
+        deadLetters.deadLetterUnsent(
+          this.#prepared.header,
+          length,
+          DeadLetterCode.MESH_STOPPING,
+          isAhead || isRepeated,
+        );
+      if (isAhead) this.#writeAhead?.leaveToNextStart(entry);
+      else if (ahead !== "rejected") entry.receipt?.settle("dropped");
+      this.#release(entry);
+      return "done";
+    });
+  }
+
+  /** On a replacement worker: requeues what completed turns had sent, and their replies. */
+  adopt(entries: readonly MessageEntry[]): void {
+    for (const entry of entries) {
+      if (isOverflowed(entry)) this.#outgoing.adopt(entry);
+      else this.#posts.adopt(entry);
+    }
+    if (entries.length > 0) this.retrySoon();
+  }
+}
