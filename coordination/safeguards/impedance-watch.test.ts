@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { seededRandom } from "../../platform/clock.ts";
 import { createTopology } from "../topology/topology.ts";
 import { ImpedanceWatch } from "./impedance-watch.ts";
 import { createReportCounts, type ReportCounts, reportCountsBytes } from "./report-counts.ts";
@@ -12,15 +13,15 @@ function countsOf(): ReportCounts {
 }
 
 describe("an agent's self-reported timing", () => {
-  /** Reports the usual time ten times, and then this one. */
+  /** Reports the usual time twenty times, and then this one. */
   function afterUsual(ms: number, seenMs?: number): number {
     const reports = new SelfReports(1);
-    for (let i = 0; i < 10; i++) {
+    for (let i = 0; i < 20; i++) {
       reports.take(0, 100 + (i % 3), i * 1000);
       reports.recordMeasurement(0, "operation", 120 + (i % 3), i * 1000);
     }
-    if (seenMs !== undefined) reports.recordMeasurement(0, "operation", seenMs, 9000);
-    return reports.take(0, ms, 9500) ?? Number.NaN;
+    if (seenMs !== undefined) reports.recordMeasurement(0, "operation", seenMs, 19_000);
+    return reports.take(0, ms, 19_500) ?? Number.NaN;
   }
 
   test("counts as a shift when it is far from its baseline, in either direction", () => {
@@ -31,6 +32,20 @@ describe("an agent's self-reported timing", () => {
     expect([afterUsual(1000, 1100), afterUsual(1000, 120), afterUsual(1000, 12)]).toEqual([
       0, 1, 1,
     ]);
+  });
+
+  test.each([
+    [400, 1],
+    [25, -1],
+  ])("of %d ms is a shift the first time, and later only if it lasts", (ms, way) => {
+    const reports = new SelfReports(1);
+    const repeat = (times, value) => Array.from({ length: times }, () => reports.take(0, value, 0));
+    repeat(20, 100);
+    expect(repeat(2, ms)).toEqual([way, way]);
+    repeat(10, 100);
+    expect(repeat(6, ms)).toEqual([0, 0, 0, 0, way, way]);
+    repeat(200, 100);
+    expect(repeat(1, ms)).toEqual([way]);
   });
 
   test("is not a shift before there is a baseline, or when the times are invalid", () => {
@@ -131,9 +146,24 @@ describe("agents that shift their self-reports together", () => {
             within.reduce((all, each) => all + each[of], 0);
           expect(found.way).toBe("faster");
           expect(found.moved).toBeLessThanOrEqual(sum("faster"));
-          expect(found.moved).toBeGreaterThanOrEqual(0.05 * found.reports);
+          expect(found.moved).toBeGreaterThanOrEqual(0.042 * found.reports);
         }
       }),
     );
   });
+});
+
+test("a day of honest outliers raises no alarm, although each window has few reports", () => {
+  const watch = new ImpedanceWatch(topology.clusters);
+  const counts = countsOf();
+  const random = seededRandom(1);
+  const alarms = [];
+  for (let second = 0; second < 86_400; second++) {
+    for (let cluster = 0; cluster < 8; cluster++) {
+      counts.reports[cluster]++;
+      if (random.next() < 0.02) counts.slower[cluster]++;
+    }
+    if (watch.check(counts, second * 1000) !== undefined) alarms.push(second);
+  }
+  expect(alarms).toEqual([]);
 });

@@ -2,7 +2,7 @@
  * Detects agents that change their self-reported timing in concert (the `timing_attack` threat). Single reports shift
  * now and then, and a real change that the mesh also measures does not count (`self-reports.ts`). The remaining shifts
  * are suspicious when many happen at once: in several clusters, in the same direction, and far more often than usual.
- * The usual rate is learned, since a long-tailed system has one outlier in twenty reports.
+ * The usual rate is learned, since it depends on how long the tails of the timings are.
  */
 import type { ReportCounts } from "./report-counts.ts";
 
@@ -12,7 +12,7 @@ export interface ImpedanceWatchSettings {
   readonly windowMs: number;
   /** Share of the window's reports that must have shifted in one direction, in excess of the usual share. */
   readonly share: number;
-  /** The excess must also be this many standard deviations of the usual count. */
+  /** The excess must also be as unlikely as this many standard deviations. */
   readonly deviations: number;
   /** Reports needed to learn the usual share before anything is detected. */
   readonly learning: number;
@@ -24,7 +24,7 @@ export interface ImpedanceWatchSettings {
 export const IMPEDANCE_WATCH: ImpedanceWatchSettings = Object.freeze({
   windowMs: 10_000,
   share: 0.04,
-  deviations: 5,
+  deviations: 4.5,
   learning: 2_000,
   clusters: 3,
   moves: 6,
@@ -35,7 +35,7 @@ const SLOTS = 10;
 /** Windows over which the usual share is learned, so that it adapts within about an hour. */
 const LEARNED_WINDOWS = 360;
 /** Floor of the usual share, so that a first shifted report is not a surprise. */
-const LEAST_USUAL = 0.01;
+const LEAST_USUAL = 0.002;
 
 /** Agents that change their reports together. */
 export interface CoordinatedMove {
@@ -122,9 +122,12 @@ export class ImpedanceWatch {
     const column = this.#window[way];
     const moved = sumOf(column);
     const usual = Math.max(LEAST_USUAL, this.#baseline[way]);
-    const deviation = Math.sqrt(reports * usual * (1 - usual));
     const excess = moved - usual * reports;
-    if (moved < moves || excess < Math.max(share * reports, deviations * deviation))
+    if (
+      moved < moves ||
+      excess < share * reports ||
+      deviationsOf(moved, reports, usual) < deviations
+    )
       return undefined;
     let clusters = 0;
     for (const count of column) if (count > 0) clusters++;
@@ -161,6 +164,16 @@ export class ImpedanceWatch {
       }
     }
   }
+}
+
+/**
+ * How unlikely `moved` of `reports` are at the `usual` share, in standard deviations, by the likelihood ratio (G-test).
+ * The normal approximation would give far more false alarms where only a few moves are expected.
+ */
+function deviationsOf(moved: number, reports: number, usual: number): number {
+  const term = (count: number, share: number): number =>
+    count > 0 ? count * Math.log(count / (reports * share)) : 0;
+  return Math.sqrt(2 * (term(moved, usual) + term(reports - moved, 1 - usual)));
 }
 
 function sumOf(column: Uint32Array): number {

@@ -1,19 +1,25 @@
 /**
  * Checks agents' self-reported timing against their earlier reports and the mesh's own measurements, for the
  * `timing_attack` threat. A report far from an agent's usual ones has *moved*, unless the mesh measured a matching
- * change. One such report is noise. `impedance-watch.ts`, which has the counts of all threads, detects many moving
- * together.
+ * change, or the agent often has such outliers. One such report is noise. `impedance-watch.ts`, which has the counts of
+ * all threads, detects many moving together.
  *
  * Reports are compared only with reports and measurements with measurements, because a probe may be lighter than a
  * message.
  */
 
-/** Samples needed to establish a usual value, for reports and for measurements. */
+/** Measurements needed to establish a usual value, and reports needed to establish that and their range. */
 const KNOWN = 8;
+const KNOWN_REPORTS = 16;
 /** A report has moved if it is off by this many spreads (mean absolute deviations), this factor and this many ms. */
 const FAR_SPREADS = 3;
 const FAR_FACTOR = 2;
 const FAR_MS = 5;
+/** It must also exceed the agent's recent extreme by this factor, or be the last of this many moves in a row. */
+const EXTREME_FACTOR = 1.25;
+const LASTING = 5;
+/** The share of its distance by which an extreme approaches each later report. */
+const EXTREME_DECAY = 1 / 128;
 /** A measurement confirms a move if it changed in the same direction by this factor. */
 const SEEN_FACTOR = 1.5;
 /** With this many measurements, the last within `MEASURED_MS`, the agent's own reports are not needed. */
@@ -25,6 +31,8 @@ const SPREAD_SHARE = 1 / 16;
 const CLIP_SPREADS = 4;
 const FIRST_SPREAD = 0.15;
 const MOST_COUNT = 255;
+/** Keeps the reciprocal of a time finite. */
+const LEAST_MS = 0.001;
 
 /** Usual value, spread and count, by agent. */
 interface Tracked {
@@ -41,6 +49,9 @@ export class SelfReports {
   readonly #reported: Tracked;
   readonly #measured: Tracked;
   readonly #asked: Tracked;
+  readonly #slowest: Extremes;
+  /** Of the reciprocals of the times. */
+  readonly #fastest: Extremes;
   readonly #seenAtMs: Float64Array;
   readonly #seenMove: Int8Array;
   readonly #isSkipped: Uint8Array;
@@ -49,6 +60,8 @@ export class SelfReports {
     this.#reported = tracked(agents);
     this.#measured = tracked(agents);
     this.#asked = tracked(agents);
+    this.#slowest = new Extremes(agents);
+    this.#fastest = new Extremes(agents);
     this.#seenAtMs = new Float64Array(agents);
     this.#seenMove = new Int8Array(agents);
     this.#isSkipped = new Uint8Array(agents);
@@ -62,11 +75,13 @@ export class SelfReports {
     if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) return undefined;
     const reported = this.#reported;
     const move =
-      reported.counts[agent] < KNOWN ? undefined : moveOf(reported, agent, ms, FAR_FACTOR);
+      reported.counts[agent] < KNOWN_REPORTS ? undefined : moveOf(reported, agent, ms, FAR_FACTOR);
     track(reported, agent, ms, move !== undefined && move !== 0);
+    const isSlowest = this.#slowest.take(agent, ms, move === 1);
+    const isFastest = this.#fastest.take(agent, 1 / Math.max(ms, LEAST_MS), move === -1);
     if (move === 0 || move === undefined) return move;
     const isSeen = nowMs - this.#seenAtMs[agent] < MEASURED_MS && this.#seenMove[agent] === move;
-    return isSeen ? 0 : move;
+    return (isSlowest || isFastest) && !isSeen ? move : 0;
   }
 
   /** Records a time that the mesh measured with its own clock, ms: for an operation, or an ask's round trip. */
@@ -99,6 +114,31 @@ export class SelfReports {
   isMeasured(agent: number, nowMs: number): boolean {
     const count = this.#measured.counts[agent] + this.#asked.counts[agent];
     return count >= MEASURED && nowMs - this.#seenAtMs[agent] < MEASURED_MS;
+  }
+}
+
+/** Each agent's largest recent value. It tells the usual outliers of a long-tailed system from a new shift. */
+class Extremes {
+  readonly #largest: Float32Array;
+  /** `#largest` from before the present shift, so that a repeated lie is not compared with itself. */
+  readonly #before: Float32Array;
+  readonly #movesInRow: Uint8Array;
+
+  constructor(agents: number) {
+    this.#largest = new Float32Array(agents);
+    this.#before = new Float32Array(agents);
+    this.#movesInRow = new Uint8Array(agents);
+  }
+
+  /** Records a value, and returns whether it is a move that earlier outliers do not explain. */
+  take(agent: number, value: number, hasMoved: boolean): boolean {
+    const moves = hasMoved ? Math.min(LASTING, this.#movesInRow[agent] + 1) : 0;
+    const isNew = moves === LASTING || (hasMoved && value > this.#before[agent] * EXTREME_FACTOR);
+    const decayed = this.#largest[agent] * (1 - EXTREME_DECAY) + value * EXTREME_DECAY;
+    this.#movesInRow[agent] = moves;
+    this.#largest[agent] = Math.max(value, decayed);
+    if (!isNew) this.#before[agent] = this.#largest[agent];
+    return isNew;
   }
 }
 

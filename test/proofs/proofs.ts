@@ -386,7 +386,7 @@ const timingAttacks: Proof = {
         count: count(runs, "attacks"),
         outcome:
           `${found.length} locked within 10 s, the last after ${slowest.toFixed(1)} s; ` +
-          `the honest agents' READY share falls by ${worst.toFixed(2)} points at worst`,
+          `the honest agents' READY share falls by ${Math.max(0, worst).toFixed(2)} points at worst`,
         holds: found.length === runs && worst <= 1 && falsely === 0,
       });
       tell(`${factor}: ${found.length} of ${runs}, ${worst.toFixed(2)} points`);
