@@ -67,3 +67,26 @@ test("an agent that is busy at T acts when it is free, and delays no other", asy
   expect(outcomes.get("0").lateMs).toBeGreaterThan(190);
   for (const key of "12") expect(outcomes.get(key).lateMs).toBeLessThan(2);
 });
+
+test("two calls with the same T both run at each agent, one after the other", async () => {
+  await using mesh = await lamps(50, { flash: (ctx, color) => ctx.state.seen.push(color) });
+  const results = await Promise.all(
+    ["red", "blue"].map((color) => mesh.all("lamp", SOON).flash(color)),
+  );
+  expect(results[0].arrivalMs).toBe(results[1].arrivalMs);
+  expect(results.map(({ ready }) => ready)).toEqual([50, 50]);
+  await mesh.crash();
+  const { values } = await mesh.all("lamp", { stored: true }).read();
+  expect([...values.values()].map((seen) => seen.sort())).toEqual(Array(50).fill(["blue", "red"]));
+});
+
+test("an action at T can call another agent of the batch, which has committed by then", async () => {
+  await using mesh = await lamps(3, {
+    async flash(ctx) {
+      ctx.state.seen.push("flash");
+      return ctx.key === "1" ? undefined : ctx.get("lamp", "1").read();
+    },
+  });
+  const { values } = await mesh.all("lamp", SOON).flash();
+  expect([values.get("0"), values.get("2")]).toEqual([["flash"], ["flash"]]);
+});
