@@ -4,7 +4,7 @@ import { LongestFirst } from "./test/support/longest-first.ts";
 /** Slow, but need only Node. */
 const INTEGRATION = [
   "test/integration/*.test.ts",
-  "console/what-if.test.ts",
+  "cli/simulate/what-if.test.ts",
   "simulator/simulation.test.ts",
 ];
 

@@ -1,10 +1,9 @@
 /** The `attach` command: opens a REPL on a mesh that runs in another process. */
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "./command/command.ts";
-import { dataFolder } from "./command/config.ts";
-import { type FrontEnd, say } from "./command/front-end.ts";
+import { dataFolder, type FrontEnd, type LanguageModel, say } from "./command/front-end.ts";
 import { choice, text } from "./command/values.ts";
 import { ControlClient } from "./control/control-client.ts";
-import { type LanguageModel, languageModel, MODEL_PARAMETERS } from "./grammar/language-model.ts";
+import { languageModel, MODEL_PARAMETERS } from "./grammar/language-model.ts";
 import { ROLES, type Role } from "./operator/role.ts";
 import { Repl, type ReplOutcome } from "./repl.ts";
 import { EXIT } from "./terminal/exit.ts";

@@ -3,14 +3,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
-import { logFiles, SqliteLog } from "../conflicts/store/sqlite-log.ts";
+import { COMMANDS } from "../cli/commands.ts";
+import { SqliteLog } from "../conflicts/store/sqlite-log.ts";
+import { logFiles } from "../platform/data-paths.ts";
 import { openSqlite } from "../platform/sqlite.ts";
 import { conflict, resolved } from "../test/support/conflict-log-contract.ts";
 import { startMesh, until } from "../test/support/mesh.ts";
 import { Person } from "../test/support/person.ts";
 import { readWords } from "./command/arguments.ts";
 import { meshCommandNamed, runOnMesh } from "./command/line.ts";
-import { COMMANDS } from "./commands.ts";
 import { UsageError } from "./terminal/exit.ts";
 import { styleFor } from "./terminal/style.ts";
 

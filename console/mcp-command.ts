@@ -2,8 +2,7 @@
 import { systemClock } from "../platform/clock.ts";
 import { ROLE_PARAMETER } from "./attach.ts";
 import { type FrontEndCommand, frontEndCommand } from "./command/command.ts";
-import { dataFolder } from "./command/config.ts";
-import { type FrontEnd, say } from "./command/front-end.ts";
+import { dataFolder, type FrontEnd, say } from "./command/front-end.ts";
 import type { MeshConnection } from "./command/mesh-connection.ts";
 import { text } from "./command/values.ts";
 import { ControlClient } from "./control/control-client.ts";

@@ -3,12 +3,12 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, beforeEach, describe, test } from "vitest";
+import { COMMANDS } from "../cli/commands.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Person } from "../test/support/person.ts";
 import { changesWith } from "./command/command.ts";
 import { localLine, meshCommandNamed } from "./command/line.ts";
 import type { MeshConnection } from "./command/mesh-connection.ts";
-import { COMMANDS } from "./commands.ts";
 import { Repl } from "./repl.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";

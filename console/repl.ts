@@ -7,13 +7,20 @@ import { createInterface, type Interface } from "node:readline";
 import { type Command, changesWith } from "./command/command.ts";
 import { complete } from "./command/completion.ts";
 import { reasonToConfirm } from "./command/confirmation.ts";
-import { type FrontEnd, print, printJson, say, styleOf } from "./command/front-end.ts";
+import {
+  type FrontEnd,
+  type LanguageModel,
+  print,
+  printJson,
+  say,
+  styleOf,
+} from "./command/front-end.ts";
 import type { MeshConnection } from "./command/mesh-connection.ts";
 import { type Call, isUnfinishedCall, readCall } from "./command/method-call.ts";
 import { type Form, perform, report } from "./command/perform.ts";
 import { isForRepl, readTyped, type TypedLine } from "./command/typed-line.ts";
 import { Dialogue } from "./dialogue.ts";
-import { type LanguageModel, proposedBy } from "./grammar/language-model.ts";
+import { proposedBy } from "./grammar/language-model.ts";
 import { replyIn } from "./grammar/reply.ts";
 import { codeOf, errorMessageOf, problemOf, UsageError } from "./terminal/exit.ts";
 import { HISTORY_LINES, History, historyPath } from "./terminal/history.ts";
@@ -75,7 +82,7 @@ export class Repl {
           : command.run(frontEnd, { ...args }, []),
       ...(model && {
         propose: (sentence, commands) =>
-          proposedBy(model, sentence, commands, this.#dialogueSignal),
+          proposedBy(model, sentence, { ...frontEnd, commands }, this.#dialogueSignal),
       }),
     });
   }

@@ -1,9 +1,9 @@
 import { assert, beforeEach, describe, test } from "vitest";
 import type { GrowResult } from "../api/mesh/scale-api.ts";
+import { COMMANDS } from "../cli/commands.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { localLine } from "./command/line.ts";
 import type { MeshConnection } from "./command/mesh-connection.ts";
-import { COMMANDS } from "./commands.ts";
 import { Authorizer } from "./operator/authorizer.ts";
 import { ownerOf } from "./operator/role.ts";
 
@@ -154,7 +154,9 @@ describe("a change whose client has disconnected", () => {
     await line.call("undo", {});
     assert.deepEqual(removed, [3]);
     assert.deepEqual(avoided(), [AGENT]);
-    const ofScale = authorizer.auditMemory?.entries.filter(({ args }) => args?.action === "add");
+    const ofScale = (await authorizer.auditLog.read({ limit: 1_000 })).filter(
+      ({ args }) => args?.action === "add",
+    );
     assert.deepEqual(
       ofScale?.map(({ outcome }) => outcome),
       ["begun", "done"],

@@ -125,3 +125,9 @@ export const OPERATOR_RULES = [
 
 /** One of {@link OPERATOR_RULES}. */
 export type OperatorRule = (typeof OPERATOR_RULES)[number];
+
+/** Most names in a link of a capability token; equal to the most capabilities in a mesh. */
+export const MAX_TOKEN_NAMES = 64;
+
+/** Longest lifetime of a token, ms. The holder must request a new one before it expires. */
+export const TOKEN_LIFETIME_MS: number = 15 * 60_000;

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
+import { logFiles } from "../../platform/data-paths.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
-import { logFiles } from "./sqlite-log.ts";
 
 /** Input of the copy thread. */
 export interface CopyTask {

@@ -29,6 +29,7 @@ import {
 } from "../../coordination/conflicts/log-chain.ts";
 import { syncDirectory } from "../../platform/atomic-write.ts";
 import { systemClock } from "../../platform/clock.ts";
+import { logFiles } from "../../platform/data-paths.ts";
 import {
   cachedPrepare,
   openPrivateSqlite,
@@ -67,9 +68,6 @@ import {
   sumsOf,
 } from "./log-rows.ts";
 
-/** File names in the data directory. */
-const LOG_FILE = "conflicts.sqlite";
-const ANCHOR_FILE = "conflicts.head";
 const LOCK_FILE = "conflicts.lock";
 /** The log's name, which its signatures cover. */
 const NAME = "conflicts";
@@ -130,11 +128,6 @@ const DIALECT: LogDialect = {
 const QUERIES = new LogQueries(DIALECT);
 
 type Row = Record<string, SqliteValue>;
-
-/** Paths of the log's files in a data directory. */
-export function logFiles(dataDir: string): { readonly log: string; readonly anchor: string } {
-  return { log: join(dataDir, LOG_FILE), anchor: join(dataDir, ANCHOR_FILE) };
-}
 
 /**
  * The conflict log in an SQLite file, in WAL mode with a single writer. Each append is synced before it returns. Calls

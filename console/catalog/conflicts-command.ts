@@ -30,7 +30,6 @@ import {
   wholeNumber,
   words,
 } from "../command/values.ts";
-import { readLog } from "../control/offline-data.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDay, formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
@@ -193,10 +192,8 @@ export const conflictsCommand: MeshCommand = meshCommand({
       }),
     };
   },
-  withoutMesh: (dataDir, args, { env }) =>
-    args.action === "resolve"
-      ? undefined
-      : readLog(dataDir, env, (log) => look(readableOf(log), args)),
+  withoutMesh: (_dataDir, args, { readLog }) =>
+    args.action === "resolve" ? undefined : readLog((log) => look(readableOf(log), args)),
   render: renderOutcome,
   failed: (outcome) =>
     ("verification" in outcome && !outcome.verification.ok) ||

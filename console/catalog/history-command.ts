@@ -2,7 +2,6 @@
 import type { RecordedOperation } from "../../api/mesh/trace-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { wholeNumber } from "../command/values.ts";
-import { readLog } from "../control/offline-data.ts";
 import { formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import { type Column, table } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
@@ -48,8 +47,8 @@ export const historyCommand: MeshCommand = meshCommand({
   run: async ({ mesh }, { limit }): Promise<Outcome> => ({
     operations: await mesh.traces.history(limit),
   }),
-  withoutMesh: (dataDir, { limit = DEFAULT }, { env }) =>
-    readLog(dataDir, env, async (log) => ({ operations: await log.operations(limit) })),
+  withoutMesh: (_dataDir, { limit = DEFAULT }, { readLog }) =>
+    readLog(async (log) => ({ operations: await log.operations(limit) })),
   render: ({ operations }, style) =>
     table(COLUMNS, operations.map(cells), "no finished operations", style),
 });

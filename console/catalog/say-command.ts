@@ -1,10 +1,9 @@
 /** `say`: shows the command for a natural-language sentence, without running it. */
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
-import { type FrontEnd, say } from "../command/front-end.ts";
+import { type FrontEnd, type LanguageModel, say } from "../command/front-end.ts";
 import { text } from "../command/values.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import {
-  type LanguageModel,
   LanguageModelError,
   languageModel,
   MODEL_PARAMETERS,
@@ -62,7 +61,7 @@ async function ask(
   words: string,
 ): Promise<Understanding | undefined> {
   try {
-    return await proposedBy(model, words, frontEnd.commands);
+    return await proposedBy(model, words, frontEnd);
   } catch (error) {
     if (!(error instanceof LanguageModelError)) throw error;
     say(frontEnd, errorMessageOf(error));

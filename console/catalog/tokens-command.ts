@@ -1,7 +1,7 @@
 /** `tokens`: issues, narrows and shows short-lived capability tokens for calling guarded actions. */
 import type { TokenRequest } from "../../api/actor/context.ts";
 import type { ReadToken, Trust } from "../../api/mesh/trust-api.ts";
-import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../trust/crypto/capability-token.ts";
+import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../api/mesh/trust-types.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choice, duration, text, words } from "../command/values.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";

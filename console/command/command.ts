@@ -10,6 +10,7 @@
  * plus step-up authentication to destroy. operator/gate.ts enforces this for every front end.
  */
 
+import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { maskLogin } from "../../platform/mask-login.ts";
 import { withoutSecrets } from "../operator/audit-entry.ts";
@@ -110,6 +111,12 @@ export interface Asker {
   readonly tell?: (progress: string) => void;
 }
 
+/** What a command gets while no mesh runs. */
+export interface OfflineSession extends Asker {
+  /** Opens the conflict log read-only until `read` has finished. Rejects with CONSOLE_NO_LOG if there is none. */
+  readLog<T>(read: (log: ConflictLog) => Promise<T>): Promise<T>;
+}
+
 interface CommandWords<P extends Parameters> {
   readonly name: string;
   /** One sentence. */
@@ -164,7 +171,7 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   readonly withoutMesh?: (
     dataDir: string,
     args: Arguments<P>,
-    asker: Asker,
+    session: OfflineSession,
   ) => Promise<Data> | undefined;
   readonly render: (data: Data, style: Style) => string;
   /** True if the command ran but did not achieve its goal. The exit code is then 1. */
@@ -214,7 +221,7 @@ export interface MeshCommand extends CommandWords<Parameters> {
   withoutMesh(
     dataDir: string,
     args: Record<string, unknown>,
-    asker: Asker,
+    session: OfflineSession,
   ): Promise<unknown> | undefined;
   render(data: unknown, style: Style): string;
   failed(data: unknown): boolean;
@@ -288,10 +295,10 @@ export function meshCommand<const P extends Parameters, Data>(
       mesh.select(target);
       return blastRadius(mesh, spec.name, target);
     },
-    withoutMesh: (dataDir: string, args: Record<string, unknown>, asker: Asker) =>
+    withoutMesh: (dataDir: string, args: Record<string, unknown>, session: OfflineSession) =>
       isDry(args) && !plansItself
         ? undefined
-        : spec.withoutMesh?.(dataDir, args as Arguments<P>, asker),
+        : spec.withoutMesh?.(dataDir, args as Arguments<P>, session),
     render: (given: unknown, style: Style) => {
       const data = withShownNames(given);
       return !plansItself && isBlastRadius(data)

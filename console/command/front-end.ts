@@ -1,10 +1,13 @@
 /** The front end's environment: streams, variables, signals and the command table. */
 import type { EventEmitter } from "node:events";
+import { resolve } from "node:path";
+import type { LlmAnswer, LlmMessage } from "../../api/mesh/llm-api.ts";
 import type { Mesh, MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { Input, Output } from "../terminal/streams.ts";
 import { type Style, styleFor } from "../terminal/style.ts";
 import { escapePage, jsonText } from "../terminal/text-width.ts";
 import type { Command } from "./command.ts";
+import { SETTINGS } from "./settings.ts";
 
 /** Everything the console uses from its process, so that tests can replace it. */
 export interface FrontEnd {
@@ -25,6 +28,8 @@ export interface FrontEnd {
   /** `--data`, when it was given. */
   readonly data: string | undefined;
   createMesh(options: MeshOptions): Promise<Mesh>;
+  /** Sends one request to a model. Rejects with CONSOLE_MODEL if it fails or times out. */
+  askModel(model: LanguageModel, message: LlmMessage, signal?: AbortSignal): Promise<LlmAnswer>;
   /** Ends the process at once. */
   exit(code: number): void;
 }
@@ -47,4 +52,21 @@ export function say(frontEnd: FrontEnd, message: string): void {
 /** Prints one JSON document on a line of its own. */
 export function printJson(frontEnd: FrontEnd, data: unknown): void {
   if (data !== undefined) frontEnd.stdout.write(`${jsonText(data)}\n`);
+}
+
+/** The data directory in which commands look for a running mesh. */
+export function dataFolder(from: Pick<FrontEnd, "env" | "cwd">, flag: string | undefined): string {
+  const path = flag ?? (from.env.MESH_DATA || undefined) ?? String(SETTINGS.data.fallback);
+  return resolve(from.cwd, path);
+}
+
+/** The endpoint and name of a model. */
+export interface LanguageModel {
+  /** Base URL of the API, such as `http://127.0.0.1:8080/v1`. */
+  readonly url: URL;
+  readonly name: string;
+  /** Sent as a bearer token; undefined when the endpoint wants none. */
+  readonly key: string | undefined;
+  /** Timeout for a response, ms. */
+  readonly waitMs: number;
 }

@@ -1,12 +1,7 @@
 /** Runs one command from the CLI or the REPL and prints its result. */
 
 import { once } from "node:events";
-import { setTimeout } from "node:timers/promises";
 import { describeError, formatError } from "../../api/actor/error-details.ts";
-import type { MeshError } from "../../api/actor/errors.ts";
-import { hasAudit } from "../operator/audit-file.ts";
-import { Authorizer } from "../operator/authorizer.ts";
-import { ownerOf } from "../operator/role.ts";
 import {
   ConfigError,
   codeOf,
@@ -16,20 +11,15 @@ import {
   NoMeshError,
   UsageError,
 } from "../terminal/exit.ts";
-import { isRecord, toPlain } from "../terminal/plain.ts";
+import { isRecord } from "../terminal/plain.ts";
 import { styleFor } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { Ticker } from "../terminal/ticker.ts";
 import type { Invocation } from "./arguments.ts";
-import { type Command, checkArguments, type MeshCommand } from "./command.ts";
-import { dataFolder } from "./config.ts";
+import type { Command, MeshCommand } from "./command.ts";
 import { type FrontEnd, print, printJson, say, styleOf } from "./front-end.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
 import type { MeshConnection } from "./mesh-connection.ts";
-
-/** How long an offline command waits for the audit log's lock, and (below) the polling interval, ms. */
-const TURN_MS = 10_000;
-const LOOK_MS = 50;
 
 /** Errors whose cause is in the user's own code, and is printed with its stack. */
 const WITH_STACK: readonly string[] = ["MESH_AGENT_FAILED", "MESH_START_FAILED"];
@@ -54,6 +44,8 @@ export interface Performance {
   readonly once?: boolean;
   /** Connects to the mesh. Called only for commands that need one. */
   readonly reach: () => MeshConnection | Promise<MeshConnection>;
+  /** Runs the command when `reach` finds no mesh, and returns its data. */
+  readonly offline?: (command: MeshCommand, noMesh: NoMeshError) => Promise<unknown>;
   /** Receives the data before it is printed. */
   readonly onData?: (data: unknown) => void;
 }
@@ -73,7 +65,7 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
     else printData(frontEnd, command, command.toJson(data), form);
     return command.exitCode(data);
   }
-  const line = await reachOr(frontEnd, what, command);
+  const line = await reachOr(what, command);
   if (!("call" in line)) return finish(frontEnd, command, line.data, what);
   if (command.show !== undefined && what.once !== true)
     return command.show(frontEnd, line, invocation.args);
@@ -95,61 +87,14 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
 
 /** Connects to the mesh. If none is running and the command works offline, runs it and returns its data instead. */
 async function reachOr(
-  frontEnd: FrontEnd,
-  { reach, invocation }: Performance,
+  { reach, offline }: Performance,
   command: MeshCommand,
 ): Promise<MeshConnection | { readonly data: unknown }> {
   try {
     return await reach();
   } catch (error) {
-    if (!(error instanceof NoMeshError)) throw error;
-    const args = checkArguments(command, invocation.args);
-    const ticker = frontEnd.stderr.isTTY === true ? new Ticker(frontEnd.stderr) : undefined;
-    try {
-      const dataDir = dataFolder(frontEnd, frontEnd.data);
-      const asker = {
-        env: frontEnd.env,
-        ...(ticker && { tell: (progress: string) => ticker.show(progress) }),
-      };
-      const act = async (): Promise<unknown> => {
-        const offline = command.withoutMesh(dataDir, args, asker);
-        if (offline === undefined) throw error;
-        return toPlain(await offline);
-      };
-      return { data: await writtenDown(command, args, { dataDir, env: frontEnd.env }, act) };
-    } finally {
-      ticker?.done();
-    }
-  }
-}
-
-/** Records an offline change in the audit log, if the data directory has one. */
-async function writtenDown(
-  command: MeshCommand,
-  args: Record<string, unknown>,
-  { dataDir, env }: { readonly dataDir: string; readonly env: FrontEnd["env"] },
-  act: () => Promise<unknown>,
-): Promise<unknown> {
-  if (!command.changesWith(args) || !hasAudit(dataDir)) return act();
-  const authorizer = new Authorizer({ dataDir, env });
-  await openInTurn(authorizer);
-  try {
-    const step = { command: command.name, args, need: command.needOf(args), changes: true };
-    return await authorizer.run(ownerOf("offline"), step, act, (data) => command.failed(data));
-  } finally {
-    authorizer.closeLog();
-  }
-}
-
-/** Opens the audit log, retrying while another command holds it. */
-async function openInTurn(authorizer: Authorizer): Promise<void> {
-  for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
-    try {
-      return authorizer.openLog();
-    } catch (error) {
-      if ((error as MeshError).code !== "MESH_DATA_IN_USE" || waitedMs >= TURN_MS) throw error;
-      await setTimeout(LOOK_MS);
-    }
+    if (offline === undefined || !(error instanceof NoMeshError)) throw error;
+    return { data: await offline(command, error) };
   }
 }
 

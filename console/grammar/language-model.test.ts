@@ -5,10 +5,11 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
+import { askModel } from "../../cli/ask-model.ts";
+import { COMMANDS } from "../../cli/commands.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { Person } from "../../test/support/person.ts";
 import { localLine } from "../command/line.ts";
-import { COMMANDS } from "../commands.ts";
 import { Repl } from "../repl.ts";
 import { languageModel, proposedBy } from "./language-model.ts";
 
@@ -228,7 +229,7 @@ describe("a model failure is reported with its reason, and the input is not unde
     answer = undefined;
     const model = languageModel({ MESH_LLM_URL: url }, {});
     assert.isDefined(model);
-    const asked = proposedBy({ ...model, waitMs: 100 }, FOREIGN, COMMANDS);
+    const asked = proposedBy({ ...model, waitMs: 100 }, FOREIGN, { commands: COMMANDS, askModel });
     const error = await asked.then(
       () => assert.fail("it answered"),
       (reason: Error) => reason,

@@ -6,9 +6,7 @@
  *   sentence ──▶ grammar ──not understood──▶ POST …/chat/completions ──▶ one tool call ──▶ checked ──▶ proposal
  */
 
-import { setTimeout as delay } from "node:timers/promises";
-import { type LlmAnswer, LlmError, type LlmMessage } from "../../api/mesh/llm-api.ts";
-import { systemClock } from "../../platform/clock.ts";
+import type { LlmMessage } from "../../api/mesh/llm-api.ts";
 import { maskLogin } from "../../platform/mask-login.ts";
 import {
   argumentsSchema,
@@ -17,19 +15,13 @@ import {
   checkArguments,
   type Parameter,
 } from "../command/command.ts";
+import type { FrontEnd, LanguageModel } from "../command/front-end.ts";
 import { httpUrl, text } from "../command/values.ts";
 import { ConsoleError, errorMessageOf, UsageError } from "../terminal/exit.ts";
 import type { Understanding } from "./understand.ts";
 
 /** Timeout for a response, ms. */
 export const MODEL_WAIT_MS = 20_000;
-/** Maximum size of a response, bytes. */
-const MAX_BYTES = 262_144;
-/** Attempts after errors that may pass, and the longest wait before one, ms. An operator is waiting. */
-const ATTEMPTS = 3;
-const MAX_RETRY_MS = 2_000;
-/** Maximum characters of the endpoint's error that are shown. */
-const MAX_REASON = 200;
 /** Longest sentence that is sent to the model. */
 const MAX_LETTERS = 1_000;
 /** Commands not offered to the model: they take over the session or interpret a sentence themselves. */
@@ -41,17 +33,6 @@ const SYSTEM =
   "negation, a condition, a quotation or a question whether something should be done, when it is no matter " +
   "of the mesh, " +
   "or when you are not sure. Leave out every argument that was not asked for.";
-
-/** The endpoint and name of a model. */
-export interface LanguageModel {
-  /** Base URL of the API, such as `http://127.0.0.1:8080/v1`. */
-  readonly url: URL;
-  readonly name: string;
-  /** Sent as a bearer token; undefined when the endpoint wants none. */
-  readonly key: string | undefined;
-  /** Timeout for a response, ms. */
-  readonly waitMs: number;
-}
 
 /** The request to the model failed, or its response is unusable. */
 export class LanguageModelError extends ConsoleError {
@@ -107,14 +88,14 @@ function urlIn(variable: string | undefined): URL | undefined {
 export async function proposedBy(
   model: LanguageModel,
   sentence: string,
-  commands: readonly Command[],
+  { commands, askModel }: Pick<FrontEnd, "commands" | "askModel">,
   signal?: AbortSignal,
 ): Promise<Understanding | undefined> {
   if (sentence.length > MAX_LETTERS) return undefined;
   const offered = commands.filter(
     ({ needs, name }) => needs === "mesh" && !NOT_OFFERED.includes(name),
   );
-  const { toolCalls = [] } = await ask(model, requestOf(sentence, offered), signal);
+  const { toolCalls = [] } = await askModel(model, requestOf(sentence, offered), signal);
   if (toolCalls.length !== 1) return undefined;
   const [{ name: called, input }] = toolCalls;
   const command = offered.find(({ name }) => name === called);
@@ -154,61 +135,4 @@ function requestOf(sentence: string, offered: readonly Command[]): LlmMessage {
     })),
     tool_choice: "auto",
   };
-}
-
-async function ask(
-  { url, name, key, waitMs }: LanguageModel,
-  message: LlmMessage,
-  signal?: AbortSignal,
-): Promise<LlmAnswer> {
-  // Loaded on demand, because most sessions have no model.
-  const [{ ModelClient }, { readModelSettings }, { OpenAiTransport }] = await Promise.all([
-    import("../../adapters/llm/model-client.ts"),
-    import("../../adapters/llm/model-settings.ts"),
-    import("../../adapters/llm/openai-transport.ts"),
-  ]);
-  const settings = {
-    ...readModelSettings("llm", {
-      url: url.href,
-      model: name,
-      apiKey: key,
-      maxResponseBytes: MAX_BYTES,
-      attempts: ATTEMPTS,
-      backoffMs: 250,
-    }),
-    // One tool call needs neither a stream nor a limit, and reasoning models refuse a temperature.
-    omitted: ["stream", "max_tokens", "max_completion_tokens"],
-    optional: ["temperature"],
-  };
-  const transport = new OpenAiTransport(settings.endpoint);
-  const late = AbortSignal.timeout(waitMs);
-  const either = signal === undefined ? late : AbortSignal.any([signal, late]);
-  const failed = (why: string): LanguageModelError =>
-    new LanguageModelError(`the model at ${url.host} ${why}`);
-  try {
-    return await new ModelClient(settings, { transport, clock: systemClock }).complete(message, {
-      signal: either,
-      sleep: async (delayMs) => {
-        if (delayMs > MAX_RETRY_MS)
-          throw failed(`is busy: try again in ${Math.ceil(delayMs / 1_000)}s`);
-        await delay(delayMs, undefined, { signal: either });
-      },
-    });
-  } catch (error) {
-    if (error instanceof LlmError) throw failed(reasonOf(error));
-    if (late.aborted && !signal?.aborted) throw failed(`did not answer within ${waitMs / 1_000}s`);
-    throw error;
-  } finally {
-    await transport.close();
-  }
-}
-
-function reasonOf({ code, status, cause }: LlmError): string {
-  const said = (cause as Error).message.slice(0, MAX_REASON);
-  if (status !== undefined) return `answered ${status}${said === "" ? "" : `: ${said}`}`;
-  if (code === "MESH_REMOTE_TOO_LONG") return `answered more than ${MAX_BYTES} bytes`;
-  const isGarbled = Object(cause).code === "MESH_LLM_NOT_A_COMPLETION";
-  return isGarbled
-    ? `answered with invalid JSON: ${said}`
-    : `could not be reached: ${errorMessageOf(said || Object(cause).code)}`;
 }

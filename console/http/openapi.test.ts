@@ -1,6 +1,6 @@
 import { assert, describe, test } from "vitest";
+import { COMMANDS } from "../../cli/commands.ts";
 import { isRequired, type MeshCommand } from "../command/command.ts";
-import { COMMANDS } from "../commands.ts";
 import { openapiOf } from "./openapi.ts";
 
 type Json = { readonly [key: string]: unknown };

@@ -1,10 +1,10 @@
 import { assert, describe, test } from "vitest";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { COMMANDS } from "../../cli/commands.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { meshCommandNamed } from "../command/line.ts";
 import { actOf } from "../command/operator-acts.ts";
 import { followed, takeLastUndoEntries } from "../command/undo-entries.ts";
-import { COMMANDS } from "../commands.ts";
 import { withoutSecrets } from "./audit-entry.ts";
 import { operatorOf } from "./role.ts";
 

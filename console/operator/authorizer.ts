@@ -9,13 +9,11 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AuditStore } from "../../api/mesh/store-api.ts";
 import type { OperatorSign, Threats } from "../../api/mesh/threat-api.ts";
 import { onwardClock, wallClock } from "../../platform/clock.ts";
-import type { KeyEnvironment } from "../../trust/keys/key-files.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { AuditBacklog } from "./audit-backlog.ts";
-import { readAudit } from "./audit-check.ts";
 import { AuditCopy, type CopiedEntry } from "./audit-copy.ts";
 import { type AuditEntry, type AuditOutcome, withoutSecrets } from "./audit-entry.ts";
-import { AuditLog, type AuditLogOptions, type AuditSink, MemoryAudit } from "./audit-log.ts";
+import { type AuditSink, MemoryAudit } from "./audit-sink.ts";
 import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
 import { clientAddress } from "./client-address.ts";
 import { LiftProofs } from "./lift-proof.ts";
@@ -44,9 +42,10 @@ const BACKUP = "backup";
 
 /** Options of a {@link Authorizer}. */
 export interface AuthorizerOptions {
-  /** Where operators and the audit log are stored. Without it, everything is kept in memory. */
+  /** Where operators are stored. Without it, they are kept in memory. */
   readonly dataDir?: string | undefined;
-  readonly env?: KeyEnvironment;
+  /** Why the file at `path` does not open the root key in `dataDir`; undefined if it does. Without it, none does. */
+  readonly rootSecretFault?: (dataDir: string, path: string) => string | undefined;
   /** Requires a login for HTTP access. */
   readonly requireLogin?: boolean;
   /** Which authenticators may be enrolled; default: all that verify their user. */
@@ -58,7 +57,6 @@ export interface AuthorizerOptions {
   /** Clocks for tests, in ms since 1970: `nowMs` is monotonic, `wallMs` is wall-clock time. */
   readonly nowMs?: () => number;
   readonly wallMs?: () => number;
-  readonly audit?: Pick<AuditLogOptions, "segmentBytes" | "segments">;
 }
 
 /** A command about to be run. */
@@ -107,17 +105,15 @@ export class Authorizer {
     this.lifts = new LiftProofs(this);
   }
 
-  /** Opens the audit log and records the start of the mesh. Until then, entries are kept in memory only. */
-  open(): void {
-    this.openLog();
-    if (this.auditLog !== undefined) this.access("start", "mesh", { more: { pid: process.pid } });
+  /** Records the start of the mesh in `log`, and all later entries. Until then, they are kept in memory only. */
+  open(log: AuditSink): void {
+    this.useLog(log);
+    this.access("start", "mesh", { more: { pid: process.pid } });
   }
 
-  /** Opens the audit log without recording a start, for offline commands. */
-  openLog(): void {
-    const { dataDir, env = {}, audit } = this.options;
-    if (dataDir === undefined) return;
-    this.#audit = AuditLog.open({ dataDir, env, nowMs: this.wallMs, ...audit });
+  /** Writes to `log` without recording a start, for offline commands. */
+  useLog(log: AuditSink): void {
+    this.#audit = log;
   }
 
   /** Connects threat detection, which receives logins, invalid assertions and each operator's usual behaviour. */
@@ -155,10 +151,7 @@ export class Authorizer {
     if (store === undefined) return;
     const log = this.#audit;
     const since = async (number: number, limit: number): Promise<CopiedEntry[]> => {
-      const entries =
-        log instanceof AuditLog
-          ? await readAudit(log.paths, { after: number, limit })
-          : (this.auditMemory?.entries ?? []).filter((entry) => entry.number > number);
+      const entries = await log.read({ after: number, limit });
       return entries.map((entry) => ({ log: log.log, ...entry }));
     };
     this.#copy = new AuditCopy({ log: log.log, since }, store, this.nowMs);
@@ -184,14 +177,9 @@ export class Authorizer {
     this.#audit = new MemoryAudit();
   }
 
-  /** The log on disk; undefined when there is none. */
-  get auditLog(): AuditLog | undefined {
-    return this.#audit instanceof AuditLog ? this.#audit : undefined;
-  }
-
-  /** The in-memory log of a mesh without a data directory. */
-  get auditMemory(): MemoryAudit | undefined {
-    return this.#audit instanceof MemoryAudit ? this.#audit : undefined;
+  /** The log in use, on disk or in memory. */
+  get auditLog(): AuditSink {
+    return this.#audit;
   }
 
   /** Number of refusals by reason. */

@@ -8,8 +8,6 @@
  */
 
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
-import { opensRoot } from "../../trust/keys/root-proof.ts";
-import { readOwnFile } from "../../trust/keys/sealed-file.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { type Caller, includes, RefusedError } from "./role.ts";
@@ -66,7 +64,11 @@ export class LiftProofs {
   /** Returns who vouches for a lift requested at the console. Throws RefusedError naming the missing proof. */
   prove({ id, suspended, keysIn, rootSecret }: LiftCase, caller: Caller, step: Step): string {
     if (rootSecret !== undefined) {
-      const fault = rootFault(keysIn, rootSecret);
+      const { rootSecretFault } = this.#authorizer.options;
+      const fault =
+        keysIn === undefined || rootSecretFault === undefined
+          ? "this mesh uses no stored keys, so it has no root key to check"
+          : rootSecretFault(keysIn, rootSecret);
       if (fault === undefined) return ROOT_HOLDER;
       const message = `threats: --root-secret: ${fault}`;
       const refused = new RefusedError("root-key", "CONSOLE_ROOT_KEY", message);
@@ -96,18 +98,4 @@ export class LiftProofs {
         "key: stop the mesh and start it again",
     );
   }
-}
-
-/** Why a file does not prove possession of the root key; undefined if it does. */
-function rootFault(keysIn: string | undefined, path: string): string | undefined {
-  if (keysIn === undefined) return "this mesh uses no stored keys, so it has no root key to check";
-  let shown: Uint8Array;
-  try {
-    shown = readOwnFile(path);
-  } catch {
-    // Omit the path: the user may have passed the passphrase itself, and this message is logged.
-    return "expected the path of a file that only you can read (mode 0600)";
-  }
-  if (opensRoot(keysIn, shown)) return undefined;
-  return "expected the passphrase or the key file that opens keys/root.sealed, got one that does not";
 }

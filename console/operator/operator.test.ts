@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { assert, describe, test } from "vitest";
 import type { AuditStore } from "../../api/mesh/store-api.ts";
 import type { Threats } from "../../api/mesh/threat-api.ts";
+import { COMMANDS } from "../../cli/commands.ts";
 import { onwardClock } from "../../platform/clock.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { operatorsCommand } from "../catalog/operators-command.ts";
 import { checkArguments } from "../command/command.ts";
-import { COMMANDS } from "../commands.ts";
 import { addressOf } from "../http/principal.ts";
 import { withoutSecrets } from "./audit-entry.ts";
 import { Authorizer } from "./authorizer.ts";
@@ -227,7 +227,9 @@ test("repeated reads and ever-changing refusals do not flood the log", async () 
   assert.isBelow(authorizer.entries, 300);
   nowMs += 61_000;
   await authorizer.run(ownerOf("repl"), { ...look, args: { other: 1 } }, async () => 1);
-  const repeated = authorizer.auditMemory?.entries.map(({ repeated }) => repeated ?? 0) ?? [];
+  const repeated = (await authorizer.auditLog.read({ limit: 1_000 })).map(
+    ({ repeated }) => repeated ?? 0,
+  );
   assert.include(repeated, 99);
   assert.isAbove(Math.max(...repeated), 1_700);
 });

@@ -1,8 +1,7 @@
 /** Counts a data directory's backups and frozen files, with their ages, and measures its conflict log. */
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { logFiles } from "../../conflicts/store/sqlite-log.ts";
-import { backupsOf } from "./backup-folder.ts";
+import { backupsOf, logFiles } from "../../platform/data-paths.ts";
 
 /** Copies of one kind. */
 export interface Copies {

@@ -1,7 +1,8 @@
 // Impersonation and privilege escalation attempts: each is rejected, counted and logged.
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { checkAudit } from "../../console/operator/audit-check.ts";
+import { checkAudit } from "../../cli/audit/audit-check.ts";
+import { auditPaths } from "../../cli/audit/audit-file.ts";
 import { ATTACKS } from "../proofs/operator-attacks.ts";
 import { OperatorWorld } from "../support/operator-world.ts";
 
@@ -30,7 +31,7 @@ describe("an attack", () => {
     const who = { name: "alice", origin: "http 127.0.0.1", local: false };
     assert.deepEqual(told, isTold ? [{ who, sign: "bad-signature" }] : []);
     const { auditLog } = world.authorizer;
-    const verdict = await checkAudit(auditLog?.paths ?? assert.fail(), { live: auditLog?.head });
+    const verdict = await checkAudit(auditPaths(world.dataDir), { live: auditLog.head });
     assert.isNull(verdict.fault);
   });
 });

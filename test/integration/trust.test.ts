@@ -9,7 +9,7 @@ import { takePicture } from "../../simulator/live-picture.ts";
 import { call, settled, startMesh, until } from "../support/mesh.ts";
 import { Person } from "../support/person.ts";
 
-const { COMMANDS } = await built("console/commands.js");
+const { COMMANDS } = await built("cli/commands.js");
 const { runOnMesh } = await built("console/command/line.js");
 const { KeyStore } = await built("trust/keys/key-store.js");
 const NEAR = "sector-1/cluster-1/agent-1";

@@ -11,6 +11,7 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** A folder imports only from those after it. "" is index.ts. */
 const LAYERS = [
   "",
+  "cli",
   "console",
   "testing",
   "simulator",
@@ -39,50 +40,8 @@ const LAYERS = [
 ];
 /** May import anything. Product code never imports them. */
 const NOT_PRODUCT = ["bench", "test", "docs", "examples", "scripts", ".ci"];
-/** What every file of the console may import: the API, and libraries that have no access to a running mesh. */
-const CONSOLE_IMPORTS =
-  /^((console|api|coordination|platform|protocol|trust\/crypto)\/|(thread\/names|mailbox\/value-rewriter)\.ts)/;
-/** The console's other imports, by the start of their path, with the files or folders that may use them. */
-const CONSOLE_EXCEPTIONS = {
-  // Starting a mesh.
-  "runtime/create-mesh": ["main"],
-  "runtime/config/": ["start", "command/config", "catalog/keys-command"],
-  "runtime/join-tokens": ["reports/join-lines"],
-  "runtime/modules/module-watch": ["watch-kinds"],
-  "demo/": ["command/config", "catalog/simulate-command"],
-  // Files and servers, which it also reads while no mesh runs.
-  "conflicts/store/": [
-    "control/offline-data",
-    "reports/backup-folder",
-    "reports/kept-copies",
-    "catalog/doctor-command",
-  ],
-  "persistence/freeze/cut-": [
-    "start",
-    "running-mesh",
-    "catalog/fork-command",
-    "catalog/freeze-commands",
-    "reports/backup-folder",
-  ],
-  "named/stores/cut-counts": ["running-mesh", "reports/backup-folder"],
-  "nodes/server-checks": ["catalog/doctor-command"],
-  "trust/keys/": [
-    "operator/",
-    "catalog/keys-command",
-    "catalog/certs-command",
-    "catalog/verify-command",
-    "reports/backup-folder",
-  ],
-  "trust/logs/": ["operator/audit-"],
-  // Simulations.
-  "simulator/": ["catalog/simulate-", "catalog/what-if-", "what-if-process"],
-  "testing/": ["catalog/simulate-", "catalog/sweep"],
-  // Protocols.
-  "adapters/llm/": ["grammar/language-model"],
-  "client/options": ["client-server"],
-  "clients/": ["client-server"],
-  "dashboard/wire": ["http/"],
-};
+/** All that the console may import: its browser page, the API, and libraries that have no access to a mesh. */
+const CONSOLE_IMPORTS = ["console", "dashboard", "api", "coordination", "platform", "protocol"];
 /** The most files that one import cycle may span, type imports included. */
 const MAX_CYCLE = 6;
 
@@ -221,23 +180,16 @@ describe("imports", () => {
     );
   });
 
-  test("the console reaches a mesh only through api/, and needs each of its exceptions", () => {
-    const imports = ownImports.filter(
-      ({ folder, target }) => folder === "console" && !CONSOLE_IMPORTS.test(target),
+  test("the console and its page reach a mesh only through api/", () => {
+    assertNone(
+      ownImports
+        .filter(({ folder }) => folder === "console" || folder === "dashboard")
+        .filter(({ target }) => !CONSOLE_IMPORTS.includes(folderOf(target)))
+        .map(
+          ({ target, at }) =>
+            `${at()}: imports ${target}; use a service of Mesh, or let cli/ pass it in`,
+        ),
     );
-    const exceptions = Object.entries(CONSOLE_EXCEPTIONS).flatMap(([to, users]) =>
-      users.map((user) => ({ from: `console/${user}`, to })),
-    );
-    const allows = ({ from, to }, { path, target }) =>
-      path.startsWith(from) && target.startsWith(to);
-    assertNone([
-      ...imports
-        .filter((each) => !exceptions.some((exception) => allows(exception, each)))
-        .map(({ target, at }) => `${at()}: imports ${target}; use a service of Mesh instead`),
-      ...exceptions
-        .filter((exception) => !imports.some((each) => allows(exception, each)))
-        .map(({ from, to }) => `${from} does not import ${to}; remove it from CONSOLE_EXCEPTIONS`),
-    ]);
   });
 
   test("sibling subfolders do not import each other in a cycle", () => {

@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { checkAudit, readAudit } from "../../console/operator/audit-check.ts";
+import { checkAudit, readAudit } from "../../cli/audit/audit-check.ts";
 import {
   ANCHORED,
   auditPaths,
@@ -23,8 +23,8 @@ import {
   segmentsOf,
   writeHead,
   writeLine,
-} from "../../console/operator/audit-file.ts";
-import { AuditLog } from "../../console/operator/audit-log.ts";
+} from "../../cli/audit/audit-file.ts";
+import { AuditLog } from "../../cli/audit/audit-log.ts";
 import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
 import { seededRandom, systemSeed } from "../../platform/clock.ts";
 import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";

@@ -16,7 +16,7 @@ const { KeyStore } = await import(
   new URL("../../dist/trust/keys/key-store.js", import.meta.url).href
 );
 
-const { COMMANDS } = await import(new URL("../../dist/console/commands.js", import.meta.url).href);
+const { COMMANDS } = await import(new URL("../../dist/cli/commands.js", import.meta.url).href);
 const { runOnMesh } = await import(
   new URL("../../dist/console/command/line.js", import.meta.url).href
 );

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, assert, describe, test } from "vitest";
-import { logFiles } from "../../conflicts/store/sqlite-log.ts";
 import type { ConflictDetail, Mesh, MeshOptions, RecordedConflict } from "../../index.ts";
+import { logFiles } from "../../platform/data-paths.ts";
 import { openSqlite } from "../../platform/sqlite.ts";
 import { call, startMesh, until } from "../support/mesh.ts";
 

@@ -1,7 +1,7 @@
 // The live feed from the page's side: what it sends, and what it costs without viewers.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { WebSocket } from "ws";
-import { COMMANDS } from "../../console/commands.ts";
+import { COMMANDS } from "../../cli/commands.ts";
 import { HttpServer } from "../../console/http-server.ts";
 import {
   applyFrame,

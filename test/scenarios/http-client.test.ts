@@ -6,7 +6,7 @@ import { inspect } from "node:util";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { HttpPool } from "../../adapters/shared/http-pool.ts";
 import { isRetryableError, isTooLong, wasNeverSent } from "../../adapters/shared/http-retry.ts";
-import { readConfig } from "../../console/command/config.ts";
+import { readConfig } from "../../cli/start/config.ts";
 import { selfSigned } from "../support/certificate.ts";
 import { createMesh, readyValue, until } from "../support/mesh.ts";
 import { type Heard, say, startOtherSide } from "../support/other-side.ts";

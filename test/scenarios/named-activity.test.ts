@@ -1,8 +1,8 @@
 // What an operator sees of kinds: their counters, `find`, and an agent's details.
 import { expect, onTestFinished, test } from "vitest";
+import { COMMANDS } from "../../cli/commands.ts";
 import { localLine } from "../../console/command/line.ts";
 import { readTyped } from "../../console/command/typed-line.ts";
-import { COMMANDS } from "../../console/commands.ts";
 import { createStyle } from "../../console/terminal/style.ts";
 import { ActionCounters } from "../../named/action-counters.ts";
 import { createMesh } from "../support/mesh.ts";

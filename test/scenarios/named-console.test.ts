@@ -1,14 +1,14 @@
 // `kind:key` in the mesh's methods, the commands and the HTTP API.
 import { afterAll, assert, beforeAll, describe, expect, test } from "vitest";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { readConfig } from "../../console/command/config.ts";
+import { COMMANDS } from "../../cli/commands.ts";
+import { serveMesh } from "../../cli/serve-mesh.ts";
+import { readConfig } from "../../cli/start/config.ts";
+import { meshOptions } from "../../cli/start/mesh-options.ts";
 import { localLine } from "../../console/command/line.ts";
-import { meshOptions } from "../../console/command/mesh-options.ts";
 import { readTyped } from "../../console/command/typed-line.ts";
 import { wordsOf } from "../../console/command/words.ts";
-import { COMMANDS } from "../../console/commands.ts";
 import { readingOf } from "../../console/mcp/mcp-resources.ts";
-import { serveMesh } from "../../console/serve-mesh.ts";
 import { typedAddress } from "../../console/terminal/names.ts";
 import { createStyle } from "../../console/terminal/style.ts";
 import { createMesh, until } from "../support/mesh.ts";

@@ -2,9 +2,9 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe } from "vitest";
 import { openBrowser } from "../../bench/browser.ts";
+import { COMMANDS } from "../../cli/commands.ts";
 import { type Command, meshCommand } from "../../console/command/command.ts";
 import { choice, flag, text } from "../../console/command/values.ts";
-import { COMMANDS } from "../../console/commands.ts";
 import { HttpServer } from "../../console/http-server.ts";
 import { FakeMesh } from "../support/fake-mesh.ts";
 import { until } from "../support/mesh.ts";

@@ -19,10 +19,10 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, describe, test } from "vitest";
 import { parseAllDocuments } from "yaml";
+import { COMMANDS } from "../../cli/commands.ts";
+import { readConfig } from "../../cli/start/config.ts";
 import { STORE_PASSWORD } from "../../conflicts/store/store-plan.ts";
-import { readConfig } from "../../console/command/config.ts";
 import { flagOf, SETTINGS, variableOf } from "../../console/command/settings.ts";
-import { COMMANDS } from "../../console/commands.ts";
 import { openapiOf } from "../../console/http/openapi.ts";
 import { selfSigned } from "../support/certificate.ts";
 import { testWith } from "../support/programs.ts";
@@ -135,6 +135,7 @@ describe("the image", () => {
       }
     }
     for (const path of [
+      "cli",
       "console",
       "runtime",
       "dashboard",

@@ -6,9 +6,9 @@ import type { Browser, BrowserContextOptions, CDPSession, Page } from "playwrigh
 import { afterAll, afterEach, assert, beforeAll, beforeEach } from "vitest";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { openBrowser } from "../../bench/browser.ts";
-import { COMMANDS } from "../../console/commands.ts";
+import { AuditLog } from "../../cli/audit/audit-log.ts";
+import { COMMANDS } from "../../cli/commands.ts";
 import { HttpServer } from "../../console/http-server.ts";
-import { readAudit } from "../../console/operator/audit-check.ts";
 import { Authorizer } from "../../console/operator/authorizer.ts";
 import { FakeMesh } from "../support/fake-mesh.ts";
 import { until } from "../support/mesh.ts";
@@ -43,8 +43,8 @@ afterAll(() => browser?.close());
 beforeEach(async () => {
   dataDir = mkdtempSync(join(tmpdir(), "mesh-login-"));
   fake = new FakeMesh();
-  authorizer = new Authorizer({ dataDir, env: {} });
-  authorizer.open();
+  authorizer = new Authorizer({ dataDir });
+  authorizer.open(AuditLog.open({ dataDir, env: {}, nowMs: authorizer.wallMs }));
   const still = { late: [], barrierMs: 1, suspended: 0 };
   const did =
     (what: string): (() => Promise<object>) =>
@@ -152,7 +152,7 @@ test("the first operator enrols from the dashboard, signs a destructive action, 
   await reads(".entrance", /Sign in/);
   await page.click(".entrance button.primary");
   await reads("#account", /^alice$/);
-  const entries = await readAudit(authorizer.auditLog?.paths ?? assert.fail(), { limit: 100 });
+  const entries = await authorizer.auditLog.read({ limit: 100 });
   const seen = entries.map(({ what, who, outcome }) => `${who} ${what} ${outcome}`);
   for (const wanted of [
     "alice enrol done",

@@ -6,14 +6,15 @@ import { join } from "node:path";
 import { Secret, TOTP } from "otpauth";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { OperatorAct, OperatorSign, ThreatStatus } from "../../api/mesh/threat-api.ts";
+import { AuditLog } from "../../cli/audit/audit-log.ts";
+import { COMMANDS } from "../../cli/commands.ts";
 import { meshCommand } from "../../console/command/command.ts";
-import { COMMANDS } from "../../console/commands.ts";
 import { type Control, openControl } from "../../console/control/control.ts";
 import { HttpServer } from "../../console/http-server.ts";
-import { readAudit } from "../../console/operator/audit-check.ts";
 import type { NumberedEntry } from "../../console/operator/audit-entry.ts";
 import { Authorizer, type AuthorizerOptions } from "../../console/operator/authorizer.ts";
 import type { Role } from "../../console/operator/role.ts";
+import { rootSecretFault } from "../../trust/keys/root-proof.ts";
 import { SoftwareAuthenticator } from "./authenticator.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 
@@ -70,8 +71,15 @@ export class OperatorWorld {
 
   private constructor(options: AuthorizerOptions) {
     const clocks = { nowMs: () => this.nowMs, wallMs: () => this.nowMs };
-    this.authorizer = new Authorizer({ dataDir: this.dataDir, env: {}, ...clocks, ...options });
-    this.authorizer.open();
+    this.authorizer = new Authorizer({
+      dataDir: this.dataDir,
+      rootSecretFault,
+      ...clocks,
+      ...options,
+    });
+    this.authorizer.open(
+      AuditLog.open({ dataDir: this.dataDir, env: {}, nowMs: this.authorizer.wallMs }),
+    );
   }
 
   static async open(options: AuthorizerOptions = {}): Promise<OperatorWorld> {
@@ -249,9 +257,7 @@ export class OperatorWorld {
 
   /** The newest entries of the audit log. */
   async audit(limit = 200): Promise<NumberedEntry[]> {
-    const { auditLog } = this.authorizer;
-    if (auditLog === undefined) throw new Error("no log");
-    return readAudit(auditLog.paths, { limit });
+    return this.authorizer.auditLog.read({ limit });
   }
 }
 

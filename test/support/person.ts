@@ -3,9 +3,10 @@ import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { askModel } from "../../cli/ask-model.ts";
+import { COMMANDS } from "../../cli/commands.ts";
+import { main } from "../../cli/main.ts";
 import type { FrontEnd } from "../../console/command/front-end.ts";
-import { COMMANDS } from "../../console/commands.ts";
-import { main } from "../../console/main.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 
 /** The user's environment. */
@@ -50,6 +51,7 @@ export class Person {
       stdinEnds,
       json: false,
       data: undefined,
+      askModel,
       createMesh: createMesh ?? ((options) => Promise.resolve(this.#make(options))),
       exit: (code) => void this.exits.push(code),
     };

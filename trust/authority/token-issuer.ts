@@ -1,10 +1,11 @@
 import type { TokenRequest } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { ReadToken } from "../../api/mesh/trust-api.ts";
+import { TOKEN_LIFETIME_MS } from "../../api/mesh/trust-types.ts";
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import type { IndexRange } from "../../coordination/topology/placement.ts";
 import { kindOf, type Topology } from "../../coordination/topology/topology.ts";
-import { MAX_TOKEN_LINKS, TOKEN_LIFETIME_MS } from "../crypto/capability-token.ts";
+import { MAX_TOKEN_LINKS } from "../crypto/capability-token.ts";
 import type { Signer } from "../crypto/signatures.ts";
 import {
   attenuateToken,

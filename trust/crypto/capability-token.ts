@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { MAX_TOKEN_NAMES } from "../../api/mesh/trust-types.ts";
 import { wholeNumber } from "../../coordination/primitives/check.ts";
 import { KEY_ID_BYTES, keyIdOf, MESH_ID_BYTES } from "./certificate.ts";
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES, type Signer } from "./signatures.ts";
@@ -29,12 +30,8 @@ const DOMAIN: Uint8Array = Buffer.from("mesh30k/token/1\0", "latin1");
 const NO_PARENT: Uint8Array = new Uint8Array(PARENT_BYTES);
 /** Most links in a token: the grant by the root or a sector, and three delegations. */
 export const MAX_TOKEN_LINKS = 4;
-/** Most names in a link; equal to the most capabilities in a mesh. */
-export const MAX_TOKEN_NAMES = 64;
 /** Longest name, in UTF-8 bytes. */
 export const MAX_NAME_BYTES = 255;
-/** Longest lifetime of a token, ms. The holder must request a new one before it expires. */
-export const TOKEN_LIFETIME_MS: number = 15 * 60_000;
 
 /** The fields of a link, without its signature. */
 export interface TokenBody {

@@ -1,8 +1,9 @@
 import { createHash } from "node:crypto";
 import fc from "fast-check";
 import { assert, describe, test } from "vitest";
+import { TOKEN_LIFETIME_MS } from "../../api/mesh/trust-types.ts";
 import { portableSignatures } from "../../test/support/portable-signatures.ts";
-import { MAX_TOKEN_LINKS, TOKEN_LIFETIME_MS } from "./capability-token.ts";
+import { MAX_TOKEN_LINKS } from "./capability-token.ts";
 import { issueRoot, issueSector } from "./identity.ts";
 import { nativeSignatures } from "./native-signatures.ts";
 import { NOTHING_REVOKED, revoke } from "./revocation.ts";

@@ -1,7 +1,7 @@
+import { TOKEN_LIFETIME_MS } from "../../api/mesh/trust-types.ts";
 import {
   MAX_TOKEN_LINKS,
   readTokenLink,
-  TOKEN_LIFETIME_MS,
   type TokenBody,
   type TokenFormFault,
   type TokenLink,
