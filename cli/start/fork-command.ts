@@ -17,13 +17,12 @@ import { ConsoleError, NoMeshError, UsageError } from "../../console/terminal/ex
 import { formatDuration } from "../../console/terminal/format.ts";
 import { writeCut } from "../../persistence/freeze/cut-file.ts";
 import { readConfig } from "./config.ts";
+import { traceAgent } from "./mesh-options.ts";
 
 /** Timeout for a copy to become ready, ms. */
 const BOOT_MS = 120_000;
 const POLL_MS = 20;
 const MAX_FORKS = 1000;
-/** The default agent module of `start`. */
-const TRACE_AGENT = /\/demo\/trace-agent\.[jt]s$/;
 
 /** A copy that runs, or one that was told to stop. */
 type Outcome = Running | { readonly id: string; readonly stopping: number };
@@ -147,10 +146,10 @@ function settingsOf({ agent, workers, config }: Named, mesh?: Mesh): Variables {
   return { ...(variablesOf(mesh) ?? (hasAgent ? {} : agentOf(mesh))), ...variables };
 }
 
-/** The agent settings, as variables, of a mesh that was created through the API. */
-function agentOf({ modules, agentOptions, named }: Mesh): Variables {
+/** The agent settings, as variables, of a mesh that was created through the API. Throws CONSOLE_FORK if unknown. */
+export function agentOf({ modules, agentOptions, named }: Mesh): Variables {
   const [module, ...others] = modules;
-  const isTrace = TRACE_AGENT.test(module);
+  const isTrace = module === traceAgent().href;
   if (
     others.length > 0 ||
     named !== undefined ||

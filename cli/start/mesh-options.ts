@@ -115,7 +115,7 @@ function agentOption(agent: Settings["agent"]): MeshOptions["agent"] {
   return typeof agent === "string" ? pathToFileURL(agent) : agent;
 }
 
-/** The default agent module. Referenced by URL because workers load it. */
-function traceAgent(): URL {
+/** The default agent module of `start`. */
+export function traceAgent(): URL {
   return codeUrl("demo/trace-agent.ts");
 }
