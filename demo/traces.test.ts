@@ -139,8 +139,8 @@ describe("a custom directory", () => {
       await writeFile(join(full, `t${index}.csv.gz`), "");
     }
     for (const [folder, says] of [
-      [join(root, "nowhere"), /^traces: expected a folder that exists, got .*nowhere/],
-      [file, /^traces: expected a folder that exists/],
+      [join(root, "nowhere"), /^traces: expected a directory that exists, got .*nowhere/],
+      [file, /^traces: expected a directory that exists/],
       [empty, /^traces: expected a directory of 1 to 256 traces \(.*\), not 0, got/],
       [full, /^traces: expected a directory of 1 to 256 traces \(.*\), not 257, got/],
     ] as const) {

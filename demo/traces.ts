@@ -109,7 +109,7 @@ export function shippedDirectory(): string {
 async function traceFiles(directory: string): Promise<readonly string[]> {
   const entries = await readdir(directory).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT" && error.code !== "ENOTDIR") throw error;
-    throw new InvalidOptionError("traces", directory, "a folder that exists");
+    throw new InvalidOptionError("traces", directory, "a directory that exists");
   });
   const names = traceFilesAmong(entries).filter((name) => !UNUSED.has(traceName(name)));
   if (names.length === 0 || names.length > MAX_FILES) {

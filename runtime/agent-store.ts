@@ -55,7 +55,7 @@ async function withAgentsOf(from: MeshOptions["from"], store: AgentStore): Promi
       throw new MeshError(
         "MESH_JOURNAL_NOT_EMPTY",
         "from: the data directory already holds named agents; set them aside (start --fresh, or fresh: true), " +
-          "or start without the cut",
+          "or start without the mesh snapshot",
       );
     await restoreDump(from.stored ?? [], store);
     return store;

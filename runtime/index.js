@@ -10,7 +10,7 @@ const entry = wantSource ? source : built;
 
 if (!existsSync(entry)) {
   process.stderr.write(
-    "mesh-30k is not built: run `npm ci` (or `npm run build`) in the project folder first.\n",
+    "mesh-30k is not built: run `npm ci` (or `npm run build`) in the project directory first.\n",
   );
   process.exitCode = 69;
 } else {

@@ -106,5 +106,8 @@ export function refuseWithoutCut(leases: SectorLeases, sectors: number): void {
 }
 
 function notNow(why: string): MeshError {
-  return new MeshError("MESH_NOT_THAWED", `from: this mesh cannot start from the cut: ${why}`);
+  return new MeshError(
+    "MESH_NOT_THAWED",
+    `from: this mesh cannot start from the mesh snapshot: ${why}`,
+  );
 }

@@ -91,7 +91,7 @@ export class DistributedFreezer implements MeshFreezer {
       .catch((error) => {
         this.#ports.log.warn(
           { error: String(error) },
-          "could not resume the mesh after a live cut",
+          "could not resume the mesh after a live mesh snapshot",
         );
       })
       .finally(() => {
@@ -236,7 +236,7 @@ export class DistributedFreezer implements MeshFreezer {
     if (config.frozen === frozen) return 0;
     throw new MeshError(
       "MESH_NOT_PRESERVED",
-      "cut: the mesh resumed before the cut was complete; try again",
+      "cut: the mesh resumed before the mesh snapshot was complete; try again",
     );
   }
 

@@ -162,7 +162,7 @@ function checkTopology(plan: MeshPlan, cut: Cut): void {
       throw new InvalidOptionError(
         `topology.${field}`,
         got,
-        `${wanted}, as in the cut that this mesh is to start from`,
+        `${wanted}, as in the mesh snapshot that this mesh is to start from`,
       );
   }
   const needed = spawnRowsNeeded(cut, stored.spawnBase);
@@ -176,7 +176,7 @@ function checkTopology(plan: MeshPlan, cut: Cut): void {
     throw new InvalidOptionError(
       "topology.classes",
       plan.topology.classes,
-      "the classes of the cut that this mesh is to start from",
+      "the classes of the mesh snapshot that this mesh is to start from",
     );
 }
 
@@ -232,7 +232,7 @@ function noRoom(custodyBytes: number): InvalidOptionError {
   return new InvalidOptionError(
     "custodyBytes",
     custodyBytes,
-    "a larger size, because the contents of the cut do not fit",
+    "a larger size, because the contents of the mesh snapshot do not fit",
   );
 }
 

@@ -409,7 +409,7 @@ function archiveDirectory(folder: string): void {
 function notEmpty(folder: string): MeshError {
   return new MeshError(
     "MESH_JOURNAL_NOT_EMPTY",
-    `from: ${folder} already holds states or messages; set the journal aside (start --fresh, or fresh: true), or start without the cut`,
+    `from: ${folder} already holds states or messages; set the journal aside (start --fresh, or fresh: true), or start without the mesh snapshot`,
   );
 }
 
