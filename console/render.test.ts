@@ -7,10 +7,10 @@ import type { Output } from "./terminal/streams.ts";
 import { createStyle } from "./terminal/style.ts";
 import { facts, table } from "./terminal/table.ts";
 import {
-  cutTo,
   escapeControls,
   escapeLines,
   escapePage,
+  truncateTo,
   visibleLength,
 } from "./terminal/text-width.ts";
 import { Ticker } from "./terminal/ticker.ts";
@@ -80,8 +80,8 @@ describe("untrusted text", () => {
     assert.equal(escapeControls("a\u202eb\u2066c\u2028d"), "a\\u202eb\\u2066c\\u2028d");
   });
   test("is truncated by visible width", () => {
-    assert.equal(cutTo(COLOUR.red("abcdef"), 6), COLOUR.red("abcdef"));
-    assert.equal(cutTo(COLOUR.red("abcdef"), 4), "abc…");
+    assert.equal(truncateTo(COLOUR.red("abcdef"), 6), COLOUR.red("abcdef"));
+    assert.equal(truncateTo(COLOUR.red("abcdef"), 4), "abc…");
   });
 });
 

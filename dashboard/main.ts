@@ -31,7 +31,7 @@ import type { CellColumnName, FeedHello, FeedMessage } from "./wire.ts";
 
 /** How long the operation view stays after the operation has ended, ms. */
 const LINGER_MS = 6_000;
-const REMEMBERED = 60;
+const MAX_ENDED_OPERATIONS = 60;
 const UNAUTHORIZED = 401;
 
 /** All parts of the page. */
@@ -39,7 +39,7 @@ class Dashboard {
   readonly #session: Session;
   readonly #commands: readonly CommandEntry[];
   readonly #connection: Connection;
-  readonly #switch = new ViewSwitch((view) => this.#choose(view));
+  readonly #viewSwitch = new ViewSwitch((view) => this.#selectView(view));
   readonly #agent: AgentPanel;
   readonly #events = new EventsPanel((address) => this.#find(address));
   readonly #load = new LoadPanel();
@@ -48,7 +48,7 @@ class Dashboard {
   #palette: Palette = paletteOf("impedance", "light");
   #view: View = "impedance";
   /** The view shown while no operation is being followed. */
-  #chosen: View = "impedance";
+  #selectedView: View = "impedance";
   #field: Field | undefined;
   #input: FieldInput | undefined;
   #size: MeshSize | undefined;
@@ -56,9 +56,9 @@ class Dashboard {
   #kinds: KindsPanel | undefined;
   #status: Status | undefined;
   #ended: Operation[] = [];
-  #shown: Operation | undefined;
+  #shownOperation: Operation | undefined;
   #nowMs = 0;
-  #linger = 0;
+  #lingerTimer = 0;
   readonly #travel = new Travel();
 
   constructor(session: Session, commands: readonly CommandEntry[]) {
@@ -66,7 +66,7 @@ class Dashboard {
     this.#commands = commands;
     this.#agent = new AgentPanel(session, commands, () => this.#onAgentClosed());
     openTheme((theme) => this.#onTheme(theme));
-    this.#switch.offer("breaker", false);
+    this.#viewSwitch.offer("breaker", false);
     this.#show("impedance");
     const follow = byId<HTMLInputElement>("follow");
     follow.checked = !matchMedia("(prefers-reduced-motion: reduce)").matches;
@@ -87,13 +87,13 @@ class Dashboard {
         const link = byId("link");
         link.dataset.state = state;
         link.textContent = state;
-        if (state === "lost") void this.#leaveIfOut();
+        if (state === "lost") void this.#reloadIfSignedOut();
       },
     });
   }
 
   /** Reloads to the sign-in page if the session has ended. */
-  async #leaveIfOut(): Promise<void> {
+  async #reloadIfSignedOut(): Promise<void> {
     const wasIn = this.#session.login.session !== null;
     const now = await this.#session.refresh().catch(() => undefined);
     if (wasIn && now !== undefined && now.session === null) location.reload();
@@ -130,7 +130,7 @@ class Dashboard {
     this.#breakers = new Breakers(this.#session, this.#commands, size, (cells) => {
       if (this.#view === "breaker") this.#field?.show(cells);
     });
-    this.#switch.offer("breaker", this.#breakers.isKnown);
+    this.#viewSwitch.offer("breaker", this.#breakers.isKnown);
     openSearch(size, (address) => this.#find(address));
     if (size.kinds === undefined) return;
     this.#kinds = new KindsPanel();
@@ -140,8 +140,8 @@ class Dashboard {
   }
 
   #showOperation(): void {
-    const missedQuorum = this.#shown && this.#events.missedQuorum(this.#shown.id);
-    showOperation(this.#shown, this.#nowMs, this.#travel, missedQuorum);
+    const missedQuorum = this.#shownOperation && this.#events.missedQuorum(this.#shownOperation.id);
+    showOperation(this.#shownOperation, this.#nowMs, this.#travel, missedQuorum);
   }
 
   #onCells(column: CellColumnName, cells: Uint8Array): void {
@@ -153,34 +153,34 @@ class Dashboard {
   #onEnded({ ended = [], status }: FeedMessage): void {
     // Together with a status, `ended` is the full history; otherwise it has only new operations.
     const known = status === undefined ? this.#ended : [];
-    this.#ended = [...known, ...(ended as readonly Operation[])].slice(-REMEMBERED);
-    this.#shown = this.#ended.at(-1) ?? this.#shown;
+    this.#ended = [...known, ...(ended as readonly Operation[])].slice(-MAX_ENDED_OPERATIONS);
+    this.#shownOperation = this.#ended.at(-1) ?? this.#shownOperation;
     this.#showOperation();
     showArrivals(this.#ended, this.#theme);
   }
 
   #onOperations(out: readonly Operation[]): void {
     if (out.length === 0) {
-      this.#linger = window.setTimeout(() => this.#show(this.#chosen), LINGER_MS);
+      this.#lingerTimer = window.setTimeout(() => this.#show(this.#selectedView), LINGER_MS);
       return;
     }
-    clearTimeout(this.#linger);
-    [this.#shown] = out;
+    clearTimeout(this.#lingerTimer);
+    [this.#shownOperation] = out;
     this.#travel.note(out[0], this.#nowMs);
     this.#showOperation();
     if (byId<HTMLInputElement>("follow").checked) this.#show("operation");
   }
 
-  #choose(view: View): void {
-    this.#chosen = view;
-    clearTimeout(this.#linger);
+  #selectView(view: View): void {
+    this.#selectedView = view;
+    clearTimeout(this.#lingerTimer);
     this.#show(view);
   }
 
   #show(view: View): void {
     const isNew = view !== this.#view;
     this.#view = view;
-    this.#switch.mark(view);
+    this.#viewSwitch.mark(view);
     this.#repaint();
     if (!isNew) return;
     if (view === "breaker") this.#breakers?.start();

@@ -560,7 +560,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     const { hub, roster } = this.#host;
     const waiting = this.#awaitingClock;
     if (waiting !== undefined) await new Promise<void>((resolve) => waiting.push(resolve));
-    if (roster.isOvertaken(agent)) agent.replaced();
+    if (roster.isSuperseded(agent)) agent.replaced();
     if (agent.line === undefined) return;
     const link = await hub.attach(frame.kind, frame.key, frame.capabilities ?? [], agent);
     if (agent.line === undefined) return link.detach();
@@ -576,7 +576,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     const { slot, ticket } = agent;
     const { capabilities } = link;
     this.send(encodeFrame({ type: "joined", agent: slot, capabilities, ticket, resumed }), 0);
-    roster.settle(agent, admission);
+    roster.applyKeyState(agent, admission);
   }
 
   #fail(agent: JoinedAgent, error: unknown): void {

@@ -73,7 +73,7 @@ export class Roster {
     checkKey(frame.key);
     const { signature } = frame;
     const isProof = signature !== undefined && frame.publicKey !== undefined;
-    const publicKey = isProof ? frame.publicKey : this.#redeem(agent, frame.ticket);
+    const publicKey = isProof ? frame.publicKey : this.#keyOfTicket(agent, frame.ticket);
     const changes = this.#changes;
     let key = await this.#keys.get(address);
     if (key !== undefined || !isProof) checkEnrolled(address, key, publicKey);
@@ -91,7 +91,7 @@ export class Roster {
   }
 
   /** Whether the same process has joined this agent on a later connection meanwhile. */
-  isOvertaken({ address, instance, line }: JoinedAgent): boolean {
+  isSuperseded({ address, instance, line }: JoinedAgent): boolean {
     const other = this.#agents.get(address);
     return other?.instance === instance && (other.line?.serial ?? 0) > (line?.serial ?? 0);
   }
@@ -108,7 +108,7 @@ export class Roster {
   }
 
   /** Applies the state of a new agent's key, which may have changed while it joined. */
-  settle(agent: JoinedAgent, { key, changes }: Admission): void {
+  applyKeyState(agent: JoinedAgent, { key, changes }: Admission): void {
     if (changes !== this.#changes) void this.#recheck(agent);
     else if (key.state === "rotating") agent.notify("rotate");
   }
@@ -158,7 +158,7 @@ export class Roster {
   }
 
   /** The key that a ticket stands for. */
-  #redeem({ address, instance }: JoinedAgent, ticket: string | undefined): string {
+  #keyOfTicket({ address, instance }: JoinedAgent, ticket: string | undefined): string {
     const previous = this.#agents.get(address);
     if (
       previous?.instance !== instance ||

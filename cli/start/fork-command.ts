@@ -48,7 +48,7 @@ const NOT_COPIED: readonly (keyof Settings)[] = [
 ];
 
 /** Settings of the copy given on the command. */
-interface Named {
+interface Overrides {
   readonly agent?: string | undefined;
   readonly workers?: number | undefined;
   readonly config?: string | undefined;
@@ -115,10 +115,10 @@ export const forkCommand: MeshCommand = meshCommand({
     if (file !== undefined) return forkFile(dataDir, file, settings);
     const { cut, stoodMs } = await mesh.liveCut();
     tell?.(`the mesh resumed after ${formatDuration(stoodMs)}; starting its copy`);
-    const running = await inNewFolder(dataDir, async (place) => {
-      const from = join(place.data, "from.mesh");
+    const running = await inNewDirectory(dataDir, async (directory) => {
+      const from = join(directory.data, "from.mesh");
       await writeCut(from, cut);
-      return startFork(place, from, settings);
+      return startFork(directory, from, settings);
     });
     return { ...running, stoodMs };
   },
@@ -138,7 +138,7 @@ export const forkCommand: MeshCommand = meshCommand({
 });
 
 /** The copy's settings as variables: the running mesh's, if any, overridden by the command's arguments. */
-function settingsOf({ agent, workers, config }: Named, mesh?: Mesh): Variables {
+function settingsOf({ agent, workers, config }: Overrides, mesh?: Mesh): Variables {
   const sources = { flags: { agent, workers }, env: {}, cwd: process.cwd(), file: config };
   const { variables } = readConfig(sources);
   if (mesh === undefined) return variables;
@@ -168,47 +168,51 @@ export function agentOf({ modules, agentOptions, named }: Mesh): Variables {
 async function forkFile(dataDir: string, file: string, settings: Variables): Promise<Running> {
   const from = resolve(file);
   if (!existsSync(from)) throw new ConsoleError("CONSOLE_NO_FILE", `fork: ${from} does not exist`);
-  return inNewFolder(dataDir, (place) => startFork(place, from, settings));
+  return inNewDirectory(dataDir, (directory) => startFork(directory, from, settings));
 }
 
 /** Where a copy has its data. */
-interface Place {
+interface ForkDirectory {
   readonly id: string;
   readonly data: string;
 }
 
 /** Starts a copy in a new directory, which is removed if the start fails. */
-async function inNewFolder(
+async function inNewDirectory(
   dataDir: string,
-  start: (place: Place) => Promise<Running>,
+  start: (directory: ForkDirectory) => Promise<Running>,
 ): Promise<Running> {
-  const place = newFolder(forksOf(dataDir));
+  const directory = newDirectory(forksOf(dataDir));
   try {
-    return await start(place);
+    return await start(directory);
   } catch (error) {
-    rmSync(place.data, { recursive: true, force: true });
+    rmSync(directory.data, { recursive: true, force: true });
     throw error;
   }
 }
 
-async function startFork({ id, data }: Place, file: string, settings: Variables): Promise<Running> {
+async function startFork(
+  { id, data }: ForkDirectory,
+  file: string,
+  settings: Variables,
+): Promise<Running> {
   const unset = Object.fromEntries(NOT_COPIED.map((key) => [variableOf(key), ""]));
   const script = programScript();
   if (script === undefined)
     throw new ConsoleError("CONSOLE_NO_PROGRAM", "fork: runtime/index.js was not found");
   const log = join(data, "fork.log");
-  const said = openSync(log, "w", 0o600);
+  const logFile = openSync(log, "w", 0o600);
   const child = spawn(
     process.execPath,
     [script, "start", "--thaw", file, "--data", data, "--beside", "--no-repl"],
     {
       detached: true,
-      stdio: ["ignore", "ignore", said],
+      stdio: ["ignore", "ignore", logFile],
       // Pass settings as variables, because every user on the machine can read command-line flags.
       env: { ...process.env, ...settings, ...unset },
     },
   );
-  closeSync(said);
+  closeSync(logFile);
   await untilReady(child, log);
   child.unref();
   const socket = socketPath(data, process.env);
@@ -221,7 +225,7 @@ function forksOf(dataDir: string): string {
 }
 
 /** Claims the lowest free fork number by creating its directory. */
-function newFolder(forks: string): Place {
+function newDirectory(forks: string): ForkDirectory {
   mkdirSync(forks, { recursive: true, mode: 0o700 });
   for (let number = 1; number <= MAX_FORKS; number++) {
     const id = `fork-${number}`;

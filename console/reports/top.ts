@@ -7,7 +7,7 @@ import { type FrontEnd, print, printJson, styleOf } from "../command/front-end.t
 import type { MeshConnection } from "../command/mesh-connection.ts";
 import { EXIT } from "../terminal/exit.ts";
 import { ENTER_SCREEN, LEAVE_SCREEN, screenFrame } from "../terminal/screen.ts";
-import { cutTo } from "../terminal/text-width.ts";
+import { truncateTo } from "../terminal/text-width.ts";
 import {
   renderFrame,
   sortsOf,
@@ -154,7 +154,7 @@ class TopScreen {
       .slice(0, height - 1);
     while (lines.length < height - 1) lines.push("");
     const keys = keyLine(this.#per);
-    lines.push(style.dim(cutTo(this.#held ? `held · ${keys}` : keys, width)));
+    lines.push(style.dim(truncateTo(this.#held ? `held · ${keys}` : keys, width)));
     stdout.write(screenFrame(lines, width));
   }
 

@@ -1,5 +1,5 @@
 /** Full-screen drawing in the terminal's alternate buffer. Frames overwrite each other to avoid flicker. */
-import { cutTo, escapePage } from "./text-width.ts";
+import { escapePage, truncateTo } from "./text-width.ts";
 
 /** Switches to the alternate buffer and hides the cursor. */
 export const ENTER_SCREEN = "\x1b[?1049h\x1b[?25l";
@@ -14,6 +14,6 @@ const FRAME_END = "\x1b[?2026l";
 
 /** A frame that overwrites the screen with these lines, truncated to `width` columns. Write it in one call. */
 export function screenFrame(lines: readonly string[], width: number): string {
-  const drawn = lines.map((line) => cutTo(escapePage(line), width) + CLEAR_LINE).join("\r\n");
+  const drawn = lines.map((line) => truncateTo(escapePage(line), width) + CLEAR_LINE).join("\r\n");
   return FRAME_BEGIN + HOME + drawn + CLEAR_BELOW + FRAME_END;
 }

@@ -1,7 +1,7 @@
 /** Tables with a header and aligned columns. They have no borders, so that `cut` and `grep` work on them. */
 import Table from "cli-table3";
 import type { Style } from "./style.ts";
-import { cutTo } from "./text-width.ts";
+import { truncateTo } from "./text-width.ts";
 
 /** A column's heading and alignment (right for numbers). */
 export interface Column {
@@ -46,7 +46,7 @@ export function table(
     .toString()
     .split("\n")
     .map((line) => line.trimEnd())
-    .map((line) => (style.width === undefined ? line : cutTo(line, style.width)))
+    .map((line) => (style.width === undefined ? line : truncateTo(line, style.width)))
     .join("\n");
 }
 

@@ -13,24 +13,24 @@ export function padTo(line: string, width: number): string {
 }
 
 /** The line, cut to `width` columns. Colours are lost from a line that has to be cut. */
-export function cutTo(line: string, width: number): string {
+export function truncateTo(line: string, width: number): string {
   if (visibleLength(line) <= width) return line;
   return `${stripVTControlCharacters(line).slice(0, Math.max(0, width - 1))}…`;
 }
 
 /** Control characters except tab and newline, Unicode line separators, and bidirectional controls. */
-const STEERING =
+const CONTROL_CHARACTERS =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for
   /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
-/** A colour sequence, or one of the `STEERING` characters. */
-const COLOUR_OR_STEERING = new RegExp(`\\u001b\\[[0-9;]*m|${STEERING.source}`, "g");
+/** A colour sequence, or one of the `CONTROL_CHARACTERS` characters. */
+const COLOUR_OR_CONTROL = new RegExp(`\\u001b\\[[0-9;]*m|${CONTROL_CHARACTERS.source}`, "g");
 
 /**
  * Escapes untrusted text (a message, an error) for one terminal line. An agent must not be able to move the cursor,
  * reverse the text direction or forge lines of output.
  */
 export function escapeControls(written: string): string {
-  return written.replaceAll(STEERING, escaped).replaceAll("\n", "\\n");
+  return written.replaceAll(CONTROL_CHARACTERS, escaped).replaceAll("\n", "\\n");
 }
 
 /**
@@ -46,9 +46,7 @@ export function escapeLines(written: string, margin = "  "): string {
 
 /** Last line of defence for a rendered page: escapes control characters but keeps colour sequences. */
 export function escapePage(page: string): string {
-  return page.replaceAll(COLOUR_OR_STEERING, (found) =>
-    found.length > 1 ? found : escaped(found),
-  );
+  return page.replaceAll(COLOUR_OR_CONTROL, (found) => (found.length > 1 ? found : escaped(found)));
 }
 
 /** Terminal-safe JSON that parses to the same value. JSON.stringify escapes only the first 32 control characters. */

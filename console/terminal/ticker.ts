@@ -1,6 +1,6 @@
 /** A status line that is updated in place on a terminal. */
 import type { Output } from "./streams.ts";
-import { cutTo } from "./text-width.ts";
+import { truncateTo } from "./text-width.ts";
 
 const DEFAULT_COLUMNS = 80;
 
@@ -16,7 +16,7 @@ export class Ticker {
   /** Replaces the line. It is truncated, because a wrapped line could not be overwritten. */
   show(line: string): void {
     // A terminal of unknown size reports 0 columns.
-    const cut = cutTo(line, this.#out.columns || DEFAULT_COLUMNS);
+    const cut = truncateTo(line, this.#out.columns || DEFAULT_COLUMNS);
     if (cut === this.#shown) return;
     this.#shown = cut;
     this.#out.write(`\r${cut}\x1b[K`);

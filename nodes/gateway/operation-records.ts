@@ -18,7 +18,7 @@ export interface OperationRecord {
   readonly payload: Uint8Array;
   /** This and the next field arrive right after the plan. */
   about?: SentAbout;
-  readonly whom: TargetTuple[];
+  readonly targets: TargetTuple[];
   /** The operation's parts in this node's sectors. */
   readonly gathers: Gather[];
   /** Enough sectors have confirmed. */
@@ -30,7 +30,7 @@ export interface KnownOperation {
   readonly nowMs: number;
   readonly gather: Omit<CutGather, "operation" | "shares">;
   readonly about: SentAbout;
-  /** All sectors that the operation addresses. */
+  /** All sectors that the operation addresses. Nodes of version 0.1.0 read this key. */
   readonly whom: readonly TargetTuple[];
   /** The progress of the parts that this node has or had. */
   readonly parts: readonly (readonly [sector: number, maps: Uint8Array, final: boolean])[];
@@ -47,16 +47,21 @@ export class OperationRecords {
     const known = this.#records.get(keyOf(node, operation));
     if (known !== undefined) return known;
     const isOpen = !plan.gated;
-    const record = { node, operation, plan, payload, whom: [], gathers: [], isOpen };
+    const record = { node, operation, plan, payload, targets: [], gathers: [], isOpen };
     this.#records.set(keyOf(node, operation), record);
     return record;
   }
 
-  describe(node: string, operation: number, about: SentAbout, whom: readonly TargetTuple[]): void {
+  describe(
+    node: string,
+    operation: number,
+    about: SentAbout,
+    targets: readonly TargetTuple[],
+  ): void {
     const record = this.find(node, operation);
     if (record === undefined) return;
     record.about = about;
-    record.whom.push(...whom);
+    record.targets.push(...targets);
     this.#ids.add(about.messageId);
     evictOldest(this.#ids, MAX_IDS);
   }
@@ -95,7 +100,7 @@ export class OperationRecords {
   known(node: string, operation: number, nowMs: number): KnownOperation | undefined {
     const record = this.find(node, operation);
     if (record?.about === undefined) return undefined;
-    const { plan, payload, about, whom, gathers, isOpen } = record;
+    const { plan, payload, about, targets, gathers, isOpen } = record;
     const { createdMs, arrivalMs, closeMs, deadlineMs, readyBy, priority, flags } = plan;
     const { kind, windowMs, thresholds, next, leftOut } = about;
     const numbers = { createdMs, arrivalMs, closeMs, deadlineMs, readyBy, priority, flags };
@@ -112,7 +117,7 @@ export class OperationRecords {
         ...(leftOut !== undefined && { leftOut }),
         ...(next !== undefined && { next }),
       },
-      whom,
+      whom: targets,
       parts: gathers.flatMap(({ shares }) =>
         [...shares.values()].map(({ sector, maps, final }) => {
           return [sector, bytesOf(maps), final] as const;

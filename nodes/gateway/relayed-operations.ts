@@ -264,19 +264,19 @@ export class RelayedOperations implements GatherRelay {
       isJournaled: (plan.flags & OperationFlag.JOURNALED) !== 0,
     };
     let bytes = 0;
-    let whom: TargetTuple[] = [];
+    let targets: TargetTuple[] = [];
     const send = (): void => {
-      this.#gateway.send(node, [NodeKind.RECORD, operation, fullAbout, whom]);
-      whom = [];
+      this.#gateway.send(node, [NodeKind.RECORD, operation, fullAbout, targets]);
+      targets = [];
       bytes = 0;
     };
     for (const { sector, map, selected, agents } of shares.values()) {
       const isAll = selected === agents;
-      whom.push([sector, isAll ? null : bytesOf(map)]);
+      targets.push([sector, isAll ? null : bytesOf(map)]);
       if (!isAll) bytes += map.byteLength;
       if (bytes > MAX_SHARE_BYTES) send();
     }
-    if (whom.length > 0) send();
+    if (targets.length > 0) send();
   }
 
   #gateOf({ gate, operation }: Gather): number {

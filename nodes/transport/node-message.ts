@@ -137,7 +137,7 @@ export type NodeMessage =
       tag: typeof NodeKind.RECORD,
       operation: number,
       about: SentAbout,
-      whom: readonly TargetTuple[],
+      targets: readonly TargetTuple[],
     ]
   | readonly [tag: typeof NodeKind.SUCCESSOR, from: string, operation: number, number: number]
   | readonly [

@@ -27,7 +27,7 @@ import { SegmentCompaction } from "./segment-compaction.ts";
 export const JOURNAL_RETRY_MS = 250;
 
 /** Minimum number of full segments before the oldest is compacted. */
-const LEAST_SEGMENTS = 4;
+const MIN_SEGMENTS = 4;
 /** Extra segments kept while a node is partitioned. If it loses its sectors, it must replay what it handled. */
 const RETAINED_SEGMENTS = 32;
 
@@ -104,13 +104,13 @@ export class JournalWriter {
   #sequence: number;
   #ordinal: number;
   #shapes = "";
-  #cleaning: SegmentCompaction | undefined;
-  #limit = LEAST_SEGMENTS;
+  #compaction: SegmentCompaction | undefined;
+  #limit = MIN_SEGMENTS;
   #isFailing = false;
   /** Number of the newest segment that has a batch. */
   #lastWritten: number;
   /** Whether the last batch had new entries, and whether it completed a compaction. */
-  #written = { hasUpdates: false, isCleaned: false };
+  #written = { hasUpdates: false, isCompacted: false };
 
   constructor(ports: JournalWriterPorts, start: JournalStart) {
     this.#ports = ports;
@@ -161,7 +161,7 @@ export class JournalWriter {
   write(): boolean {
     this.#draft.clear();
     const hasUpdates = this.hasUpdates;
-    if (!hasUpdates && this.#cleaning === undefined && !this.#isFailing) return false;
+    if (!hasUpdates && this.#compaction === undefined && !this.#isFailing) return false;
     if (this.#isFailing && !tryRetryLock(this.#ports.control, RetryLock.WRITER)) return false;
     try {
       this.#openSegment();
@@ -173,15 +173,15 @@ export class JournalWriter {
       // After a failure this makes the batch non-empty, so that a recovered disk is noticed without new entries.
       if (this.#shapes === "") this.#addShapes();
       // Before the new entries, which may end the ones rewritten here.
-      const isCleaned = this.#draftCleaning();
+      const isCompacted = this.#draftCompaction();
       const rewritten = this.#draft.count;
       // Likewise before the entries that may end them.
       for (const entry of this.#inherited) this.#draft.add(entryMemory(entry.buffer), 0);
       if (hasUpdates) this.#collect();
       const ordinal = this.#ordinal;
       if (this.#draft.count > 0) this.#write();
-      this.#noteFinished(ordinal, rewritten, isCleaned);
-      this.#written = { hasUpdates, isCleaned };
+      this.#noteFinished(ordinal, rewritten, isCompacted);
+      this.#written = { hasUpdates, isCompacted };
       return true;
     } catch (error) {
       this.#fail(error);
@@ -193,9 +193,9 @@ export class JournalWriter {
   release(): boolean {
     try {
       if (this.#written.hasUpdates) this.#releaseRingSpace();
-      if (this.#written.isCleaned) this.#dropCleaned();
+      if (this.#written.isCompacted) this.#dropCompacted();
       if (this.#bytes >= this.#ports.segmentBytes) this.#closeSegment();
-      this.#beginCleaning();
+      this.#beginCompaction();
     } catch (error) {
       this.#fail(error);
       return false;
@@ -228,16 +228,16 @@ export class JournalWriter {
   }
 
   /** Adds the next chunk of the running compaction to the draft; true when it was the last. */
-  #draftCleaning(): boolean {
+  #draftCompaction(): boolean {
     const { topology } = this.#ports;
-    if (this.#cleaning?.draft(this.#draft, this.#live) !== true) return false;
+    if (this.#compaction?.draft(this.#draft, this.#live) !== true) return false;
     if (this.#finished !== undefined && topology !== undefined)
-      this.#cleaning.draftFinished(this.#draft, this.#finished, topology);
+      this.#compaction.draftFinished(this.#draft, this.#finished, topology);
     return true;
   }
 
   /** Tracks finished messages in the written draft, which begins with `ordinal` and with `rewritten` old entries. */
-  #noteFinished(ordinal: number, rewritten: number, isCleaned: boolean): void {
+  #noteFinished(ordinal: number, rewritten: number, isCompacted: boolean): void {
     const finished = this.#finished;
     if (finished === undefined) return;
     this.#draft.visit((memory, word, place) => {
@@ -245,7 +245,8 @@ export class JournalWriter {
       const isAccept = (memory.words[word + FRAME_TYPE] & 0xff) === EntryKind.ACCEPT;
       if (isAccept || place >= rewritten) finished.apply(memory, word, ordinal + place);
     });
-    if (isCleaned) finished.rewritten((this.#cleaning as SegmentCompaction).lastOrdinal, ordinal);
+    if (isCompacted)
+      finished.rewritten((this.#compaction as SegmentCompaction).lastOrdinal, ordinal);
   }
 
   /** Adds to the draft everything that the threads had submitted at a single moment. */
@@ -383,31 +384,31 @@ export class JournalWriter {
   }
 
   /** Starts compacting the oldest segment when there are too many. */
-  #beginCleaning(): void {
+  #beginCompaction(): void {
     const retained = Atomics.load(this.#ports.control, JOURNAL_RETAINS) * RETAINED_SEGMENTS;
-    if (this.#cleaning !== undefined || this.#segments.length < this.#limit + retained) return;
+    if (this.#compaction !== undefined || this.#segments.length < this.#limit + retained) return;
     const [oldest] = this.#segments;
-    this.#cleaning = new SegmentCompaction(this.#ports.files, oldest.number, oldest.bytes);
+    this.#compaction = new SegmentCompaction(this.#ports.files, oldest.number, oldest.bytes);
   }
 
-  #dropCleaned(): void {
+  #dropCompacted(): void {
     const { files } = this.#ports;
-    const { number, bytes, rewritten } = this.#cleaning as SegmentCompaction;
+    const { number, bytes, rewritten } = this.#compaction as SegmentCompaction;
     // A record that still names this segment would stop the next start.
     if (!this.#recordExtent(SEGMENT_BYTES, number + 1)) this.#ports.extent?.remove();
     files.remove(segmentName(number));
     // Sync before the next deletion. If that one reached the disk first, entries that it ends would be live again.
     files.syncDirectory();
     this.#segments.shift();
-    this.#cleaning = undefined;
+    this.#compaction = undefined;
     // If most of the segment was live, compacting as often would rewrite the same entries repeatedly.
     if (rewritten > bytes / 2) this.#limit++;
-    else this.#limit = Math.max(LEAST_SEGMENTS, this.#limit - 1);
+    else this.#limit = Math.max(MIN_SEGMENTS, this.#limit - 1);
   }
 
   #fail(error: unknown): void {
     this.#isFailing = true;
-    this.#cleaning = undefined;
+    this.#compaction = undefined;
     // Shapes in the failed batch were not written, and entries encoded with them are unreadable without them.
     this.#shapes = "";
     this.#reclaim();
@@ -427,15 +428,15 @@ export class JournalWriter {
         // Keep the newest batch, which determines the next run number.
         if (oldest.number >= this.#lastWritten) return;
         this.#draft.clear();
-        const cleaning = new SegmentCompaction(this.#ports.files, oldest.number, oldest.bytes);
-        if (!cleaning.draft(this.#draft, this.#live) || this.#draft.count > 0) return;
-        this.#cleaning = cleaning;
-        this.#dropCleaned();
+        const compaction = new SegmentCompaction(this.#ports.files, oldest.number, oldest.bytes);
+        if (!compaction.draft(this.#draft, this.#live) || this.#draft.count > 0) return;
+        this.#compaction = compaction;
+        this.#dropCompacted();
       }
     } catch {
       // Nothing more can be done with the disk now.
     } finally {
-      this.#cleaning = undefined;
+      this.#compaction = undefined;
     }
   }
 
