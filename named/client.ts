@@ -88,7 +88,7 @@ export class NamedClient implements NamedAgents {
     this.#main = main;
     const newId = callIds(main.thread.ports);
     const selections = new KindSelections(main, this.table, () => this.kinds);
-    main.operations.selector.kinds = this.selections = selections;
+    this.selections = selections;
     this.#finder = new Finder(main, store);
     const groups = new GroupRunner(main, store, selections, newId, (...query) =>
       this.find(...query),

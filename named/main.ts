@@ -6,7 +6,6 @@ import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
 import type { ScatterOptions } from "../operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
-import type { Selector } from "../operations/orchestrator/selection.ts";
 import type { TaskOptions } from "../operations/tasks/delegations.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
@@ -21,7 +20,6 @@ export interface NamedMain {
   readonly listeners: Pick<MeshListeners, "on">;
   readonly isRunning: boolean;
   readonly orchestrator: Pick<Orchestrator, "forecast">;
-  readonly operations: { readonly selector: Pick<Selector, "kinds"> };
   readonly requests: Pick<ControlSender, "ask">;
   readonly dispatcher: { readonly outbox: Pick<Outbox, "unsent"> };
   tell(target: number, message: unknown, options?: TellOptions): Receipt;

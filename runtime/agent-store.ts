@@ -31,6 +31,7 @@ const EMPTY_BYTES = 4096;
 export async function openStore(
   { dataDir, store: plan, topology }: Settings,
   { nodes, from }: MeshOptions,
+  isCopied: () => boolean,
 ): Promise<AgentStore> {
   if (dataDir === undefined) return withAgentsOf(from, new MemoryStore());
   const folder = join(dataDir, JOURNAL_DIRECTORY);
@@ -45,7 +46,7 @@ export async function openStore(
   if (existsSync(sqlite)) throw otherStore(dataDir, "a single node, in SQLite");
   if (!existsSync(shared)) replaceFile(shared, new Uint8Array(0));
   const { mesh = "mesh" } = nodes;
-  return PostgresStore.open({ plan: plan as StorePlan, mesh, sectors: topology.sectors });
+  return PostgresStore.open({ plan: plan as StorePlan, mesh, sectors: topology.sectors, isCopied });
 }
 
 async function withAgentsOf(from: MeshOptions["from"], store: AgentStore): Promise<AgentStore> {

@@ -10,6 +10,7 @@ import type { CapabilityTable } from "../coordination/registry/capability.ts";
 import type { BreakerSettings } from "../coordination/safeguards/breaker-tree.ts";
 import type { SharedStore } from "../named/stores/store.ts";
 import type { NodeEndpoint, NodeEndpointPorts } from "../nodes/node-layer.ts";
+import type { NamedSelections } from "../operations/orchestrator/selection.ts";
 import type { NamedSnapshotSource } from "../persistence/freeze/freezer.ts";
 import type { RunningJournal } from "../persistence/journal/journal.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
@@ -30,6 +31,8 @@ export interface WorkerHost {
 
 /** What main's services use of named agents. */
 export interface NamedPorts extends NamedSnapshotSource {
+  /** Returns undefined while main's services are being built. */
+  readonly selections: () => NamedSelections | undefined;
   /** The store, if several nodes share it. */
   readonly sharedStore?: SharedStore | undefined;
   /** Returns undefined until the mesh listens for devices. */

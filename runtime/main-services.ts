@@ -109,7 +109,12 @@ export class MainServices {
       dispatcher.asks,
       () => this.halted,
     );
-    this.gathers = new ScatterGather(dispatcher.thread, dispatcher.cells, dispatcher.outbox);
+    this.gathers = new ScatterGather(
+      dispatcher.thread,
+      dispatcher.cells,
+      dispatcher.outbox,
+      () => this.nodes?.operations,
+    );
     this.nodes = this.#openEndpoint(outside);
     const routes = new RouteTable(view.routes, view.topology);
     this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs());

@@ -65,7 +65,8 @@ export async function openNamed(
   const relay =
     joining && options.nodes && (await import("../devices/relay/distributed-devices.ts"));
   const time = { clock: systemClock, later: systemLater };
-  const store = await openStore(settings, options);
+  let nodes: MainServices["nodes"];
+  const store = await openStore(settings, options, () => nodes?.isCopied() ?? true);
   const sharedStore = store instanceof PostgresStore ? store : undefined;
   const own = modules[modules.length - 1];
   let client: NamedClient;
@@ -83,6 +84,7 @@ export async function openNamed(
       store: sharedStore ? undefined : store,
       sharedStore,
       deviceConnections: () => joinEndpoint?.status(),
+      selections: () => client?.selections,
       count: countNamed,
     },
     modules: modules.with(-1, { ...own, module: { attend } }),
@@ -110,8 +112,7 @@ export async function openNamed(
       return () => listener.close();
     },
     connect: (main, capabilities) => {
-      const { nodes } = main;
-      if (nodes && sharedStore) sharedStore.isCopied = () => nodes.isCopied();
+      nodes = main.nodes;
       const confirm = nodes && callConfirmer(nodes, systemClock, systemLater);
       client = new NamedClient({ main, table: own.shared, store, confirm });
       if (kinds.size > 0)

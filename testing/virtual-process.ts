@@ -173,7 +173,7 @@ export class VirtualProcess
       behaviors,
       breakers: settings.breakers,
       operators: machine.options.operators,
-      named: code.kinds && { store },
+      named: code.kinds && { store, selections: () => this.named?.selections },
       openConflictLog: async () => machine.conflictDisk.log,
     });
     this.main = main;

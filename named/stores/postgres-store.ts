@@ -45,6 +45,8 @@ export interface PostgresStoreOptions {
   readonly plan: StorePlan;
   readonly mesh: string;
   readonly sectors: number;
+  /** Whether other nodes could recover all that this node's journal has on disk. Otherwise `save` rejects. */
+  readonly isCopied?: () => boolean;
 }
 
 /**
@@ -52,7 +54,6 @@ export interface PostgresStoreOptions {
  * fences in its own transaction. Calls reject with MESH_STORE, and can be repeated.
  */
 export class PostgresStore implements AgentStore, SharedStore {
-  isCopied: () => boolean = () => true;
   readonly #options: PostgresStoreOptions;
   readonly #pool: PgPool;
   /** By sector. */
@@ -94,7 +95,7 @@ export class PostgresStore implements AgentStore, SharedStore {
 
   async save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
     // The next holder of a sector continues from the copy, and would repeat calls whose effects are stored.
-    if (!this.isCopied())
+    if (this.#options.isCopied?.() === false)
       throw new MeshError(
         "MESH_STORE",
         "the shared store has not confirmed this node's journal yet",

@@ -99,8 +99,6 @@ export interface AgentStore extends StoreAccess {
 
 /** What the nodes of a mesh need of the store that they share. */
 export interface SharedStore extends Pick<AgentStore, "dump"> {
-  /** Whether other nodes could recover all that this node's journal has on disk. Otherwise `save` rejects. */
-  isCopied: () => boolean;
   /**
    * Makes this node the only writer of a sector, and fences off the previous one. Resolves with false if another node
    * did so at the same time, or if this node's lease of the sector has run out.

@@ -141,7 +141,6 @@ export class NodeEndpoint {
       listener: () => this.listener,
     });
     hooks.bind({ gateway });
-    gathers.relay = this.operations;
   }
 
   /** Number of outbound messages that other nodes have not finished. */

@@ -99,12 +99,18 @@ export class ScatterGather {
   #waiting: SectorFrame[] = [];
   #retryTimer = 0;
   #operation = 0;
-  /** Undefined on a mesh of one node. */
-  relay: GatherRelay | undefined;
+  /** Returns undefined on a mesh of one node. */
+  readonly #relay: () => GatherRelay | undefined;
   readonly #watchers: GatherWatcher[] = [];
   readonly #heldActs: PendingActs;
 
-  constructor(thread: ThreadContext, cells: CellTable, outbox: Outbox) {
+  constructor(
+    thread: ThreadContext,
+    cells: CellTable,
+    outbox: Outbox,
+    relay: () => GatherRelay | undefined = () => undefined,
+  ) {
+    this.#relay = relay;
     this.#thread = thread;
     this.#outbox = outbox;
     this.#heldActs = new PendingActs(thread, cells);
@@ -199,7 +205,7 @@ export class ScatterGather {
     for (const share of shares.values())
       if (!share.final && !share.sent) this.#waiting.push({ gather, share });
     for (const watcher of this.#watchers) watcher.began(gather);
-    this.relay?.began(gather, listener.about);
+    this.#relay()?.began(gather, listener.about);
     this.#sendWaiting();
     this.#thread.nudge();
     // All agents were skipped or had reported earlier. End in a later tick: the caller has no `gather` yet.
@@ -225,7 +231,7 @@ export class ScatterGather {
     this.#setTimeout(gather, nowMs);
     view.gates.setTimes(gather.gate, times);
     view.lanes.wakeAll();
-    this.relay?.timesMoved(gather);
+    this.#relay()?.timesMoved(gather);
   }
 
   /** The running operation with this number. */
@@ -296,7 +302,7 @@ export class ScatterGather {
       if (gather.plan.deadlineMs <= nowMs) continue;
       const thread = view.placement[coordinatorOf(view.topology, share.sector)];
       if (thread === 0) {
-        if (this.relay?.send(gather, share) !== true) kept.push(frame);
+        if (this.#relay()?.send(gather, share) !== true) kept.push(frame);
         continue;
       }
       if (!full.has(thread) && this.#send(gather, share, thread)) continue;
@@ -429,7 +435,7 @@ export class ScatterGather {
     }
     if (end === "timeout") this.#hedge(gather);
     for (const watcher of this.#watchers) watcher.ended(gather, end);
-    this.relay?.ended(gather, end);
+    this.#relay()?.ended(gather, end);
     const { about } = entry.listener;
     const isFollowed = about?.next !== undefined && end !== "aborted" && end !== "mesh-stopped";
     if (isFollowed) this.#before.set(gather.plan.root ?? gather.operation, { gather, about });

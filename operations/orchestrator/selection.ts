@@ -73,15 +73,16 @@ export class Selector {
   readonly #routes: RouteMarks;
   readonly #capable: CapableAgents;
   #allAgents: Int32Array | undefined;
-  /** Set in a mesh with kinds. */
-  kinds: NamedSelections | undefined;
+  readonly #kinds: () => NamedSelections | undefined;
 
   constructor(
     topology: Topology,
     registry: Registry,
     capabilities: CapabilityTable,
     routes: RouteMarks,
+    kinds: () => NamedSelections | undefined,
   ) {
+    this.#kinds = kinds;
     this.#routes = routes;
     this.#capable = new CapableAgents(registry, topology);
     this.#topology = topology;
@@ -95,20 +96,20 @@ export class Selector {
     if (rows !== undefined) return rows;
     const named = selectAgents(this.#topology, this.#registry, this.#capabilities, selection);
     const devices =
-      selection === undefined ? undefined : this.kinds?.rowsOfClass(selection, isLocal);
+      selection === undefined ? undefined : this.#kinds()?.rowsOfClass(selection, isLocal);
     if (!devices?.length) return this.#occupied(named);
     return Int32Array.from([...this.#occupied(named), ...devices]).sort();
   }
 
   /** Await it before an operation: see {@link NamedSelections.refresh}. */
   refresh(selection: unknown): Promise<void> | undefined {
-    return typeof selection === "string" ? this.kinds?.refresh(selection) : undefined;
+    return typeof selection === "string" ? this.#kinds()?.refresh(selection) : undefined;
   }
 
   #namedRows(selection: string | undefined, isLocal: boolean): Int32Array | undefined {
     // A capability may contain a colon.
     if (typeof selection !== "string" || this.#capabilities.bitOf(selection) >= 0) return undefined;
-    return this.kinds?.rowsOf(selection, isLocal);
+    return this.#kinds()?.rowsOf(selection, isLocal);
   }
 
   /** Invalidates the cached list of all agents, after agents were added or removed. */

@@ -33,11 +33,12 @@ beforeAll(async () => {
 afterAll(() => postgres?.stop());
 
 describe("the PostgreSQL store", () => {
-  async function open(mesh = `mesh-${meshes++}`) {
+  async function open(mesh = `mesh-${meshes++}`, isCopied = () => true) {
     const store = await PostgresStore.open({
       plan: readStore(storeOption(), {}),
       mesh,
       sectors: 2,
+      isCopied,
     });
     onTestFinished(() => store.close());
     for (const sector of [0, 1]) expect(await store.acquire(sector, () => true)).toBe(true);
@@ -68,7 +69,8 @@ describe("the PostgreSQL store", () => {
     const [low, high] = [0, 2 ** 31].map(
       (hash) => (text) => stored(`a:${hash}`, 1, text, { hash }),
     );
-    const earlier = await open("fenced");
+    let isCopied = true;
+    const earlier = await open("fenced", () => isCopied);
     const later = await open("fenced");
     expect(await earlier.acquire(0, () => false)).toBe(false);
     expect(await earlier.acquire(1, () => true)).toBe(true);
@@ -77,7 +79,7 @@ describe("the PostgreSQL store", () => {
     await expect(earlier.saveBody("a:0", 0, 2, new Uint8Array(1))).rejects.toThrow("taken over");
     later.release(0);
     expect(await later.save([low(undefined)])).toEqual([low().name]);
-    earlier.isCopied = () => false;
+    isCopied = false;
     await expect(earlier.save([high("uncopied")])).rejects.toMatchObject({ code: "MESH_STORE" });
     expect(await recordsOf(later, low().name, high().name)).toEqual(["later", "earlier"]);
   });
