@@ -22,7 +22,7 @@ export function truncateTo(line: string, width: number): string {
 const CONTROL_CHARACTERS =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for
   /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;
-/** A colour sequence, or one of the `CONTROL_CHARACTERS` characters. */
+/** A colour sequence, or one of the `CONTROL_CHARACTERS`. */
 const COLOUR_OR_CONTROL = new RegExp(`\\u001b\\[[0-9;]*m|${CONTROL_CHARACTERS.source}`, "g");
 
 /**
