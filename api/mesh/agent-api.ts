@@ -83,7 +83,7 @@ export type AgentsByClass = { readonly [Name in ImpedanceClass | "default"]?: Ag
  * - 2xx with `{ state: 1, value }` is READY, with `{ state: -1, conflict }` CONFLICT. `{ state: 0 }` and 202 mean not
  *   done yet. Any other 2xx is READY with its JSON as the value.
  * - 409 and 422 are CONFLICT, except that a 409 to a retry that names no conflict means not done yet.
- * - Not done yet, 408, 425, 429, 5xx, timeouts and connection errors are retried after `Retry-After` (0.1 s to 1 h) or
+ * - Not done yet, 408, 425, 429, most 5xx, timeouts and connection errors are retried after `Retry-After` (0.1 s to 1 h) or
  *   a back-off. A 429 does not count toward `attempts`. Without a deadline, at most 1,000 requests are made.
  * - Other statuses, redirects, and responses that are too long or not JSON fail the agent at once.
  *

@@ -65,7 +65,7 @@ export interface KindActivity {
   readonly backlog: number;
   /** Subscriptions that listen on this node. */
   readonly subscribers: number;
-  /** The actions that have been called; none for a remote kind. */
+  /** The actions that have been called. */
   readonly actions: readonly ActionActivity[];
 }
 
