@@ -116,7 +116,7 @@ describe("a mesh that starts from a snapshot", () => {
     const { topology } = SMALL;
     await expect(
       startMesh("puppet", { from, topology: { ...topology, sectors: 5 } }),
-    ).rejects.toThrow("topology.sectors: expected 4, as in the cut");
+    ).rejects.toThrow("topology.sectors: expected 4, as in the mesh snapshot");
     await expect(
       startMesh("puppet", { from, topology: { ...topology, classes: { CLASS_A_EDGE: 1 } } }),
     ).rejects.toThrow("topology.classes");
