@@ -46,7 +46,7 @@ const MOST_USED = new Map([
 /** The sections of index.ts. A name goes into the first whose pattern matches its file. */
 const TASKS = [
   ["Define and call named agents", /named\/(kind|handle|named-agents|standard-schema)/],
-  ["Start and stop a mesh", /create-mesh|mesh-api|deploys|value-rewriter/],
+  ["Start and stop a mesh", /create-mesh|mesh-api|deploys|value-modes/],
   ["Send events and serve clients", /named\/events|^clients\//],
   ["Use tables and workflows", /named\/(tables|queries|steps)/],
   ["Call language models", /llm/],

@@ -232,7 +232,7 @@ describe("added agents", () => {
     expect(await whoAnswers(next)).toBe(50);
     expect(next.scale.status()).toMatchObject({ agents: 50, vacant: 30, outside: 0 });
     await expect(growing({ from: cut, topology: { ...GROWING, growth: 20 } })).rejects.toThrow(
-      /topology.growth.*40, as in the cut/,
+      /topology.growth.*40, as in the mesh snapshot/,
     );
   });
 
