@@ -5,6 +5,8 @@ import { readFileSync, rmSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
+import { constantBindings } from "./constant-bindings.mjs";
+import { constantFields } from "./constant-fields.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
@@ -12,7 +14,7 @@ const root = fileURLToPath(new URL("../", import.meta.url));
 const PACKAGES = /^(?!@oxc-project)[@\w]/;
 
 /** The package's entry points: what users import, and what the package starts or imports by URL. */
-function doors() {
+function entryPoints() {
   const { files } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));
   const names = files.map((path) => /^dist\/(?!chunks\/|client\/)(.+)\.js$/.exec(path)?.[1]);
   return Object.fromEntries(names.filter(Boolean).map((name) => [name, `${name}.ts`]));
@@ -81,12 +83,12 @@ const GROUPS = [
 
 export async function bundle() {
   rmSync(`${root}dist/chunks`, { recursive: true, force: true });
-  const all = Object.entries(doors());
-  await bundleDoors(
+  const all = Object.entries(entryPoints());
+  await bundleEntries(
     all.filter(([name]) => !APART.has(name)),
     GROUPS,
   );
-  await bundleDoors(
+  await bundleEntries(
     all.filter(([name]) => APART.has(name)),
     [],
   );
@@ -118,14 +120,14 @@ async function bundleClient() {
   ]);
 }
 
-async function bundleDoors(entries, groups) {
+async function bundleEntries(entries, groups) {
   await build({
     cwd: root,
     input: Object.fromEntries(entries),
     platform: "node",
     external: PACKAGES,
     transform: { target: "node20", inject: REAL_TIMERS },
-    plugins: [ownAddress],
+    plugins: [ownAddress, constantFields(root), constantBindings],
     checks: { ineffectiveDynamicImport: false },
     output: {
       dir: "dist",
