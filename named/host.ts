@@ -106,7 +106,7 @@ export class NamedHost implements NamedRouter {
       receive: (state, message, ctx) =>
         this.#runner.receive(state as Activation, message, ctx as AgentCell) as undefined,
       act: (state, message, ctx) =>
-        this.#runner.receive(state as Activation, message, ctx as AgentCell) as undefined,
+        this.#runner.act(state as Activation, message, ctx as AgentCell) as undefined,
       attach: (parts) => this.#attach(parts),
     };
   }

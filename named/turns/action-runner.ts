@@ -78,7 +78,15 @@ export class ActionRunner implements Steps {
     this.#outcomes = new ActionOutcomes(parts, this);
   }
 
-  /** The `receive` and `act` of named rows. */
+  /** The `act` of named rows. */
+  act(activation: Activation, message: unknown, cell: AgentCell): unknown {
+    return (
+      this.#operations.actAtOnce(this, activation, message as Call, cell) ??
+      this.receive(activation, message, cell)
+    );
+  }
+
+  /** The `receive` of named rows. */
   receive(activation: Activation, message: unknown, cell: AgentCell): unknown {
     const { kind, name } = activation;
     if (kind?.outline.remote === true && !this.#isForOther(name, message, cell))

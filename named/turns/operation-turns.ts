@@ -8,7 +8,8 @@ import type { SectorOperation } from "../../operations/sector/sector-operation.t
 import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import { DESTROYED, UNLOADED, Verb } from "../calls/protocol.ts";
-import type { Steps, Transaction } from "../transaction.ts";
+import type { KindEntry } from "../catalog.ts";
+import { type Steps, Transaction } from "../transaction.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import { RowPrefetch } from "./row-prefetch.ts";
 
@@ -50,25 +51,47 @@ export class OperationTurns {
 
   /** Does what the first turn of a plain action would. False if that needs a turn: to load the agent, or to refuse. */
   #prepareAtOnce(part: SectorOperation, activation: Activation): boolean {
-    const { kind, record } = activation;
-    const { sectorCoordinator, context } = this.#parts.thread;
-    if (!activation.isLoaded || record === undefined || record.length > SMALL_RECORD_BYTES)
-      return false;
+    if ((activation.record?.length ?? 0) > SMALL_RECORD_BYTES) return false;
     let payload: Call;
     try {
-      payload = sectorCoordinator.payloadOf(part) as Call;
+      payload = this.#parts.thread.sectorCoordinator.payloadOf(part) as Call;
     } catch {
       // The turn reports a payload that is gone.
       return false;
     }
-    const shared = this.#shared(payload);
+    if (!this.#admit(part, activation, this.#shared(payload))) return false;
+    decodeState(activation);
+    return true;
+  }
+
+  /** Marks the agent as used and returns true, if it is loaded and the call is a plain one that it need not refuse. */
+  #admit(part: SectorOperation, activation: Activation, shared: SharedCall): boolean {
+    const { kind } = activation;
+    if (!activation.isLoaded || activation.record === undefined) return false;
     if (kind === undefined || shared.call[0] !== kind.name || kind.phases.has(shared.action))
       return false;
     if (part.has(STANDS_IN) || isNewerThanList(activation, shared, part)) return false;
-    activation.usedMs = context.nowMs;
+    activation.usedMs = this.#parts.thread.context.nowMs;
     activation.isLeaving = false;
-    decodeState(activation);
     return true;
+  }
+
+  /**
+   * The fast path of {@link run}, for a plain action in a batch; undefined if it does not apply. It shares its checks
+   * with the step before T, so that V8 has compiled them by the first T.
+   */
+  actAtOnce(steps: Steps, activation: Activation, payload: Call, cell: AgentCell): unknown {
+    const { part } = this.#parts.thread.sectorCoordinator.batch;
+    if (part === undefined) return undefined;
+    const shared = this.#shared(payload);
+    if (!this.#admit(part, activation, shared)) return undefined;
+    const kind = activation.kind as KindEntry;
+    const action = kind.actions.get(shared.action);
+    if (action === undefined || kind.hasLoadHooks || activation.isPrepared) return undefined;
+    if (activation.rows !== undefined && this.#parts.events.needsLoad(activation)) return undefined;
+    const transaction = new Transaction(activation, kind, cell);
+    transaction.header = shared.header;
+    return this.#act(steps, transaction, shared.call, action, shared.args);
   }
 
   #shared(payload: Call): SharedCall {
@@ -140,7 +163,7 @@ export class OperationTurns {
   ): unknown {
     const { batch } = this.#parts.thread.sectorCoordinator;
     const ctx = new ActionContext(this.#parts, transaction);
-    if (!batch.isOpen || transaction.activation.record === undefined)
+    if (batch.part === undefined || transaction.activation.record === undefined)
       return steps.runStep(transaction, call, stepOf(action, ctx, args));
     const end = new DeferredCommit(steps, transaction, call);
     transaction.action = call[1] as string;

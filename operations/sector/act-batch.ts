@@ -30,8 +30,8 @@ export interface ActBatchParts {
  * runs in between, so work that an action has left behind cannot change a state before its commit.
  */
 export class ActBatch {
-  /** Actions are running, and their turns may return a {@link DeferredEnd}. */
-  isOpen = false;
+  /** The part whose actions are running. Their turns may return a {@link DeferredEnd}. */
+  part: SectorOperation | undefined = undefined;
   /** While a deferred turn ends: when its action returned, ms of the mesh clock. */
   actedMs: number | undefined = undefined;
   readonly #parts: ActBatchParts;
@@ -54,9 +54,8 @@ export class ActBatch {
     const due = this.#due.splice(0);
     const untilMs = thread.nowMs + LONGEST_MS;
     let turns = 0;
-    this.isOpen = true;
     for (const { part, bits } of due) turns += this.#act(part, bits, untilMs);
-    this.isOpen = false;
+    this.part = undefined;
     this.#finish(this.#ends.splice(0));
     for (const { part } of due) onDone(part);
     return turns;
@@ -65,6 +64,7 @@ export class ActBatch {
   #act(part: SectorOperation, bits: readonly number[], untilMs: number): number {
     const { thread, turnRunner, messageOf, actLater } = this.#parts;
     const { firstAgent, slot } = part;
+    this.part = part;
     let message: unknown;
     let checkMs = 0;
     let turns = 0;

@@ -81,7 +81,6 @@ export interface SectorCoordinatorParts {
 export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #thread: ThreadContext;
   readonly #hooks: SectorCoordinatorHooks;
-  readonly #cells: CellTable;
   readonly #payloads: SharedPayloads;
   readonly #deduplicator: SendDeduplicator;
   readonly #outbox: Outbox;
@@ -124,7 +123,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   }: SectorCoordinatorParts) {
     this.#thread = thread;
     this.#hooks = hooks;
-    this.#cells = cells;
     this.#payloads = payloads;
     this.#deduplicator = deduplicator;
     this.#outbox = outbox;
@@ -409,15 +407,16 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   #isReadyAlready(part: SectorOperation, agent: number): boolean {
     if (part.action?.prepares !== false || part.known !== undefined) return false;
     const { view, mailboxes, nowMs } = this.#thread;
+    const cell = this.#turnRunner.idleCell(agent);
     return (
+      cell !== undefined &&
       isNamedRow(view.topology, agent) &&
       mailboxes.depth[agent] === 0 &&
       view.routes.marks[agent] === 0 &&
       nowMs < part.deadlineMs &&
       !isTraced(view.custody.words[part.slot + SLOT_FRAME + FRAME_TYPE]) &&
       this.#hooks.journal?.hasRoom !== false &&
-      !this.#turnRunner.isBusy(agent) &&
-      this.isPrepared?.(part, this.#cells.cellOf(agent)?.state) === true
+      this.isPrepared?.(part, cell.state) === true
     );
   }
 
