@@ -126,7 +126,8 @@ async function bundleEntries(entries, groups) {
     input: Object.fromEntries(entries),
     platform: "node",
     external: PACKAGES,
-    transform: { target: "node20", inject: REAL_TIMERS },
+    // The global `Buffer` is a getter, which V8 calls at every use.
+    transform: { target: "node20", inject: { ...REAL_TIMERS, Buffer: ["node:buffer", "Buffer"] } },
     plugins: [ownAddress, constantFields(root), constantBindings],
     checks: { ineffectiveDynamicImport: false },
     output: {
