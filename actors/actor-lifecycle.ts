@@ -158,11 +158,11 @@ export class ActorLifecycle implements LifecycleHooks {
       if (starting !== undefined) pending.push(starting);
     }
     await Promise.all(pending);
-    await this.#bringUpChildren();
+    await this.#restoreChildren();
   }
 
   /** Restarts the children that were saved with their parents, unless the parent has already spawned new ones. */
-  async #bringUpChildren(): Promise<void> {
+  async #restoreChildren(): Promise<void> {
     const { ports } = this.#thread;
     const bereft = new Map<number, boolean>();
     const pending: (Promise<void> | undefined)[] = [];

@@ -200,12 +200,12 @@ export class BehaviorSwap {
     }
     cell.more.nextBehavior = old;
     if (before === undefined) return;
-    if (this.#isSpoilt(cell, before)) this.#deferRollback(agent, before);
+    if (this.#isStateUnusable(cell, before)) this.#deferRollback(agent, before);
     else this.#pendingRollbacks.set(agent, before);
   }
 
   /** Whether the current state is unusable for a rollback: it was reinitialized, or the old version cannot read it. */
-  #isSpoilt(cell: AgentCell, before: Before): boolean {
+  #isStateUnusable(cell: AgentCell, before: Before): boolean {
     if (!this.#isReadable) return true;
     return cell !== before.cell && !this.#continues(cell.self, cell, before);
   }
@@ -229,7 +229,7 @@ export class BehaviorSwap {
     const timer = cell.extras?.timers?.last ?? 0;
     let state: unknown;
     try {
-      const isLost = before !== undefined && this.#isSpoilt(cell, before);
+      const isLost = before !== undefined && this.#isStateUnusable(cell, before);
       state = isLost ? kept(before, cell) : converted(cell, old);
     } catch {
       cell.extras?.timers?.endAfter(timer);

@@ -75,7 +75,7 @@ export class ConflictService implements Conflicts {
   /** Conflicts being worked on, each with the promise of its last queued action. */
   readonly #working = new Map<string, Promise<void>>();
   /** The log could not be read, so nothing starts until the next tick. */
-  #isBlind = false;
+  #isLogUnreadable = false;
   #reported = 0;
   #escalated = 0;
 
@@ -212,13 +212,15 @@ export class ConflictService implements Conflicts {
     // A strategy's delegated tasks can take a minute, so urgent conflicts get extra slots.
     const hasPlace = (priority: number): boolean =>
       this.#working.size < (priority >= SECTOR_PRIORITY ? 2 * AT_ONCE : AT_ONCE);
-    while (!this.#isBlind) {
+    while (!this.#isLogUnreadable) {
       const record = this.#queue.shift((priority) => hasPlace(priority) && mayBegin(priority));
       if (record === undefined) return;
-      this.#inTurn(record.conflictId, () => this.#resolveByItself(record)).catch((error: Error) => {
-        const { conflictId: conflict } = record;
-        this.#ports.lines.warn({ conflict, error: error.message }, "not resolved");
-      });
+      this.#inTurn(record.conflictId, () => this.#resolveAutomatically(record)).catch(
+        (error: Error) => {
+          const { conflictId: conflict } = record;
+          this.#ports.lines.warn({ conflict, error: error.message }, "not resolved");
+        },
+      );
     }
   }
 
@@ -234,14 +236,14 @@ export class ConflictService implements Conflicts {
     return turn;
   }
 
-  async #resolveByItself(record: ConflictRecord): Promise<void> {
+  async #resolveAutomatically(record: ConflictRecord): Promise<void> {
     const { resolver, lines, mayBegin } = this.#ports;
     const { conflictId, strategy, priority } = record;
     try {
-      if (await this.#isSpokenFor(record)) return;
+      if (await this.#hasResolution(record)) return;
     } catch {
       // Starting now might repeat what an operator has done. The log's owner reports the failure.
-      this.#isBlind = true;
+      this.#isLogUnreadable = true;
       this.#queue.push(record);
       return;
     }
@@ -255,7 +257,7 @@ export class ConflictService implements Conflicts {
       );
     }
     // Local resolutions are serialized with this one, but another node's are not.
-    if (await this.#isSpokenFor(record).catch(() => false)) {
+    if (await this.#hasResolution(record).catch(() => false)) {
       const { outcome } = found;
       lines.warn({ conflict: conflictId, outcome }, "resolved at another node meanwhile");
       return;
@@ -264,7 +266,7 @@ export class ConflictService implements Conflicts {
   }
 
   /** Whether the log already has a resolution from any node. That takes precedence over the automatic strategy. */
-  async #isSpokenFor(record: ConflictRecord): Promise<boolean> {
+  async #hasResolution(record: ConflictRecord): Promise<boolean> {
     const { resolution } = (await this.get(record.conflictId)) ?? {};
     if (resolution?.state === "resolved") await this.#settle(record, resolution);
     return resolution !== undefined;
@@ -392,7 +394,7 @@ export class ConflictService implements Conflicts {
 
   /** Starts the strategies that the mode now allows, and reports overdue conflicts. Called by main's timer. */
   tick(): void {
-    this.#isBlind = false;
+    this.#isLogUnreadable = false;
     this.resumePending();
     this.#reportOverdue();
     if (!this.#queue.hasLeftOut || this.#queue.size > 0) return;

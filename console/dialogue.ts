@@ -88,7 +88,7 @@ export class Dialogue {
 
   /** Whether a sentence can be understood in the current context. */
   understands(sentence: string): boolean {
-    return replyIn(sentence)?.rest === "" || this.#heard(sentence).length > 0;
+    return replyIn(sentence)?.rest === "" || this.#interpretations(sentence).length > 0;
   }
 
   /**
@@ -101,7 +101,7 @@ export class Dialogue {
     const isPointing = Object.entries(invocation.args).some(
       ([name, value]) => command.parameters[name].complete === "address" && isPronoun(value),
     );
-    if (isPointing) return this.#heard(line).length > 0;
+    if (isPointing) return this.#interpretations(line).length > 0;
     const text = Object.entries(command.parameters).find(([, { place }]) => place === "rest")?.[0];
     if (text === undefined || command.needs !== "mesh" || AS_TYPED.test(line)) return false;
     if (!/\s/.test(String(invocation.args[text]))) return false;
@@ -114,7 +114,9 @@ export class Dialogue {
   /** Whether a command line with an unknown address makes sense as a sentence: `freeze it`, `restart everything`. */
   saysElse(line: string): boolean {
     if (/^find\s.*[<=>]/.test(line)) return false;
-    return !AS_TYPED.test(line) && !NAMED_ARGUMENT.test(line) && this.#heard(line).length > 0;
+    return (
+      !AS_TYPED.test(line) && !NAMED_ARGUMENT.test(line) && this.#interpretations(line).length > 0
+    );
   }
 
   /** Remembers a typed command's result, so that "they" can refer to it next. Makes no offer. */
@@ -143,20 +145,20 @@ export class Dialogue {
       await this.#offer(SHALL_I, offered);
       return 0;
     }
-    if (reply === undefined) return this.#hear(sentence);
+    if (reply === undefined) return this.#handleSentence(sentence);
     const { isYes } = reply;
     const rest = withoutOpening(reply.rest);
     if (offered.length === 0) {
-      if (rest !== "") return this.#hear(sentence);
+      if (rest !== "") return this.#handleSentence(sentence);
       this.#ports.print("There is nothing to confirm.");
       return 1;
     }
     if (!isYes) {
       this.#ports.print("Nothing was changed.");
-      return rest === "" ? 0 : this.#hear(rest);
+      return rest === "" ? 0 : this.#handleSentence(rest);
     }
-    const more = this.#besides(reply.rest, offered);
-    if (more === undefined) return this.#hear(rest);
+    const more = this.#additionalCommands(reply.rest, offered);
+    if (more === undefined) return this.#handleSentence(rest);
     // Additional changes need their own confirmation, and may be meant to replace the offer.
     if (more.some(({ changes }) => changes)) return this.#follow(more, offered);
     return this.#accept(offered, more);
@@ -176,13 +178,16 @@ export class Dialogue {
    * The extra requests that follow a yes. "Yeah, route around, and show me …" repeats the offer and adds a request.
    * Returns undefined for anything else, which may be a correction or a condition and so does not count as a yes.
    */
-  #besides(rest: string, offered: readonly Call[]): readonly Understanding[] | undefined {
+  #additionalCommands(
+    rest: string,
+    offered: readonly Call[],
+  ): readonly Understanding[] | undefined {
     const isMore = /^[\s,.!]*and\s/i.test(rest);
     const clauses = clausesOf(rest);
     const further = clauses.filter((clause) => !this.#repeats(clause, offered));
     if (further.length === 0) return [];
     if (!isMore && further[0] === clauses[0]) return undefined;
-    const more = this.#heard(further.join(" and "));
+    const more = this.#interpretations(further.join(" and "));
     return more.length > 0 ? more : undefined;
   }
 
@@ -202,7 +207,10 @@ export class Dialogue {
     // In "restart it", the pronoun refers to the target of the offer.
     return offered
       .flatMap(({ args }) => Object.values(args))
-      .some((name) => typeof name === "string" && isOffered(this.#saidOf(name, clause, THAT_ONE)));
+      .some(
+        (name) =>
+          typeof name === "string" && isOffered(this.#interpretWithName(name, clause, THAT_ONE)),
+      );
   }
 
   async #accept(offered: readonly Call[], more: readonly Understanding[]): Promise<number> {
@@ -227,8 +235,8 @@ export class Dialogue {
     return !isDeepStrictEqual(undoTargetOf(plan), this.#undoTarget);
   }
 
-  async #hear(sentence: string): Promise<number> {
-    const meanings = this.#heard(sentence);
+  async #handleSentence(sentence: string): Promise<number> {
+    const meanings = this.#interpretations(sentence);
     if (meanings.length > 0) return this.#follow(meanings);
     const { commands, style, print } = this.#ports;
     const proposal = await this.#proposed(sentence);
@@ -259,7 +267,7 @@ export class Dialogue {
    * Interprets a sentence as a whole or clause by clause; empty if a part was not understood. A read-only
    * interpretation of the whole can ignore extra words, so in that case the clauses are tried first.
    */
-  #heard(sentence: string): readonly Understanding[] {
+  #interpretations(sentence: string): readonly Understanding[] {
     const whole = this.#meaningsOf(sentence);
     if (whole.some(({ changes }) => changes)) return whole;
     const clauses = clausesOf(sentence);
@@ -366,9 +374,13 @@ export class Dialogue {
   #meaningsOf(sentence: string): readonly Understanding[] {
     const agents = this.#agents.join(" and ");
     // Resolve pronouns first: "what they're stuck on" also parses without them, but with another meaning.
-    const they = this.#saidOf(agents, sentence, this.#agents.length === 1 ? THAT_ONE : THEY);
+    const they = this.#interpretWithName(
+      agents,
+      sentence,
+      this.#agents.length === 1 ? THAT_ONE : THEY,
+    );
     const together = they ?? this.#understood(sentence) ?? this.#lacking(agents, sentence);
-    const there = this.#saidOfPlace(sentence);
+    const there = this.#interpretWithPlace(sentence);
     // Prefer the last place mentioned. Otherwise "heal it" and "who is slow there?" would cover the whole mesh.
     const isOpen = together?.changes === true || they === undefined;
     if (isOpen && there !== undefined && there.command === together?.command) return [there];
@@ -376,17 +388,18 @@ export class Dialogue {
     if (meaning !== undefined) return [meaning];
     const each = understandEach(sentence, this.#ports.commands);
     if (each.length > 0) return each;
-    const apart = this.#apart(sentence);
+    const apart = this.#interpretPerAgent(sentence);
     if (apart.length > 1) return apart;
     const meant = this.#lacking(this.#place ?? "", sentence);
     return meant === undefined ? [] : [meant];
   }
 
   /** One interpretation per remembered agent; empty unless the sentence applies to all of them. */
-  #apart(sentence: string): readonly Understanding[] {
+  #interpretPerAgent(sentence: string): readonly Understanding[] {
     const meanings: Understanding[] = [];
     for (const agent of this.#agents) {
-      const meaning = this.#saidOf(agent, sentence, THEY) ?? this.#lacking(agent, sentence);
+      const meaning =
+        this.#interpretWithName(agent, sentence, THEY) ?? this.#lacking(agent, sentence);
       if (meaning === undefined) return [];
       meanings.push(meaning);
     }
@@ -401,7 +414,7 @@ export class Dialogue {
   }
 
   /** Interprets a sentence with `name` in place of its pronouns. This never turns "leave it" into a command. */
-  #saidOf(name: string, sentence: string, pronouns: RegExp): Understanding | undefined {
+  #interpretWithName(name: string, sentence: string, pronouns: RegExp): Understanding | undefined {
     const said = sentence.replaceAll(/\bthey're\b/gi, "they are").replaceAll(pronouns, name);
     const meaning = name === "" || said === sentence ? undefined : this.#understood(said);
     if (meaning?.changes !== true) return meaning;
@@ -410,10 +423,10 @@ export class Dialogue {
   }
 
   /**
-   * Like `#saidOf`, for the last place mentioned. A statement such as "it's fine" is not a question about the place.
+   * Like `#interpretWithName`, for the last place mentioned. A statement such as "it's fine" is not a question about the place.
    */
-  #saidOfPlace(sentence: string): Understanding | undefined {
-    const meaning = this.#saidOf(this.#place ?? "", sentence, THERE);
+  #interpretWithPlace(sentence: string): Understanding | undefined {
+    const meaning = this.#interpretWithName(this.#place ?? "", sentence, THERE);
     const isMeant = meaning?.changes || IN_PLACE.test(sentence);
     if (isMeant) return meaning;
     return !STATEMENT.test(sentence) && topicOf(sentence) === meaning?.command

@@ -48,15 +48,15 @@ export class AgentActions {
         target === address && capability === undefined && conflictId === undefined,
     );
     // For `restart`, the key * means all agents of the kind.
-    restart.hidden = !this.#may("restart") || /^[^:]+:\*$/.test(address);
+    restart.hidden = !this.#isAllowed("restart") || /^[^:]+:\*$/.test(address);
     restart.onclick = () => this.#askRestart(address);
-    route.hidden = !this.#may("route") || !address.startsWith("sector-") || isName(address);
+    route.hidden = !this.#isAllowed("route") || !address.startsWith("sector-") || isName(address);
     route.textContent = isAvoided ? "Restore routing…" : "Route around…";
     route.onclick = () => (isAvoided ? this.#askAllow(address) : this.#askAvoid(address));
     byId("agent-actions").hidden = address === "orchestrator" || (restart.hidden && route.hidden);
   }
 
-  #may(name: string): boolean {
+  #isAllowed(name: string): boolean {
     return this.#commands.some((one) => one.name === name && this.#session.may(name, one.role));
   }
 

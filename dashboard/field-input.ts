@@ -27,13 +27,13 @@ const ARROWS: Readonly<Record<string, readonly [dx: number, dy: number]>> = {
 export class FieldInput {
   readonly #canvas = byId<HTMLCanvasElement>("cells");
   readonly #tip = byId("tip");
-  readonly #spoken = byId("spoken");
+  readonly #liveRegion = byId("spoken");
   readonly #field: Field;
   readonly #actions: FieldActions;
   readonly #pointers = new Map<number, { x: number; y: number }>();
   #moved = 0;
   /** True if the agent under the cursor was announced before the first frame gave its value. */
-  #isUnsaid = false;
+  #isAnnouncementStale = false;
 
   constructor(field: Field, actions: FieldActions) {
     this.#field = field;
@@ -134,18 +134,18 @@ export class FieldInput {
     }
     field.cursor = field.cursor < 0 ? 0 : neighbourOf(field.layout, field.cursor, dx, dy);
     field.reveal(field.cursor);
-    this.#speak();
+    this.#announce();
   }
 
-  #speak(): void {
-    this.#spoken.textContent = this.#message(this.#field.cursor);
+  #announce(): void {
+    this.#liveRegion.textContent = this.#message(this.#field.cursor);
     this.#tipAtCursor();
-    this.#isUnsaid = this.#field.byteOf(this.#field.cursor) === undefined;
+    this.#isAnnouncementStale = this.#field.byteOf(this.#field.cursor) === undefined;
   }
 
   /** Call it when cells arrive: announces the cursor's agent again if its value was unknown before. */
   shown(): void {
-    if (this.#isUnsaid) this.#speak();
+    if (this.#isAnnouncementStale) this.#announce();
   }
 
   #open(agent: number): void {

@@ -66,7 +66,7 @@ export class Ring {
   #cells: number;
   #mask: number;
   /** A long drain releases memory each time it has consumed this many cells. */
-  #handful: number;
+  #cellsPerRelease: number;
   #claimed: number;
   #previousClaim: number;
   #published: number;
@@ -84,7 +84,7 @@ export class Ring {
     this.capacityBytes = capacityBytes;
     this.#cells = capacityBytes / CELL_BYTES;
     this.#mask = this.#cells - 1;
-    this.#handful = this.#cells >>> 3;
+    this.#cellsPerRelease = this.#cells >>> 3;
     this.#published = Atomics.load(this.words, RING_TAIL);
     this.#claimed = this.#published;
     this.#previousClaim = this.#published;
@@ -204,7 +204,7 @@ export class Ring {
         // Written per frame, not per drain, so that a successor never accepts a frame twice.
         words[RING_ACCEPTED] = head;
         // Release early, so that a blocked producer can continue during a long drain.
-        if (((head - given) | 0) >= this.#handful) {
+        if (((head - given) | 0) >= this.#cellsPerRelease) {
           given = head;
           this.#head = head;
           this.#giveBack(head);

@@ -115,7 +115,7 @@ export class ValueRewriter {
       case "function":
         if (this.#policy.mode === "exact")
           throw this.#refusal("is a function, which cannot be copied; send data instead");
-        this.#converts("a function arrives as undefined");
+        this.#reportConversion("a function arrives as undefined");
         return undefined;
       case "symbol":
         throw this.#refusal("is a symbol, which cannot be copied; send a string instead");
@@ -139,7 +139,7 @@ export class ValueRewriter {
     else {
       if (!ArrayBuffer.isView(value)) this.#policy.onInstance?.(value, this.#pathOf);
       if (types.isDate(value)) rewritten = new Date(value.getTime());
-      else rewritten = this.#isExact ? this.#exactly(value) : this.#converted(value);
+      else rewritten = this.#isExact ? this.#rewriteExact(value) : this.#converted(value);
     }
     this.#ancestors.pop();
     this.#ancestorSteps.pop();
@@ -187,7 +187,7 @@ export class ValueRewriter {
       items.push(this.#member(i, array[i]));
     }
     if (!this.#isExact) {
-      if (holes.length > 0) this.#converts("the holes of an array arrive as undefined");
+      if (holes.length > 0) this.#reportConversion("the holes of an array arrive as undefined");
       return items;
     }
     const itemCount = array.length - holes.length;
@@ -214,7 +214,7 @@ export class ValueRewriter {
   }
 
   /** Rewrites any other object with the semantics of `structuredClone`. */
-  #exactly(value: object): unknown {
+  #rewriteExact(value: object): unknown {
     if (types.isMap(value)) {
       const list = tagged(Tag.MAP);
       let at = 0;
@@ -257,37 +257,38 @@ export class ValueRewriter {
   /** Any other object, by the documented conversions. */
   #converted(value: object): unknown {
     if (ArrayBuffer.isView(value) || types.isArrayBuffer(value)) {
-      if (!types.isUint8Array(value)) this.#converts("arrives as a Buffer of its bytes", value);
+      if (!types.isUint8Array(value))
+        this.#reportConversion("arrives as a Buffer of its bytes", value);
       return bytesOf(value);
     }
     const { toJSON } = value as { toJSON?: unknown };
     const json: unknown = typeof toJSON === "function" ? toJSON.call(value) : value;
     if (json !== value) {
-      this.#converts("arrives as the result of its toJSON()", value);
+      this.#reportConversion("arrives as the result of its toJSON()", value);
       return this.#value(json);
     }
     if (types.isMap(value)) return this.#mapAsObject(value);
     if (types.isSet(value)) {
-      this.#converts("arrives as an array", value);
+      this.#reportConversion("arrives as an array", value);
       return this.#members([] as unknown[], value);
     }
     if (types.isRegExp(value)) {
-      this.#converts("arrives as [source, flags]", value);
+      this.#reportConversion("arrives as [source, flags]", value);
       return [textOf(value.source), value.flags];
     }
     if (isError(value)) {
-      this.#converts("arrives as [name, message, cause]", value);
+      this.#reportConversion("arrives as [name, message, cause]", value);
       const keys = ["name", "message", "cause"];
       if (value instanceof AggregateError) keys.push("errors");
       return keys.map((key) => this.#member(key, Reflect.get(value, key)));
     }
     // An object without a prototype, or a plain one from another realm, loses nothing.
-    if (classNameOf(value) !== "Object") this.#converts("arrives as a plain object", value);
+    if (classNameOf(value) !== "Object") this.#reportConversion("arrives as a plain object", value);
     return this.#record(value);
   }
 
   #mapAsObject(map: Map<unknown, unknown>): unknown {
-    this.#converts("arrives as a plain object", map);
+    this.#reportConversion("arrives as a plain object", map);
     // A Map, which msgpackr writes with its keys: a dictionary must not take up one of the few shared shapes.
     const entries = new Map<string, unknown>();
     let hasPlainKeys = true;
@@ -310,7 +311,7 @@ export class ValueRewriter {
     return list;
   }
 
-  #converts(change: string, instance?: object): void {
+  #reportConversion(change: string, instance?: object): void {
     const onConversion = this.#onConversion;
     if (onConversion === undefined) return;
     this.#onConversion = undefined;

@@ -25,7 +25,9 @@ export class PgPool {
   /** Lends a connection to `work`, and closes it if that rejects. Also rejects if none becomes free within 5 s. */
   use<T>(work: (client: PgClient) => Promise<T>): Promise<T> {
     if (this.#isClosed) return Promise.reject(new Error("it was closed"));
-    const result = this.#reserve().then(() => this.#lend(work).finally(() => this.#release()));
+    const result = this.#reserve().then(() =>
+      this.#withClient(work).finally(() => this.#release()),
+    );
     const settled = (): boolean => this.#running.delete(result);
     this.#running.add(result);
     result.then(settled, settled);
@@ -39,7 +41,7 @@ export class PgPool {
     await Promise.all([...this.#idle.keys()].map((client) => this.#take(client).end()));
   }
 
-  async #lend<T>(work: (client: PgClient) => Promise<T>): Promise<T> {
+  async #withClient<T>(work: (client: PgClient) => Promise<T>): Promise<T> {
     const idle = [...this.#idle.keys()].findLast((client) => !client.isEnded);
     const client = idle === undefined ? await PgClient.open(this.#config) : this.#take(idle);
     try {

@@ -27,8 +27,8 @@ export class AgentFaults {
   readonly #seed: number;
   /** Agents whose next turn throws. */
   readonly #failingNextTurn = new Set<number>();
-  #isWell = false;
-  #conspiracy = NO_AGENTS;
+  #isHealed = false;
+  #colludingAgents = NO_AGENTS;
   readonly #corrupt = new Set<number>();
 
   constructor(ports: {
@@ -49,9 +49,9 @@ export class AgentFaults {
 
   /** Ends all agent faults. */
   heal(): void {
-    this.#isWell = true;
+    this.#isHealed = true;
     this.#failingNextTurn.clear();
-    this.#conspiracy = NO_AGENTS;
+    this.#colludingAgents = NO_AGENTS;
     this.#corrupt.clear();
   }
 
@@ -62,7 +62,7 @@ export class AgentFaults {
 
   /** Throws if this turn is chosen to crash. */
   crash(agent: number): void {
-    if (this.#isWell) return;
+    if (this.#isHealed) return;
     if (!this.#failingNextTurn.delete(agent) && !this.#chance.happens(this.#profile.crashes))
       return;
     this.#note("crash-agent", agent);
@@ -72,7 +72,7 @@ export class AgentFaults {
   /** Whether the agent lies this time. */
   lies(agent: number): boolean {
     const { byzantineShare, byzantineRate } = this.#profile;
-    if (this.#isWell || byzantineShare === 0) return false;
+    if (this.#isHealed || byzantineShare === 0) return false;
     if (hash32(agent, LIARS + this.#seed) >= byzantineShare * 2 ** 32) return false;
     if (!this.#chance.happens(byzantineRate)) return false;
     this.#note("byzantine", agent);
@@ -81,7 +81,7 @@ export class AgentFaults {
 
   /** From now on this share of the agents reports times that are `factor` times the real ones. */
   conspire(share: number, factor: number): void {
-    this.#conspiracy = { share, factor };
+    this.#colludingAgents = { share, factor };
   }
 
   /** From now on these agents answer questions wrongly. */
@@ -96,13 +96,13 @@ export class AgentFaults {
 
   /** Whether the agent takes part in the timing attack. */
   conspires(agent: number): boolean {
-    const { share } = this.#conspiracy;
+    const { share } = this.#colludingAgents;
     return share > 0 && hash32(agent, CONSPIRATORS + this.#seed) < share * 2 ** 32;
   }
 
   /** The factor by which the agent overstates its times. */
   exaggeration(agent: number): number {
-    return this.conspires(agent) ? this.#conspiracy.factor : 1;
+    return this.conspires(agent) ? this.#colludingAgents.factor : 1;
   }
 
   /** The offset of the agent's remote clock from the mesh clock, ms. */

@@ -26,7 +26,7 @@ export class Invariants {
   readonly #controls: readonly Float64Array[];
   readonly #now = new Float64Array(COUNT_COUNT);
   /** By agent: the time at which it went down, ms; 0 while it is up. */
-  readonly #awaySinceMs: Float64Array;
+  readonly #downSinceMs: Float64Array;
   #logHead = EMPTY_CHAIN;
 
   constructor(main: Dispatcher, oracle: Oracle) {
@@ -37,7 +37,7 @@ export class Invariants {
     this.#controls = Array.from({ length: plan.threads }, (_, thread) =>
       controlDoublesOf(plan.memory.control, thread),
     );
-    this.#awaySinceMs = new Float64Array(view.topology.agents);
+    this.#downSinceMs = new Float64Array(view.topology.agents);
   }
 
   /** Checks that each thread accounts for every accepted message, and that no count decreases. */
@@ -76,12 +76,12 @@ export class Invariants {
     for (let agent = 0; agent < topology.agents; agent++) {
       const state = registry.state[agent];
       if (state === ACTIVE || state === DEGRADED) {
-        this.#awaySinceMs[agent] = 0;
+        this.#downSinceMs[agent] = 0;
         continue;
       }
       if (state !== OFFLINE && state !== STARTING && state !== NOT_STARTED) continue;
-      const sinceMs = this.#awaySinceMs[agent];
-      if (sinceMs === 0) this.#awaySinceMs[agent] = nowMs;
+      const sinceMs = this.#downSinceMs[agent];
+      if (sinceMs === 0) this.#downSinceMs[agent] = nowMs;
       else if (nowMs - sinceMs > HEALING_MS)
         this.#oracle.accuse(
           "healing",

@@ -21,7 +21,7 @@ export class Network {
   readonly #cutUntilMs: Float64Array;
   /** By agent: the number of good frames before the next faulty one. */
   readonly #framesUntilFault = new Map<number, number>();
-  #isWell = false;
+  #isHealed = false;
 
   constructor(ports: {
     readonly time: VirtualTime;
@@ -41,7 +41,7 @@ export class Network {
 
   /** Ends all network faults. */
   heal(): void {
-    this.#isWell = true;
+    this.#isHealed = true;
     this.#cutUntilMs.fill(0);
   }
 
@@ -60,7 +60,7 @@ export class Network {
    */
   isSmooth(agent: number, frames: number): boolean {
     if (this.isCut(agent)) return false;
-    if (this.#isWell) return true;
+    if (this.#isHealed) return true;
     const { loss, duplication, reordering } = this.#profile;
     const wrong = 1 - (1 - loss - duplication - reordering) ** frames;
     if (!this.#chance.happens(wrong)) return true;
@@ -71,7 +71,7 @@ export class Network {
   /** Carries a frame between the mesh and `agent`, with a one-way delay of `delayMs`. */
   carry(agent: number, delayMs: number, arrive: () => void): void {
     if (this.isCut(agent)) return;
-    if (this.#isWell) {
+    if (this.#isHealed) {
       this.#time.later(delayMs, arrive);
       return;
     }

@@ -312,10 +312,10 @@ export class RemoteSystems {
         this.#near[agent]?.sender.acknowledge(acknowledgement, time.currentMs);
       });
     });
-    for (const request of requests) this.#do(far, request);
+    for (const request of requests) this.#handleRequest(far, request);
   }
 
-  #do(far: FarSide, { id, deadlineMs, wantsAnswer }: Request): void {
+  #handleRequest(far: FarSide, { id, deadlineMs, wantsAnswer }: Request): void {
     const { time, replays } = this.#ports;
     if (far.done.has(id)) {
       // A repeat of a request that is still in progress is answered when that completes.

@@ -42,7 +42,7 @@ export class Roles implements RoleHooks {
       else this.#take(sector);
       for (let i = 0; i < clustersPerSector; i++) {
         const cluster = sector * clustersPerSector + i;
-        if (epoch === 1 && this.#isLed(cluster)) continue;
+        if (epoch === 1 && this.#hasLead(cluster)) continue;
         this.elect(cluster);
       }
     }
@@ -70,7 +70,7 @@ export class Roles implements RoleHooks {
     }
   }
 
-  #isLed(cluster: number): boolean {
+  #hasLead(cluster: number): boolean {
     const { roleTable, registry, topology } = this.#thread.view;
     const { holder } = roleTable.lead(cluster);
     if (holder === VACANT) return false;
@@ -132,7 +132,7 @@ export class Roles implements RoleHooks {
     this.#supervisionTree.note(coordinatorOf(topology, sector), why, "promote");
     for (let i = 0; i < clustersPerSector; i++) {
       const cluster = sector * clustersPerSector + i;
-      if (!this.#isLed(cluster)) this.elect(cluster);
+      if (!this.#hasLead(cluster)) this.elect(cluster);
       this.#resetSupervision(cluster);
     }
   }

@@ -98,7 +98,7 @@ export class Driver {
       await microtasksDone();
       if (this.#failure !== undefined) throw this.#failure.error;
       await this.#work();
-    } while (this.#tick() || (!process().isStarting && calls.deliver()) || this.#moveOn());
+    } while (this.#tick() || (!process().isStarting && calls.deliver()) || this.#tryAdvance());
     this.#isRunning = false;
   }
 
@@ -128,12 +128,12 @@ export class Driver {
   }
 
   /** Ends a wait or moves the clock. False if the driver has to wait itself: for the test, or for the outside. */
-  #moveOn(): boolean {
+  #tryAdvance(): boolean {
     const { time, calls, process } = this.#ports;
     const isWanted = this.#waits.size > 0 || calls.isAwaited;
     const followedMs = this.#followedMs;
     this.#followedMs = undefined;
-    const outside = this.#lookOutside();
+    const outside = this.#externalWaits();
     if (outside === "recent" || !isWanted) {
       if (outside !== "none") this.#pollSoon(isWanted);
       return false;
@@ -171,7 +171,7 @@ export class Driver {
   }
 
   /** Whether handlers await the outside, and whether one of them has done so for less than `realWaitMs`. */
-  #lookOutside(): "none" | "recent" | "old" {
+  #externalWaits(): "none" | "recent" | "old" {
     const keys = this.#ports.outsideWaits();
     if (keys.length + this.#outsideSinceMs.size === 0) return "none";
     const nowMs = systemClock.nowMs();

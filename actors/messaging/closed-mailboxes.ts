@@ -64,7 +64,7 @@ export class ClosedMailboxes implements TimerTarget {
   onTimer(): void {
     const { overflow, deadLetterRouter } = this.#parts;
     this.#isScheduled = false;
-    for (let i = 0; i < MESSAGES_A_STEP && this.#leaving.length > 0 && this.#passOnFirst(); i++);
+    for (let i = 0; i < MESSAGES_A_STEP && this.#leaving.length > 0 && this.#forwardFirst(); i++);
     // Main lists every stored letter, so they are made no faster than it takes them.
     for (let i = 0; i < MESSAGES_A_STEP && this.#dead.length > 0; i++) {
       const slot = deadLetterRouter.waiting > 0 ? FULL : overflow.load(this.#dead.at(0) as number);
@@ -75,7 +75,7 @@ export class ClosedMailboxes implements TimerTarget {
     if (this.#leaving.length + this.#dead.length > 0) this.#continueSoon();
   }
 
-  #passOnFirst(): boolean {
+  #forwardFirst(): boolean {
     const { view } = this.#thread;
     const entry = this.#leaving.at(0) as MessageEntry;
     const slot = isOverflowed(entry) ? this.#parts.overflow.load(entry) : entry;

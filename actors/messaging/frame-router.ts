@@ -86,7 +86,9 @@ export class FrameRouter {
     const isEnclosed = message instanceof AuthorizedMessage;
     // A repeated turn recognises its durable sends by their bytes, so these must not depend on where the target or the
     // sender runs.
-    const isKeyed = isDurable ? plan.hasNodes === true : !isEnclosed && this.#isAway(header.target);
+    const isKeyed = isDurable
+      ? plan.hasNodes === true
+      : !isEnclosed && this.#isOnOtherNode(header.target);
     const root = ROOTS[header.kind];
     if (isKeyed)
       header.payload = isDurable
@@ -115,7 +117,7 @@ export class FrameRouter {
   }
 
   /** Whether an agent runs on another node. To this node's threads, such agents are placed on main. */
-  #isAway(target: number): boolean {
+  #isOnOtherNode(target: number): boolean {
     const { placement, topology } = this.#thread.view;
     return placement[target] === 0 && sectorOf(topology, target) >= 0;
   }

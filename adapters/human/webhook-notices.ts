@@ -29,7 +29,7 @@ export class WebhookNotices {
   readonly #ports: { readonly clock: Clock; readonly random: Random; readonly log: Log };
   readonly #pool = new HttpPool({ connections: 4, maxResponseBytes: 65_536 });
   readonly #waits = new Set<NodeJS.Timeout>();
-  #under = 0;
+  #inFlight = 0;
   #closed = false;
 
   constructor(
@@ -42,11 +42,11 @@ export class WebhookNotices {
 
   /** Sends a notification. The receiver can deduplicate by `id`. */
   send(id: string, notice: unknown): void {
-    if (this.#under >= MAX_NOTICES) {
+    if (this.#inFlight >= MAX_NOTICES) {
       this.#ports.log.warn({ notice: id }, `dropped: ${MAX_NOTICES} notices are already in flight`);
       return;
     }
-    this.#under++;
+    this.#inFlight++;
     this.#attempt(id, JSON.stringify(notice, withBigints), 1);
   }
 
@@ -65,7 +65,7 @@ export class WebhookNotices {
     try {
       const { status, retryAfter } = await this.#post(id, body);
       if (status >= 200 && status < 300) {
-        this.#under--;
+        this.#inFlight--;
         return;
       }
       why = `status ${status}`;
@@ -75,7 +75,7 @@ export class WebhookNotices {
     }
     if (this.#closed) return;
     if (attempt >= ATTEMPTS) {
-      this.#under--;
+      this.#inFlight--;
       log.warn(
         { notice: id, why, to: originOf(this.#target.url) },
         "the webhook notice could not be delivered",

@@ -67,7 +67,7 @@ export class IsolatedProcess {
   #ready: Promise<void> | undefined;
   /** Rejects the callers waiting for the current process to start. Has no effect once it is ready. */
   #failStart: ((error: Error) => void) | undefined;
-  #look: NodeJS.Timeout | undefined;
+  #memoryTimer: NodeJS.Timeout | undefined;
   #deaths = 0;
   /** Why there is no process. */
   #death = new MeshError("MESH_ISOLATED", "its process has not been started");
@@ -77,7 +77,7 @@ export class IsolatedProcess {
   /** Its behavior has a `cleanup` hook. */
   cleansUp = false;
   /** Stray errors that it may still report; more is a flood. */
-  #strays = 0;
+  #strayErrorsLeft = 0;
 
   constructor(module: string, options: unknown, limits: IsolationLimits) {
     this.#module = module;
@@ -135,12 +135,12 @@ export class IsolatedProcess {
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
     this.generation++;
-    this.#strays = STRAYS_AT_ONCE;
+    this.#strayErrorsLeft = STRAYS_AT_ONCE;
     const child = this.#spawn();
     const pipe = child.stdio[3] as Duplex;
     this.#child = child;
     this.#writer = new FrameWriter((bytes) => pipe.write(bytes), this.#limits.values);
-    this.#look = setInterval(() => this.#weigh(child), LOOK_MS).unref();
+    this.#memoryTimer = setInterval(() => this.#checkMemory(child), LOOK_MS).unref();
     const reader = new FrameReader(this.#limits.frameBytes, checkValues);
     await new Promise<void>((resolve, reject) => {
       const late = (): void => this.#kill(child, `it did not start within ${START_MS} ms`);
@@ -156,9 +156,9 @@ export class IsolatedProcess {
         if (childMessage.kind === "unloadable")
           throw new Error(`it cannot load its module: ${childMessage.text}`);
         if (childMessage.kind === "stray") {
-          if (--this.#strays < 0) throw new RangeError("too many unhandled errors");
+          if (--this.#strayErrorsLeft < 0) throw new RangeError("too many unhandled errors");
           reportStrayError(reviveError(childMessage.error));
-        } else if (childMessage.kind !== "ready") this.#hear(childMessage);
+        } else if (childMessage.kind !== "ready") this.#onChildMessage(childMessage);
         else {
           clearTimeout(timer);
           this.snapshots = childMessage.snapshots;
@@ -193,7 +193,9 @@ export class IsolatedProcess {
     });
   }
 
-  #hear(childMessage: Exclude<ChildMessage, { kind: "ready" | "unloadable" | "stray" }>): void {
+  #onChildMessage(
+    childMessage: Exclude<ChildMessage, { kind: "ready" | "unloadable" | "stray" }>,
+  ): void {
     const turn = this.#turns.get(childMessage.turn);
     // The process may send only in an open turn, and therefore only as that turn's agent.
     if (turn === undefined) throw new RangeError("it sent a message outside a turn");
@@ -212,8 +214,8 @@ export class IsolatedProcess {
   }
 
   /** Kills the process if its resident memory, including off-heap memory, is over the limit. Requires /proc. */
-  #weigh(child: ChildProcess): void {
-    this.#strays = Math.min(STRAYS_AT_ONCE, this.#strays + 1);
+  #checkMemory(child: ChildProcess): void {
+    this.#strayErrorsLeft = Math.min(STRAYS_AT_ONCE, this.#strayErrorsLeft + 1);
     const pid = child.pid as number;
     let pages: number;
     try {
@@ -243,7 +245,7 @@ export class IsolatedProcess {
     this.#writer = undefined;
     this.#ready = undefined;
     this.#deaths++;
-    clearInterval(this.#look);
+    clearInterval(this.#memoryTimer);
     const error = new MeshError("MESH_ISOLATED", `its process has ended: ${why}`);
     this.#death = error;
     this.#turns.rejectAll(error);

@@ -44,10 +44,10 @@ export class BudgetShares {
   #reported: Shares | undefined;
   /** This node's key in the ledger. */
   #reportedAs = "";
-  #looks = 0;
+  #checkCount = 0;
   #isWriting = false;
   /** The last ledger write failed. */
-  #isApart = false;
+  #isLedgerFailing = false;
   readonly #timer: NodeJS.Timeout;
 
   constructor(budget: BudgetTree, nodes: LedgerNodes, name: string, log: Log, isLasting = false) {
@@ -68,17 +68,17 @@ export class BudgetShares {
     if (this.#isWriting) return;
     this.#isWriting = true;
     try {
-      const isRest = this.#looks++ % REST_LOOKS === 0;
+      const isRest = this.#checkCount++ % REST_LOOKS === 0;
       if (isRest) this.#giveBack();
       const needs = this.#needs();
       if (needs.size === 0 && !(isRest && this.#hasUpdates())) return;
       await this.#write(needs);
-      this.#isApart = false;
+      this.#isLedgerFailing = false;
     } catch (error) {
       // An unconfirmed reservation is not used, and returned amounts are reported with the next write.
-      if (!this.#isApart && (error as MeshError).code !== "MESH_NOT_JOINED")
+      if (!this.#isLedgerFailing && (error as MeshError).code !== "MESH_NOT_JOINED")
         this.#log.warn({ error: String(error) }, "cannot reserve more from the shared budgets");
-      this.#isApart = true;
+      this.#isLedgerFailing = true;
     } finally {
       this.#isWriting = false;
     }
@@ -135,7 +135,7 @@ export class BudgetShares {
     await this.#nodes.rewriteBudgets(this.#name, (before) => {
       const { keys } = this.#nodes;
       own = keys[0];
-      ledger = this.#livingIn((before ?? NEW_LEDGER) as BudgetLedger, new Set(keys));
+      ledger = this.#withoutLostNodes((before ?? NEW_LEDGER) as BudgetLedger, new Set(keys));
       writtenOff = ledger.nodes[own] === undefined ? this.#allWrittenOff() : this.#writtenOff;
       const shares: Record<string, Share> = {};
       for (const purse of this.#purses) {
@@ -164,7 +164,7 @@ export class BudgetShares {
   }
 
   /** Drops lost nodes from the ledger. If a joining node finds no live node in it, a new run begins. */
-  #livingIn(ledger: BudgetLedger, living: ReadonlySet<string>): BudgetLedger {
+  #withoutLostNodes(ledger: BudgetLedger, living: ReadonlySet<string>): BudgetLedger {
     const left = withoutGone(ledger, living);
     const isNew = this.#reported === undefined && Object.keys(left.nodes).length === 0;
     return isNew && !this.#isLasting ? NEW_LEDGER : left;

@@ -99,17 +99,17 @@ export class ResponsesReader {
     const field = TEXT_EVENTS.get(type);
     if (field !== undefined) {
       this.#streamed.add(field);
-      this.#say({ [field]: delta });
+      this.#emitDelta({ [field]: delta });
     } else if (type === "response.output_item.added" && item.type === "function_call") {
       this.#callIds.set(item.id ?? item.call_id, item.call_id);
-      this.#sayCall(item.call_id, item.name, "");
+      this.#emitToolCall(item.call_id, item.name, "");
     } else if (
       type === "response.function_call_arguments.delta" &&
       this.#callIds.has(event.item_id)
     ) {
       const id = this.#callIds.get(event.item_id);
       this.#streamed.add(id);
-      this.#sayCall(id, undefined, delta);
+      this.#emitToolCall(id, undefined, delta);
     } else if (type === "response.output_item.done") this.#items.push(item);
     else if (type === "error") this.#onChunk({ error: event });
     else if (type === undefined) this.#finish(event);
@@ -125,13 +125,13 @@ export class ResponsesReader {
       return;
     }
     const items = output.length > 0 ? listOf(output) : this.#items;
-    for (const item of items) this.#sayRest(item);
+    for (const item of items) this.#emitRest(item);
     const isCall = ({ type }: Fields): boolean => type === "function_call";
     const isPlain = (item: Fields): boolean =>
       isCall(item) || (item.type === "message" && !item.phase);
     // Reasoning that nothing follows is refused when it is sent back.
     const kept = items.slice(0, items.findLastIndex(({ type }) => type !== "reasoning") + 1);
-    if (!kept.every(isPlain)) this.#say({ response_items: kept });
+    if (!kept.every(isPlain)) this.#emitDelta({ response_items: kept });
     const { reason } = fieldsOf(response.incomplete_details);
     const cut = reason === "content_filter" ? reason : "length";
     const whole = items.some(isCall) ? "tool_calls" : "stop";
@@ -147,24 +147,26 @@ export class ResponsesReader {
   }
 
   /** Reports what has not come as deltas. */
-  #sayRest(item: Fields): void {
+  #emitRest(item: Fields): void {
     if (item.type === "function_call" && !this.#streamed.has(item.call_id))
-      this.#sayCall(item.call_id, item.name, item.arguments);
+      this.#emitToolCall(item.call_id, item.name, item.arguments);
     for (const { text, refusal, annotations } of [
       ...listOf(item.summary),
       ...listOf(item.content),
     ]) {
       const field = item.type === "reasoning" ? "reasoning" : refusal ? "refusal" : "content";
-      this.#say({ annotations: annotations ?? null });
-      if (!this.#streamed.has(field)) this.#say({ [field]: textOf(text ?? refusal) });
+      this.#emitDelta({ annotations: annotations ?? null });
+      if (!this.#streamed.has(field)) this.#emitDelta({ [field]: textOf(text ?? refusal) });
     }
   }
 
-  #sayCall(id: unknown, name: unknown, text: unknown): void {
-    this.#say({ tool_calls: [{ id, function: { name: textOf(name), arguments: textOf(text) } }] });
+  #emitToolCall(id: unknown, name: unknown, text: unknown): void {
+    this.#emitDelta({
+      tool_calls: [{ id, function: { name: textOf(name), arguments: textOf(text) } }],
+    });
   }
 
-  #say(delta: Fields): void {
+  #emitDelta(delta: Fields): void {
     this.#onChunk({ choices: [{ delta }] });
   }
 }

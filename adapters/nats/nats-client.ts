@@ -54,7 +54,7 @@ export class NatsClient {
   readonly #log: Log;
   #connection: NatsConnection | undefined;
   #connecting = false;
-  #why = "no NATS server has answered yet";
+  #disconnectReason = "no NATS server has answered yet";
   /** The last logged error, so that it is not repeated on every retry. */
   #logged: string | undefined;
   /** Aborted when the server is lost, because pending requests will get no answer. */
@@ -72,7 +72,7 @@ export class NatsClient {
 
   /** Why the server is unavailable; undefined while connected. */
   get trouble(): string | undefined {
-    return this.#up === undefined ? this.#why : undefined;
+    return this.#up === undefined ? this.#disconnectReason : undefined;
   }
 
   /** Makes one request. Rejects only if `signal` aborts. */
@@ -80,7 +80,8 @@ export class NatsClient {
     signal.throwIfAborted();
     const connection = this.#connection;
     const up = this.#up?.signal;
-    if (connection === undefined || up === undefined) return { kind: "away", why: this.#why };
+    if (connection === undefined || up === undefined)
+      return { kind: "away", why: this.#disconnectReason };
     const bytes = Buffer.from(body);
     const most = connection.info?.max_payload ?? 1024 * 1024;
     if (bytes.length > most) {
@@ -92,7 +93,7 @@ export class NatsClient {
       return this.#understood(await untilAborted(asked, [signal, up]));
     } catch (error) {
       signal.throwIfAborted();
-      if (up.aborted) return { kind: "away", why: this.#why };
+      if (up.aborted) return { kind: "away", why: this.#disconnectReason };
       const { cause, name } = error as Error;
       if (name === "NoResponders" || (cause as Error | undefined)?.name === "NoResponders")
         return { kind: "away", why: `no responders on ${subject}` };
@@ -191,7 +192,7 @@ export class NatsClient {
   }
 
   #down(why: string): void {
-    this.#why = why;
+    this.#disconnectReason = why;
     if (this.#logged !== why)
       this.#log.warn({ why }, "agent.nats: no server is reachable; its agents are waiting");
     this.#logged = why;

@@ -71,11 +71,11 @@ export class RemoteAgents {
   }
 
   presenceOf(ctx: ActorContext): Presence {
-    return this.#of(ctx).presence;
+    return this.#agentOf(ctx).presence;
   }
 
   setPresence(ctx: ActorContext, presence: Presence): void {
-    const agent = this.#of(ctx);
+    const agent = this.#agentOf(ctx);
     agent.presence = presence;
     agent.ctx.remote.setPresence(presence);
   }
@@ -103,7 +103,7 @@ export class RemoteAgents {
   }
 
   hasAnswered(ctx: ActorContext): boolean {
-    return this.#of(ctx).hasAnswered;
+    return this.#agentOf(ctx).hasAnswered;
   }
 
   /** Notes that several processes have answered one request. */
@@ -113,7 +113,7 @@ export class RemoteAgents {
 
   /** Records the answer to the current turn's message. */
   answered(ctx: ActorContext, exchange: Exchange): void {
-    const agent = this.#of(ctx);
+    const agent = this.#agentOf(ctx);
     // Without stamps, transit cannot be separated from processing, so it all counts as processing.
     const whole = { rttMs: 0, processingMs: exchange.heardMs - exchange.sentMs };
     const { rttMs, processingMs } = this.record(ctx, exchange) ?? whole;
@@ -126,7 +126,7 @@ export class RemoteAgents {
   /** The result of a probe that the agent's own system answered. */
   probed(ctx: ActorContext, exchange: Exchange): Probe {
     const times = this.record(ctx, exchange) ?? { rttMs: exchange.heardMs - exchange.sentMs };
-    return this.#of(ctx).hasAnswered ? { rttMs: times.rttMs } : times;
+    return this.#agentOf(ctx).hasAnswered ? { rttMs: times.rttMs } : times;
   }
 
   /** Records a probe for all agents; call it once for each such probe. */
@@ -138,7 +138,7 @@ export class RemoteAgents {
   /** What a probe for all agents says about one; undefined if it may have measured another system. */
   probedShared(ctx: ActorContext, exchange: Exchange): Probe | undefined {
     const { sentMs, stamps, heardMs } = exchange;
-    const agent = this.#of(ctx);
+    const agent = this.#agentOf(ctx);
     const hasOwn = Number.isFinite(agent.leastRttMs);
     if (!this.#shared.isTrusted(heardMs) || (hasOwn && this.#systems !== "one")) return undefined;
     if (stamps === undefined) return { rttMs: heardMs - sentMs };
@@ -156,7 +156,7 @@ export class RemoteAgents {
     const { receivedMs, answeredMs } = stamps;
     if (exchange.isRepeated) return { rttMs: Number.NaN, processingMs: answeredMs - receivedMs };
     if (!ctx.remote.exchanged(sentMs, receivedMs, answeredMs, heardMs)) return undefined;
-    const agent = this.#of(ctx);
+    const agent = this.#agentOf(ctx);
     if (!Number.isFinite(agent.leastRttMs)) this.#stamped++;
     const rttMs = heardMs - sentMs - (answeredMs - receivedMs);
     // A first exchange includes connecting and warming up, and the estimates would take dozens more to forget it.
@@ -170,7 +170,7 @@ export class RemoteAgents {
 
   /** Records the messages that wait at the agent's system. */
   setQueueDepth(ctx: ActorContext, depth: number): void {
-    const agent = this.#of(ctx);
+    const agent = this.#agentOf(ctx);
     const { remote } = agent.ctx;
     remote.setQueueDepth(depth);
     clearTimeout(agent.queueDepthTimer);
@@ -195,7 +195,7 @@ export class RemoteAgents {
   #usesShared(ctx: ActorContext): boolean {
     const nowMs = ctx.clock.nowMs();
     if (!this.#shared.isTrusted(nowMs)) return false;
-    const boundMs = this.#of(ctx).leastRttMs / 2;
+    const boundMs = this.#agentOf(ctx).leastRttMs / 2;
     if (!Number.isFinite(boundMs)) return this.#systems === "one" || this.#hasSharedProbe;
     const factor = this.#systems === "one" ? 1 : MORE_EXACT;
     if (!this.#isOneSystem(nowMs) || factor * this.#shared.boundMs >= boundMs) return false;
@@ -208,7 +208,7 @@ export class RemoteAgents {
     return this.#stamped >= AGREEING && this.#shared.isTrusted(nowMs);
   }
 
-  #of(ctx: ActorContext): RemoteAgent {
+  #agentOf(ctx: ActorContext): RemoteAgent {
     if (!this.#agents.has(ctx.self)) this.add(ctx, "present");
     return this.#agents.get(ctx.self) as RemoteAgent;
   }

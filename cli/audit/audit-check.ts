@@ -78,7 +78,7 @@ class AuditRun {
   #checkpoints = 0;
   #unsigned = 0;
   #begin = 0;
-  readonly #let = new Set<number>([0]);
+  readonly #validStarts = new Set<number>([0]);
   #seen = false;
   fault: string | undefined;
 
@@ -123,7 +123,7 @@ class AuditRun {
     this.fault ??= this.#check?.end();
     if (this.fault === undefined && segments === 0 && this.#anchor.count > 0)
       this.fault = `truncated: the anchor records ${this.#anchor.count} entries, but the log is missing`;
-    if (this.fault === undefined && !this.#let.has(this.#begin))
+    if (this.fault === undefined && !this.#validStarts.has(this.#begin))
       this.fault = `entry ${this.#begin}: all entries up to this one are missing, and the log did not prune them`;
     if (this.fault === undefined && noted !== undefined && !this.#seen)
       this.fault =
@@ -208,7 +208,7 @@ class AuditRun {
   /** Checks one of the log's own entries: a checkpoint, a rotation or a recovery note. */
   #own(entry: AuditEntry, before: ChainHead, number: number): void {
     const { what, more = {} } = entry;
-    if (what === "rotated") this.#let.add(Number(more.through));
+    if (what === "rotated") this.#validStarts.add(Number(more.through));
     if (what === "recovered" && more.isFault === true)
       this.fault = `entry ${number}: the log was altered before this entry: ${String(more.found)}`;
     if (what !== "checkpoint") return;

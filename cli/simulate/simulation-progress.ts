@@ -10,7 +10,7 @@ const STEP = 10;
 export class SimulationProgress {
   readonly #out: Output;
   readonly #ticker: Ticker;
-  #toldPercent = 0;
+  #reportedPercent = 0;
 
   constructor(out: Output) {
     this.#out = out;
@@ -33,13 +33,13 @@ export class SimulationProgress {
   }
 
   #show(percent: number, message: string): void {
-    if (percent <= this.#toldPercent) return;
+    if (percent <= this.#reportedPercent) return;
     if (this.#out.isTTY === true) {
       this.#ticker.show(`${message} (${percent}%)`);
     } else {
-      if (Math.floor(percent / STEP) === Math.floor(this.#toldPercent / STEP)) return;
+      if (Math.floor(percent / STEP) === Math.floor(this.#reportedPercent / STEP)) return;
       this.#out.write(`${message} (${percent}%)\n`);
     }
-    this.#toldPercent = percent;
+    this.#reportedPercent = percent;
   }
 }

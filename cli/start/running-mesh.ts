@@ -268,7 +268,7 @@ export class RunningMesh {
           this.#model,
         )
       : undefined;
-    const forget = this.#tellOf(mesh, (message) => {
+    const forget = this.#reportEvents(mesh, (message) => {
       if (repl === undefined) say(this.#frontEnd, message);
       else repl.notice(message);
     });
@@ -369,7 +369,7 @@ export class RunningMesh {
   }
 
   /** Reports reloads, threats, and lost or recovered workers. Returns a function that unsubscribes. */
-  #tellOf(mesh: Mesh, tell: (message: string) => void): () => void {
+  #reportEvents(mesh: Mesh, tell: (message: string) => void): () => void {
     const forgets = [
       mesh.on("reload", (result) => tell(renderReload(result, createStyle(false)))),
       mesh.on("threat", ({ id, kind, subject, state, responses }) => {

@@ -54,7 +54,7 @@ export class LogQueries {
     const mine = this.#ownNodeFilter("c");
     if (own === true) must(mine.text, mine.values[0]);
     const text =
-      `SELECT c.body AS body, ${this.#node("c")} AS node, ${this.#lastWord("c", "r.body")} AS last ` +
+      `SELECT c.body AS body, ${this.#node("c")} AS node, ${this.#latestResolution("c", "r.body")} AS last ` +
       `FROM ${log} c WHERE ${where.join(" AND ")} ORDER BY c.${order} DESC LIMIT ?`;
     return { text, values: [...values, limit] };
   }
@@ -142,10 +142,10 @@ export class LogQueries {
   }
 
   #stateOf(alias: string): string {
-    return `coalesce(${this.#lastWord(alias, this.#dialect.state("r"))}, 'open')`;
+    return `coalesce(${this.#latestResolution(alias, this.#dialect.state("r"))}, 'open')`;
   }
 
-  #lastWord(alias: string, what: string): string {
+  #latestResolution(alias: string, what: string): string {
     const { log, order } = this.#dialect;
     return `(SELECT ${what} FROM ${log} r WHERE r.conflict_id = ${alias}.conflict_id
       AND r.kind = 'resolution' ORDER BY r.${order} DESC LIMIT 1)`;

@@ -184,7 +184,7 @@ export class PostgresLog implements ConflictLog {
     const client = await this.#writer();
     if (after !== undefined && known.count === after + texts.length) {
       // A thread that has died committed this append, and this thread found it when opening the log.
-      if (await this.#hasAlready(client, after, texts)) return known;
+      if (await this.#isAppended(client, after, texts)) return known;
     }
     const found = this.#found;
     if (found !== undefined && found.count > known.count) {
@@ -205,7 +205,7 @@ export class PostgresLog implements ConflictLog {
     return head;
   }
 
-  async #hasAlready(client: PgClient, after: number, texts: readonly string[]): Promise<boolean> {
+  async #isAppended(client: PgClient, after: number, texts: readonly string[]): Promise<boolean> {
     const { rows } = await client
       .query(
         `SELECT body FROM ${SCHEMA_NAME}.log WHERE node = $1 AND seq > $2 ORDER BY seq LIMIT $3`,

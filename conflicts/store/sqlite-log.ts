@@ -256,7 +256,7 @@ export class SqliteLog implements ConflictFile {
 
   append(entries: readonly Append[], after?: number): ChainHead {
     const texts = entries.map(entryText);
-    if (after !== undefined && this.#hasAlready(after, texts)) return this.#head;
+    if (after !== undefined && this.#isAppended(after, texts)) return this.#head;
     let head = this.#head;
     transaction(this.#db, () => {
       const add = this.#sql("INSERT INTO log (seq, hash, body, signature) VALUES (?, ?, ?, ?)");
@@ -276,7 +276,7 @@ export class SqliteLog implements ConflictFile {
   }
 
   /** Whether these entries already follow entry `after`, because an earlier call succeeded and its reply was lost. */
-  #hasAlready(after: number, texts: readonly string[]): boolean {
+  #isAppended(after: number, texts: readonly string[]): boolean {
     if (this.#head.count !== after + texts.length) return false;
     return this.#sql("SELECT body FROM log WHERE seq = ?").get(after + 1)?.body === texts[0];
   }

@@ -82,7 +82,7 @@ export function a2aPathOf(where: string): string {
 export class A2aHttp {
   readonly #options: A2aHttpOptions;
   readonly #tasks: A2aTasks;
-  readonly #looks = new Map<string, { readonly atMs: number; readonly look: Look }>();
+  readonly #forecasts = new Map<string, { readonly atMs: number; readonly look: Look }>();
   #sdk: Promise<A2aServerSdk> | undefined;
 
   constructor(options: A2aHttpOptions) {
@@ -99,7 +99,7 @@ export class A2aHttp {
   ): Promise<void> {
     this.#sdk ??= loadA2aServer();
     const sdk = await this.#sdk;
-    const look = caller === undefined ? undefined : this.#look(mesh, where);
+    const look = caller === undefined ? undefined : this.#forecastOf(mesh, where);
     const url = `${origin}${a2aPathOf(where)}`;
     const card = cardOf({ where, url }, look);
     // An anonymous client can only read the card.
@@ -125,13 +125,13 @@ export class A2aHttp {
   }
 
   /** The cached load forecast for a target. Throws HttpError if the target does not exist. */
-  #look(mesh: Mesh, where: string): Look {
+  #forecastOf(mesh: Mesh, where: string): Look {
     const atMs = this.#options.nowMs();
-    const known = this.#looks.get(where);
+    const known = this.#forecasts.get(where);
     if (known !== undefined && atMs - known.atMs < LOOK_MS) return known.look;
     try {
       const look = mesh.tasks.forecast(where === "" ? undefined : where);
-      setNewest(this.#looks, where, { atMs, look }, MAX_LOOKS);
+      setNewest(this.#forecasts, where, { atMs, look }, MAX_LOOKS);
       return look;
     } catch (error) {
       if (codeOf(error) !== "MESH_INVALID_OPTION") throw error;

@@ -75,7 +75,7 @@ export class Classifier {
     const known = rows.map(({ at, label, among }) => ({
       at,
       label: labels.indexOf(label),
-      among: model.#among(among),
+      among: model.#labelIndexes(among),
     }));
     for (let round = 0; round < rounds; round++)
       for (const index of shuffled(known.length, round)) {
@@ -143,7 +143,7 @@ export class Classifier {
 
   /** The labels by descending probability, restricted to `among` if given. */
   guesses(features: readonly string[], among?: readonly string[]): readonly Guess[] {
-    const numbers = this.#among(among);
+    const numbers = this.#labelIndexes(among);
     const shares = new Float64Array(numbers.length);
     this.#softmax(this.#numbers(features), numbers, shares);
     return Array.from(numbers, (label, at) => ({
@@ -161,7 +161,7 @@ export class Classifier {
     return [...numbers];
   }
 
-  #among(labels: readonly string[] | undefined): readonly number[] {
+  #labelIndexes(labels: readonly string[] | undefined): readonly number[] {
     if (labels === undefined) return this.#all;
     return labels.map((label) => this.labels.indexOf(label)).filter((at) => at >= 0);
   }

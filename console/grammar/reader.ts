@@ -38,7 +38,7 @@ export class Reader {
   readonly #moods: Classifier;
   readonly #meanings: Classifier;
   /** By meaning: the moods in which it occurs in the training data. */
-  readonly #said: Repertoire;
+  readonly #moodsByMeaning: Repertoire;
   readonly #slots: Slots;
   readonly #wording: Wording;
 
@@ -46,7 +46,7 @@ export class Reader {
     this.#spelling = new Spelling(written.words.split(" "), written.common.split(" "));
     this.#moods = Classifier.read(written.moods);
     this.#meanings = Classifier.read(written.meanings);
-    this.#said = new Repertoire(written.said);
+    this.#moodsByMeaning = new Repertoire(written.said);
     this.#slots = new Slots(written.slots);
     this.#wording = new Wording(written.wording, likelihoodBy(this.#moods, this.#meanings));
   }
@@ -137,7 +137,7 @@ export class Reader {
 
   /** Whether a meaning was seen in a mood. Help applies to every meaning, and watch to every read. */
   isSaid(meaning: string, mood: string): mood is Mood {
-    const said = this.#said.of(meaning);
+    const said = this.#moodsByMeaning.of(meaning);
     return mood === "help" || said.includes(mood) || (mood === "watch" && said.includes("look"));
   }
 

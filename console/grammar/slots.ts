@@ -48,7 +48,7 @@ export class Slots {
   readonly #starts: Classifier;
   readonly #ends: Classifier;
   /** By meaning and token kind: the parameters that accept such a token. */
-  readonly #takers: Repertoire;
+  readonly #acceptingParameters: Repertoire;
   /** By meaning: the values that wording can imply, such as `state="open"`. */
   readonly #values: Repertoire;
   /** By meaning: the free-text parameters. */
@@ -59,7 +59,7 @@ export class Slots {
     this.#choices = Classifier.read(written.choices);
     this.#starts = Classifier.read(written.starts);
     this.#ends = Classifier.read(written.ends);
-    this.#takers = new Repertoire(written.takers);
+    this.#acceptingParameters = new Repertoire(written.takers);
     this.#values = new Repertoire(written.values);
     this.#texts = new Repertoire(written.texts);
   }
@@ -124,7 +124,7 @@ export class Slots {
     const tokens = all.filter((_, at) => !isOwn(at));
     for (const [at, token] of all.entries()) {
       if (isOwn(at)) continue;
-      const among = this.#takers.of(`${meaning} ${kindOf(token)}`);
+      const among = this.#acceptingParameters.of(`${meaning} ${kindOf(token)}`);
       if (among.length === 0) continue;
       const [{ label, share }] = this.#roles.guesses(contextOf(all, at, meaning), [NONE, ...among]);
       const name = chooserOf(parameters, token) ?? label;
@@ -159,7 +159,7 @@ export class Slots {
     meaning: string,
     args: Readonly<Record<string, unknown>>,
   ): boolean {
-    const taker = this.#takers.of(`${meaning} S`)[0];
+    const taker = this.#acceptingParameters.of(`${meaning} S`)[0];
     if (!/^(?:scope|target|select|within)$/.test(taker ?? "") || taker in args) return false;
     const given = Object.values(args).join(",").split(",");
     if (tokens.some(({ word, value }) => /^[ASW]$/.test(word) && given.includes(String(value))))

@@ -14,13 +14,13 @@ const LONG = 10;
 /** A spelling corrector over the training vocabulary. */
 export class Spelling {
   /** Known words, which are never corrected. */
-  readonly #said: ReadonlySet<string>;
+  readonly #knownWords: ReadonlySet<string>;
   /** Common words, by length. */
   readonly #common = new Map<number, Set<string>>();
   readonly #found = new Map<string, string>();
 
   constructor(said: Iterable<string>, common: Iterable<string>) {
-    this.#said = new Set(said);
+    this.#knownWords = new Set(said);
     for (const word of common) {
       const list = this.#common.get(word.length);
       if (list === undefined) this.#common.set(word.length, new Set([word]));
@@ -29,7 +29,7 @@ export class Spelling {
   }
 
   knows(word: string): boolean {
-    return this.#said.has(word);
+    return this.#knownWords.has(word);
   }
 
   isCommon(word: string): boolean {
@@ -38,7 +38,8 @@ export class Spelling {
 
   /** Corrects a lowercase word, or returns it unchanged. */
   right(word: string): string {
-    if (word.length < SHORTEST || this.#said.has(word) || !/^[a-z]{4,20}$/.test(word)) return word;
+    if (word.length < SHORTEST || this.#knownWords.has(word) || !/^[a-z]{4,20}$/.test(word))
+      return word;
     let meant = this.#found.get(word);
     if (meant === undefined) {
       meant = this.#corrected(word) ?? word;

@@ -49,7 +49,7 @@ export class FeedSource {
   #eventsSent = 0;
   #frames: NodeJS.Timeout | undefined;
   #statuses: NodeJS.Timeout | undefined;
-  #wereOut = false;
+  #hadOpenOperations = false;
   #kinds: KindTable | undefined;
   #isCounting = false;
   #endedSeen = 0;
@@ -85,7 +85,7 @@ export class FeedSource {
     this.#eventsSent = this.#events.version;
     this.#load.begin(this.#reading(status));
     this.#endedSeen = this.#mesh.live.endedCount;
-    this.#wereOut = false;
+    this.#hadOpenOperations = false;
     const slower = Math.max(1, this.#mesh.topology.agents / CELLS_PER_FRAME);
     this.#frames = setInterval(() => this.#onFrame(), FRAME_MS * slower).unref();
     this.#statuses = setInterval(() => this.#onSecond(), STATUS_MS).unref();
@@ -114,7 +114,7 @@ export class FeedSource {
     this.#kinds = counts;
     this.#isCounting = false;
     if (counts === undefined || activity === undefined) return;
-    this.#say({
+    this.#broadcast({
       kinds: { atMs, kinds: activity.map((kind) => ({ ...kind, ...counts[kind.name] })) },
     });
   }
@@ -125,7 +125,7 @@ export class FeedSource {
     const sample = this.#load.add(this.#reading(status));
     const events = this.#events.since(this.#eventsSent);
     this.#eventsSent = this.#events.version;
-    this.#say({
+    this.#broadcast({
       ...this.#status(status),
       ...(sample !== undefined && { samples: [sample] }),
       ...(events.length > 0 && { events }),
@@ -144,7 +144,7 @@ export class FeedSource {
 
   #onFrame(): void {
     for (const column of CELL_COLUMNS) this.#show(column);
-    this.#tellOfOperations();
+    this.#reportOperations();
   }
 
   #show(column: CellColumnName): void {
@@ -179,15 +179,15 @@ export class FeedSource {
     cells.current = previous;
   }
 
-  #tellOfOperations(): void {
+  #reportOperations(): void {
     const { live } = this.#mesh;
     const operations = live.operations();
     const fresh = live.endedCount - this.#endedSeen;
     const ended = fresh > 0 ? live.endedOperations().slice(-fresh) : [];
     this.#endedSeen = live.endedCount;
-    if (operations.length === 0 && !this.#wereOut && ended.length === 0) return;
-    this.#wereOut = operations.length > 0;
-    this.#say({
+    if (operations.length === 0 && !this.#hadOpenOperations && ended.length === 0) return;
+    this.#hadOpenOperations = operations.length > 0;
+    this.#broadcast({
       nowMs: this.#nowMs(),
       operations: plainList(operations),
       ...(ended.length > 0 && { ended: plainList(ended) }),
@@ -204,7 +204,7 @@ export class FeedSource {
     };
   }
 
-  #say(message: FeedMessage): void {
+  #broadcast(message: FeedMessage): void {
     for (const viewer of this.#viewers) viewer.message(message);
   }
 }

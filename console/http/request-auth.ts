@@ -50,7 +50,7 @@ export interface RequestAuthOptions {
 export class RequestAuth {
   readonly #options: RequestAuthOptions;
   readonly #requests = new RateLimiter(REQUESTS);
-  readonly #wrong = new RateLimiter(WRONG_TOKENS);
+  readonly #wrongTokenLimiter = new RateLimiter(WRONG_TOKENS);
 
   constructor(options: RequestAuthOptions) {
     this.#options = options;
@@ -92,7 +92,7 @@ export class RequestAuth {
     } catch (error) {
       // Do not rate-limit an expired session or a missing credential: those clients need the real error.
       if (codeOf(error) === "CONSOLE_UNAUTHORIZED" && tokenGiven(request, query) !== undefined)
-        this.#spend(this.#wrong, addressOf(request), "too many wrong tokens");
+        this.#spend(this.#wrongTokenLimiter, addressOf(request), "too many wrong tokens");
       throw error;
     }
   }

@@ -29,7 +29,7 @@ export class AuditCopy {
   readonly #store: AuditStore;
   readonly #nowMs: () => number;
   /** Whether the store has caught up. */
-  #isLevel = false;
+  #isCaughtUp = false;
   /** Entries written during a catch-up. */
   #held: CopiedEntry[] | undefined;
   #triedMs = Number.NEGATIVE_INFINITY;
@@ -43,7 +43,7 @@ export class AuditCopy {
 
   /** Forwards an entry that was just written. */
   add(entry: CopiedEntry): void {
-    if (this.#isLevel) this.#store.add(entry);
+    if (this.#isCaughtUp) this.#store.add(entry);
     else if (this.#held !== undefined) this.#held.push(entry);
     else if (this.#nowMs() - this.#triedMs >= TRY_MS) this.#catchUp();
   }
@@ -66,7 +66,7 @@ export class AuditCopy {
     for (const entry of missing) this.#store.add(entry);
     for (const entry of held) if (entry.number > read) this.#store.add(entry);
     this.#held = undefined;
-    this.#isLevel = true;
+    this.#isCaughtUp = true;
   }
 }
 

@@ -262,7 +262,7 @@ export class Authorizer {
         ...about,
       };
       if (changes || outcome !== "done") this.#write(entry, changes);
-      else this.#look(entry, guarded.isWatch === true);
+      else this.#logDeduplicated(entry, guarded.isWatch === true);
     };
     try {
       const data = await act();
@@ -325,7 +325,7 @@ export class Authorizer {
       ...about,
     } as const;
     // A refused caller can retry often, so log once a minute and count the repeats.
-    this.#look(entry, true);
+    this.#logDeduplicated(entry, true);
     return error;
   }
 
@@ -342,7 +342,7 @@ export class Authorizer {
   }
 
   /** Logs a read or a refusal, or only counts it if an identical one was logged recently. */
-  #look(entry: AuditEntry, isUrgent: boolean): void {
+  #logDeduplicated(entry: AuditEntry, isUrgent: boolean): void {
     const nowMs = this.nowMs();
     this.#flush(nowMs);
     const { what, who, face, args, outcome, reason } = entry;

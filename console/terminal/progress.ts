@@ -12,7 +12,7 @@ const STEP = 25;
 export class Progress {
   readonly #out: Output;
   readonly #ticker: Ticker;
-  #toldPercent = -1;
+  #reportedPercent = -1;
 
   constructor(out: Output) {
     this.#out = out;
@@ -25,14 +25,14 @@ export class Progress {
     const percent = Math.floor((100 * ready) / total);
     const counts = `booting: ${formatNumber(ready)} / ${formatNumber(total)} agents`;
     if (this.#out.isTTY) {
-      if (percent === this.#toldPercent) return;
+      if (percent === this.#reportedPercent) return;
       const filled = Math.floor((percent / 100) * BAR_WIDTH);
       const bar = "█".repeat(filled) + "░".repeat(BAR_WIDTH - filled);
       this.#ticker.show(`${bar} ${counts}`);
-      this.#toldPercent = percent;
-    } else if (Math.floor(percent / STEP) > Math.floor(this.#toldPercent / STEP)) {
+      this.#reportedPercent = percent;
+    } else if (Math.floor(percent / STEP) > Math.floor(this.#reportedPercent / STEP)) {
       this.#out.write(`${counts} (${percent}%)\n`);
-      this.#toldPercent = percent;
+      this.#reportedPercent = percent;
     }
   }
 

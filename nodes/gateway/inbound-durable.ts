@@ -19,7 +19,7 @@ import { broughtSendsAt, MOST_SENDS } from "../../mailbox/sent-digests.ts";
 import { AcceptedMessages } from "../../persistence/journal/accepted-messages.ts";
 import { FINISHED_KEPT, type MessageNames } from "../../persistence/journal/finished-messages.ts";
 import { NameMap } from "../../persistence/journal/name-map.ts";
-import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
+import type { UnfinishedMessage } from "../../persistence/journal/orphaned-journal.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { MessageBlock } from "../transport/message-block.ts";
 import type { LaneQueue } from "./lane-queue.ts";
@@ -30,7 +30,7 @@ export type DurableName = readonly [origin: number, sequence: number];
 export interface DurablePast {
   readonly finished: MessageNames;
   /** Set only if that node was lost. A node that hands a sector over sends these itself. */
-  readonly open: readonly LeftMessage[];
+  readonly open: readonly UnfinishedMessage[];
   /** That node's clock minus ours, ms. */
   readonly offsetMs: number;
 }
@@ -50,7 +50,7 @@ export class InboundDurable {
   readonly #accepted = new AcceptedMessages();
   readonly #migrated = new AcceptedMessages(FINISHED_KEPT);
   /** Earlier messages of this node that a successor finishes. */
-  #disowned = new NameMap<true>();
+  #leftToSuccessor = new NameMap<true>();
   readonly #superseded: (name: DurableName) => void;
   readonly #thread: ThreadContext;
   readonly #journal: JournalHooks;
@@ -82,23 +82,23 @@ export class InboundDurable {
    * This node was declared dead or was down, so a successor finishes the messages that its journal had open. That may
    * be so long ago that no node remembers their names. Any that come back from the successor are treated as new.
    */
-  disown(messages: readonly LeftMessage[]): void {
-    this.#disowned = new NameMap();
+  disown(messages: readonly UnfinishedMessage[]): void {
+    this.#leftToSuccessor = new NameMap();
     for (const { origin, sequence } of messages)
-      this.#disowned.set(origin as number, sequence, true);
+      this.#leftToSuccessor.set(origin as number, sequence, true);
   }
 
   /** Adds to the disowned messages, including those that an agent here was given. */
   discard(messages: readonly CutMessage[]): void {
     for (const { origin, sequence } of messages) {
-      this.#disowned.set(origin as number, sequence, true);
+      this.#leftToSuccessor.set(origin as number, sequence, true);
       this.#accepted.delete(origin as number, sequence);
     }
   }
 
   /** Whether a successor node owns this message. */
   isDisowned(name: DurableName): boolean {
-    return this.#disowned.get(...name) === true;
+    return this.#leftToSuccessor.get(...name) === true;
   }
 
   /** Whether the message's local sector already has it or has finished it. */
@@ -191,7 +191,7 @@ export class InboundDurable {
   }
 
   /** Takes over an open message of a lost node, whose clock was `offsetMs` ahead. */
-  adopt(message: LeftMessage, offsetMs: number): void {
+  adopt(message: UnfinishedMessage, offsetMs: number): void {
     const { target, sender, priority, createdMs, leftMs, value, origin, sequence } = message;
     const name = message.firstName ?? [sender, sequence, createdMs];
     const sent = message.sent.slice(0, MOST_SENDS);
@@ -219,7 +219,7 @@ export class InboundDurable {
     const [origin, sequence] = name;
     this.#lanes.place(() => {
       const isHere = this.#thread.view.placement[target] !== 0;
-      this.#disowned.take(origin, sequence);
+      this.#leftToSuccessor.take(origin, sequence);
       if (!isHere || !this.isKnown(name)) {
         const header = this.#header;
         const length = prepare(header);

@@ -14,7 +14,10 @@ import type { SharedStore } from "../../named/stores/store.ts";
 import type { JournaledOperation } from "../../operations/orchestrator/operation-journal.ts";
 import type { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import type { RunningJournal } from "../../persistence/journal/journal.ts";
-import type { LeftMessage, OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
+import type {
+  OrphanedJournal,
+  UnfinishedMessage,
+} from "../../persistence/journal/orphaned-journal.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { coordinatorOfName } from "../../thread/addresses.ts";
 import type { ThreadContext } from "../../thread/context.ts";
@@ -220,7 +223,7 @@ export class NodeEndpoint {
    * Takes over the open durable messages of a lost node, whose clock was `offsetMs` ahead. Resolves when they are in
    * this node's journal, or with false on failure.
    */
-  async inherit(messages: readonly LeftMessage[], offsetMs: number): Promise<boolean> {
+  async inherit(messages: readonly UnfinishedMessage[], offsetMs: number): Promise<boolean> {
     const { durable } = this.gateway;
     if (durable === undefined || durable.isFailing) return false;
     this.#now();
@@ -244,7 +247,7 @@ export class NodeEndpoint {
   }
 
   /** A log of this node has ended, and another node finishes these messages from it. */
-  disown(messages: readonly LeftMessage[]): void {
+  disown(messages: readonly UnfinishedMessage[]): void {
     this.#now();
     this.gateway.disown(messages);
     this.#thread.nudge();

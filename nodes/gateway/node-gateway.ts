@@ -29,7 +29,7 @@ import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
 import { type CallHeader, fieldsOf } from "../../named/calls/call-header.ts";
 import { Verb } from "../../named/calls/protocol.ts";
 import { NameMap } from "../../persistence/journal/name-map.ts";
-import type { LeftMessage } from "../../persistence/journal/orphaned-journal.ts";
+import type { UnfinishedMessage } from "../../persistence/journal/orphaned-journal.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { MessageBlock } from "../transport/message-block.ts";
 import { NodeKind, type NodeMessage, nameOf, sizeOf } from "../transport/node-message.ts";
@@ -479,7 +479,7 @@ export class NodeGateway implements Gateway {
   }
 
   /** See {@link InboundDurable.disown}. */
-  disown(messages: readonly LeftMessage[]): void {
+  disown(messages: readonly UnfinishedMessage[]): void {
     this.durable?.disown(messages);
     for (const [id, { slot, name, isTaken }] of [...this.#held]) {
       if (name !== null && !isTaken && this.durable?.isDisowned(name) === true) this.#end(id, slot);

@@ -3,8 +3,8 @@ import { sectorOf } from "../../coordination/topology/topology.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type {
   LaterMessage,
-  LeftMessage,
   OrphanedJournal,
+  UnfinishedMessage,
 } from "../../persistence/journal/orphaned-journal.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
@@ -22,7 +22,7 @@ export interface Fence {
   /** Whether the senders of later messages from other nodes still have them: none was acknowledged. */
   readonly inboundIsResent: boolean;
   /** The messages of `before` that another node has taken over. */
-  readonly inherited: () => readonly LeftMessage[];
+  readonly inherited: () => readonly UnfinishedMessage[];
 }
 
 /** What {@link FencedTurns} needs. */
@@ -51,7 +51,7 @@ export class FencedTurns {
   readonly #lost = new Set<number>();
   #fence: Fence | undefined;
   #sinceMs = 0;
-  #isAtWork = false;
+  #isRunning = false;
 
   constructor(ports: FencedTurnsPorts) {
     this.#ports = ports;
@@ -84,17 +84,17 @@ export class FencedTurns {
   poll(isSettled: boolean): void {
     const { leases, clock, tail, log, onDone } = this.#ports;
     const fence = this.#fence;
-    if (fence === undefined || this.#isAtWork) return;
+    if (fence === undefined || this.#isRunning) return;
     // Only a renewal after the fence shows that the sectors which still run here are this node's.
     if (!isSettled || leases.renewedMs < this.#sinceMs) {
       // Treat it like an unresponsive server: the journal must not wait for replication indefinitely.
       if (clock.nowMs() - this.#sinceMs > leases.longestMs) tail.copied(false);
       return;
     }
-    this.#isAtWork = true;
+    this.#isRunning = true;
     this.#discard(fence).then(
       () => {
-        this.#isAtWork = false;
+        this.#isRunning = false;
         this.#fence = undefined;
         this.#lost.clear();
         onDone();
@@ -102,7 +102,7 @@ export class FencedTurns {
       (error) => {
         log.error({ error: String(error) }, "could not roll back the turns of lost sectors yet");
         this.#ports.later(leases.longestMs, () => {
-          this.#isAtWork = false;
+          this.#isRunning = false;
         });
       },
     );

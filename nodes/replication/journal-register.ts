@@ -33,7 +33,7 @@ export class JournalRegister {
   readonly #ports: JournalRegisterPorts;
   /** Logs that this node is about to inherit. */
   readonly #claimed = new Set<string>();
-  #againMs = 0;
+  #retryAtMs = 0;
   #failures = 0;
 
   constructor(ports: JournalRegisterPorts) {
@@ -90,13 +90,13 @@ export class JournalRegister {
   /** Inherits the logs that no live node is responsible for. */
   poll(): void {
     const { clock, log, config } = this.#ports;
-    if (config.current.frozen !== null || clock.nowMs() < this.#againMs) return;
+    if (config.current.frozen !== null || clock.nowMs() < this.#retryAtMs) return;
     for (const name of Object.keys(this.#journals)) {
-      if (this.#claimed.has(name) || !this.#isToInherit(name)) continue;
+      if (this.#claimed.has(name) || !this.#shouldInherit(name)) continue;
       this.#claimed.add(name);
       this.#inherit(name)
         .catch((error) => {
-          this.#againMs = clock.nowMs() + backOffMs(BACK_OFF, ++this.#failures);
+          this.#retryAtMs = clock.nowMs() + backOffMs(BACK_OFF, ++this.#failures);
           log.warn(
             { log: name, error: String(error) },
             "could not take over a lost node's journal yet",
@@ -106,7 +106,7 @@ export class JournalRegister {
     }
   }
 
-  #isToInherit(log: string): boolean {
+  #shouldInherit(log: string): boolean {
     const keeper = this.#journals[log];
     if (keeper === undefined) return false;
     return this.has(log)
@@ -117,7 +117,7 @@ export class JournalRegister {
   async #inherit(log: string): Promise<void> {
     const keeper = { ...this.#self, isHeir: true };
     await this.#change((journals) =>
-      this.#isToInherit(log) && !this.has(log) ? { ...journals, [log]: keeper } : undefined,
+      this.#shouldInherit(log) && !this.has(log) ? { ...journals, [log]: keeper } : undefined,
     );
     if (!this.has(log)) return;
     const isTaken = await this.#ports.inherit(log);

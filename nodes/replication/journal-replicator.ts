@@ -83,7 +83,7 @@ export class JournalReplicator {
   #needsRecheck = false;
   #hasLostData = false;
   #isUnverified = false;
-  #isAtWork = false;
+  #isReplicating = false;
   /** There may be new data that the current step has not seen. */
   #isWanted = false;
   #isClosed = false;
@@ -124,7 +124,7 @@ export class JournalReplicator {
   /** Resolves once it is known whether other nodes continued from this journal, or that cannot be checked now. */
   async open(): Promise<void> {
     void this.replicate();
-    while (this.#isAtWork && this.#at === undefined) await this.#wait(POLL_MS);
+    while (this.#isReplicating && this.#at === undefined) await this.#wait(POLL_MS);
   }
 
   /** Moves on from a sealed log to the next unsealed one. */
@@ -177,15 +177,15 @@ export class JournalReplicator {
   /** Copies all pending data. Only one copy loop runs at a time. */
   async replicate(): Promise<void> {
     this.#isWanted = true;
-    if (this.#isAtWork || this.#isClosed) return;
-    this.#isAtWork = true;
+    if (this.#isReplicating || this.#isClosed) return;
+    this.#isReplicating = true;
     try {
       do this.#isWanted = false;
       while ((await this.#step()) || this.#isWanted);
     } catch (error) {
       this.#fail(String(error));
     }
-    this.#isAtWork = false;
+    this.#isReplicating = false;
   }
 
   /** Returns false if there is nothing to do, or nothing can be done now. */
@@ -278,7 +278,7 @@ export class JournalReplicator {
     this.#isSealed = true;
     while (this.name === name && !this.#isClosed) {
       await this.replicate();
-      const ms = this.#isAtWork ? POLL_MS : AGAIN_MS;
+      const ms = this.#isReplicating ? POLL_MS : AGAIN_MS;
       if (this.name === name) await this.#wait(ms);
     }
   }
@@ -323,8 +323,8 @@ export class JournalReplicator {
   async #forget(): Promise<void> {
     const { bus, clock } = this.#ports;
     const endMs = clock.nowMs() + TIMEOUT_MS;
-    while (this.#isAtWork && clock.nowMs() < endMs) await this.#wait(POLL_MS);
-    if (this.#isAtWork || this.#at === undefined || this.#isSealed) return;
+    while (this.#isReplicating && clock.nowMs() < endMs) await this.#wait(POLL_MS);
+    if (this.#isReplicating || this.#at === undefined || this.#isSealed) return;
     const last = (await bus.entries(this.name, this.#last || undefined)).at(-1);
     // A later entry would be a seal, meaning that another node is reading the log.
     if (last?.number === this.#last) await bus.forget(this.name, this.#last + 1);

@@ -3,7 +3,10 @@ import { topologySize } from "../../coordination/topology/topology.ts";
 import type { MessageNames } from "../../persistence/journal/finished-messages.ts";
 import type { JournalTail } from "../../persistence/journal/journal-tail.ts";
 import type { JournalPlace } from "../../persistence/journal/journal-writer.ts";
-import { type LeftMessage, OrphanedJournal } from "../../persistence/journal/orphaned-journal.ts";
+import {
+  OrphanedJournal,
+  type UnfinishedMessage,
+} from "../../persistence/journal/orphaned-journal.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
@@ -53,7 +56,7 @@ export class LocalJournal {
   /** Where the journal ended when this node started. */
   readonly #startedAt: JournalPlace;
   /** False until this run may have acknowledged a write. Until then the whole journal is from an earlier run. */
-  #hasPromised = false;
+  #mayHaveAcknowledged = false;
   /** Sectors that this node held when it last stopped while cut off from the others. */
   #heldWhileIsolated: readonly number[];
   /** The subset of those that other nodes had continued by the time this node returned. */
@@ -121,7 +124,7 @@ export class LocalJournal {
    */
   get #awaitsLease(): boolean {
     const { leases, clock } = this.#ports;
-    if (!this.#hasPromised || this.#isClosed || this.copy.isCaughtUp) return false;
+    if (!this.#mayHaveAcknowledged || this.#isClosed || this.copy.isCaughtUp) return false;
     return clock.nowMs() >= leases.watchedUntilMs;
   }
 
@@ -166,7 +169,7 @@ export class LocalJournal {
     const { leases, tail } = this.#ports;
     if (this.#sealing > 0 || this.#fenced.isPending || this.copy.isCaughtUp) return;
     // A sector that stays here may have handled sends of the lost ones, which repeated turns would send again.
-    if (leases.held > 0 || !this.#hasPromised || tail.copiedUpTo === undefined) return;
+    if (leases.held > 0 || !this.#mayHaveAcknowledged || tail.copiedUpTo === undefined) return;
     this.#partWithoutSeal(tail.copiedUpTo);
   }
 
@@ -180,7 +183,7 @@ export class LocalJournal {
     if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
     if (this.#isCopyPaused || !this.#register.has(this.copy.name)) void this.copy.replicate();
     else if (this.copy.isCaughtUp) {
-      this.#hasPromised = true;
+      this.#mayHaveAcknowledged = true;
       this.#replaced = [];
       if (endpoint.gateway.durable?.isFailing !== true) this.#register.poll();
       if (isSettled) this.splitBrain.poll();
@@ -207,7 +210,7 @@ export class LocalJournal {
     this.#fenced.regained(sector);
     // Record that only this disk has the sector's writes.
     if (!this.copy.isCaughtUp) tail.copied(false);
-    this.#hasPromised = true;
+    this.#mayHaveAcknowledged = true;
     this.#heldWhileIsolated = [];
     this.#continuedElsewhere = [];
   }
@@ -231,9 +234,9 @@ export class LocalJournal {
     // No record has named this log, so others continue from the one before it.
     if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
     const { wasEntered } = this.copy;
-    const inherited = (): readonly LeftMessage[] =>
+    const inherited = (): readonly UnfinishedMessage[] =>
       wasEntered && this.#register.isInherited(log) ? orphan.messages : [];
-    const mayHavePromised = this.#hasPromised || tail.wasAlone || this.splitBrain.isOpen;
+    const mayHavePromised = this.#mayHaveAcknowledged || tail.wasAlone || this.splitBrain.isOpen;
     // The writer waits for the copy after each batch, so a copy that lacks several was cut short by the server.
     const isCutShort =
       !mayHavePromised &&

@@ -56,7 +56,7 @@ export class SplitBrainRepair {
   readonly #everLost = new Set<number>();
   /** See `Fence.inboundIsResent`; not known after a restart. */
   #inboundIsResent = false;
-  #againMs = 0;
+  #retryAtMs = 0;
   /** The sectors under repair. */
   #underRepair: readonly LostSector[] | undefined;
 
@@ -128,7 +128,7 @@ export class SplitBrainRepair {
   /** Call once the node knows which sectors it holds, and the lost ones have stopped. */
   poll(): void {
     const { clock, later, log, onRepaired } = this.#ports;
-    if (this.#underRepair !== undefined || clock.nowMs() < this.#againMs) return;
+    if (this.#underRepair !== undefined || clock.nowMs() < this.#retryAtMs) return;
     if (this.#lost.length === 0) {
       if (this.isOpen) this.#note((files) => files.remove(NAME));
       this.#before = undefined;
@@ -143,7 +143,7 @@ export class SplitBrainRepair {
         await this.#repair(onSectorLost);
       } catch (error) {
         log.error({ error: String(error) }, "split-brain repair failed and will be retried");
-        this.#againMs = clock.nowMs() + RETRY_MS;
+        this.#retryAtMs = clock.nowMs() + RETRY_MS;
         this.#lost.push(...onSectorLost);
       }
       this.#underRepair = undefined;

@@ -141,7 +141,7 @@ const HOLD_BACK = 64;
 export class LinkReceiver<T> {
   readonly #held = new Map<number, T>();
   #epoch = 0;
-  #through = 0;
+  #deliveredThrough = 0;
   /** Number of duplicate frames received. */
   duplicates = 0;
 
@@ -151,27 +151,27 @@ export class LinkReceiver<T> {
     if (epoch < this.#epoch) return [];
     if (epoch > this.#epoch) {
       this.#epoch = epoch;
-      this.#through = 0;
+      this.#deliveredThrough = 0;
       this.#held.clear();
     }
-    if (sequence <= this.#through || this.#held.has(sequence)) {
+    if (sequence <= this.#deliveredThrough || this.#held.has(sequence)) {
       this.duplicates++;
       return [];
     }
-    if (sequence > this.#through + HOLD_BACK) return [];
+    if (sequence > this.#deliveredThrough + HOLD_BACK) return [];
     this.#held.set(sequence, payload);
     const ready: T[] = [];
-    for (let next = this.#through + 1; this.#held.has(next); next++) {
+    for (let next = this.#deliveredThrough + 1; this.#held.has(next); next++) {
       ready.push(this.#held.get(next) as T);
       this.#held.delete(next);
-      this.#through = next;
+      this.#deliveredThrough = next;
     }
     return ready;
   }
 
   /** The acknowledgement to send after each frame, even a duplicate, because the previous one may have been lost. */
   get acknowledgement(): Acknowledgement {
-    return { epoch: this.#epoch, through: this.#through };
+    return { epoch: this.#epoch, through: this.#deliveredThrough };
   }
 }
 

@@ -182,7 +182,7 @@ export class Forecasts {
    */
   leadMs(agent: number, q: number, weight: number, nowMs: number, out = 0): number {
     const leads = this.#leadsOf(agent);
-    if (leads === undefined) return this.#awayMs(agent, q, out);
+    if (leads === undefined) return this.#remoteLeadMs(agent, q, out);
     const { predictor } = leads.general;
     const index = agent - leads.from;
     const load = this.#loadOf(agent, predictor, index, weight, nowMs);
@@ -191,7 +191,7 @@ export class Forecasts {
   }
 
   /** {@link leadMs} for another node's agent, estimated from its registry row alone. */
-  #awayMs(agent: number, q: number, out: number): number {
+  #remoteLeadMs(agent: number, q: number, out: number): number {
     const { registry } = this.#view;
     const processingMs = registry.processingMs[agent];
     const heldMs = Math.max(outstandingWork(registry, agent), out) * processingMs;
@@ -202,21 +202,21 @@ export class Forecasts {
   }
 
   /** The same for an action without `prepare`, which needs only the delivery and the agent's backlog. */
-  #awayPlainMs(agent: number): number {
+  #remotePlainLeadMs(agent: number): number {
     const { registry } = this.#view;
     const wayMs = registry.latencyMs[agent] + SURE_SPREADS * registry.latencySpreadMs[agent];
     return wayMs + outstandingWork(registry, agent) * registry.processingMs[agent];
   }
 
   /** The inverse: the probability that another node's agent is READY within `availableMs`. */
-  #probabilityAway(agent: number, availableMs: number): number {
-    const usualMs = this.#awayMs(agent, 0.5, 0);
+  #remoteProbability(agent: number, availableMs: number): number {
+    const usualMs = this.#remoteLeadMs(agent, 0.5, 0);
     if (availableMs < usualMs) {
       // It cannot be READY before the message arrives.
       const wayMs = this.#view.registry.latencyMs[agent];
       return availableMs <= wayMs ? 0 : (0.5 * (availableMs - wayMs)) / (usualMs - wayMs);
     }
-    const sureMs = this.#awayMs(agent, 0.95, 0) - usualMs;
+    const sureMs = this.#remoteLeadMs(agent, 0.95, 0) - usualMs;
     return probabilityAt(availableMs - usualMs, sureMs * NORMAL_90, sureMs, sureMs * NORMAL_99);
   }
 
@@ -273,8 +273,8 @@ export class Forecasts {
     const leads = this.#leadsOf(agent);
     const action = this.#actionAt(agent);
     if (leads === undefined) {
-      if (action?.prepares !== false) return this.#probabilityAway(agent, availableMs);
-      return Number(availableMs > this.#awayPlainMs(agent));
+      if (action?.prepares !== false) return this.#remoteProbability(agent, availableMs);
+      return Number(availableMs > this.#remotePlainLeadMs(agent));
     }
     if (action !== undefined) return leads.actionProbability(agent, action, availableMs, nowMs);
     const { predictor } = leads.general;
@@ -296,7 +296,7 @@ export class Forecasts {
       const local = this.#leadsOf(agent);
       if (action !== undefined && local !== undefined)
         leads[i] = local.actionLeadMs(agent, action, readyBy, nowMs);
-      else if (action?.prepares === false) leads[i] = this.#awayPlainMs(agent);
+      else if (action?.prepares === false) leads[i] = this.#remotePlainLeadMs(agent);
       else leads[i] = this.leadMs(agent, readyBy, this.weightFor(agent, payload, weight), nowMs);
     }
     return leads;

@@ -223,7 +223,7 @@ export class Orchestrator {
   }
 
   /** Runs the phases in `next`, which follow the finished phase `last`. Without `next`, concludes the operation. */
-  async #goThroughClasses(
+  async #runRemainingPhases(
     attempt: Attempt,
     next: CutClasses | undefined,
     last: number,
@@ -290,7 +290,7 @@ export class Orchestrator {
     };
     // The process may have ended between two phases.
     const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
-    await this.#goThroughClasses(attempt, attempt.next, journaled.operation, ended);
+    await this.#runRemainingPhases(attempt, attempt.next, journaled.operation, ended);
   }
 
   /**
@@ -319,7 +319,7 @@ export class Orchestrator {
     const ended = await this.#gather(attempt, operation, { ...plan, flags }, shares);
     const next = attempt.next && laterClasses(attempt.next, shiftMs);
     if (isKept) await (next === undefined ? journal.close(root) : journal.flushed());
-    await this.#goThroughClasses(attempt, next, root, [ended]);
+    await this.#runRemainingPhases(attempt, next, root, [ended]);
     return ended.outcome;
   }
 

@@ -186,7 +186,7 @@ export class Freezer {
 
   /** The cut of a paused mesh. Throws MESH_NOT_FROZEN if the mesh is running. */
   cut(): Cut {
-    const cut = this.#cutOfMemory();
+    const cut = this.#snapshotFromMemory();
     if (this.#ports.named?.store === undefined) return cut;
     if (this.#stored !== undefined) return { ...cut, stored: this.#stored };
     const text = "cut: the freeze has not read the stored named agents; use liveCut()";
@@ -199,7 +199,7 @@ export class Freezer {
     return { ...cut, stored: this.#stored ?? (await this.#ports.named.store.dump()) };
   }
 
-  #cutOfMemory(): Cut {
+  #snapshotFromMemory(): Cut {
     const frozen = this.#frozen;
     if (frozen === undefined)
       throw new MeshError("MESH_NOT_FROZEN", "cut: only a frozen mesh has a state to capture");
@@ -236,7 +236,7 @@ export class Freezer {
     while (this.#busy || this.#liveSnapshot !== undefined) await this.#waitOneTick();
     this.#assertRunning("cut");
     if (this.#frozen !== undefined)
-      return { cut: await this.#withStored(this.#cutOfMemory()), stoodMs: 0 };
+      return { cut: await this.#withStored(this.#snapshotFromMemory()), stoodMs: 0 };
     assertNoFrozenParts(this.parts.list());
     const passing = { isKept: false };
     this.#liveSnapshot = passing;
@@ -246,7 +246,7 @@ export class Freezer {
       await this.#pauseWorkers(WORKER_TIMEOUT_MS);
       if (!passing.isKept) this.#markFrozen();
       // This throws an error that names any late workers.
-      cut = this.#withStored(this.#cutOfMemory());
+      cut = this.#withStored(this.#snapshotFromMemory());
       // It is awaited below, when the mesh has resumed.
       cut.catch(() => {});
       stoodMs = await this.#resumeAfterSnapshot();

@@ -23,7 +23,7 @@ import { readJournal } from "./journal-segments.ts";
 import { NameMap } from "./name-map.ts";
 
 /** A durable message that a lost mesh had accepted and not finished. */
-export interface LeftMessage extends CutMessage {
+export interface UnfinishedMessage extends CutMessage {
   readonly value: unknown;
   /** Digests of the durable sends of its turn, if the turn was open: see `dispatch/turn-sends.ts`. */
   readonly sent: readonly number[];
@@ -94,12 +94,12 @@ export class OrphanedJournal {
   }
 
   /** The unfinished messages, in each sender's order. `leftMs` is the absolute deadline on the lost mesh's clock. */
-  get messages(): LeftMessage[] {
+  get messages(): UnfinishedMessage[] {
     return this.messagesFor(0, Number.POSITIVE_INFINITY);
   }
 
   /** Like {@link messages}, for the agents from `from` up to `to` and their `coordinator` only. */
-  messagesFor(from: number, to: number, coordinator = -1): LeftMessage[] {
+  messagesFor(from: number, to: number, coordinator = -1): UnfinishedMessage[] {
     this.#open ??= messagesOf(this.#journal.live);
     return this.#open
       .filter(({ target }) => (target >= from && target < to) || target === coordinator)
@@ -116,7 +116,10 @@ export class OrphanedJournal {
    * The messages that `files`, a later version of the same journal, has since accepted and either handled or handed
    * over in mid-turn. No other node has continued those turns. Only those that pass `isWanted` are decoded.
    */
-  handledSince(files: JournalReader, isWanted: (message: LaterMessage) => boolean): LeftMessage[] {
+  handledSince(
+    files: JournalReader,
+    isWanted: (message: LaterMessage) => boolean,
+  ): UnfinishedMessage[] {
     const { entries, shapes } = this.#readLater(files);
     const codec = codecOf(shapes);
     return entries
@@ -175,7 +178,7 @@ export class OrphanedJournal {
     return { entries: [...entries], shapes: JSON.parse(shapes) as Shape[] };
   }
 
-  #withValue(message: CutMessage): LeftMessage {
+  #withValue(message: CutMessage): UnfinishedMessage {
     const { origin, sequence } = message;
     const notes = this.#journal.live.sends.get(origin as number)?.get(sequence) ?? [];
     const sent = [...notes].sort(([a], [b]) => a - b).map(([, { value }]) => value as number);

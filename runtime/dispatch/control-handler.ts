@@ -30,12 +30,12 @@ function isOwnBusiness(request: Request, asker: number, topology: Topology): boo
 /** Carries out CONTROL requests; they travel on the urgent lane and are answered at once, between turns. */
 export class ControlHandler {
   readonly #dispatcher: Dispatcher;
-  readonly #treatments: RepairHandler;
+  readonly #repairHandler: RepairHandler;
   readonly #restarts: OperatorRestarts;
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
-    this.#treatments = new RepairHandler({
+    this.#repairHandler = new RepairHandler({
       thread: dispatcher.thread,
       cells: dispatcher.cells,
       checkpoints: dispatcher.checkpoints,
@@ -119,9 +119,9 @@ export class ControlHandler {
         this.#dispatcher.backupCoordinator.assume(request.thread);
         return undefined;
       case "heal":
-        return this.#treatments.heal(request);
+        return this.#repairHandler.heal(request);
       case "share-context":
-        return this.#treatments.share(target);
+        return this.#repairHandler.share(target);
       case "give-up":
         return { adopted: this.#failOverCluster(target) };
       case "inspect":
@@ -136,7 +136,7 @@ export class ControlHandler {
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent);
         return {};
       case "move-in":
-        return this.#moveIn(request);
+        return this.#adoptAgents(request);
       case "move-out":
         this.#dispatcher.sectorCoordinator.leave(
           sectorOf(this.#dispatcher.view.topology, request.from),
@@ -251,7 +251,7 @@ export class ControlHandler {
   }
 
   /** Starts agents that another node, or no node, was running. With `states: "none"`, local snapshots are stale. */
-  #moveIn({ from, to, states }: MoveRequest): unknown {
+  #adoptAgents({ from, to, states }: MoveRequest): unknown {
     const { cells, checkpoints, lifecycle, view, resourceSnapshots } = this.#dispatcher;
     const starting: Promise<void>[] = [];
     if (states !== "cut") resourceSnapshots.forget(from, to);

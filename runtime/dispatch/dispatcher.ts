@@ -107,7 +107,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
   #inCycle = false;
   #lane!: InLane;
   #laneIndex = 0;
-  #lastOrderCycle = 0;
+  #lastCommandCycle = 0;
   /** The last cycle left frames, timers or turns for the next. */
   #isBehind = false;
 
@@ -354,7 +354,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
     const frames = this.drainLanes();
     work += frames;
     // Control requests are not kept in custody, so commit before a turn can kill this thread and undo them.
-    if (this.#lastOrderCycle === this.thread.counters.cycle) this.commit();
+    if (this.#lastCommandCycle === this.thread.counters.cycle) this.commit();
     work += this.sectorCoordinator.passGates();
     work += this.thread.releases.advance(this.thread.nowMs);
     const timers = this.thread.wheel.advance(this.thread.nowMs, TIMERS_PER_CYCLE);
@@ -499,7 +499,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
       case FrameKind.CONTROL:
         if (this.hooks.gateway !== undefined) return this.inbox.accept(ring, word, end, this.#lane);
         this.#controlHandler.onControl(ring, word);
-        this.#lastOrderCycle = this.thread.counters.cycle;
+        this.#lastCommandCycle = this.thread.counters.cycle;
         return true;
       default:
         if (!tellMain(this, kind, ring, word))

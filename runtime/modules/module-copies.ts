@@ -16,7 +16,7 @@ export class ModuleCopies {
   /** The original source of each module, by URL. */
   readonly #first = new Map<string, string>();
   /** The directory of each copy, by URL. */
-  readonly #folders = new Map<string, string>();
+  readonly #directories = new Map<string, string>();
   /** Without a data directory, a temporary one is created for the first copy. */
   #home: string | undefined;
   #count = 0;
@@ -53,8 +53,8 @@ export class ModuleCopies {
 
   /** Deletes a copy that is no longer needed. A module's own file is never deleted. */
   async drop(url: string): Promise<void> {
-    const folder = this.#folders.get(url);
-    this.#folders.delete(url);
+    const folder = this.#directories.get(url);
+    this.#directories.delete(url);
     if (folder !== undefined) await rm(folder, { recursive: true, force: true });
   }
 
@@ -71,7 +71,7 @@ export class ModuleCopies {
     const place = join(realpathSync(dirname(file)), basename(file));
     const copy = await mirrorFile(folder, place, text);
     const copied = pathToFileURL(copy).href;
-    this.#folders.set(copied, folder);
+    this.#directories.set(copied, folder);
     return copied;
   }
 }

@@ -44,7 +44,7 @@ export class VersionWatch {
     });
     this.#ends = [
       onIncident((incident) => {
-        if (this.#isOfIts(incident) || isStrayIn(url, incident))
+        if (this.#isCausedByVersion(incident) || isStrayIn(url, incident))
           fail(`${incident.subject}: ${incident.error}`);
       }),
       onLost((thread, reason) => {
@@ -76,7 +76,7 @@ export class VersionWatch {
     for (const end of this.#ends) end();
   }
 
-  #isOfIts({ subject, class: failure, decision }: Incident): boolean {
+  #isCausedByVersion({ subject, class: failure, decision }: Incident): boolean {
     const hasFailed =
       failure === "AGENT_CRASH" || decision === "replace-worker" || decision === "rollback";
     if (!hasFailed) return false;

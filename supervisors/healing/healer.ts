@@ -120,7 +120,7 @@ export class Healer {
       course.workers.push(`worker-${thread}`);
     }
     for (const thread of [...replace, ...awaited]) {
-      if (!(await this.#isBack(thread, course)))
+      if (!(await this.#isWorkerRecovered(thread, course)))
         course.failed.set(`worker-${thread}`, `is not back within ${WORKER_MS / 1000} s`);
     }
   }
@@ -135,7 +135,10 @@ export class Healer {
    * Whether a worker is running turns again, or has been given up. It must answer twice: the message that blocked it is
    * redelivered until it becomes a dead letter, and one answer may slip in before it blocks again.
    */
-  async #isBack(threadId: number, { scope: { ranges }, workers }: Course): Promise<boolean> {
+  async #isWorkerRecovered(
+    threadId: number,
+    { scope: { ranges }, workers }: Course,
+  ): Promise<boolean> {
     const { thread, requests } = this.#ports;
     const { clock } = thread.ports;
     const endMs = clock.nowMs() + WORKER_MS;
@@ -177,7 +180,7 @@ export class Healer {
     for (let first = from; first < to; first += AT_ONCE) {
       const end = Math.min(to, first + AT_ONCE);
       for (const [module, agent] of this.#modulesOf(first, end))
-        await this.#treat(course, { from: first, to: end }, module, agent, donors);
+        await this.#applyRepair(course, { from: first, to: end }, module, agent, donors);
     }
   }
 
@@ -192,7 +195,7 @@ export class Healer {
     return modules;
   }
 
-  async #treat(
+  async #applyRepair(
     course: Course,
     { from, to }: AgentRange,
     module: number,

@@ -66,7 +66,7 @@ export class MeshCircuits implements Circuits {
   /** The breakers that are held open, by address, with the reason. */
   readonly #held = new Map<string, string>();
   /** Addresses of manually opened breakers, until they close. */
-  readonly #byHand = new Set<string>();
+  readonly #manuallyOpened = new Set<string>();
   /** The state of the mesh-wide breaker as reported by the node that owns it, if that is another node. */
   #followed: CircuitState = "CLOSED";
 
@@ -223,7 +223,8 @@ export class MeshCircuits implements Circuits {
 
   async trip(address: string, reason = "tripped by the operator"): Promise<CircuitStatus> {
     const place = this.#placeOf(address, false);
-    if (this.#tree.trip(place, this.#nowMs(), reason)) this.#byHand.add(this.#addressOf(place));
+    if (this.#tree.trip(place, this.#nowMs(), reason))
+      this.#manuallyOpened.add(this.#addressOf(place));
     return this.#statusOf(place);
   }
 
@@ -280,7 +281,7 @@ export class MeshCircuits implements Circuits {
       failures: circuit.failures(this.#nowMs()),
       openings: circuit.openings,
       ...(reason !== undefined && { reason }),
-      ...(this.#byHand.has(target) && { byHand: true }),
+      ...(this.#manuallyOpened.has(target) && { byHand: true }),
       ...(Number.isFinite(circuit.dueMs) && { dueMs: circuit.dueMs }),
     };
   }
@@ -290,7 +291,7 @@ export class MeshCircuits implements Circuits {
     const { level, to, atMs, reason } = change;
     routes.setCircuit(change, to, change.attempt, this.#stride);
     const targetId = this.#addressOf(change);
-    if (to === "CLOSED") this.#byHand.delete(targetId);
+    if (to === "CLOSED") this.#manuallyOpened.delete(targetId);
     const timestamp = new Date(atMs).toISOString();
     const message = `circuit of ${targetId}: ${change.from} → ${to}`;
     const event = `CIRCUIT_BREAKER_${to}`;

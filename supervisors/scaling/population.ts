@@ -38,7 +38,7 @@ export class Population {
   /** The agents added since the start, newest first. */
   #latest: number[] = [];
   /** True while a save is scheduled. */
-  #isToKeep = false;
+  #isSaveScheduled = false;
 
   constructor(ports: PopulationPorts) {
     this.#ports = ports;
@@ -126,10 +126,10 @@ export class Population {
   learned(): void {
     const { changed, later, isRunning } = this.#ports;
     changed();
-    if (this.#isToKeep) return;
-    this.#isToKeep = true;
+    if (this.#isSaveScheduled) return;
+    this.#isSaveScheduled = true;
     later(KEEP_MS, () => {
-      this.#isToKeep = false;
+      this.#isSaveScheduled = false;
       if (isRunning()) this.#keep();
     });
   }

@@ -384,7 +384,8 @@ export class LaneGuard {
   #refusalOf(at: number): Refusal | undefined {
     const { words } = this.#copy;
     const kind = words[at + FRAME_TYPE] & 0xff;
-    if (kind !== FrameKind.TELL && kind !== FrameKind.ASK) return this.#refusalOfWord(at, kind);
+    if (kind !== FrameKind.TELL && kind !== FrameKind.ASK)
+      return this.#refusalOfControlFrame(at, kind);
     const target = words[at + FRAME_TARGET];
     if (this.#placement[target] === this.#source && this.passes(target)) return undefined;
     const sender = words[at + FRAME_SOURCE];
@@ -394,7 +395,7 @@ export class LaneGuard {
   }
 
   /** Checks frames other than tells and asks: a worker may not issue operations, and acts only for its own agents. */
-  #refusalOfWord(at: number, kind: number): Refusal | undefined {
+  #refusalOfControlFrame(at: number, kind: number): Refusal | undefined {
     if (this.#source === 0 || OF_THREADS.has(kind)) return undefined;
     const sender = this.#copy.words[at + FRAME_SOURCE];
     if (kind === FrameKind.OPERATION || sender < 0) return "not-delegated";
