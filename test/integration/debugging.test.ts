@@ -154,7 +154,7 @@ describe("errors", () => {
       "faulty.mjs",
       `export default {
         init() {},
-        receive: (_, kind, ctx) => void setTimeout(kind === "misuse" ? ctx.stop : ctx.host.thread.touch),
+        receive: (_, kind, ctx) => void setTimeout(kind === "misuse" ? ctx.stop : ctx.host.thread.touch.bind(null)),
       };`,
     );
     await using mesh = await createMesh({ ...TINY, agent });

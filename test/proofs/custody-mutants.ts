@@ -124,8 +124,8 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "mailbox/cycle-counters.js",
-        from: "this.cycle = committed + 1;",
-        to: "this.cycle = committed;",
+        from: ": committed) + 1;",
+        to: ": committed);",
       },
     ],
   },

@@ -220,10 +220,7 @@ function dispatcherOf(parts: Parts): Module {
   thread.plan = { maxDeliveries: 3, maxPayloadBytes: 1024 };
   thread.dirty = false;
   dispatcher.outbox = {
-    retry: () => 0,
-    hold() {},
-    releaseHeld() {},
-    adopt() {},
+    unsent: { retry: () => 0, hold() {}, releaseHeld() {}, adopt() {} },
     posts: { sendResponses() {} },
   };
   // Nothing comes from other nodes.
@@ -293,7 +290,7 @@ function complete(parts: Parts, dispatcher: Module, slot: number): void {
   if (origin >= parts.options.messages) stepper.fail(`message ${number} was never sent`);
   const sendsOn = number < LOCAL && parts.options.local?.includes(number);
   if (sendsOn) {
-    // As `Outbox.#place` does for a target of its own thread.
+    // As `PreparedMessage.place` does for a target of its own thread.
     const sent = view.custody.allocate(64, false);
     if (sent === code.FULL) stepper.fail("custody is full");
     writeFrame(parts, words, sent + code.SLOT_FRAME, number + LOCAL);
