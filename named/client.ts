@@ -29,7 +29,7 @@ import type { EventRequest } from "./events/notices.ts";
 import { type GroupCall, groupHandle } from "./groups/group-calls.ts";
 import { type GroupRequest, GroupServer } from "./groups/group-rpc.ts";
 import { GroupRunner } from "./groups/group-runner.ts";
-import { KindSelections } from "./groups/kind-selections.ts";
+import { type EnrolmentSource, KindSelections } from "./groups/kind-selections.ts";
 import { everyHandle } from "./groups/ticker.ts";
 import { ActivityReader } from "./kind-activity.ts";
 import type { NamedMain } from "./main.ts";
@@ -47,6 +47,8 @@ export interface NamedClientOptions {
   /** The memory of the mesh's `NameTable`. */
   readonly table: SharedArrayBuffer;
   readonly store: AgentStore;
+  /** Only with remote kinds. */
+  readonly enrolments?: EnrolmentSource | undefined;
   /** On several nodes: withholds a result until it would survive the loss of this node, for up to `timeoutMs`. */
   readonly confirm?: (<T>(result: Promise<T>, timeoutMs: number) => Promise<T>) | undefined;
 }
@@ -82,12 +84,18 @@ export class NamedClient implements NamedAgents {
   #stubs: Stubs | undefined;
   #onFeature: (request: FeatureRequest) => boolean = () => false;
 
-  constructor({ main, table, store, confirm = (result) => result }: NamedClientOptions) {
+  constructor({
+    main,
+    table,
+    store,
+    enrolments,
+    confirm = (result) => result,
+  }: NamedClientOptions) {
     this.table = new NameTable(table, main.thread.view.topology);
     this.store = store;
     this.#main = main;
     const newId = callIds(main.thread.ports);
-    const selections = new KindSelections(main, this.table, () => this.kinds);
+    const selections = new KindSelections(main, this.table, () => this.kinds, enrolments);
     this.selections = selections;
     this.#finder = new Finder(main, store);
     const groups = new GroupRunner(main, store, selections, newId, (...query) =>

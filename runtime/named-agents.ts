@@ -61,13 +61,15 @@ export async function openNamed(
 ): Promise<NamedParts> {
   const plans = readRemoteKinds(options);
   const kinds = withJoinTokens(plans, settings.dataDir);
-  const joining = kinds.size > 0 ? await import("../devices/open-devices.ts") : undefined;
+  const joining = kinds.size > 0 ? await import("../devices/device-directory.ts") : undefined;
   const relay =
     joining && options.nodes && (await import("../devices/relay/distributed-devices.ts"));
   const time = { clock: systemClock, later: systemLater };
   let nodes: MainServices["nodes"];
   const store = await openStore(settings, options, () => nodes?.isCopied() ?? true);
   const sharedStore = store instanceof PostgresStore ? store : undefined;
+  const isShared = options.nodes !== undefined;
+  const directory = joining && new joining.DeviceDirectory({ store, isShared, ...time });
   const own = modules[modules.length - 1];
   let client: NamedClient;
   let joinEndpoint: Devices["endpoint"] | undefined;
@@ -92,12 +94,8 @@ export async function openNamed(
       devices &&
       relay &&
       new relay.DistributedDevices({ local: devices, nodes, endpoint, ...time }),
-    openDevices: (hub, log) =>
-      joining?.openDevices(hub, {
-        ...{ store, log, isShared: options.nodes !== undefined, selections: client.selections },
-        ...time,
-      }),
-    connectBrokers: async () => devices && joining?.openBridges(devices, client.selections, time),
+    openDevices: (hub, log) => directory?.openDevices(hub, log),
+    connectBrokers: async () => devices && directory?.openBridges(devices),
     async listen({ endpoint }, log) {
       joinEndpoint = endpoint;
       devices?.twins.check(kinds.values());
@@ -114,7 +112,7 @@ export async function openNamed(
     connect: (main, capabilities) => {
       nodes = main.nodes;
       const confirm = nodes && callConfirmer(nodes, systemClock, systemLater);
-      client = new NamedClient({ main, table: own.shared, store, confirm });
+      client = new NamedClient({ main, table: own.shared, store, confirm, enrolments: directory });
       if (kinds.size > 0)
         devices = new LocalDevices({
           ...{ thread: main.thread, kinds, shared: own.shared, named: client },

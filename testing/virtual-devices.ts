@@ -1,7 +1,9 @@
 import type { RemoteKind } from "../api/named/devices.ts";
+import { DeviceDirectory } from "../devices/device-directory.ts";
 import type { JoinEndpoint } from "../devices/endpoint.ts";
 import { LocalDevices } from "../devices/hub/hub.ts";
-import { openDevices } from "../devices/open-devices.ts";
+import { NamedClient } from "../named/client.ts";
+import type { EnrolmentSource } from "../named/groups/kind-selections.ts";
 import { watchAborts } from "../runtime/named-agents.ts";
 import type { Machine } from "./virtual-process.ts";
 
@@ -10,20 +12,23 @@ export function virtualDevices(
   { time: clock, store, log }: Machine,
   kinds: ReadonlyMap<string, RemoteKind>,
 ): NonNullable<Machine["openDevices"]> {
-  return (main, named, parts) => {
+  return (main, parts) => {
     const { later } = parts;
-    const { selections } = named;
+    const directory = new DeviceDirectory({ store, isShared: false, clock, later });
+    let reads = 0;
+    const enrolments: EnrolmentSource = {
+      enrolmentOf(kind) {
+        reads++;
+        return directory.enrolmentOf(kind).finally(() => reads--);
+      },
+    };
+    const named = new NamedClient({ main, table: parts.shared, store, enrolments });
     const soon = (act: () => void): unknown => later(0, act);
     const hub = new LocalDevices({ ...parts, thread: main.thread, kinds, named, soon });
-    const devices = openDevices(hub, { store, isShared: false, selections, clock, later, log });
-    const enrolmentOf = selections.enrolmentOf as NonNullable<typeof selections.enrolmentOf>;
-    let reads = 0;
-    selections.enrolmentOf = (kind) => {
-      reads++;
-      return enrolmentOf(kind).finally(() => reads--);
-    };
+    const devices = directory.openDevices(hub, log);
     watchAborts(main, named, later);
     return {
+      named,
       hub: devices as LocalDevices & typeof devices,
       get isBusy() {
         return reads > 0 || (devices.endpoint as JoinEndpoint).joins.running > 0;

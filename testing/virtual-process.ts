@@ -63,13 +63,14 @@ export interface Machine {
   /** With `remoteKinds`: makes the hub of each process. */
   openDevices?: (
     main: MainServices,
-    named: NamedClient,
     parts: Pick<HubParts, "shared" | "capabilities" | "later">,
   ) => SimulatedDevices;
 }
 
 /** The hub of a virtual process, and the devices behind it. */
 export interface SimulatedDevices {
+  /** Its selections include the enrolled devices. */
+  readonly named: NamedClient;
   readonly hub: LocalDevices & Devices;
   /** Work is running that takes real time: a signature, or a read of the keys. */
   readonly isBusy: boolean;
@@ -179,14 +180,15 @@ export class VirtualProcess
     this.main = main;
     this.later = later;
     this.invariants = new Invariants(main.dispatcher, machine.oracle);
-    this.named = code.kinds && new NamedClient({ main, table: memory[memory.length - 1], store });
+    const table = memory[memory.length - 1];
     this.#devices =
-      this.named &&
-      machine.openDevices?.(main, this.named, {
-        shared: memory[memory.length - 1],
+      code.kinds &&
+      machine.openDevices?.(main, {
+        shared: table,
         capabilities: [capabilities, main.dispatcher.capabilities],
         later,
       });
+    this.named = code.kinds && (this.#devices?.named ?? new NamedClient({ main, table, store }));
     const hub = this.#devices?.hub;
     this.devices = hub;
     this.connect(main, {

@@ -26,6 +26,12 @@ export interface Enrolment {
   readonly listMqtt?: () => MqttDeviceStatus[];
 }
 
+/** Reads the {@link Enrolment} of a remote kind. */
+export interface EnrolmentSource {
+  /** Rejects with MESH_STORE. */
+  enrolmentOf(kind: string): Promise<Enrolment>;
+}
+
 /** The enrolled devices of a kind. */
 export interface Fleet {
   readonly roster: Roster;
@@ -44,10 +50,15 @@ export class KindSelections implements NamedSelections {
   readonly #removed = new Map<string, ReadonlySet<string>>();
   /** The devices without rows, as of a roster. An enrolment is a new object after each change. */
   readonly #offline = new WeakMap<Enrolment, { roster: Roster; names: string[] }>();
-  /** Set in a mesh with remote kinds. */
-  enrolmentOf: ((kind: string) => Promise<Enrolment>) | undefined;
+  readonly #enrolments: EnrolmentSource | undefined;
 
-  constructor(main: NamedMain, table: NameTable, kinds: () => readonly KindOutline[]) {
+  constructor(
+    main: NamedMain,
+    table: NameTable,
+    kinds: () => readonly KindOutline[],
+    enrolments: EnrolmentSource | undefined,
+  ) {
+    this.#enrolments = enrolments;
     this.#main = main;
     this.#rows = new KindRows(table, main.thread.view.topology, main.thread.ports.clock);
     this.#kinds = kinds;
@@ -124,7 +135,7 @@ export class KindSelections implements NamedSelections {
    * it, so that they take part if they return. Rejects like {@link roster}, and with MESH_STORE.
    */
   async devices(kind: string, needsRow: (name: string) => boolean): Promise<Fleet> {
-    const enrolment = await this.enrolmentOf?.(kind);
+    const enrolment = await this.#enrolments?.enrolmentOf(kind);
     let roster = await this.roster(kind);
     if (enrolment === undefined) return { roster, offline: [] };
     const withoutRow = (active: Roster): string[] => {

@@ -22,7 +22,7 @@ export async function simulatedFleet(options) {
     const devices = openDevices(...parts);
     world.endpoint = devices.hub.endpoint;
     return {
-      hub: devices.hub,
+      ...devices,
       get isBusy() {
         return devices.isBusy || world.isSigning || world.isMeshAsleep;
       },
