@@ -1,3 +1,4 @@
+import { availableParallelism } from "node:os";
 import { resolve } from "../actors/resolve.ts";
 import { MeshStoppedError } from "../api/actor/errors.ts";
 import type { LogEntry } from "../api/mesh/log-api.ts";
@@ -118,7 +119,10 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     const trust = this.#trustService(settings, options.nodes);
     this.#trust = trust;
     const memory = modules.map(({ shared }) => shared);
-    this.#plan = planMesh(settings, options, { capabilities, memory }, journal?.plan, trust?.plan);
+    this.#plan = {
+      ...planMesh(settings, options, { capabilities, memory }, journal?.plan, trust?.plan),
+      cores: availableParallelism(),
+    };
     const shared = { dropped: this.#droppedLines, recent: this.#recentLog };
     const { log: level, logBodies: bodies } = settings;
     const logOptions = { level, file: options.logFile, bodies, ...shared };

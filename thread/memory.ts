@@ -78,6 +78,8 @@ export interface MeshPlan {
   readonly topology: TopologyOptions;
   /** Threads, main included. */
   readonly threads: number;
+  /** The cores that they share. Absent in virtual time. */
+  readonly cores?: number;
   readonly lanes: LaneSizes;
   readonly bounds: MailboxBounds;
   readonly maxPayloadBytes: number;

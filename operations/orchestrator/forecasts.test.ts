@@ -1,5 +1,8 @@
 import { assert, test } from "vitest";
-import { FLAG_PROCESSING_MEASURED } from "../../coordination/registry/registry.ts";
+import {
+  FLAG_LATENCY_REPORTED,
+  FLAG_PROCESSING_MEASURED,
+} from "../../coordination/registry/registry.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
 import { viewMemory } from "../../thread/memory.ts";
 import { Forecasts } from "./forecasts.ts";
@@ -39,4 +42,36 @@ test("with a quorum of zero, T is when the first agent can be READY", () => {
   const question = { agents, nowMs: 0, readyBy: 0.95, weight: 1, payload: null, windowMs: 500 };
   const earliestMs = forecasts.earliestQuorumMs({ ...question, quorum: 0, ttlMs: 5000 });
   assert.isAtLeast(earliestMs, Math.min(...leads));
+});
+
+test("the earliest T leaves the cores time for a large fleet's turns, and more for the first ones", () => {
+  const plan = planThreads(
+    { sectors: 32, clustersPerSector: 20, agentsPerCluster: 30, classes: { CLASS_A_EDGE: 1 } },
+    2,
+    1_048_576,
+  );
+  const view = viewMemory(plan, 0, 1);
+  const agents = Int32Array.from({ length: 19_200 }, (_, agent) => agent);
+  const question = { agents, nowMs: 0, readyBy: 0.95, weight: 1, payload: null, quorum: 0 };
+  const earliestMs = (cores, more) =>
+    new Forecasts({ ...plan, cores }, view, []).earliestQuorumMs({
+      ...question,
+      hold: true,
+      ttlMs: 5000,
+      ...more,
+    });
+  assert.isBelow(earliestMs(1), 100, "agents in the process need no such time");
+  view.registry.flags.fill(FLAG_LATENCY_REPORTED);
+  assert.deepEqual(
+    [1, 2, 8].map((cores) => earliestMs(cores)),
+    [1200, 600, 600],
+  );
+  view.registry.handled.fill(1);
+  assert.deepEqual(
+    [1, 2, undefined].map((cores) => earliestMs(cores)),
+    [600, 300, 300],
+  );
+  assert.equal(earliestMs(1, { ttlMs: 500 }), 250);
+  assert.isBelow(earliestMs(1, { hold: false }), 100);
+  assert.isBelow(earliestMs(1, { agents: agents.subarray(0, 300) }), 100);
 });

@@ -11,6 +11,7 @@ import {
   expectedReady,
   quorumProbability,
 } from "../../coordination/planning/schedule.ts";
+import { remoteWorkMs } from "../../coordination/planning/worker-capacity.ts";
 import { probabilityAt } from "../../coordination/prediction/margin-curve.ts";
 import type { Load, Predictor } from "../../coordination/prediction/prediction.ts";
 import { PRESENT, UNCONFIRMED } from "../../coordination/registry/presence.ts";
@@ -69,6 +70,7 @@ export interface Question {
  */
 export class Forecasts {
   readonly #deviceConnections: (() => DeviceConnections | undefined) | undefined;
+  readonly #plan: MeshPlan;
   readonly #view: ThreadView;
   /** By thread; undefined for main, which stands for other nodes. */
   readonly #leadTimes: readonly (LeadTimes | undefined)[];
@@ -87,6 +89,7 @@ export class Forecasts {
     deviceConnections?: () => DeviceConnections | undefined,
   ) {
     this.#deviceConnections = deviceConnections;
+    this.#plan = plan;
     this.#view = view;
     this.#behaviorOf = (agent) => behaviors[plan.moduleOf?.[agent] ?? 0];
     this.#leadTimes = Array.from({ length: plan.threads }, (_, thread) =>
@@ -310,7 +313,8 @@ export class Forecasts {
     return load;
   }
 
-  #earliest({ agents, nowMs, quorum, isOfSelected }: Question, leads: Float64Array): number {
+  #earliest(question: Question, leads: Float64Array): number {
+    const { agents, nowMs, quorum, isOfSelected, hold, ttlMs } = question;
     const { registry } = this.#view;
     const machines = new Float64Array(leads.length);
     let count = 0;
@@ -325,7 +329,11 @@ export class Forecasts {
     // Even with a quorum of 0, choose a T at which one agent can be READY. Where skips count against the quorum, a T
     // that skips as many agents as it allows would leave no room for one that is late.
     const share = isOfSelected ? 1 : Math.max(quorum, 1 / counted.length);
-    return earliestArrivalMs(nowMs, counted, share) + dispatchMs;
+    // Only agents that hold can be sent to early, which spreads the work over the time until T.
+    const workMs = hold === true ? remoteWorkMs(this.#plan, this.#view, agents) : 0;
+    // A late act is better than an expired one.
+    const leastMs = Math.min(workMs, ttlMs / 2);
+    return Math.max(earliestArrivalMs(nowMs, counted, share) + dispatchMs, nowMs + leastMs);
   }
 }
 

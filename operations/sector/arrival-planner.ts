@@ -12,6 +12,7 @@ import {
 } from "../../coordination/planning/device-traffic.ts";
 import { ReleaseCalendar } from "../../coordination/planning/release-calendar.ts";
 import { StallAllowance } from "../../coordination/planning/stall-allowance.ts";
+import { remoteSendsPerMs } from "../../coordination/planning/worker-capacity.ts";
 import type { Load, Observation } from "../../coordination/prediction/prediction.ts";
 import { FLAG_LATENCY_REPORTED } from "../../coordination/registry/registry.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
@@ -41,8 +42,6 @@ import { type TimedAction, timedActionOf } from "./timed-action.ts";
 
 /** Releases per thread and millisecond: about half of its capacity, because each is also answered. */
 const RELEASES_PER_MS = 64;
-/** The same for remote agents that hold. Their turns are suspended and resumed, which is twice the work. */
-const REMOTE_RELEASES_PER_MS = RELEASES_PER_MS / 2;
 
 /** How much earlier a large operation's messages are sent, ms. A short stall then delays no act. */
 const LARGE_MARGIN_MS = 50;
@@ -76,7 +75,7 @@ export class ArrivalPlanner implements TurnTimings {
   readonly #load: Load = { tMs: 0.5, weight: 0.5, queuedWork: 0.5 };
   readonly #observation: Observation = { tMs: 0.5, weight: 0.5, queuedWork: 0.5, delayMs: 0.5 };
   readonly #calendar = new ReleaseCalendar(RELEASES_PER_MS);
-  readonly #remoteCalendar = new ReleaseCalendar(REMOTE_RELEASES_PER_MS);
+  readonly #remoteCalendar: ReleaseCalendar;
   #deviceCalendar: ReleaseCalendar | undefined;
   /** The operation that has filled that calendar, which each further device would search in vain. */
   #overbooked = -1;
@@ -95,6 +94,7 @@ export class ArrivalPlanner implements TurnTimings {
     this.#payloads = payloads;
     this.#payloadReader = payloadReader;
     this.#turnRunner = turnRunner;
+    this.#remoteCalendar = new ReleaseCalendar(remoteSendsPerMs(thread.plan));
     this.selfReported = new SelfReportedTiming(thread, this);
   }
 
@@ -263,7 +263,7 @@ export class ArrivalPlanner implements TurnTimings {
     if (Number.isNaN(releaseError)) return;
     const sentMs = part.arrivalMs - part.at(bit, ROW_LEAD) + releaseError;
     const agent = part.firstAgent + bit;
-    if (this.#coldStart.distorts(part.operation) && this.samples(agent) >= KNOWN) return;
+    if (this.samples(agent) >= KNOWN && this.#coldStart.distorts(part.operation)) return;
     const queuedWork = part.loads?.[bit] ?? 0;
     const { threadDoubles } = this.#thread.view;
     const isAlone = turnMs !== undefined && queuedWork === 0;
