@@ -21,17 +21,17 @@ const { then } = Promise.prototype;
 
 /** The wait of one turn for its promise. */
 class Suspension {
-  readonly #resume: Resume;
-  readonly #kept: Suspension[];
+  /** The next unused one. */
+  next: Suspension | undefined = undefined;
+  readonly #turns: AwaitingTurns;
   #cell!: AgentCell;
   #slot = 0;
   readonly #onValue = (value: unknown): void => this.#settle(value, undefined);
   readonly #onError = (error: unknown): void =>
     this.#settle(undefined, error ?? new Error("rejected without a reason"));
 
-  constructor(resume: Resume, kept: Suspension[]) {
-    this.#resume = resume;
-    this.#kept = kept;
+  constructor(turns: AwaitingTurns) {
+    this.#turns = turns;
   }
 
   begin(cell: AgentCell, slot: number, promise: PromiseLike<unknown>): void {
@@ -44,10 +44,7 @@ class Suspension {
   }
 
   #settle(value: unknown, error: unknown): void {
-    const cell = this.#cell;
-    const slot = this.#slot;
-    if (this.#kept.length < MAX_KEPT) this.#kept.push(this);
-    this.#resume(cell, slot, value, error);
+    this.#turns.end(this, this.#cell, this.#slot, value, error);
   }
 }
 
@@ -57,14 +54,12 @@ class Suspension {
  */
 export class AwaitingTurns {
   readonly #resume: Resume;
-  readonly #kept: Suspension[] = [];
+  #unused: Suspension | undefined = undefined;
+  #unusedCount = 0;
   #size = 0;
 
   constructor(resume: Resume) {
-    this.#resume = (cell, slot, value, error) => {
-      this.#size--;
-      resume(cell, slot, value, error);
-    };
+    this.#resume = resume;
   }
 
   /** Promises that have not settled. */
@@ -74,8 +69,22 @@ export class AwaitingTurns {
 
   /** Calls `resume` once, when the promise has settled. */
   begin(cell: AgentCell, slot: number, promise: PromiseLike<unknown>): void {
-    const suspension = this.#kept.pop() ?? new Suspension(this.#resume, this.#kept);
+    const suspension = this.#unused ?? new Suspension(this);
+    if (suspension === this.#unused) this.#unusedCount--;
+    this.#unused = suspension.next;
+    suspension.next = undefined;
     this.#size++;
     suspension.begin(cell, slot, promise);
+  }
+
+  /** Takes back a suspension whose promise has settled, and resumes its turn. */
+  end(suspension: Suspension, cell: AgentCell, slot: number, value: unknown, error: unknown): void {
+    if (this.#unusedCount < MAX_KEPT) {
+      suspension.next = this.#unused;
+      this.#unused = suspension;
+      this.#unusedCount++;
+    }
+    this.#size--;
+    this.#resume(cell, slot, value, error);
   }
 }

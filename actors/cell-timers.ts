@@ -2,7 +2,7 @@ import type { Timer, Timers } from "../api/actor/context.ts";
 import { deadlineError, InvalidOptionError } from "../api/actor/errors.ts";
 import { CONTROL_RESUMED } from "../mailbox/layout.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
+import { NO_TIMER, type TimerId, type TimerTarget } from "../thread/timer-wheel.ts";
 import type { AgentCell } from "./cell.ts";
 
 interface Entry {
@@ -25,7 +25,7 @@ class Sleep implements TimerTarget {
   readonly #timers: CellTimers;
   /** Also rejects, by resolving with a rejected promise: not keeping `reject` saves the collector copying it. */
   readonly #resolve: (over: Promise<never> | undefined) => void;
-  #id: TimerId = 0;
+  #id: TimerId = NO_TIMER;
 
   constructor(timers: CellTimers, resolve: (over: Promise<never> | undefined) => void) {
     this.#timers = timers;

@@ -233,10 +233,11 @@ export class TurnRunner implements TurnHooks {
   }
 
   #mostSuspensions(gapMs: number): number {
-    if (this.#suspendable === 0) return FIRST_SUSPENSIONS;
-    return gapMs < SHORT_GAP_MS
-      ? Math.min(TURNS_PER_CYCLE, 2 * this.#suspendable)
-      : Math.max(FEWEST_SUSPENSIONS, this.#suspendable >> 1);
+    // Both are computed, because a branch that the JIT warm-up has not taken discards the optimized cycle.
+    const more = Math.min(TURNS_PER_CYCLE, 2 * this.#suspendable);
+    const fewer = Math.max(FEWEST_SUSPENSIONS, this.#suspendable >> 1);
+    const next = gapMs < SHORT_GAP_MS ? more : fewer;
+    return this.#suspendable === 0 ? FIRST_SUSPENSIONS : next;
   }
 
   #serve(agent: number): number {

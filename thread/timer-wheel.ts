@@ -6,6 +6,12 @@ export interface TimerTarget {
 /** Returned by `schedule`; never 0, so that a column of zeros means "no timer". */
 export type TimerId = number;
 
+/**
+ * The first value of a field that keeps a {@link TimerId}. It equals 0, but V8 stores it as a double. Ids outgrow small
+ * integers, which would change the object's layout and discard all optimized code that reads it.
+ */
+export const NO_TIMER: TimerId = -0;
+
 const SLOTS = 4096;
 const MASK = SLOTS - 1;
 const WORDS = SLOTS >>> 5;

@@ -18,9 +18,11 @@ export class ColdStart {
 
   /** How much earlier to make a send of `operation` that is due in `dueInMs`, with `pending` others scheduled, ms. */
   earlierMs(operation: number, dueInMs: number, pending: number): number {
-    if (this.#share < LEAST_SHARE || pending < FEW_SENDS || dueInMs <= 0) return 0;
-    this.#distorted = operation;
-    return this.#share * dueInMs;
+    // No early return: the JIT warm-up has few sends, and must run every line.
+    const applies = this.#share < LEAST_SHARE || pending < FEW_SENDS ? 0 : 1;
+    const earlierMs = applies * this.#share * Math.max(0, dueInMs);
+    this.#distorted = earlierMs > 0 ? operation : this.#distorted;
+    return earlierMs;
   }
 
   /** Whether the delays of an operation say more about the cold thread than about its agents. */

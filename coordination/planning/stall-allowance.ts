@@ -12,7 +12,8 @@ const MOST_MS = 50;
 
 /** The allowance of one thread. */
 export class StallAllowance {
-  #ms = 0;
+  /** −0 is a double to V8, which would otherwise discard the planner's optimized code at the first fraction. */
+  #ms = -0;
 
   /** The time to add to lead times, ms. */
   get ms(): number {

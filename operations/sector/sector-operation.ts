@@ -29,7 +29,7 @@ import {
   rowFloats,
 } from "../../mailbox/operation-frame.ts";
 import type { ThreadView } from "../../thread/memory.ts";
-import type { TimerId } from "../../thread/timer-wheel.ts";
+import { NO_TIMER, type TimerId } from "../../thread/timer-wheel.ts";
 import type { OperationTimes } from "../../thread/wave-gate.ts";
 import type { PriorOutcomes } from "./attempts.ts";
 import { SectorProgress } from "./sector-progress.ts";
@@ -104,9 +104,9 @@ export class SectorOperation {
   takenMs = 0;
   /** When its leads had their parts, ms of the mesh clock; 0 until then. */
   plannedMs = 0;
-  closeTimer = 0;
-  arrivalTimer = 0;
-  reportTimer = 0;
+  closeTimer: TimerId = NO_TIMER;
+  arrivalTimer: TimerId = NO_TIMER;
+  reportTimer: TimerId = NO_TIMER;
   /** Timers of its scheduled sends, including those that have fired. */
   readonly releases: TimerId[] = [];
   /** The agent of each of these timers. */
@@ -115,7 +115,7 @@ export class SectorOperation {
   absent: Map<number, boolean> | undefined;
   /** T has come, or there is none, so READY agents act. */
   arrived: boolean;
-  hedgeTimer = 0;
+  hedgeTimer: TimerId = NO_TIMER;
   /** The first agent that has not been read ahead (`named/turns/row-prefetch.ts`). */
   prefetchedBit = 0;
   /** The close time has passed; the part waits only for agents that were READY by then to act. */

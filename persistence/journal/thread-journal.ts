@@ -111,9 +111,10 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   #handedOver: number[] = [];
   /**
    * Operation, agent, outcome, … that are not in the ring yet. A turn runs only while all of them fit, so its outcome
-   * commits with it. Those without a turn, such as a whole sector's at T, may have to wait for space.
+   * commits with it. Those without a turn, such as a whole sector's at T, may have to wait for space. It begins as
+   * an array of doubles, because a change of its kind would discard the optimized code of every turn.
    */
-  #outcomes: number[] = [];
+  #outcomes: number[] = [0.5].slice(1);
   /** Messages of open turns for which a SENT entry may follow in the open cycle. */
   #expected = 0;
   /** By agent: the ring position of its STATE entry in the open cycle. */

@@ -1,15 +1,20 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
+import { journalBytes } from "../../thread/journal-memory.ts";
 import { barePlan } from "../config/bare-plan.ts";
 import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
 
 const plan = barePlan({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }, 1, 65_536);
 
-/** Eight operations have too little time for the slower agents, but enough for the half that answer at once. */
+/**
+ * Eight operations have too little time for the slower agents, but enough for the half that answer at once. So have
+ * seven of the fourteen that ask only 20 agents.
+ */
 function expectReady(ready, wholeOperations) {
-  expect(ready - wholeOperations * 300).toBeGreaterThanOrEqual(8 * 150);
-  expect(ready - wholeOperations * 300).toBeLessThan(8 * 300);
+  const inShortOnes = ready - wholeOperations * 300 - 7 * 20;
+  expect(inShortOnes).toBeGreaterThanOrEqual(8 * 150 + 7 * 10);
+  expect(inShortOnes).toBeLessThan(8 * 300);
 }
 
 test("the warm-up agents are READY whenever they have the time, and the warm-up yields the thread", async () => {
@@ -18,12 +23,19 @@ test("the warm-up agents are READY whenever they have the time, and the warm-up 
     turns++;
     return false;
   });
-  expectReady(ready, 1 + 40 + 8);
+  expectReady(ready, 40 + 8);
   expect(turns).toBeGreaterThan(20);
 });
 
 test("agents that are reused repeatedly are READY as often", async () => {
-  expectReady(await warmUp(plan, () => false, true), 12 + 1 + 40 + 8);
+  expectReady(await warmUp(plan, () => false, true), 12 + 40 + 8);
+});
+
+test("with a journal, the warm-up runs as far, and writes nothing to the mesh's own", async () => {
+  const memory = new SharedArrayBuffer(journalBytes(3, 262_144));
+  const journal = { run: 1, restored: false, ringBytes: 262_144, checkpointMs: 1000, memory };
+  expectReady(await warmUp({ ...plan, journal }, () => false, true), 12 + 40 + 8);
+  expect(new Int32Array(memory).some((word) => word !== 0)).toBe(false);
 });
 
 test("the warm-up ends as soon as there is real work", async () => {

@@ -138,7 +138,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     log.info({ actor, message }, "message received");
   const isLoud = task.log.bodies === true;
   const warn = (text: string): void => lifeline.postMessage({ kind: "converted", text });
-  // Keep the same fields in the same order as in `rehearsal.ts`, so that the object shape matches.
+  // Keep the same fields in the same order as in `warmup-mesh.ts`, so that the object shape matches.
   const ports = {
     clock,
     random,

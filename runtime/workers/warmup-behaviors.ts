@@ -13,7 +13,7 @@ const MOST_WORK_MS = 50;
  * The field names are deliberately unusual. V8 shares a field's representation among objects that start with the same
  * fields, so a field seen here as a double would force a user's states to migrate on their first message.
  */
-export const CAST: readonly Behavior[] = [
+export const BEHAVIORS: readonly Behavior[] = [
   /** Even-numbered agents answer at once. The others take a different time for each message. */
   defineAgent({
     init: () => ({ asked: 0 }),
@@ -27,6 +27,7 @@ export const CAST: readonly Behavior[] = [
   }),
   /** An object as state, the common case. */
   defineAgent({
+    durable: false,
     init: () => ({ cues: 0, applause: 0.5, last: "" }),
     receive(state, message: unknown) {
       state.cues++;
@@ -67,7 +68,7 @@ export const CAST: readonly Behavior[] = [
 ] as unknown as Behavior[];
 
 /** The warm-up messages, varied so that V8 sees many value types. */
-export const LINES: readonly unknown[] = [
+export const MESSAGES: readonly unknown[] = [
   { cue: 1 },
   { cue: 70_000 },
   { cue: 1e10 },
