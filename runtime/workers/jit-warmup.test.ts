@@ -8,13 +8,13 @@ import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
 const plan = barePlan({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }, 1, 65_536);
 
 /**
- * Eight operations have too little time for the slower agents, but enough for the half that answer at once. So have
- * seven of the fourteen that ask only 20 agents.
+ * Eight operations have too little time for the slower agents, but enough for the half that answer at once. So has
+ * one of the two that ask only 150 agents.
  */
 function expectReady(ready, wholeOperations) {
-  const inShortOnes = ready - wholeOperations * 300 - 7 * 20;
-  expect(inShortOnes).toBeGreaterThanOrEqual(8 * 150 + 7 * 10);
-  expect(inShortOnes).toBeLessThan(8 * 300);
+  const inShortOnes = ready - wholeOperations * 300 - 150;
+  expect(inShortOnes).toBeGreaterThanOrEqual(8 * 150 + 75);
+  expect(inShortOnes).toBeLessThan(8 * 300 + 150);
 }
 
 test("the warm-up agents are READY whenever they have the time, and the warm-up yields the thread", async () => {

@@ -72,10 +72,9 @@ export async function warmUp(
     if (await mesh.takeOver(i === 0 ? MANY : 1)) return mesh.readyCount;
   }
   // Code that has seen only one behavior, or one incarnation's callbacks, is discarded at the first real agent.
-  for (const behavior of [BEHAVIORS[0], ...BEHAVIORS, BEHAVIORS[0]]) {
-    await mesh.restartWorker(behavior);
-    for (const inMs of [ARRIVAL_MS, SOON_MS]) if (await mesh.askFew(inMs)) return mesh.readyCount;
-  }
+  await mesh.restartWorker(BEHAVIORS[0]);
+  mesh.mixBehaviors();
+  for (const inMs of [ARRIVAL_MS, SOON_MS]) if (await mesh.askFew(inMs)) return mesh.readyCount;
   await mesh.restartWorker(BEHAVIORS[0]);
   mesh.addBacklog(MANY);
   for (let i = 0; i < OPERATIONS; i++) {

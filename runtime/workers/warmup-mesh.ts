@@ -22,7 +22,7 @@ import { BEHAVIORS, MESSAGES } from "./warmup-behaviors.ts";
 const SECTORS = 2;
 const WORKERS = 2;
 const CLUSTERS = 5;
-const FEW_PER_SECTOR = 10;
+const FEW_PER_SECTOR = 75;
 const JOURNAL_RING_BYTES = 256 * 1024;
 const SPAWNS = 100;
 /** Times that each cluster's summary is refreshed per takeover. */
@@ -166,7 +166,17 @@ export class WarmUpMesh {
     this.#shard?.heartbeats.refresh(0);
   }
 
-  /** Like {@link ask}, for too few agents to have anything compiled. */
+  /** Deals all behaviors to the running agents. A worker's restart for each would leave its buffers behind. */
+  mixBehaviors(): void {
+    for (const agent of this.#allAgents) {
+      const cell = this.#shard?.cells.cellOf(agent);
+      if (cell === undefined) continue;
+      cell.behavior = BEHAVIORS[agent % BEHAVIORS.length];
+      cell.state = cell.behavior.init(cell.context);
+    }
+  }
+
+  /** Like {@link ask}, for a part of each sector. */
   askFew(inMs: number): Promise<boolean> {
     const perSector = this.#allAgents.length / SECTORS;
     return this.ask(
