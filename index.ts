@@ -175,24 +175,24 @@ export type * from "./api/named/queries.ts";
 export type { StandardSchema } from "./api/named/standard-schema.ts";
 export type * from "./api/named/steps.ts";
 export * from "./api/named/tables.ts";
-export { type MeshServer, type ServeOptions, serveMesh } from "./cli/serve-mesh.ts";
-export type * from "./clients/api.ts";
-export { attachMesh } from "./clients/attach-mesh.ts";
+export type { CloseReason } from "./api/protocol/frames.ts";
+export { type MeshServer, type ServeOptions, serveMesh } from "./console/cli/serve-mesh.ts";
 export type { RemoteClockReading } from "./coordination/clocks/remote-clocks.ts";
 export type { Kpi } from "./coordination/kpis/kpi.ts";
 export type { Kpis } from "./coordination/kpis/kpis.ts";
 export type { ArrivalTime } from "./coordination/planning/arrival-time.ts";
 export type { QuorumDecision, QuorumOf } from "./coordination/planning/quorum.ts";
 export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
+export type { ValueMode } from "./mailbox/value-modes.ts";
+export type * from "./network/web/api.ts";
+export { attachMesh } from "./network/web/attach-mesh.ts";
+export { notifyReady } from "./platform/deploys.ts";
+export { type AskLlmOptions, askLlm } from "./runtime/ask-llm.ts";
+export { createMesh } from "./runtime/create-mesh.ts";
 export {
   type AgentChange,
   type CutDiff,
   diffCuts,
   type MessageChange,
-} from "./persistence/freeze/cut-diff.ts";
-export { readCut, writeCut } from "./persistence/freeze/cut-file.ts";
-export { notifyReady } from "./platform/deploys.ts";
-export type { CloseReason } from "./protocol/frames.ts";
-export type { ValueMode } from "./protocol/value-modes.ts";
-export { type AskLlmOptions, askLlm } from "./runtime/ask-llm.ts";
-export { createMesh } from "./runtime/create-mesh.ts";
+} from "./storage/freeze/cut-diff.ts";
+export { readCut, writeCut } from "./storage/freeze/cut-file.ts";

@@ -4,8 +4,8 @@ import { LongestFirst } from "./test/support/longest-first.ts";
 /** Slow, but need only Node. */
 const INTEGRATION = [
   "test/integration/*.test.ts",
-  "cli/simulate/what-if.test.ts",
-  "simulator/simulation.test.ts",
+  "console/cli/simulate/what-if.test.ts",
+  "testing/simulator/simulation.test.ts",
 ];
 
 const EACH: TestProjectInlineConfiguration["test"] = {
@@ -36,7 +36,13 @@ const config: ViteUserConfig = {
           ...EACH,
           name: "units",
           include: ["**/*.test.ts"],
-          exclude: [...INTEGRATION, "test/**", "simulator/**", "**/node_modules/**", "dist/**"],
+          exclude: [
+            ...INTEGRATION,
+            "test/**",
+            "testing/simulator/**",
+            "**/node_modules/**",
+            "dist/**",
+          ],
           // These tests share only modules, and reloading those for each file takes longer than the tests.
           isolate: false,
         },
@@ -46,7 +52,7 @@ const config: ViteUserConfig = {
         test: {
           ...EACH,
           name: "scenarios",
-          include: ["test/scenarios/*.test.ts", "simulator/*.test.ts"],
+          include: ["test/scenarios/*.test.ts", "testing/simulator/*.test.ts"],
           exclude: INTEGRATION,
         },
       },

@@ -4,9 +4,7 @@ import { MeshError } from "../api/actor/errors.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { Answer } from "../api/actor/result.ts";
 import { tagOf } from "../coordination/registry/child-ref.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import type { ActorLifecycle } from "./actor-lifecycle.ts";
-
 import type { AgentCell, CellHost } from "./cell.ts";
 import type { CellTable } from "./cell-table.ts";
 import type { DeathWatch } from "./death-watch.ts";
@@ -19,6 +17,7 @@ import type { Outbox } from "./messaging/outbox.ts";
 import type { ReplyRouter } from "./messaging/reply-router.ts";
 import { resolve, resolveRef } from "./resolve.ts";
 import type { Stashes } from "./stashes.ts";
+import type { ThreadContext } from "./thread/context.ts";
 
 const NO_KEYS = "tokens are passed on by the keys of the mesh, which this thread cannot ask for";
 

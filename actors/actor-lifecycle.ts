@@ -25,7 +25,6 @@ import {
 } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
 import type { MessageEntry } from "../mailbox/overflow-store.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import { noteActs } from "./act-flag.ts";
 import type { BehaviorSwap } from "./behavior-swap.ts";
 import { AgentCell } from "./cell.ts";
@@ -41,6 +40,7 @@ import type { Outbox } from "./messaging/outbox.ts";
 import type { ResourceSnapshots } from "./resource-snapshots.ts";
 import type { Stashes } from "./stashes.ts";
 import type { StopHooks } from "./stop-hooks.ts";
+import type { ThreadContext } from "./thread/context.ts";
 
 /** Why an incarnation ends. */
 export type EndReason = "stopped" | "failed" | "killed" | "lost";

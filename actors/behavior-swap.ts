@@ -2,14 +2,14 @@ import { isDeepStrictEqual } from "node:util";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { CapabilityTable } from "../coordination/registry/capability.ts";
 import { setCapabilities } from "../coordination/registry/capability.ts";
-import type { ThreadContext } from "../thread/context.ts";
-import type { SavedState } from "../thread/control-requests.ts";
 import { noteActs } from "./act-flag.ts";
 import type { AgentCell } from "./cell.ts";
 import type { CellTable } from "./cell-table.ts";
 import type { Checkpoints } from "./checkpoints.ts";
 import type { Hooks } from "./hooks.ts";
 import type { StopHooks } from "./stop-hooks.ts";
+import type { ThreadContext } from "./thread/context.ts";
+import type { SavedState } from "./thread/control-requests.ts";
 
 /** An agent as it was before its module was reloaded. */
 interface Before {

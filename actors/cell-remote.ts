@@ -5,7 +5,7 @@ import {
   type PresenceCode,
   UNCONFIRMED,
 } from "../coordination/registry/presence.ts";
-import type { RemoteSystems } from "../thread/remote-systems.ts";
+import type { RemoteSystems } from "./thread/remote-systems.ts";
 
 const CODES: ReadonlyMap<Presence, PresenceCode> = new Map<Presence, PresenceCode>([
   ["present", PRESENT],

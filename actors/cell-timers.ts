@@ -1,9 +1,9 @@
 import type { Timer, Timers } from "../api/actor/context.ts";
 import { deadlineError, InvalidOptionError } from "../api/actor/errors.ts";
 import { CONTROL_RESUMED } from "../mailbox/layout.ts";
-import type { ThreadContext } from "../thread/context.ts";
-import { NO_TIMER, type TimerId, type TimerTarget } from "../thread/timer-wheel.ts";
 import type { AgentCell } from "./cell.ts";
+import type { ThreadContext } from "./thread/context.ts";
+import { NO_TIMER, type TimerId, type TimerTarget } from "./thread/timer-wheel.ts";
 
 interface Entry {
   id: TimerId;

@@ -23,12 +23,12 @@ import {
 import { FRAME_SEQUENCE_F64 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { seededRandom } from "../platform/clock.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import { CellRemote } from "./cell-remote.ts";
 import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
 import { deadlineOf } from "./current-message.ts";
 import type { TurnSends } from "./messaging/turn-sends.ts";
+import type { ThreadContext } from "./thread/context.ts";
 
 /** Fields that few agents need; allocated on first use. A class, so that compiled turns see only one shape. */
 export class CellExtras {

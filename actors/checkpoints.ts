@@ -3,11 +3,11 @@ import { MeshError } from "../api/actor/errors.ts";
 import { FRAME_BYTES, FRAME_DATA } from "../mailbox/frame.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
-import { addressIn } from "../thread/addresses.ts";
-import type { ThreadContext } from "../thread/context.ts";
-import type { SavedState } from "../thread/control-requests.ts";
 import type { AgentCell } from "./cell.ts";
 import type { Hooks } from "./hooks.ts";
+import { addressIn } from "./thread/addresses.ts";
+import type { ThreadContext } from "./thread/context.ts";
+import type { SavedState } from "./thread/control-requests.ts";
 
 /** A snapshot could not be saved. It fails one turn, and is no crash of the agent. */
 export class SnapshotError extends MeshError {}

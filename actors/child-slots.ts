@@ -3,9 +3,9 @@ import { NOT_STARTED, STOPPED } from "../coordination/registry/agent-state.ts";
 import { firstTag, nextTag } from "../coordination/registry/child-ref.ts";
 import { FLAG_LOST, useRows } from "../coordination/registry/registry.ts";
 import { seededRandom } from "../platform/clock.ts";
-import type { ThreadContext } from "../thread/context.ts";
-import type { ThreadView } from "../thread/memory.ts";
 import type { Outbox } from "./messaging/outbox.ts";
+import type { ThreadContext } from "./thread/context.ts";
+import type { ThreadView } from "./thread/memory.ts";
 
 /** Rows that are free before one is reused, so that an address keeps naming an ended child for a while. */
 const FREE_BEFORE_REUSE = 1_024;

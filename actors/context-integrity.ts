@@ -1,6 +1,6 @@
-import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
 import type { Hooks } from "./hooks.ts";
+import type { ThreadContext } from "./thread/context.ts";
 
 type ContextIntegrityHooks = Pick<Hooks, "lifecycle" | "supervisor">;
 

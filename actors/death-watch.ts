@@ -6,9 +6,9 @@ import {
 } from "../coordination/registry/agent-state.ts";
 import { refOf, rowOfRef, tagOf } from "../coordination/registry/child-ref.ts";
 import { FLAG_LOST } from "../coordination/registry/registry.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import type { EndReason } from "./actor-lifecycle.ts";
 import type { Outbox } from "./messaging/outbox.ts";
+import type { ThreadContext } from "./thread/context.ts";
 
 /**
  * Death watch. A watch is kept on the watched actor's thread. A watch across threads is registered there by a request,

@@ -14,10 +14,10 @@ import {
 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { firstNameAt } from "../mailbox/origin-id.ts";
-import type { ThreadContext } from "../thread/context.ts";
-import { causationIdOf, messageIdOf } from "../thread/message-id.ts";
 import type { Hooks } from "./hooks.ts";
 import type { CapabilityGuard } from "./messaging/capability-guard.ts";
+import type { ThreadContext } from "./thread/context.ts";
+import { causationIdOf, messageIdOf } from "./thread/message-id.ts";
 
 /**
  * The envelope of the message in `slot`. Rarely used fields are getters on the class, because defining accessors on

@@ -11,12 +11,12 @@ import {
 } from "../mailbox/actor-resource.ts";
 import { CONTROL_UNKEPT } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
 import type { CellTable } from "./cell-table.ts";
 import { CellTimers } from "./cell-timers.ts";
 import type { DeathWatch } from "./death-watch.ts";
 import type { SendDeduplicator } from "./messaging/send-deduplicator.ts";
+import type { ThreadContext } from "./thread/context.ts";
 
 /** Locates a behavior in another process: the index of an agent module, and the name of its export. */
 export interface Origin {

@@ -2,7 +2,6 @@ import { isRefusal } from "../api/actor/refusal.ts";
 import { asResult } from "../api/actor/result.ts";
 import { FRAME_TYPE, FrameKind, frameKind } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import type { ActorLifecycle } from "./actor-lifecycle.ts";
 import type { BehaviorSwap } from "./behavior-swap.ts";
 import type { AgentCell } from "./cell.ts";
@@ -11,6 +10,7 @@ import type { Checkpoints } from "./checkpoints.ts";
 import type { Hooks } from "./hooks.ts";
 import type { Outbox } from "./messaging/outbox.ts";
 import type { ReplyRouter } from "./messaging/reply-router.ts";
+import type { ThreadContext } from "./thread/context.ts";
 
 /** The collaborators of {@link Rollback}. */
 export interface RollbackParts {

@@ -2,8 +2,8 @@
 import { MeshError } from "../api/actor/errors.ts";
 import { FRAME_LENGTH, FRAME_TYPE, FrameKind, frameKind, framePriority } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
+import type { ThreadContext } from "./thread/context.ts";
 
 /** The stashes of a thread's agents. */
 export class Stashes {

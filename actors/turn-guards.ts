@@ -10,11 +10,11 @@ import {
   frameKind,
 } from "../mailbox/frame.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import type { AgentCell } from "./cell.ts";
 import { deadlineOf } from "./current-message.ts";
 import type { Hooks } from "./hooks.ts";
 import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
+import type { ThreadContext } from "./thread/context.ts";
 
 /** The flag of a liveness probe, shifted to its position in a frame's type word. */
 export const PROBE: number = FrameFlag.PROBE << 16;

@@ -15,8 +15,6 @@ import {
 } from "../mailbox/frame.ts";
 import { CONTROL_CURRENT, CONTROL_CURRENT_SLOT, Count, SLOT_FRAME } from "../mailbox/layout.ts";
 import { declareTuple } from "../mailbox/small-writer.ts";
-import { addressIn } from "../thread/addresses.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import type { BehaviorSwap } from "./behavior-swap.ts";
 import { type AgentCell, forgetTurn } from "./cell.ts";
 import type { Checkpoints } from "./checkpoints.ts";
@@ -31,6 +29,8 @@ import type { ReplyRouter } from "./messaging/reply-router.ts";
 import type { SendDeduplicator } from "./messaging/send-deduplicator.ts";
 import { Rollback, type RollbackParts } from "./rollback.ts";
 import { unstashRunning } from "./stashes.ts";
+import { addressIn } from "./thread/addresses.ts";
+import type { ThreadContext } from "./thread/context.ts";
 import { isTimeoutError } from "./timeout-error.ts";
 import { isRevoked } from "./turn-guards.ts";
 

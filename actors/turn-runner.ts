@@ -26,8 +26,6 @@ import {
 } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
 import { FULL } from "../mailbox/ring.ts";
-import { turnsMsPerCommit } from "../thread/commit-size.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import { isThenable } from "./awaiting-turns.ts";
 import type { AgentCell } from "./cell.ts";
 import type { CellTable } from "./cell-table.ts";
@@ -42,6 +40,8 @@ import type { SendDeduplicator } from "./messaging/send-deduplicator.ts";
 import type { Spans } from "./messaging/spans.ts";
 import { isTraced } from "./messaging/spans.ts";
 import { OpenTurns } from "./open-turns.ts";
+import { turnsMsPerCommit } from "./thread/commit-size.ts";
+import type { ThreadContext } from "./thread/context.ts";
 import { DeferredEnd } from "./turn-end.ts";
 import { isRevoked, NO_BAR, PROBE, skipReason } from "./turn-guards.ts";
 import { TurnOutcomes, type TurnOutcomesParts, UNMEASURED } from "./turn-outcomes.ts";

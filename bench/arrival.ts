@@ -3,7 +3,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createPredictor, PREDICTOR_KINDS, type PredictorKind } from "../coordination/index.ts";
-import { shippedDirectory } from "../demo/traces.ts";
+import { shippedDirectory } from "../testing/demo/traces.ts";
 import { burstyQueue } from "./arrival-bursts.ts";
 import { fittedStreams } from "./arrival-fitted.ts";
 import { plot } from "./arrival-plot.ts";

@@ -64,7 +64,7 @@ function oracleIdleMs(delays: Delays): number {
 }
 
 async function ours(measured: Measured): Promise<void> {
-  await using mesh = await startMesh("../demo/trace-agent", {
+  await using mesh = await startMesh("../testing/demo/trace-agent", {
     topology: {
       sectors: SECTORS,
       clustersPerSector: CLUSTERS,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { shapeOf } from "../simulator/shape.ts";
 import { LoadAgents, loadTask } from "../test/support/load-agents.ts";
 import { meshWorld, passUntil, SimulatedMesh } from "../test/support/simulated-mesh.ts";
+import { shapeOf } from "../testing/simulator/shape.ts";
 import { MainShare } from "./main-share.ts";
 import { answer, question } from "./processes.ts";
 import { liveBytes, usedBy } from "./used.ts";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { shapeOf } from "../simulator/shape.ts";
 import { type Carried, type Traffic, WORDS } from "../test/support/line-traffic.ts";
 import { LoadAgents, loadTask } from "../test/support/load-agents.ts";
 import { NodeFleet } from "../test/support/node-fleet.ts";
+import { shapeOf } from "../testing/simulator/shape.ts";
 import { MainShare } from "./main-share.ts";
 import { answer, question } from "./processes.ts";
 import { liveBytes } from "./used.ts";

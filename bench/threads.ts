@@ -1,9 +1,10 @@
+import { posix } from "node:path";
 import { type Transferable, Worker } from "node:worker_threads";
 import { codeUrl, loaderFlags, runsFromSource } from "../platform/package-files.ts";
 
 /** URL of a module below `bench/`, named without its extension. */
 export function moduleUrl(name: string): URL {
-  return codeUrl(`bench/${name}.ts`);
+  return codeUrl(posix.join("bench", `${name}.ts`));
 }
 
 /** A worker thread of a bench; it ends with the block that holds it. */

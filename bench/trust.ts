@@ -5,16 +5,16 @@ import { join } from "node:path";
 import { createTopology } from "../coordination/topology/topology.ts";
 import { lanesBytes } from "../mailbox/lanes.ts";
 import { CONTROL_WORDS } from "../mailbox/layout.ts";
-import { ephemeralConductor, SessionIssuer } from "../trust/authority/session-issuer.ts";
-import { KeyStore } from "../trust/keys/key-store.ts";
-import { EvidenceTap } from "../trust/lanes/evidence-tap.ts";
+import { ephemeralConductor, SessionIssuer } from "../platform/trust/authority/session-issuer.ts";
+import { KeyStore } from "../platform/trust/keys/key-store.ts";
+import { EvidenceTap } from "../platform/trust/lanes/evidence-tap.ts";
 import {
   COUNT_SIGNED,
   COUNT_VERIFIED,
   TRUST_COUNT_WORDS,
   TrustMemory,
   type TrustPlan,
-} from "../trust/lanes/trust-plan.ts";
+} from "../platform/trust/lanes/trust-plan.ts";
 import { exchange, perSecond } from "./exchange.ts";
 import { type Bench, type Measured, parameter } from "./harness.ts";
 import { nowMs } from "./threads.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { WebSocket } from "ws";
-import { applyFrame, FEED_PROTOCOL, sequenceOf } from "../dashboard/wire.ts";
+import { applyFrame, FEED_PROTOCOL, sequenceOf } from "../console/dashboard/wire.ts";
 import { answer, question } from "./processes.ts";
 
 /** A dashboard client that stays connected for a while. */

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { COMMANDS } from "../cli/commands.ts";
+import { COMMANDS } from "../console/cli/commands.ts";
 import { openControl } from "../console/control/control.ts";
 import { type Mesh, type MeshServer, serveMesh } from "../index.ts";
 import { startMesh } from "./mesh.ts";

@@ -6,8 +6,8 @@ import {
   proofText,
   type RefusedFrame,
   type WelcomeFrame,
-} from "../protocol/frames.ts";
-import type { HeartbeatRecord } from "../protocol/heartbeat.ts";
+} from "../api/protocol/frames.ts";
+import type { HeartbeatRecord } from "../api/protocol/heartbeat.ts";
 import type { AgentOptions, Link, LinkStatus } from "./api.ts";
 import { Calls } from "./calls.ts";
 import type { AgentFrame, Connection } from "./connection.ts";

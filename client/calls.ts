@@ -1,9 +1,9 @@
 /** One agent's calls to named agents. */
 import { MeshError } from "../api/actor/errors.ts";
 import { displayAs, NOT_ACTIONS } from "../api/named/handle-display.ts";
+import type { CallFrame, ResultFrame } from "../api/protocol/frames.ts";
+import { reviveValues } from "../api/protocol/typed-json.ts";
 import { PendingRequests, type Waiter } from "../platform/pending-requests.ts";
-import type { CallFrame, ResultFrame } from "../protocol/frames.ts";
-import { reviveValues } from "../protocol/typed-json.ts";
 import type { AgentOptions, LinkCallOptions } from "./api.ts";
 import { fromWire } from "./errors.ts";
 import { randomHex } from "./identity.ts";

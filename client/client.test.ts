@@ -2,7 +2,7 @@
 import { createPublicKey, verify } from "node:crypto";
 import { setImmediate as nextTask } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { proofText } from "../protocol/frames.ts";
+import { proofText } from "../api/protocol/frames.ts";
 import { createGateway, joinMesh } from "./node.ts";
 
 const WELCOME = { version: 1, heartbeatMs: 5_000, silenceMs: 15_000, maxFrameBytes: 2_000 };

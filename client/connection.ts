@@ -5,8 +5,12 @@ import {
   type MeshFrame,
   PROTOCOL_VERSION,
   type WelcomeFrame,
-} from "../protocol/frames.ts";
-import { encodeHeartbeat, type HeartbeatRecord, recordsPerFrame } from "../protocol/heartbeat.ts";
+} from "../api/protocol/frames.ts";
+import {
+  encodeHeartbeat,
+  type HeartbeatRecord,
+  recordsPerFrame,
+} from "../api/protocol/heartbeat.ts";
 import { JoinError, refusalError } from "./errors.ts";
 import { batches, encodeFrame } from "./frame-text.ts";
 import { randomHex } from "./identity.ts";

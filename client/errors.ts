@@ -1,6 +1,6 @@
 /** The client's errors, and their form on the connection. */
 import { MeshError } from "../api/actor/errors.ts";
-import type { Refusal, WireError } from "../protocol/frames.ts";
+import type { Refusal, WireError } from "../api/protocol/frames.ts";
 
 const MAX_MESSAGE_LENGTH = 1_000;
 const MAX_NAME_LENGTH = 64;

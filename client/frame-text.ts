@@ -1,7 +1,7 @@
 /** Encodes JSON frames within the mesh's size limit. */
 import { MeshError } from "../api/actor/errors.ts";
-import type { DeviceFrame } from "../protocol/frames.ts";
-import { tagValues } from "../protocol/typed-json.ts";
+import type { DeviceFrame } from "../api/protocol/frames.ts";
+import { tagValues } from "../api/protocol/typed-json.ts";
 
 /** Encodes a frame. Throws MESH_UNSUPPORTED_VALUE and MESH_PAYLOAD_TOO_LARGE. */
 export function encodeFrame(frame: DeviceFrame, maxBytes: number, readsTypes = false): string {

@@ -1,6 +1,6 @@
 /** Joins agents over one connection. `joinMesh` is a gateway with one agent. */
 import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
-import { MAX_AGENTS_PER_CONNECTION } from "../protocol/frames.ts";
+import { MAX_AGENTS_PER_CONNECTION } from "../api/protocol/frames.ts";
 import { Agent, type AgentHost } from "./agent.ts";
 import type { AgentOptions, Gateway, GatewayOptions, JoinOptions, Link } from "./api.ts";
 import { type AgentFrame, Connection } from "./connection.ts";

@@ -1,6 +1,6 @@
 /** Chooses the user's functions for a message. */
 import { MeshError } from "../api/actor/errors.ts";
-import type { MessageFrame } from "../protocol/frames.ts";
+import type { MessageFrame } from "../api/protocol/frames.ts";
 import type { AgentOptions, DeviceContext } from "./api.ts";
 
 type Step = (ctx: DeviceContext) => unknown;

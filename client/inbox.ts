@@ -1,9 +1,9 @@
 /** Handles one agent's messages, each once by its id, and measures the profile that its heartbeats carry. */
 import { MeshError } from "../api/actor/errors.ts";
+import type { ActedFrame, DeviceFrame, MessageFrame } from "../api/protocol/frames.ts";
+import type { HeartbeatRecord } from "../api/protocol/heartbeat.ts";
+import { reviveValues } from "../api/protocol/typed-json.ts";
 import { evictOldest } from "../coordination/primitives/bounded-map.ts";
-import type { ActedFrame, DeviceFrame, MessageFrame } from "../protocol/frames.ts";
-import type { HeartbeatRecord } from "../protocol/heartbeat.ts";
-import { reviveValues } from "../protocol/typed-json.ts";
 import type { AgentOptions, DeviceContext } from "./api.ts";
 import { toWire } from "./errors.ts";
 import type { HandlerScope } from "./handler-scope.ts";

@@ -1,6 +1,6 @@
 /** `mesh-30k/client/nats`: joins a mesh of several nodes through their NATS server. */
 import { InvalidOptionError } from "../api/actor/errors.ts";
-import { joinSubjects, Sequence } from "../protocol/nats.ts";
+import { joinSubjects, Sequence } from "../api/protocol/nats.ts";
 import type { Transport } from "./transport.ts";
 
 /** What the transport uses of a connection of `@nats-io/transport-node` or `@nats-io/nats-core`. */

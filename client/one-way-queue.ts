@@ -5,7 +5,7 @@
  *   #queue-N kind:key   [[number, frame], …]          page N, from 0; it is used again once its calls are done
  */
 import { MeshError } from "../api/actor/errors.ts";
-import type { CallFrame } from "../protocol/frames.ts";
+import type { CallFrame } from "../api/protocol/frames.ts";
 import type { QueueOptions } from "./api.ts";
 import { randomHex } from "./identity.ts";
 import type { Cancel, Timing } from "./timers.ts";

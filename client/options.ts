@@ -1,6 +1,11 @@
 /** Checks options, so that the mesh never closes a gateway's connection for one agent's mistake. */
 import { InvalidOptionError } from "../api/actor/errors.ts";
-import { MAX_CAPABILITIES, MAX_ID_LENGTH, MAX_TAGS, MAX_TEXT_LENGTH } from "../protocol/frames.ts";
+import {
+  MAX_CAPABILITIES,
+  MAX_ID_LENGTH,
+  MAX_TAGS,
+  MAX_TEXT_LENGTH,
+} from "../api/protocol/frames.ts";
 import type { AgentOptions, GatewayOptions, LinkCallOptions, QueueOptions } from "./api.ts";
 
 type Rule = readonly [expected: string, isValid: (value: unknown) => boolean];

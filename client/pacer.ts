@@ -1,4 +1,8 @@
-import { FRAMES_PER_AGENT, FRAMES_PER_SECOND, JSON_BYTES_PER_FRAME } from "../protocol/frames.ts";
+import {
+  FRAMES_PER_AGENT,
+  FRAMES_PER_SECOND,
+  JSON_BYTES_PER_FRAME,
+} from "../api/protocol/frames.ts";
 import { bytesOf } from "./frame-text.ts";
 
 /** The share of the mesh's rate that is used. The rest, and the mesh's burst, are for frames that the network bunches. */

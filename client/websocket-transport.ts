@@ -1,6 +1,6 @@
 /** The default transport: a WebSocket to the mesh's own server. */
 import { InvalidOptionError } from "../api/actor/errors.ts";
-import { CLOSE_CODES, JOIN_PATH, shouldRetry } from "../protocol/frames.ts";
+import { CLOSE_CODES, JOIN_PATH, shouldRetry } from "../api/protocol/frames.ts";
 import type { Transport } from "./transport.ts";
 
 const NORMAL_CLOSURE = 1000;

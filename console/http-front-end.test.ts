@@ -3,9 +3,9 @@ import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { COMMANDS } from "../cli/commands.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Person } from "../test/support/person.ts";
+import { COMMANDS } from "./cli/commands.ts";
 import { openHttpFrontEnd } from "./http-front-end.ts";
 
 const SMALL = ["--sectors", "3", "--clusters", "2", "--agents", "4", "--no-repl"];

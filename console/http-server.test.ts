@@ -1,8 +1,8 @@
 import { request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { COMMANDS } from "../cli/commands.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
+import { COMMANDS } from "./cli/commands.ts";
 import { HttpServer } from "./http-server.ts";
 
 const TOKEN = "t".repeat(43);

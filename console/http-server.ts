@@ -11,8 +11,8 @@ import type { AddressInfo } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
+import { JOIN_PATH } from "../api/protocol/frames.ts";
 import { systemClock } from "../platform/clock.ts";
-import { JOIN_PATH } from "../protocol/frames.ts";
 import { A2aHttp, type A2aPlace, a2aPlaceOf } from "./a2a/a2a-http.ts";
 import {
   argumentsSchema,

@@ -1,6 +1,6 @@
 // Plain-language requests for the operating procedures. None appears verbatim in the phrasebook.
 import { assert, test } from "vitest";
-import { COMMANDS } from "../cli/commands.ts";
+import { COMMANDS } from "./cli/commands.ts";
 import { understand } from "./grammar/understand.ts";
 
 const cases: [string, string | null, Record<string, unknown>, boolean][] = [

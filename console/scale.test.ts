@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, beforeEach, test } from "vitest";
 import type { GrowResult, ScaleStatus, ShrinkResult } from "../api/mesh/scale-api.ts";
-import { COMMANDS } from "../cli/commands.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Person } from "../test/support/person.ts";
+import { COMMANDS } from "./cli/commands.ts";
 import { localLine } from "./command/line.ts";
 import { Repl } from "./repl.ts";
 

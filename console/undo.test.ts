@@ -1,7 +1,7 @@
 import { assert, beforeEach, describe, test } from "vitest";
 import type { GrowResult } from "../api/mesh/scale-api.ts";
-import { COMMANDS } from "../cli/commands.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
+import { COMMANDS } from "./cli/commands.ts";
 import { localLine } from "./command/line.ts";
 import type { MeshConnection } from "./command/mesh-connection.ts";
 import { Authorizer } from "./operator/authorizer.ts";

@@ -101,7 +101,7 @@ export const FrameFlag = {
   /**
    * A durable message that will be sent again if this node loses its lease before the server has the journal entry:
    * the turn of a durable message sent it, or (with NAMED) another node did. The sends of a named agent have it too,
-   * because its action is void as a whole. See `nodes/replication/fenced-turns.ts`.
+   * because its action is void as a whole. See `network/nodes/replication/fenced-turns.ts`.
    */
   PROVISIONAL: 16384,
 } as const;

@@ -55,7 +55,7 @@ export const RING_CELLS = 96;
  *        ├─ anyone ───┼─ its own thread ────┼─ main only ──────┼─ counts, even ─┼─ counts, odd ─┤
  *         PARKED       STATE EPOCH TURNS …   COMMAND FREEZE …   f64              f64
  *
- * From word 160 on, the thread logs its stalls (`thread/stalls.ts`).
+ * From word 160 on, the thread logs its stalls (`actors/thread/stalls.ts`).
  */
 export const CONTROL_WORDS = 448;
 /** 1 while the thread sleeps or is about to. Any other thread that resets it to 0 must notify. */
@@ -231,7 +231,7 @@ export const JOURNAL_BATCHES = 34;
 export const JOURNAL_KIB = 35;
 /** 1 if shutdown left any of a thread's journal entries unwritten. */
 export const JOURNAL_UNSAVED = 36;
-/** See `thread/retry-lock.ts`. */
+/** See `actors/thread/retry-lock.ts`. */
 export const JOURNAL_RETRY_LOCK = 37;
 /** Written by main: batches replicated to another machine; `EVERYTHING` if nothing has to wait for replication. */
 export const JOURNAL_COPIED = 48;

@@ -19,7 +19,7 @@ export const OPERATION_CLOSE_F64 = 8;
 export const OPERATION_READY_BY_F64 = 9;
 export const OPERATION_WEIGHT_F64 = 10;
 export const OPERATION_FLAGS = 22;
-/** Index of the operation's gate (`thread/wave-gate.ts`), or −1. */
+/** Index of the operation's gate (`actors/thread/wave-gate.ts`), or −1. */
 export const OPERATION_GATE = 23;
 export const OPERATION_REQUIRES_LOW = 24;
 export const OPERATION_REQUIRES_HIGH = 25;

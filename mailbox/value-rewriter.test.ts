@@ -3,10 +3,10 @@ import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { addExtension, Packr } from "msgpackr";
 import { describe, expect, test } from "vitest";
-import { MAX_DEPTH } from "../protocol/value-modes.ts";
 import { AuthorizedMessage } from "./authorized-message.ts";
 import { PayloadCodec } from "./payload.ts";
 import { ShapeTable, shapesBytes } from "./shapes.ts";
+import { MAX_DEPTH } from "./value-modes.ts";
 
 const MODES = ["convert", "exact"] as const;
 

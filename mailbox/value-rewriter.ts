@@ -1,6 +1,5 @@
 /** The slow path of encoding: rewrites a value that is not plain into one that msgpack carries, or refuses it. */
 import { types } from "node:util";
-import { MAX_DEPTH, type ValueMode } from "../protocol/value-modes.ts";
 import { AuthorizedMessage } from "./authorized-message.ts";
 import {
   isPlainBigInt,
@@ -11,6 +10,7 @@ import {
   OBJECT_PARTS,
 } from "./plain-values.ts";
 import { ERROR_CLASSES, isKnownView, Tag, type Tagged, tagged } from "./tagged-values.ts";
+import { MAX_DEPTH, type ValueMode } from "./value-modes.ts";
 
 /** Levels that the runtime's own records may add around a value that it forwards. */
 const ENVELOPE_DEPTH = 32;

@@ -1,4 +1,4 @@
-import type { ThreadContext } from "../thread/context.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
 
 /** An action is timed at most once in this time, ms. The calls in between read no clock and allocate nothing. */
 const SAMPLE_MS = 10;

@@ -1,7 +1,7 @@
+import { hashOf } from "../actors/thread/names.ts";
+import type { TimerId } from "../actors/thread/timer-wheel.ts";
 import { keyOfName } from "../api/named/name.ts";
 import type { RunningStep } from "../api/named/steps.ts";
-import { hashOf } from "../thread/names.ts";
-import type { TimerId } from "../thread/timer-wheel.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { Subscribers } from "./events/subscribers.ts";
 import type { TicketBook } from "./idempotency/ticket-book.ts";

@@ -1,10 +1,10 @@
+import { isKindName, MAX_KIND_BYTES } from "../actors/thread/names.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { isGenerator, isKind, type Kind } from "../api/named/kind.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
 import { impedanceClassName } from "../coordination/topology/impedance-class.ts";
-import { isKindName, MAX_KIND_BYTES } from "../thread/names.ts";
 import { ActionCounters } from "./action-counters.ts";
 import { streamNeedsReader } from "./calls/stream-reader.ts";
 import { type KindIndex, kindIndexOf } from "./queries/fields.ts";

@@ -1,3 +1,5 @@
+import { coordinatorOfName } from "../actors/thread/addresses.ts";
+import { NameTable } from "../actors/thread/name-table.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { CallOrigin, ClientPort } from "../api/named/client-port.ts";
 import type { SubscribeOptions, Subscription } from "../api/named/events.ts";
@@ -16,8 +18,6 @@ import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
 import { threadTelemetry } from "../platform/telemetry.ts";
-import { coordinatorOfName } from "../thread/addresses.ts";
-import { NameTable } from "../thread/name-table.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";

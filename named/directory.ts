@@ -1,6 +1,8 @@
 import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
 import { DeadLetterCode } from "../actors/messaging/dead-letter-code.ts";
 import { chargeProducer } from "../actors/messaging/producer-pacing.ts";
+import type { NameTable } from "../actors/thread/name-table.ts";
+import { hashOf, MAX_NAME_BYTES, sectorOfHash } from "../actors/thread/names.ts";
 import { AskCycleError } from "../api/actor/errors.ts";
 import { ready } from "../api/actor/result.ts";
 import { isCall } from "../api/named/call.ts";
@@ -26,8 +28,6 @@ import { Count, SLOT_FRAME } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
 import { isOverflowed, type MessageEntry } from "../mailbox/overflow-store.ts";
 import { FULL } from "../mailbox/ring.ts";
-import type { NameTable } from "../thread/name-table.ts";
-import { hashOf, MAX_NAME_BYTES, sectorOfHash } from "../thread/names.ts";
 import { Activation } from "./activation.ts";
 import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
 import type { Catalog } from "./catalog.ts";

@@ -1,17 +1,17 @@
 import type { AgentCell } from "../actors/cell.ts";
 import type { NamedRouter } from "../actors/messaging/named-router.ts";
+import type {
+  IndexProgress,
+  ListNamedRequest,
+  SyncIndexRequest,
+} from "../actors/thread/control-requests.ts";
+import { NameTable } from "../actors/thread/name-table.ts";
+import { hashOf, sectorOfHash } from "../actors/thread/names.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { kindOfName } from "../api/named/name.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/topology.ts";
-import type {
-  IndexProgress,
-  ListNamedRequest,
-  SyncIndexRequest,
-} from "../thread/control-requests.ts";
-import { NameTable } from "../thread/name-table.ts";
-import { hashOf, sectorOfHash } from "../thread/names.ts";
 import type { Activation } from "./activation.ts";
 import { detailsOf } from "./admin/agent-details.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";

@@ -1,6 +1,6 @@
+import type { NameTable } from "../actors/thread/name-table.ts";
 import type { ActionActivity, KindActivity, KindOutline } from "../api/named/named-agents.ts";
 import { namedRowsOf } from "../coordination/topology/topology.ts";
-import type { NameTable } from "../thread/name-table.ts";
 import type { ActionReport } from "./action-counters.ts";
 import type { NamedMain } from "./main.ts";
 

@@ -1,13 +1,13 @@
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import type { Outbox } from "../actors/messaging/outbox.ts";
+import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
+import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
+import type { TaskOptions } from "../actors/operations/tasks/delegations.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
-import type { ScatterOptions } from "../operations/orchestrator/operation-plan.ts";
-import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
-import type { TaskOptions } from "../operations/tasks/delegations.ts";
-import type { ThreadContext } from "../thread/context.ts";
 
 /** The main thread's services that named calls go through. */
 export interface NamedMain {

@@ -1,9 +1,10 @@
 /** The built-in agent module of named rows. It loads the user's kinds, so the journal never sees their file name. */
+
+import { nameTableBytes } from "../actors/thread/name-table.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { AgentHost } from "../api/mesh/agent-api.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import { importUserModule } from "../platform/user-module.ts";
-import { nameTableBytes } from "../thread/name-table.ts";
 import { NamedHost } from "./host.ts";
 import {
   checkModel,

@@ -8,16 +8,16 @@ import type { Outbox } from "../actors/messaging/outbox.ts";
 import type { PayloadReader } from "../actors/messaging/payload-reader.ts";
 import type { ReplyRouter } from "../actors/messaging/reply-router.ts";
 import type { Spans } from "../actors/messaging/spans.ts";
+import type { ArrivalPlanner } from "../actors/operations/sector/arrival-planner.ts";
+import type { SectorCoordinator } from "../actors/operations/sector/sector-coordinator.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
 import type { TurnRunner } from "../actors/turn-runner.ts";
 import type { Log } from "../api/actor/ports.ts";
 import type { GrowingCapabilityTable } from "../coordination/registry/capability.ts";
-import type { ArrivalPlanner } from "../operations/sector/arrival-planner.ts";
-import type { SectorCoordinator } from "../operations/sector/sector-coordinator.ts";
-import type { FreezeBarrier } from "../persistence/freeze/freeze-barrier.ts";
-import type { ThreadJournal } from "../persistence/journal/thread-journal.ts";
 import { backOffMs } from "../platform/back-off.ts";
 import { wallOffsetMs } from "../platform/clock.ts";
-import type { ThreadContext } from "../thread/context.ts";
+import type { FreezeBarrier } from "../storage/freeze/freeze-barrier.ts";
+import type { ThreadJournal } from "../storage/journal/thread-journal.ts";
 import type { ScheduleClock } from "./schedules/schedule-table.ts";
 
 /** The parts of a worker thread that named agents run on. */

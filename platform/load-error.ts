@@ -20,7 +20,7 @@ const ROOT = fileURLToPath(import.meta.url).replace(
 );
 /** The built code, and the sources that its source maps point to. */
 const OWN =
-  /^(?:dist|actors|adapters|api|conflicts|coordination|inspection|mailbox|nodes|operations|persistence|platform|runtime|supervisors|thread|trust)[\\/]/;
+  /^(?:dist|actors|api|coordination|mailbox|network|platform|runtime|storage|supervisors)[\\/]/;
 
 /** Enables source maps for modules loaded from now on, unless Node was started with them disabled. */
 export function enableSourceMaps(): void {

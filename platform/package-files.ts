@@ -21,8 +21,10 @@ export function packageUrl(path: string): URL {
  * that is loaded this way must be listed in `files` of package.json.
  */
 export function codeUrl(source: string): URL {
+  // Journals and users' options name the built-in agents as `dist/adapters/…` and `dist/demo/…`, so they are built there.
+  const built = source.replace(/^network\/(?=adapters\/)|^testing\/(?=demo\/)/, "");
   return new URL(
-    `../${runsFromSource() ? source : source.replace(/\.ts$/, ".js")}`,
+    `../${runsFromSource() ? source : built.replace(/\.ts$/, ".js")}`,
     import.meta.url,
   );
 }

@@ -3,15 +3,15 @@ import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
-import type { StorePlan } from "../conflicts/store/store-plan.ts";
 import { restoreDump } from "../named/stores/dump.ts";
 import { MemoryStore } from "../named/stores/memory-store.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
 import { SqliteStore } from "../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
-import { JOURNAL_DIRECTORY } from "../persistence/journal/journal-files.ts";
-import { sizeOfJournal } from "../persistence/journal/journal-size.ts";
 import { replaceFile } from "../platform/atomic-write.ts";
+import { JOURNAL_DIRECTORY } from "../storage/journal/journal-files.ts";
+import { sizeOfJournal } from "../storage/journal/journal-size.ts";
+import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 import type { Settings } from "./config/options.ts";
 
 /**

@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import type { HumanInbox } from "../api/mesh/conflict-api.ts";
 import type { MeshFreezer } from "../api/mesh/mesh-services.ts";
 import type { ApprovalRequest } from "../api/mesh/mode-api.ts";
-import { frozenFile, writeCut } from "../persistence/freeze/cut-file.ts";
+import { frozenFile, writeCut } from "../storage/freeze/cut-file.ts";
 
 /** Time that a person has to approve an operation before it is refused, ms. */
 const APPROVAL_MS = 600_000;

@@ -2,12 +2,12 @@ import type { Behavior } from "../api/actor/behavior.ts";
 import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { createCapabilityTable } from "../coordination/registry/capability.ts";
-import { topologyFrom } from "../persistence/freeze/cut-topology.ts";
-import { assertUnlocked, openJournal } from "../persistence/journal/journal.ts";
-import { sizeOfJournal } from "../persistence/journal/journal-size.ts";
 import { systemClock } from "../platform/clock.ts";
 import { whenFree } from "../platform/deploys.ts";
-import { renewEndedKeys } from "../trust/keys/expired-keys.ts";
+import { renewEndedKeys } from "../platform/trust/keys/expired-keys.ts";
+import { topologyFrom } from "../storage/freeze/cut-topology.ts";
+import { assertUnlocked, openJournal } from "../storage/journal/journal.ts";
+import { sizeOfJournal } from "../storage/journal/journal-size.ts";
 import { isReadyMade } from "./config/agent-modules.ts";
 import { withNamedRows } from "./config/named-topology.ts";
 import { readOptions, type Settings, withRowsFor } from "./config/options.ts";
@@ -106,7 +106,7 @@ async function assemble(
   );
   // On demand, so that a single-node mesh does not load the multi-node code.
   const multiNode =
-    options.nodes === undefined ? undefined : await import("../nodes/node-layer.ts");
+    options.nodes === undefined ? undefined : await import("../network/nodes/node-layer.ts");
   const journal = openJournal(settings, options, behaviors);
   const from = journal?.cut ?? options.from;
   const all = from === undefined ? options : { ...options, from };

@@ -1,15 +1,15 @@
+import type { DeadLetterHost } from "../actors/inspection/dead-letters.ts";
+import type { Incidents } from "../actors/inspection/incidents.ts";
+import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../actors/inspection/stored-letters.ts";
+import { coordinatorOfName, isName } from "../actors/thread/addresses.ts";
+import type { NameTable } from "../actors/thread/name-table.ts";
 import type { Priority, TellOptions } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { CutDeadLetter } from "../api/mesh/cut.ts";
 import type { DeadLetter } from "../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
-import type { DeadLetterHost } from "../inspection/dead-letters.ts";
-import type { Incidents } from "../inspection/incidents.ts";
-import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../inspection/stored-letters.ts";
-import { frameOfLetter, markOfLetter } from "../persistence/journal/letter-entries.ts";
-import { coordinatorOfName, isName } from "../thread/addresses.ts";
-import type { NameTable } from "../thread/name-table.ts";
+import { frameOfLetter, markOfLetter } from "../storage/journal/letter-entries.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
 
 /** The main-thread services that the dead-letter store uses. */

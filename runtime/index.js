@@ -2,8 +2,8 @@
 // The only JavaScript kept in runtime/: npm needs the bin file before the first build.
 import { existsSync } from "node:fs";
 
-const built = new URL("../dist/cli/main.js", import.meta.url);
-const source = new URL("../cli/main.ts", import.meta.url);
+const built = new URL("../dist/console/cli/main.js", import.meta.url);
+const source = new URL("../console/cli/main.ts", import.meta.url);
 const wantSource =
   process.env.MESH_SOURCE === "1" || (!existsSync(built) && Boolean(process.features.typescript));
 const entry = wantSource ? source : built;

@@ -1,4 +1,13 @@
 import type { Spans } from "../actors/messaging/spans.ts";
+import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
+import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
+import type { Selection, Selector } from "../actors/operations/orchestrator/selection.ts";
+import {
+  DELEGATE_MS,
+  type Delegations,
+  SAMPLE,
+  type TaskOptions,
+} from "../actors/operations/tasks/delegations.ts";
 import type { AskOptions } from "../api/actor/context.ts";
 import type { Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
@@ -14,15 +23,6 @@ import type {
   PipelineOptions,
   PipelineResult,
 } from "../api/mesh/operation-api.ts";
-import type { ScatterOptions } from "../operations/orchestrator/operation-plan.ts";
-import type { Orchestrator } from "../operations/orchestrator/orchestrator.ts";
-import type { Selection, Selector } from "../operations/orchestrator/selection.ts";
-import {
-  DELEGATE_MS,
-  type Delegations,
-  SAMPLE,
-  type TaskOptions,
-} from "../operations/tasks/delegations.ts";
 import type { Span } from "../platform/telemetry.ts";
 import type { MeshModes, OperationRequest } from "../supervisors/safeguards/modes.ts";
 

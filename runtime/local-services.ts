@@ -1,10 +1,10 @@
+import { isName, rowAddressOf } from "../actors/thread/addresses.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
-import type { LocalDevices } from "../devices/hub/hub.ts";
 import { withNames } from "../named/admin/named-access.ts";
 import type { NamedClient } from "../named/client.ts";
-import type { LocalServices } from "../nodes/node-layer.ts";
+import type { LocalDevices } from "../network/devices/hub/hub.ts";
+import type { LocalServices } from "../network/nodes/node-layer.ts";
 import { WhyReader } from "../supervisors/healing/why.ts";
-import { isName, rowAddressOf } from "../thread/addresses.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** The services of this node alone. A single-node mesh uses them directly, and the node layer builds on them. */

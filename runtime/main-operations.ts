@@ -1,25 +1,28 @@
+import { MessageTraces } from "../actors/inspection/message-traces.ts";
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
+import { LiveMesh } from "../actors/operations/history/live.ts";
+import { OperationHistory } from "../actors/operations/history/operation-history.ts";
+import { OperationSpans } from "../actors/operations/history/operation-spans.ts";
+import { PastOperations } from "../actors/operations/history/past-operations.ts";
+import { DatedOperations } from "../actors/operations/orchestrator/dated-operations.ts";
+import { Forecasts } from "../actors/operations/orchestrator/forecasts.ts";
+import { KpiRecorder } from "../actors/operations/orchestrator/kpi-recorder.ts";
+import { missedQuorumOf } from "../actors/operations/orchestrator/missed-quorum.ts";
+import { OperationJournal } from "../actors/operations/orchestrator/operation-journal.ts";
+import {
+  Orchestrator,
+  type OrchestratorPorts,
+} from "../actors/operations/orchestrator/orchestrator.ts";
+import { Resends } from "../actors/operations/orchestrator/resends.ts";
+import { Selector } from "../actors/operations/orchestrator/selection.ts";
+import { type DelegationPorts, Delegations } from "../actors/operations/tasks/delegations.ts";
+import { MeshTasks } from "../actors/operations/tasks/mesh-tasks.ts";
+import { TaskForecaster } from "../actors/operations/tasks/task-forecaster.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { NO_PEERS } from "../api/mesh/peers.ts";
-import type { ConflictFacade } from "../conflicts/conflict-facade.ts";
 import { bitsOf } from "../coordination/registry/capability.ts";
-import { MessageTraces } from "../inspection/message-traces.ts";
-import { LiveMesh } from "../operations/history/live.ts";
-import { OperationHistory } from "../operations/history/operation-history.ts";
-import { OperationSpans } from "../operations/history/operation-spans.ts";
-import { PastOperations } from "../operations/history/past-operations.ts";
-import { DatedOperations } from "../operations/orchestrator/dated-operations.ts";
-import { Forecasts } from "../operations/orchestrator/forecasts.ts";
-import { KpiRecorder } from "../operations/orchestrator/kpi-recorder.ts";
-import { missedQuorumOf } from "../operations/orchestrator/missed-quorum.ts";
-import { OperationJournal } from "../operations/orchestrator/operation-journal.ts";
-import { Orchestrator, type OrchestratorPorts } from "../operations/orchestrator/orchestrator.ts";
-import { Resends } from "../operations/orchestrator/resends.ts";
-import { Selector } from "../operations/orchestrator/selection.ts";
-import { type DelegationPorts, Delegations } from "../operations/tasks/delegations.ts";
-import { MeshTasks } from "../operations/tasks/mesh-tasks.ts";
-import { TaskForecaster } from "../operations/tasks/task-forecaster.ts";
-import { UnfinishedOperations } from "../persistence/unfinished-operations.ts";
+import { UnfinishedOperations } from "../storage/unfinished-operations.ts";
+import type { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
 import type { FailureClassifier } from "../supervisors/safeguards/failure-classifier.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";
 import type { MainServicesPorts } from "./main-ports.ts";

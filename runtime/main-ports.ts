@@ -1,21 +1,21 @@
+import type { NamedSelections } from "../actors/operations/orchestrator/selection.ts";
+import type { MeshPlan } from "../actors/thread/memory.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { ConflictLog } from "../api/mesh/conflict-log.ts";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { OperatorOptions } from "../api/mesh/mode-api.ts";
 import type { Peers } from "../api/mesh/peers.ts";
-import type { StorePlan } from "../conflicts/store/store-plan.ts";
 import type { DeviceConnections } from "../coordination/planning/device-traffic.ts";
 import type { CapabilityTable } from "../coordination/registry/capability.ts";
 import type { BreakerSettings } from "../coordination/safeguards/breaker-tree.ts";
 import type { SharedStore } from "../named/stores/store.ts";
-import type { NodeEndpoint, NodeEndpointPorts } from "../nodes/node-layer.ts";
-import type { NamedSelections } from "../operations/orchestrator/selection.ts";
-import type { NamedSnapshotSource } from "../persistence/freeze/freezer.ts";
-import type { RunningJournal } from "../persistence/journal/journal.ts";
+import type { NodeEndpoint, NodeEndpointPorts } from "../network/nodes/node-layer.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
-import type { MeshPlan } from "../thread/memory.ts";
-import type { Session } from "../trust/lanes/trust-plan.ts";
+import type { Session } from "../platform/trust/lanes/trust-plan.ts";
+import type { NamedSnapshotSource } from "../storage/freeze/freezer.ts";
+import type { RunningJournal } from "../storage/journal/journal.ts";
+import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 
 /** Hosts the shards: a pool of worker threads, or the simulator. */
 export interface WorkerHost {

@@ -1,4 +1,5 @@
 import { resolveRef } from "../actors/resolve.ts";
+import { addressIn, isName } from "../actors/thread/addresses.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
@@ -58,7 +59,6 @@ import type {
 import { indexOfAddress } from "../coordination/topology/address.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import type { NamedClient } from "../named/client.ts";
-import { addressIn, isName } from "../thread/addresses.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** The members of `Mesh` that only pass a call on to main's services. Real and virtual meshes share them. */

@@ -1,3 +1,6 @@
+import type { StatusReader } from "../actors/inspection/status.ts";
+import { type Selector, selectAgents } from "../actors/operations/orchestrator/selection.ts";
+import type { ThreadView } from "../actors/thread/memory.ts";
 import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import type { AgentFilter } from "../api/mesh/mesh-api.ts";
 import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
@@ -14,9 +17,6 @@ import {
 import { findBestAgents } from "../coordination/routing/routing.ts";
 import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
 import { sectorOf } from "../coordination/topology/topology.ts";
-import type { StatusReader } from "../inspection/status.ts";
-import { type Selector, selectAgents } from "../operations/orchestrator/selection.ts";
-import type { ThreadView } from "../thread/memory.ts";
 
 /** Read-only registry queries on main. They use shared memory only, so they do not slow the agents. */
 export class MeshReader {

@@ -5,8 +5,6 @@ import type { MeshEvents, MeshOptions } from "../api/mesh/mesh-api.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { DeviceHub } from "../api/named/devices.ts";
 import type { GrowingCapabilityTable } from "../coordination/registry/capability.ts";
-import { AbortReports } from "../devices/hub/abort-reports.ts";
-import { LocalDevices } from "../devices/hub/hub.ts";
 import { NamedClient } from "../named/client.ts";
 import type { GroupRequest } from "../named/groups/group-rpc.ts";
 import { attendWithModel } from "../named/llm/thread-model.ts";
@@ -16,8 +14,10 @@ import { countNamed } from "../named/stores/cut-counts.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import { serveStore } from "../named/stores/store-rpc.ts";
-import type { NodeLayerPorts } from "../nodes/node-layer.ts";
-import { callConfirmer } from "../nodes/replication/confirmed-calls.ts";
+import { AbortReports } from "../network/devices/hub/abort-reports.ts";
+import { LocalDevices } from "../network/devices/hub/hub.ts";
+import type { NodeLayerPorts } from "../network/nodes/node-layer.ts";
+import { callConfirmer } from "../network/nodes/replication/confirmed-calls.ts";
 import { systemClock } from "../platform/clock.ts";
 import { type Scheduler, systemLater } from "../platform/scheduler.ts";
 import { openStore } from "./agent-store.ts";
@@ -61,9 +61,10 @@ export async function openNamed(
 ): Promise<NamedParts> {
   const plans = readRemoteKinds(options);
   const kinds = withJoinTokens(plans, settings.dataDir);
-  const joining = kinds.size > 0 ? await import("../devices/device-directory.ts") : undefined;
+  const joining =
+    kinds.size > 0 ? await import("../network/devices/device-directory.ts") : undefined;
   const relay =
-    joining && options.nodes && (await import("../devices/relay/distributed-devices.ts"));
+    joining && options.nodes && (await import("../network/devices/relay/distributed-devices.ts"));
   const time = { clock: systemClock, later: systemLater };
   let nodes: MainServices["nodes"];
   const store = await openStore(settings, options, () => nodes?.isCopied() ?? true);
@@ -105,7 +106,7 @@ export async function openNamed(
         log.warn({ kind: name }, text);
       }
       if (options.nodes === undefined) return undefined;
-      const { listenOnNats } = await import("../devices/open-nats.ts");
+      const { listenOnNats } = await import("../network/devices/open-nats.ts");
       const listener = await listenOnNats(options.nodes, endpoint, log);
       return () => listener.close();
     },

@@ -1,18 +1,18 @@
+import { countFreeNamedRows, countIsolated } from "../actors/inspection/agent-counts.ts";
+import type { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
+import type { Incidents } from "../actors/inspection/incidents.ts";
+import type { StatusReader } from "../actors/inspection/status.ts";
+import type { KpiRecorder } from "../actors/operations/orchestrator/kpi-recorder.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
 import type { Clock } from "../api/actor/ports.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
-import type { ConflictFacade } from "../conflicts/conflict-facade.ts";
 import type { GlobalStats } from "../coordination/registry/summary.ts";
-import { countFreeNamedRows, countIsolated } from "../inspection/agent-counts.ts";
-import type { DeadLetterStore } from "../inspection/dead-letters.ts";
-import type { Incidents } from "../inspection/incidents.ts";
-import type { StatusReader } from "../inspection/status.ts";
-import type { NodeEndpoint } from "../nodes/node-layer.ts";
-import type { KpiRecorder } from "../operations/orchestrator/kpi-recorder.ts";
-import type { Freezer } from "../persistence/freeze/freezer.ts";
+import type { NodeEndpoint } from "../network/nodes/node-layer.ts";
+import type { Freezer } from "../storage/freeze/freezer.ts";
+import type { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
 import type { AdminActions } from "../supervisors/healing/admin-actions.ts";
 import type { Safeguards } from "../supervisors/safeguards/safeguards.ts";
 import { StallMonitor } from "../supervisors/stall-monitor.ts";
-import type { ThreadContext } from "../thread/context.ts";
 
 /** The services of main that {@link StatusMonitor} uses. */
 export interface MonitoredServices {

@@ -47,11 +47,11 @@ const MOST_USED = new Map([
 const TASKS = [
   ["Define and call named agents", /named\/(kind|handle|named-agents|standard-schema)/],
   ["Start and stop a mesh", /create-mesh|mesh-api|deploys|value-modes/],
-  ["Send events and serve clients", /named\/events|^clients\//],
+  ["Send events and serve clients", /named\/events|^network\/web\//],
   ["Use tables and workflows", /named\/(tables|queries|steps)/],
   ["Call language models", /llm/],
   ["Act at T", /named\/(all|every)|operation-api|task-api|arrival|quorum|delegation|prediction/],
-  ["Connect devices", /device|mqtt|^protocol\//],
+  ["Connect devices", /device|mqtt|^api\/protocol\//],
   ["Handle errors", /error|refusal|unsupported-value/],
   [
     "Write fixed agents and adapters",

@@ -18,7 +18,7 @@ const training = once(
   "exit",
 );
 
-for (const project of ["tsconfig.build.json", "dashboard/tsconfig.json"]) {
+for (const project of ["tsconfig.build.json", "console/dashboard/tsconfig.json"]) {
   const run = spawnSync(process.execPath, [compiler, "-p", project, ...process.argv.slice(2)], {
     stdio: "inherit",
     cwd: root,
@@ -26,9 +26,11 @@ for (const project of ["tsconfig.build.json", "dashboard/tsconfig.json"]) {
   if (run.status !== 0) process.exitCode ||= run.status ?? 1;
 }
 await bundle();
-for (const name of existsSync(`${root}dist/dashboard`) ? readdirSync(`${root}dashboard`) : []) {
+for (const name of existsSync(`${root}dist/console/dashboard`)
+  ? readdirSync(`${root}console/dashboard`)
+  : []) {
   if (/\.(html|css|svg)$/.test(name)) {
-    copyFileSync(`${root}dashboard/${name}`, `${root}dist/dashboard/${name}`);
+    copyFileSync(`${root}console/dashboard/${name}`, `${root}dist/console/dashboard/${name}`);
   }
 }
 const [status] = await training;

@@ -17,15 +17,18 @@ const PACKAGES = /^(?!@oxc-project)[@\w]/;
 function entryPoints() {
   const { files } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));
   const names = files.map((path) => /^dist\/(?!chunks\/|client\/)(.+)\.js$/.exec(path)?.[1]);
-  return Object.fromEntries(names.filter(Boolean).map((name) => [name, `${name}.ts`]));
+  // The built-in agents keep the paths that journals name; see `codeUrl`.
+  const sourceOf = (name) =>
+    name.replace(/^adapters\//, "network/$&").replace(/^demo\//, "testing/$&");
+  return Object.fromEntries(names.filter(Boolean).map((name) => [name, `${sourceOf(name)}.ts`]));
 }
 
 /** Threads that run no agents. Each is bundled separately, so it does not load the dispatcher's whole chunk. */
 const APART = new Set([
-  "conflicts/store/log-copy-thread",
-  "conflicts/store/log-thread",
+  "supervisors/conflicts/store/log-copy-thread",
+  "supervisors/conflicts/store/log-thread",
   "named/stores/sqlite-thread",
-  "persistence/journal/journal-worker",
+  "storage/journal/journal-worker",
 ]);
 
 /** Keeps each module's URL pointing at the compiled file, so that paths relative to it still resolve. */
@@ -75,10 +78,10 @@ const GROUPS = [
   // What named agents need of the adapters, so that a mesh without adapters does not load them all.
   {
     name: "llm",
-    test: /\/(adapters\/(llm\/(mesh-model|model-settings)|shared\/message-body)|platform\/until-aborted)\.ts/,
+    test: /\/(adapters\/shared\/message-body|platform\/(llm\/(mesh-model|model-settings)|until-aborted))\.ts/,
   },
   { name: "named", test: importedBy("named/named-agent.ts") },
-  { name: "adapters", test: /\/adapters\//, minShareCount: 2 },
+  { name: "adapters", test: /\/(adapters|platform\/(llm|http))\//, minShareCount: 2 },
 ];
 
 export async function bundle() {

@@ -2,7 +2,7 @@
 //   npm run cli              writes it
 //   npm run cli -- --print   prints it instead
 import { writeFileSync } from "node:fs";
-import { COMMANDS } from "../cli/commands.ts";
+import { COMMANDS } from "../console/cli/commands.ts";
 import { isFlag } from "../console/command/arguments.ts";
 import { usageOf } from "../console/command/help.ts";
 import { flagOf } from "../console/command/settings.ts";

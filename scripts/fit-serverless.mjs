@@ -1,4 +1,4 @@
-// Fits demo/serverless-table.ts: `node scripts/fit-serverless.mjs DIR`, where DIR holds a faas.csv.gz
+// Fits testing/demo/serverless-table.ts: `node scripts/fit-serverless.mjs DIR`, where DIR holds a faas.csv.gz
 // in the format of examples/traces/README.md. The table holds quantiles, so that the measurements
 // themselves need not be shipped.
 import { readFileSync, writeFileSync } from "node:fs";
@@ -9,7 +9,7 @@ const LEVELS = [
   0, 0.01, 0.025, 0.05, 0.1, 0.15, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.85, 0.9, 0.95, 0.975, 0.99,
   1,
 ];
-const OUTPUT = new URL("../demo/serverless-table.ts", import.meta.url);
+const OUTPUT = new URL("../testing/demo/serverless-table.ts", import.meta.url);
 
 const directory = process.argv[2];
 if (directory === undefined) {

@@ -1,9 +1,9 @@
 // Writes deploy/postgres-*.sql from the schemas in the code: npm run tables
 
 import { writeFileSync } from "node:fs";
-import { schemaSql } from "../conflicts/store/postgres-schema.ts";
 import { AGENTS_SCHEMA } from "../named/stores/postgres-schema.ts";
-import { NODES_SCHEMA } from "../nodes/postgres/schema.ts";
+import { NODES_SCHEMA } from "../network/nodes/postgres/schema.ts";
+import { schemaSql } from "../supervisors/conflicts/store/postgres-schema.ts";
 
 writeFileSync(new URL("../deploy/postgres-tables.sql", import.meta.url), schemaSql());
 writeFileSync(new URL("../deploy/postgres-agents.sql", import.meta.url), schemaSql(AGENTS_SCHEMA));

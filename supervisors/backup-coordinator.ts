@@ -1,12 +1,12 @@
 import type { CellTable } from "../actors/cell-table.ts";
 import type { Hooks } from "../actors/hooks.ts";
 import type { Outbox } from "../actors/messaging/outbox.ts";
+import { CustodyReader } from "../actors/operations/sector/custody-reader.ts";
+import { PendingActs } from "../actors/operations/sector/pending-acts.ts";
+import type { SectorOperation } from "../actors/operations/sector/sector-operation.ts";
+import { SectorReports } from "../actors/operations/sector/sector-reports.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
 import { ReportFlag } from "../mailbox/operation-frame.ts";
-import { CustodyReader } from "../operations/sector/custody-reader.ts";
-import { PendingActs } from "../operations/sector/pending-acts.ts";
-import type { SectorOperation } from "../operations/sector/sector-operation.ts";
-import { SectorReports } from "../operations/sector/sector-reports.ts";
-import type { ThreadContext } from "../thread/context.ts";
 
 /**
  * Acts as backup coordinator for sectors whose own thread is down. At the end of each operation it reports the sector's

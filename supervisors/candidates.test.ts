@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { RoleTable, roleTableBytes, VACANT } from "../actors/thread/role-table.ts";
 import { ACTIVE, OFFLINE, QUARANTINED, STOPPED } from "../coordination/registry/agent-state.ts";
 import {
   createRegistry,
@@ -7,7 +8,6 @@ import {
   registryBytes,
 } from "../coordination/registry/registry.ts";
 import { createTopology } from "../coordination/topology/topology.ts";
-import { RoleTable, roleTableBytes, VACANT } from "../thread/role-table.ts";
 import { backupThread, chooseAdopter, chooseLead } from "./candidates.ts";
 
 const topology = createTopology({ sectors: 2, clustersPerSector: 3, agentsPerCluster: 3 });

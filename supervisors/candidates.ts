@@ -1,8 +1,9 @@
 /** Pure functions that choose a replacement for a failed lead or coordinator. */
+
+import { type RoleTable, VACANT } from "../actors/thread/role-table.ts";
 import { ACTIVE, isOver, NOT_STARTED } from "../coordination/registry/agent-state.ts";
 import { FLAG_DEGRADED, FLAG_SPIKING, type Registry } from "../coordination/registry/registry.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
-import { type RoleTable, VACANT } from "../thread/role-table.ts";
 
 /**
  * Chooses a cluster's lead and returns its position. In order of importance, it prefers an active agent, one other than

@@ -1,8 +1,8 @@
 import type { Outbox } from "../actors/messaging/outbox.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
 import { foldCluster, foldSector } from "../coordination/registry/aggregate.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../mailbox/layout.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import { backupThread } from "./candidates.ts";
 
 /**

@@ -1,8 +1,8 @@
 import type { Probes } from "../actors/hooks.ts";
+import type { ArrivalPlanner } from "../actors/operations/sector/arrival-planner.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
+import type { TimerTarget } from "../actors/thread/timer-wheel.ts";
 import { MODES } from "../coordination/safeguards/operating-mode.ts";
-import type { ArrivalPlanner } from "../operations/sector/arrival-planner.ts";
-import type { ThreadContext } from "../thread/context.ts";
-import type { TimerTarget } from "../thread/timer-wheel.ts";
 import type { ProbeRetries } from "./probe-retries.ts";
 
 /** Samples after which an agent's lead time is about as good as it gets. */

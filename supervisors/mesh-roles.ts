@@ -1,5 +1,7 @@
 import { type ControlSender, REQUEST_MS } from "../actors/messaging/control-sender.ts";
 import type { Outbox } from "../actors/messaging/outbox.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
+import { VACANT } from "../actors/thread/role-table.ts";
 import { MeshError, UnknownActorError } from "../api/actor/errors.ts";
 import type { CoordinatorReport, LeadReport, Roles } from "../api/mesh/roles-api.ts";
 import {
@@ -9,8 +11,6 @@ import {
   sectorAddress,
 } from "../coordination/topology/address.ts";
 import { clusterOf, coordinatorOf, leadOf, sectorOf } from "../coordination/topology/topology.ts";
-import type { ThreadContext } from "../thread/context.ts";
-import { VACANT } from "../thread/role-table.ts";
 import { CoordinatorFailover } from "./coordinator-failover.ts";
 
 /** Implements `mesh.roles` from shared memory, so reading works even if a worker does not answer. */

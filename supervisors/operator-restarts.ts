@@ -2,10 +2,10 @@ import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
 import type { Checkpoints } from "../actors/checkpoints.ts";
 import type { ContextIntegrity } from "../actors/context-integrity.ts";
 import type { Hooks } from "../actors/hooks.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
+import type { RestartRequest } from "../actors/thread/control-requests.ts";
 import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import { isNamedRow } from "../coordination/topology/topology.ts";
-import type { ThreadContext } from "../thread/context.ts";
-import type { RestartRequest } from "../thread/control-requests.ts";
 import type { Roles } from "./roles.ts";
 import type { SupervisionTree } from "./supervision-tree.ts";
 

@@ -1,9 +1,9 @@
 import type { CellTable } from "../actors/cell-table.ts";
 import { CRASHED_AFTER_MS } from "../actors/messaging/silent-agents.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
+import { longestStallMs } from "../actors/thread/stalls.ts";
+import type { TimerTarget } from "../actors/thread/timer-wheel.ts";
 import { MODES } from "../coordination/safeguards/operating-mode.ts";
-import type { ThreadContext } from "../thread/context.ts";
-import { longestStallMs } from "../thread/stalls.ts";
-import type { TimerTarget } from "../thread/timer-wheel.ts";
 import { failureClass } from "./failure-classes.ts";
 import { retryWaitMs } from "./failure-detector.ts";
 import type { SupervisionTree } from "./supervision-tree.ts";

@@ -1,10 +1,10 @@
 import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
 import type { RoleHooks } from "../actors/hooks.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
+import { VACANT } from "../actors/thread/role-table.ts";
 import { OFFLINE } from "../coordination/registry/agent-state.ts";
 import { addressOf, clusterAddress } from "../coordination/topology/address.ts";
 import { clusterOf, coordinatorOf, leadOf } from "../coordination/topology/topology.ts";
-import type { ThreadContext } from "../thread/context.ts";
-import { VACANT } from "../thread/role-table.ts";
 import { chooseAdopter, chooseLead, mayLead } from "./candidates.ts";
 import type { SupervisionTree } from "./supervision-tree.ts";
 

@@ -1,12 +1,12 @@
 import { takesCalls } from "../actors/messaging/call-targets.ts";
+import { addressIn } from "../actors/thread/addresses.ts";
+import type { ThreadView } from "../actors/thread/memory.ts";
 import type { BacklogStatus, StalledAgent } from "../api/mesh/backlog-api.ts";
 import type { Incident } from "../api/mesh/incident-api.ts";
 import { ACTIVE, DEGRADED, operationalState } from "../coordination/registry/agent-state.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { rowsInUse } from "../coordination/registry/registry.ts";
 import { namedRowsOf } from "../coordination/topology/topology.ts";
-import { addressIn } from "../thread/addresses.ts";
-import type { ThreadView } from "../thread/memory.ts";
 
 /** An agent is stalled when messages wait and none has finished for this long, ms. */
 const STALL_MS = 10_000;

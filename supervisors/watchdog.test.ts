@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { stalledMs } from "../actors/thread/stalls.ts";
 import { lieDown } from "../mailbox/doorbell.ts";
 import { controlDoublesOf, controlOf } from "../mailbox/lanes.ts";
 import {
@@ -10,7 +11,6 @@ import {
   ThreadState,
 } from "../mailbox/layout.ts";
 import { planThreads } from "../test/support/two-threads.ts";
-import { stalledMs } from "../thread/stalls.ts";
 import { type Hang, Watchdog } from "./watchdog.ts";
 
 /** Not a multiple of the poll interval, so the point it is counted from makes a difference of one poll. */

@@ -1,3 +1,6 @@
+import { noteDebuggerPause } from "../actors/thread/debugger-pauses.ts";
+import type { MeshPlan } from "../actors/thread/memory.ts";
+import { StallLog } from "../actors/thread/stalls.ts";
 import type { Clock } from "../api/actor/ports.ts";
 import { ringDoorbell } from "../mailbox/doorbell.ts";
 import { controlDoublesOf, controlOf } from "../mailbox/lanes.ts";
@@ -15,9 +18,6 @@ import {
 } from "../mailbox/layout.ts";
 import { startTicker } from "../platform/ticker.ts";
 import type { DebuggerPort } from "../platform/worker-stack.ts";
-import { noteDebuggerPause } from "../thread/debugger-pauses.ts";
-import type { MeshPlan } from "../thread/memory.ts";
-import { StallLog } from "../thread/stalls.ts";
 
 /** A thread that makes no progress. */
 export interface Hang {

@@ -1,4 +1,7 @@
+import type { Incidents } from "../actors/inspection/incidents.ts";
 import type { Outbox } from "../actors/messaging/outbox.ts";
+import { addressIn } from "../actors/thread/addresses.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import {
@@ -8,11 +11,8 @@ import {
   QUARANTINED,
   STARTING,
 } from "../coordination/registry/agent-state.ts";
-import type { Incidents } from "../inspection/incidents.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../mailbox/layout.ts";
-import { addressIn } from "../thread/addresses.ts";
-import type { ThreadContext } from "../thread/context.ts";
 import { CoordinatorFailover } from "./coordinator-failover.ts";
 import { hungAgentOf } from "./hung-agent.ts";
 import type { Hang } from "./watchdog.ts";

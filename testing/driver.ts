@@ -1,7 +1,7 @@
 import { systemClock } from "../platform/clock.ts";
 import { microtasksDone, turnOfEventLoop } from "../platform/scheduler.ts";
-import type { VirtualTime } from "../simulator/virtual-time.ts";
 import type { OpenCalls } from "./open-calls.ts";
+import type { VirtualTime } from "./simulator/virtual-time.ts";
 import type { VirtualProcess } from "./virtual-process.ts";
 
 /** Interval of main's housekeeping, ms. */

@@ -1,6 +1,6 @@
-import type { SeededRandom } from "../simulator/random.ts";
-import type { Failpoint } from "../thread/context.ts";
+import type { Failpoint } from "../actors/thread/context.ts";
 import type { FaultMix } from "./fault-mixes.ts";
+import type { SeededRandom } from "./simulator/random.ts";
 import type { VirtualProcess } from "./virtual-process.ts";
 
 const FAILPOINTS: readonly Failpoint[] = [

@@ -4,7 +4,7 @@ import type { AgentModule } from "../api/mesh/agent-api.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { isKind } from "../api/named/kind.ts";
 import { checkOptions } from "../client/options.ts";
-import { POLICY_RULES } from "../clients/access.ts";
+import { POLICY_RULES } from "../network/web/access.ts";
 import { withNamedRows } from "../runtime/config/named-topology.ts";
 import { isBehavior } from "../runtime/modules/behavior-modules.ts";
 import { FAULT_MIXES, type FaultMixName } from "./fault-mixes.ts";

@@ -1,8 +1,8 @@
 import { describeError, formatError } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
-import type { Violation } from "../simulator/oracle.ts";
-import { SeededRandom } from "../simulator/random.ts";
 import { readTestOptions } from "./options.ts";
+import type { Violation } from "./simulator/oracle.ts";
+import { SeededRandom } from "./simulator/random.ts";
 import type { Definitions, Scenario, TestMeshOptions } from "./test-mesh-api.ts";
 import { TestRun } from "./test-run.ts";
 

@@ -1,12 +1,13 @@
 /** A language model for `testMesh` that answers from a script. Retries, budgets and the back-off are the real ones. */
-import { EndpointError } from "../adapters/llm/endpoint-error.ts";
+
+import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
+import type { LlmAgentOptions, LlmChatMessage } from "../api/mesh/llm-api.ts";
+import { EndpointError } from "../platform/llm/endpoint-error.ts";
 import {
   CallerError,
   type ChatExchange,
   type ChatTransport,
-} from "../adapters/llm/openai-transport.ts";
-import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
-import type { LlmAgentOptions, LlmChatMessage } from "../api/mesh/llm-api.ts";
+} from "../platform/llm/openai-transport.ts";
 import { untilAborted } from "../platform/until-aborted.ts";
 
 /** A chat request as an endpoint would get it. */

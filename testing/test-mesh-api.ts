@@ -7,7 +7,7 @@ import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
 import type { UntypedKinds } from "../api/named/handle.ts";
 import type { AgentOptions, Link } from "../client/api.ts";
 import type { ConnectOptions, MeshClient } from "../client/mesh/api.ts";
-import type { ClientPolicy, ClientUser, Credentials } from "../clients/api.ts";
+import type { ClientPolicy, ClientUser, Credentials } from "../network/web/api.ts";
 import type { FaultMixName } from "./fault-mixes.ts";
 import type { ScriptedLlm } from "./scripted-model.ts";
 

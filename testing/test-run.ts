@@ -6,12 +6,6 @@ import { MemoryStore } from "../named/stores/memory-store.ts";
 import { readOptions } from "../runtime/config/options.ts";
 import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
 import { withJoinTokens } from "../runtime/join-tokens.ts";
-import { Disk } from "../simulator/disk.ts";
-import { EventTrace } from "../simulator/event-trace.ts";
-import { JournalDisk } from "../simulator/journal-disk.ts";
-import { Oracle } from "../simulator/oracle.ts";
-import { SeededRandom } from "../simulator/random.ts";
-import { VirtualTime } from "../simulator/virtual-time.ts";
 import { drivenMesh } from "./driven-mesh.ts";
 import { Driver } from "./driver.ts";
 import { ARMED_MS, FaultInjector } from "./fault-injector.ts";
@@ -19,6 +13,12 @@ import { FAULT_MIXES } from "./fault-mixes.ts";
 import { lazyLog } from "./lazy-log.ts";
 import { OpenCalls } from "./open-calls.ts";
 import { type Code, checkDuration, readCode, type TestSettings } from "./options.ts";
+import { Disk } from "./simulator/disk.ts";
+import { EventTrace } from "./simulator/event-trace.ts";
+import { JournalDisk } from "./simulator/journal-disk.ts";
+import { Oracle } from "./simulator/oracle.ts";
+import { SeededRandom } from "./simulator/random.ts";
+import { VirtualTime } from "./simulator/virtual-time.ts";
 import type {
   Definitions,
   TestClientOptions,

@@ -8,8 +8,8 @@ import {
 } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import type { Hooks } from "../hooks.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { Gateway } from "./gateway.ts";
 import type { Outbox } from "./outbox.ts";
 

@@ -1,5 +1,5 @@
 import { STARTING } from "../../coordination/registry/agent-state.ts";
-import type { ThreadContext } from "../../thread/context.ts";
+import type { ThreadContext } from "../thread/context.ts";
 
 /** Time that the turn of an ask gets to end without awaiting it, ms. */
 const CONFIRM_MS = 1;

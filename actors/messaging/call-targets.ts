@@ -1,6 +1,6 @@
 import { namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import { hashOf } from "../../thread/names.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { hashOf } from "../thread/names.ts";
 
 /** The name hash of a message that is no call of a named agent. */
 export const NO_NAME = -1;

@@ -12,12 +12,16 @@ import { addressOf } from "../../coordination/topology/address.ts";
 import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import { FRAME_SOURCE } from "../../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import { MAX_TOKEN_BYTES, type TrustedToken, useFault } from "../../trust/crypto/token-chain.ts";
-import { isForged } from "../../trust/lanes/token-checks.ts";
+import {
+  MAX_TOKEN_BYTES,
+  type TrustedToken,
+  useFault,
+} from "../../platform/trust/crypto/token-chain.ts";
+import { isForged } from "../../platform/trust/lanes/token-checks.ts";
 import type { AgentCell } from "../cell.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { Hooks } from "../hooks.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { AbuseCounter } from "./abuse-counter.ts";
 import type { Outbox } from "./outbox.ts";
 import type { PayloadReader } from "./payload-reader.ts";

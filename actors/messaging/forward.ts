@@ -11,8 +11,8 @@ import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { bytesOfFirstName, firstNameAt } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { bytesOfSends } from "../../mailbox/sent-digests.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import type { Hooks } from "../hooks.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { SendDeduplicator } from "./send-deduplicator.ts";
 
 const TRACED = FrameFlag.TRACED << 16;

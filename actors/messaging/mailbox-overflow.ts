@@ -14,9 +14,9 @@ import {
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { MessageEntry, OverflowStore } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { Checkpoints } from "../checkpoints.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { TimerTarget } from "../thread/timer-wheel.ts";
 import { backlogOf, chargeProducer } from "./producer-pacing.ts";
 import type { SendDeduplicator } from "./send-deduplicator.ts";
 

@@ -2,7 +2,7 @@ import type {
   IndexProgress,
   ListNamedRequest,
   SyncIndexRequest,
-} from "../../thread/control-requests.ts";
+} from "../thread/control-requests.ts";
 
 /** A worker's directory of named agents, as the rest of the thread sees it. Absent in a mesh without kinds. */
 export interface NamedRouter {

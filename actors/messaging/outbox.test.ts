@@ -6,9 +6,9 @@ import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
-import { framesPerCommit } from "../../thread/commit-size.ts";
-import type { MainSink } from "../../thread/main-sink.ts";
-import { viewMemory } from "../../thread/memory.ts";
+import { framesPerCommit } from "../thread/commit-size.ts";
+import type { MainSink } from "../thread/main-sink.ts";
+import { viewMemory } from "../thread/memory.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 

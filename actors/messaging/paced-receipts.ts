@@ -1,7 +1,7 @@
 import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import type { AgentCell } from "../cell.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import type { TimerId, TimerTarget } from "../thread/timer-wheel.ts";
 import type { MailboxOverflow } from "./mailbox-overflow.ts";
 import { pollDelayMs } from "./poll-delay.ts";
 

@@ -9,7 +9,7 @@ import {
 } from "../../mailbox/frame.ts";
 import { doubleAt } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import type { ThreadContext } from "../../thread/context.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { SharedPayloads } from "./shared-payloads.ts";
 
 /** Decodes the messages of frames, on a lane or in custody. */

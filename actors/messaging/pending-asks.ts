@@ -1,7 +1,7 @@
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import type { TimerId, TimerTarget, TimerWheel } from "../../thread/timer-wheel.ts";
 import type { AskTable } from "../hooks.ts";
+import type { TimerId, TimerTarget, TimerWheel } from "../thread/timer-wheel.ts";
 
 const SLOTS = 1 << 20;
 /** A slot's generation counts from 1 to this, and then wraps to 1. */

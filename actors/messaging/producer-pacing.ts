@@ -1,5 +1,5 @@
 import { FLAG_PROCESSING_MEASURED } from "../../coordination/registry/registry.ts";
-import type { ThreadContext } from "../../thread/context.ts";
+import type { ThreadContext } from "../thread/context.ts";
 
 /** A send that overflows costs 1 µs while the overflow is empty. That doubles this often until it is full. */
 const DOUBLINGS = 20;

@@ -15,10 +15,10 @@ import {
 } from "../../mailbox/frame.ts";
 import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
-import { addressIn } from "../../thread/addresses.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import { extendedDeadline } from "../../thread/debugger-pauses.ts";
 import type { Hooks, JournalHooks } from "../hooks.ts";
+import { addressIn } from "../thread/addresses.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { extendedDeadline } from "../thread/debugger-pauses.ts";
 import { failureError } from "./failure-text.ts";
 import type { Outbox } from "./outbox.ts";
 import type { PayloadReader } from "./payload-reader.ts";

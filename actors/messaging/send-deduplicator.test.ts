@@ -3,20 +3,20 @@ import { describe, expect, test } from "vitest";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import { CONTROL_EPOCH, Count } from "../../mailbox/layout.ts";
-import { restoreCut } from "../../persistence/freeze/cut-restorer.ts";
+import { seededRandom } from "../../platform/clock.ts";
+import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
+import { bootShard } from "../../runtime/workers/shard-boot.ts";
+import { restoreCut } from "../../storage/freeze/cut-restorer.ts";
 import {
   cutOfJournal,
   type RecoveredJournal,
   recoverJournal,
-} from "../../persistence/journal/journal-recovery.ts";
-import { JournalWriter } from "../../persistence/journal/journal-writer.ts";
-import { seededRandom } from "../../platform/clock.ts";
-import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { bootShard } from "../../runtime/workers/shard-boot.ts";
+} from "../../storage/journal/journal-recovery.ts";
+import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { MemoryJournal } from "../../test/support/memory-journal.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
-import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
-import { type JournalPlan, viewMemory } from "../../thread/memory.ts";
+import { journalBytes, journalControl, journalRing } from "../thread/journal-memory.ts";
+import { type JournalPlan, viewMemory } from "../thread/memory.ts";
 
 const TOPOLOGY = { sectors: 2, clustersPerSector: 2, agentsPerCluster: 2, spawnCapacity: 0 };
 const RING_BYTES = 1024 * 1024;

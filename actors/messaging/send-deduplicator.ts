@@ -16,9 +16,9 @@ import { turnKeyOf } from "../../mailbox/journal-entry.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";
 import type { Hooks } from "../hooks.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { TurnSends } from "./turn-sends.ts";
 
 /** Bytes of the digest that are kept, so that it fits in a double. */

@@ -1,6 +1,6 @@
 import { FRAME_SEQUENCE_F64, FRAME_SOURCE, NOBODY } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
-import type { ThreadContext } from "../../thread/context.ts";
+import type { ThreadContext } from "../thread/context.ts";
 
 /**
  * Records the thread's latest send in the causal trace, with its cause: the message in `slot` (0: none) whose turn

@@ -7,7 +7,7 @@ import { FRAME_DATA, FRAME_HASH, FRAME_PAYLOAD, FRAME_SOURCE } from "../../mailb
 import { interned } from "../../mailbox/interned.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { DIGEST_WORDS, OPERATION_DIGEST } from "../../mailbox/operation-frame.ts";
-import type { ThreadContext } from "../../thread/context.ts";
+import type { ThreadContext } from "../thread/context.ts";
 
 /** An operation's metadata, sent with its payload; the same for all its agents. */
 export interface OperationFacts {

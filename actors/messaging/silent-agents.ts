@@ -4,8 +4,8 @@ import { isPerson } from "../../coordination/registry/timing-class.ts";
 import { RouteMark } from "../../coordination/routing/routes.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_SINCE_F64 } from "../../mailbox/layout.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import { stalledMs } from "../../thread/stalls.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { stalledMs } from "../thread/stalls.ts";
 
 /**
  * Whether it is the agent's own fault that a message sent `waitedMs` ago has no answer: one of its turns has run for

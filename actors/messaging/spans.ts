@@ -24,8 +24,8 @@ import {
   type SpanStart,
   type Telemetry,
 } from "../../platform/telemetry.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import type { AgentCell } from "../cell.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import { TurnEnd } from "../turn-end.ts";
 import type { SharedPayloads } from "./shared-payloads.ts";
 

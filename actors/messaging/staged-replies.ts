@@ -18,7 +18,7 @@ import {
 import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
-import type { ThreadContext } from "../../thread/context.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 
 /** Largest share of a thread's custody for staged replies. */

@@ -1,5 +1,5 @@
 /** How devices get into a mesh: their keys, and their connections. */
-import type { CloseReason } from "../../protocol/frames.ts";
+import type { CloseReason } from "../protocol/frames.ts";
 import type { DeviceClock, DeviceHub } from "./devices.ts";
 
 /** The enrolled key of a device. */

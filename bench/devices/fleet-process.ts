@@ -4,15 +4,15 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import type { Duplex } from "node:stream";
 import { WebSocket } from "ws";
-import { systemClock } from "../../platform/clock.ts";
 import {
   type MeshFrame,
   type MessageFrame,
   PROTOCOL_VERSION,
   proofText,
-} from "../../protocol/frames.ts";
-import { encodeHeartbeat } from "../../protocol/heartbeat.ts";
-import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
+} from "../../api/protocol/frames.ts";
+import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
 import { question } from "../processes.ts";
 
 /** What the fleet does. */

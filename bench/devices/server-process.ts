@@ -4,7 +4,7 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Bench } from "tinybench";
-import { HeaderAt } from "../../protocol/heartbeat.ts";
+import { HeaderAt } from "../../api/protocol/heartbeat.ts";
 import { answer, question } from "../processes.ts";
 import { withFleet } from "./fleet.ts";
 import type { FleetOptions } from "./fleet-process.ts";

@@ -1,11 +1,11 @@
 // Fills a data directory with stored counters, or starts a mesh on it and activates some, in a fresh process.
 import assert from "node:assert/strict";
+import { hashOf } from "../../actors/thread/names.ts";
 import { createMesh } from "../../index.ts";
 import type { NamedClient } from "../../named/client.ts";
 import { createRecord } from "../../named/state/record.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
 import type { StoredAgent } from "../../named/stores/store.ts";
-import { hashOf } from "../../thread/names.ts";
 import { answer, question } from "../processes.ts";
 import { moduleUrl } from "../threads.ts";
 import { liveBytes } from "../used.ts";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
+import { hashOf } from "../../actors/thread/names.ts";
 import { createMesh, type NamedAgents } from "../../index.ts";
 import type { NamedClient } from "../../named/client.ts";
 import { kindIndexOf } from "../../named/queries/fields.ts";
 import { createRecord } from "../../named/state/record.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
 import type { StoredAgent } from "../../named/stores/store.ts";
-import { hashOf } from "../../thread/names.ts";
 import { withDirectory } from "../directory.ts";
 import { type Bench, type Contestant, parameter } from "../harness.ts";
 import { moduleUrl } from "../threads.ts";

@@ -7,7 +7,7 @@ import {
   type ClientWelcome,
   MAX_READ_AHEAD,
   type StreamFrame,
-} from "../../protocol/client-frames.ts";
+} from "../../api/protocol/client-frames.ts";
 import type { LinkStatus } from "../api.ts";
 import { CALL_RULES, checkOptions } from "../options.ts";
 import type { ConnectOptions, MeshClient } from "./api.ts";

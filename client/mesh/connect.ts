@@ -1,5 +1,5 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { CLIENT_PATH } from "../../protocol/client-frames.ts";
+import { CLIENT_PATH } from "../../api/protocol/client-frames.ts";
 import { checkOptions } from "../options.ts";
 import { after, deviceClock } from "../timers.ts";
 import { type Socket, webSocketTransport } from "../websocket-transport.ts";

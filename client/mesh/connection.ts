@@ -6,7 +6,7 @@ import {
   type ClientWelcome,
   type EventFrame,
   type ServerFrame,
-} from "../../protocol/client-frames.ts";
+} from "../../api/protocol/client-frames.ts";
 import { fromWire } from "../errors.ts";
 import { batches } from "../frame-text.ts";
 import { Reconnector } from "../reconnector.ts";

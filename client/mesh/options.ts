@@ -1,5 +1,5 @@
 /** The options of `connectMesh` and of its `subscribe`. */
-import { MAX_READ_AHEAD } from "../../protocol/client-frames.ts";
+import { MAX_READ_AHEAD } from "../../api/protocol/client-frames.ts";
 import { CALL_RULES, type checkOptions, GATEWAY_RULES } from "../options.ts";
 
 type Rules = Parameters<typeof checkOptions>[1];

@@ -1,5 +1,5 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import type { AnswerFrame } from "../../protocol/client-frames.ts";
+import type { AnswerFrame } from "../../api/protocol/client-frames.ts";
 import type { Cancel } from "../timers.ts";
 import type { MeshConnection } from "./connection.ts";
 

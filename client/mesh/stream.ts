@@ -1,4 +1,4 @@
-import type { AnswerFrame, StreamFrame } from "../../protocol/client-frames.ts";
+import type { AnswerFrame, StreamFrame } from "../../api/protocol/client-frames.ts";
 import { fromWire } from "../errors.ts";
 import { callFields, type Target, timeoutError } from "./call.ts";
 import type { Requests } from "./requests.ts";

@@ -1,6 +1,6 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { SubscribeOptions, Subscription } from "../../api/named/events.ts";
-import type { AnswerFrame, EventFrame } from "../../protocol/client-frames.ts";
+import type { AnswerFrame, EventFrame } from "../../api/protocol/client-frames.ts";
 import { fromWire } from "../errors.ts";
 import { retryDelayMs } from "../reconnector.ts";
 import type { Cancel } from "../timers.ts";

@@ -1,7 +1,7 @@
 /** The value codec, with the mesh's errors. */
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
-import { MAX_CLIENT_DEPTH } from "../../protocol/client-frames.ts";
-import { encodeValue, ValueDecoder, ValueProblem } from "../../protocol/json-values.ts";
+import { MAX_CLIENT_DEPTH } from "../../api/protocol/client-frames.ts";
+import { encodeValue, ValueDecoder, ValueProblem } from "../../api/protocol/json-values.ts";
 
 const MAX_PATH_LENGTH = 120;
 

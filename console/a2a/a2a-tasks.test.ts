@@ -1,8 +1,8 @@
 import { assert, test } from "vitest";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { COMMANDS } from "../../cli/commands.ts";
 import { type Message, ROLE, TASK_STATE } from "../../platform/a2a/a2a-sdk.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
+import { COMMANDS } from "../cli/commands.ts";
 import { Authorizer } from "../operator/authorizer.ts";
 import { A2aTasks, MAX_LISTENERS, MAX_TASKS } from "./a2a-tasks.ts";
 

@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../cli/commands.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { readWords } from "./arguments.ts";
 import { argumentsSchema, checkArguments } from "./command.ts";

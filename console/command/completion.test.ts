@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../cli/commands.ts";
 import { complete } from "./completion.ts";
 
 const SIZE = { sectors: 12, clustersPerSector: 3, agentsPerCluster: 4, workers: 2 };

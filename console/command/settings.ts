@@ -19,7 +19,7 @@ import type { RemoteKindOptions } from "../../api/named/devices.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
 import type { ClassShares } from "../../coordination/topology/class-mix.ts";
 import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
-import { VALUE_MODES, type ValueMode } from "../../protocol/value-modes.ts";
+import { VALUE_MODES, type ValueMode } from "../../mailbox/value-modes.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 import type { ListenAddress } from "./listen-address.ts";
 import {

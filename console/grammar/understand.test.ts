@@ -1,7 +1,7 @@
 // Sentences that must be understood whatever the training data. Held-out sentences are in
 // test/scenarios/phrasings.test.ts.
 import { assert, describe, test } from "vitest";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../cli/commands.ts";
 import { understand } from "./understand.ts";
 
 type Meaning = readonly [command: string, args?: Readonly<Record<string, unknown>>];

@@ -28,7 +28,7 @@ interface Asset {
 export class Assets {
   readonly #files = new Map<string, Asset>();
 
-  constructor(folder: URL = packageUrl("dist/dashboard/")) {
+  constructor(folder: URL = packageUrl("dist/console/dashboard/")) {
     if (!existsSync(folder)) return;
     for (const name of readdirSync(folder)) {
       const type = TYPES[extname(name)];

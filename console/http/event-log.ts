@@ -2,7 +2,7 @@
 
 import { BY_OPERATOR, type Incident } from "../../api/mesh/incident-api.ts";
 import type { Mesh, MeshEvents } from "../../api/mesh/mesh-api.ts";
-import { type FeedEvent, KEPT_PER_KIND } from "../../dashboard/wire.ts";
+import { type FeedEvent, KEPT_PER_KIND } from "../dashboard/wire.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 
 /** Equal events within this time of the first become one event with a count, ms. */

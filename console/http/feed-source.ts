@@ -4,13 +4,13 @@
  */
 
 import type { Mesh, MeshStatus } from "../../api/mesh/mesh-api.ts";
+import { workersOf } from "../command/blast-radius.ts";
 import {
   CELL_COLUMNS,
   type CellColumnName,
   encodeFrame,
   type FeedMessage,
-} from "../../dashboard/wire.ts";
-import { workersOf } from "../command/blast-radius.ts";
+} from "../dashboard/wire.ts";
 import { type KindTable, kindsOf } from "../reports/kind-counts.ts";
 import { statusDocument } from "../reports/status.ts";
 import { toPlain } from "../terminal/plain.ts";

@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { FRAME_DELTA, FRAME_FULL } from "../../dashboard/wire.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
+import { FRAME_DELTA, FRAME_FULL } from "../dashboard/wire.ts";
 import { type FeedSocket, Viewer } from "./feed.ts";
 import { FeedSource } from "./feed-source.ts";
 

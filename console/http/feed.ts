@@ -2,15 +2,15 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { packageVersion } from "../../platform/version.ts";
+import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
 import {
   CELL_COLUMNS,
   type CellColumnName,
   FEED_PROTOCOL,
   type FeedMessage,
   type FeedRequest,
-} from "../../dashboard/wire.ts";
-import { packageVersion } from "../../platform/version.ts";
-import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
+} from "../dashboard/wire.ts";
 import { FeedSource, type FeedViewer } from "./feed-source.ts";
 
 /** Maximum concurrent viewers. */
@@ -26,7 +26,7 @@ const GOING_AWAY = 1001;
 const POLICY = 1008;
 
 /**
- * Serves the dashboard's WebSocket, `/v1/feed` (subprotocol `mesh30k.feed.1`; frames in `dashboard/wire.ts`). Cells are
+ * Serves the dashboard's WebSocket, `/v1/feed` (subprotocol `mesh30k.feed.1`; frames in `console/dashboard/wire.ts`). Cells are
  * sent about 12 times a second, less often above 200,000 agents, and the status once a second. They are samples:
  * changes between two frames are not seen. A slow viewer misses frames and then gets a full one.
  */

@@ -7,8 +7,8 @@ import type {
   DeviceEndpoint,
   DeviceTransport,
 } from "../../api/named/device-access.ts";
+import { CLOSE_CODES, MAX_FRAME_BYTES } from "../../api/protocol/frames.ts";
 import { framed, WebSocket, WebSocketServer } from "../../platform/websocket.ts";
-import { CLOSE_CODES, MAX_FRAME_BYTES } from "../../protocol/frames.ts";
 import { isLoopback } from "../command/listen-address.ts";
 import { clientAddress } from "../operator/client-address.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { KEPT_SAMPLES } from "../../dashboard/wire.ts";
+import { KEPT_SAMPLES } from "../dashboard/wire.ts";
 import { LoadSamples } from "./load-samples.ts";
 
 const ZERO = { atMs: 0, turns: new Map(), failures: 0, deadLetters: 0, cpuMs: 0, rssBytes: 7 };

@@ -1,5 +1,5 @@
 /** The data of the dashboard's charts: rates from the growth of counters between two readings. */
-import { type FeedSample, KEPT_SAMPLES } from "../../dashboard/wire.ts";
+import { type FeedSample, KEPT_SAMPLES } from "../dashboard/wire.ts";
 
 /** Counters since the start, and the memory in use now. */
 export interface LoadReading {

@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../cli/commands.ts";
 import { isRequired, type MeshCommand } from "../command/command.ts";
 import { openapiOf } from "./openapi.ts";
 

@@ -12,9 +12,9 @@ import {
 } from "@modelcontextprotocol/sdk/types.js";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import type { OperatorAct } from "../../api/mesh/threat-api.ts";
-import { COMMANDS } from "../../cli/commands.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { INITIALIZE } from "../../test/support/mcp-initialize.ts";
+import { COMMANDS } from "../cli/commands.ts";
 import { HttpServer } from "../http-server.ts";
 import { MAX_MCP_SESSIONS, MCP_IDLE_MS } from "./mcp-http.ts";
 

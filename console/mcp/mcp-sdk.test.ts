@@ -8,8 +8,8 @@ import {
   type ElicitResult,
 } from "@modelcontextprotocol/sdk/types.js";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { COMMANDS } from "../../cli/commands.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
+import { COMMANDS } from "../cli/commands.ts";
 import { localLine } from "../command/line.ts";
 import { loadMcpSdk } from "./mcp-sdk.ts";
 import { MAX_CALLS, McpSession } from "./mcp-session.ts";

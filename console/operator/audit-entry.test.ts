@@ -1,7 +1,7 @@
 import { assert, describe, test } from "vitest";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { COMMANDS } from "../../cli/commands.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
+import { COMMANDS } from "../cli/commands.ts";
 import { meshCommandNamed } from "../command/line.ts";
 import { actOf } from "../command/operator-acts.ts";
 import { followed, takeLastUndoEntries } from "../command/undo-entries.ts";

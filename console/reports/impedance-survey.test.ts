@@ -18,7 +18,7 @@ import traceAgent, {
   configure,
   type TraceSample,
   type TraceState,
-} from "../../demo/trace-agent.ts";
+} from "../../testing/demo/trace-agent.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 
 const probeOf = traceAgent.probe as (state: TraceState, ctx: ActorContext) => TraceSample;

@@ -1,6 +1,7 @@
 /** What `inspect` shows of a named agent besides its state. It has to fit into one reply. */
+
+import { printed } from "../../actors/inspection/printed.ts";
 import type { AgentDetails, KindOutline } from "../../api/named/named-agents.ts";
-import { printed } from "../../inspection/printed.ts";
 import type { Activation } from "../activation.ts";
 import { decodeFields } from "../queries/fields.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";

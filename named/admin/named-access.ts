@@ -1,5 +1,7 @@
 /** Makes `kind:key` an address of `tell`, `ask`, `inspect`, `why`, `restart` and `kill`. */
 
+import { coordinatorOfName, isName, rowIn } from "../../actors/thread/addresses.ts";
+import { checkKey } from "../../actors/thread/names.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
@@ -7,8 +9,6 @@ import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
 import type { AskGroups } from "../../api/mesh/operation-api.ts";
 import { type Call, isCall, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import { coordinatorOfName, isName, rowIn } from "../../thread/addresses.ts";
-import { checkKey } from "../../thread/names.ts";
 import { withName } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
 import { unknownAction, unknownKind } from "../calls/stubs.ts";

@@ -1,4 +1,9 @@
 import { randomUUID } from "node:crypto";
+import { MAX_STATE_TEXT, printed } from "../../actors/inspection/printed.ts";
+import type { StatusReader } from "../../actors/inspection/status.ts";
+import { coordinatorOfName, isName, rowAddressOf, rowIn } from "../../actors/thread/addresses.ts";
+import type { ThreadView } from "../../actors/thread/memory.ts";
+import { checkKey, hashOf, sectorOfHash } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
@@ -14,12 +19,7 @@ import type { AgentDetails, StoredFacts } from "../../api/named/named-agents.ts"
 import { addressOf, sectorAddress } from "../../coordination/topology/address.ts";
 import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
 import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
-import { MAX_STATE_TEXT, printed } from "../../inspection/printed.ts";
-import type { StatusReader } from "../../inspection/status.ts";
 import { restartOrder } from "../../supervisors/healing/admin-actions.ts";
-import { coordinatorOfName, isName, rowAddressOf, rowIn } from "../../thread/addresses.ts";
-import type { ThreadView } from "../../thread/memory.ts";
-import { checkKey, hashOf, sectorOfHash } from "../../thread/names.ts";
 import { NOT_LOADED } from "../activation.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { unknownKind } from "../calls/stubs.ts";

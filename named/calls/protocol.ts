@@ -1,5 +1,5 @@
 /** Calls that the runtime makes of a named agent. They have a number where a user's call has the action's name. */
-import { HEADER_VERB } from "../../thread/names.ts";
+import { HEADER_VERB } from "../../actors/thread/names.ts";
 
 /** The second element of such a call, with the elements that follow it. */
 export const Verb = {

@@ -1,5 +1,7 @@
 /** The handles that `get` returns. */
 
+import type { NameTable } from "../../actors/thread/name-table.ts";
+import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../../actors/thread/names.ts";
 import type { AskOptions } from "../../api/actor/context.ts";
 import {
   InvalidOptionError,
@@ -14,8 +16,6 @@ import { displayAs, NOT_ACTIONS } from "../../api/named/handle-display.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { declareTuple } from "../../mailbox/small-writer.ts";
-import type { NameTable } from "../../thread/name-table.ts";
-import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../../thread/names.ts";
 import {
   type CallHeader,
   callOf,

@@ -1,10 +1,10 @@
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import { checkKey } from "../../actors/thread/names.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { resultOf } from "../../api/named/call.ts";
 import type { ClientPort } from "../../api/named/client-port.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { coordinatorOfName } from "../../thread/addresses.ts";
-import { checkKey } from "../../thread/names.ts";
 import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { Caller } from "../calls/stubs.ts";

@@ -1,5 +1,10 @@
 /** Builds the result of `all`, by key, from that of its operation, which is by row. */
 import { inspect } from "node:util";
+import type { AgentValues } from "../../actors/operations/orchestrator/agent-values.ts";
+import { summarizeErrors } from "../../actors/operations/orchestrator/error-summary.ts";
+import type { Gather, SectorShare } from "../../actors/operations/orchestrator/gather.ts";
+import type { Skip } from "../../actors/operations/orchestrator/skips.ts";
+import { ProgressMap } from "../../actors/operations/sector/sector-progress.ts";
 import type { GatherResult, SkipReason } from "../../api/mesh/operation-api.ts";
 import type { AllOutcome, AllResult, AllSkipReason } from "../../api/named/all.ts";
 import {
@@ -8,11 +13,6 @@ import {
   type QuorumThresholds,
 } from "../../coordination/planning/quorum.ts";
 import { ROW_ACT_ERROR, ROW_FLOATS } from "../../mailbox/operation-frame.ts";
-import type { AgentValues } from "../../operations/orchestrator/agent-values.ts";
-import { summarizeErrors } from "../../operations/orchestrator/error-summary.ts";
-import type { Gather, SectorShare } from "../../operations/orchestrator/gather.ts";
-import type { Skip } from "../../operations/orchestrator/skips.ts";
-import { ProgressMap } from "../../operations/sector/sector-progress.ts";
 import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
 import type { Roster } from "./roster.ts";
 

@@ -1,3 +1,10 @@
+import {
+  planGather,
+  planOperation,
+  type ScatterOptions,
+} from "../../actors/operations/orchestrator/operation-plan.ts";
+import { RowSelection } from "../../actors/operations/orchestrator/selection.ts";
+import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
@@ -8,13 +15,6 @@ import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { FindOptions, Match } from "../../api/named/queries.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
-import {
-  planGather,
-  planOperation,
-  type ScatterOptions,
-} from "../../operations/orchestrator/operation-plan.ts";
-import { RowSelection } from "../../operations/orchestrator/selection.ts";
-import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";

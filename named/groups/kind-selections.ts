@@ -1,13 +1,16 @@
+import type { NamedSelections } from "../../actors/operations/orchestrator/selection.ts";
+import type {
+  ListNamedRequest,
+  ListUnreachedRequest,
+} from "../../actors/thread/control-requests.ts";
+import type { NameTable } from "../../actors/thread/name-table.ts";
+import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { MqttDeviceStatus } from "../../api/named/device-access.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
-import type { NamedSelections } from "../../operations/orchestrator/selection.ts";
-import type { ListNamedRequest, ListUnreachedRequest } from "../../thread/control-requests.ts";
-import type { NameTable } from "../../thread/name-table.ts";
-import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import type { NamedMain } from "../main.ts";
 import { fittingNames, KindRows, type Listed, type Listing } from "./listing.ts";
 import { Roster } from "./roster.ts";

@@ -1,9 +1,10 @@
 /** Lists the active agents of a kind, one sector at a time. */
+
+import type { ListNamedRequest } from "../../actors/thread/control-requests.ts";
+import type { NameTable } from "../../actors/thread/name-table.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import { keyOfName } from "../../api/named/name.ts";
 import { namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
-import type { ListNamedRequest } from "../../thread/control-requests.ts";
-import type { NameTable } from "../../thread/name-table.ts";
 import type { Activation } from "../activation.ts";
 import type { NamedThread } from "../thread.ts";
 import { type SectorAgents, withoutAgents } from "./roster.ts";

@@ -1,9 +1,10 @@
 /** `all({ where })` without a T: plain calls, a limited number at a time, so the matches need not fit into memory. */
+
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { AllOptions, AllOutcome } from "../../api/named/all.ts";
 import { resultOf } from "../../api/named/call.ts";
-import { coordinatorOfName } from "../../thread/addresses.ts";
 import { callOf, fieldsOf, NOT_FOUND } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { NamedMain } from "../main.ts";

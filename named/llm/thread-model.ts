@@ -1,16 +1,17 @@
 /** Connects the module of named agents to the mesh's language model. */
+
+import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
+import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import {
   attendModel,
   isModelRequest,
   type ModelHost,
   modelBytes,
   openModel,
-} from "../../adapters/llm/mesh-model.ts";
-import type { ModelCall, ModelClient } from "../../adapters/llm/model-client.ts";
-import { readModelSettings } from "../../adapters/llm/model-settings.ts";
-import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
-import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
+} from "../../platform/llm/mesh-model.ts";
+import type { ModelCall, ModelClient } from "../../platform/llm/model-client.ts";
+import { readModelSettings } from "../../platform/llm/model-settings.ts";
 
 /** The model of `ctx.llm`. */
 export interface ModelPlan {

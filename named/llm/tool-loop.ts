@@ -1,10 +1,10 @@
 /** One request of `ctx.llm`: model calls and tool calls in turn, until the model gives a final answer. */
 
-import type { ModelCall, ModelClient } from "../../adapters/llm/model-client.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { LlmAnswer, LlmChatMessage, LlmMessage } from "../../api/mesh/llm-api.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { LlmEvent, LlmRequest, LlmResult } from "../../api/named/llm.ts";
+import type { ModelCall, ModelClient } from "../../platform/llm/model-client.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { CallSteps } from "../steps/call-steps.ts";
 import { ModelSchema } from "./model-schema.ts";

@@ -1,7 +1,7 @@
 import type { AgentCell } from "../../actors/cell.ts";
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { coordinatorOfName } from "../../thread/addresses.ts";
 import type { Activation } from "../activation.ts";
 import { unknownAction } from "../calls/stubs.ts";
 import type { ActionFunction, KindEntry } from "../catalog.ts";

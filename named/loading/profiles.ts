@@ -1,3 +1,4 @@
+import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import {
   arrivalColumns,
   BINS,
@@ -12,7 +13,6 @@ import {
   FLAG_PROCESSING_MEASURED,
 } from "../../coordination/registry/registry.ts";
 import { sectorsOfShard } from "../../coordination/topology/placement.ts";
-import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 
 /** Changes with the layout below. A profile of another format is ignored, and learned again. */
 const FORMAT = 1;

@@ -1,6 +1,6 @@
+import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { ACTIVE, DEGRADED, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { namedRowsOf, sectorOf } from "../../coordination/topology/topology.ts";
-import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { Activation } from "../activation.ts";
 import type { Catalog } from "../catalog.ts";
 import type { Directory, SectorRows } from "../directory.ts";

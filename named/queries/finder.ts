@@ -1,10 +1,10 @@
+import type { IndexProgress } from "../../actors/thread/control-requests.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { FindOptions } from "../../api/named/queries.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
-import type { IndexProgress } from "../../thread/control-requests.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { NamedMain } from "../main.ts";
 import type { AgentStore } from "../stores/store.ts";

@@ -1,6 +1,6 @@
+import type { IndexProgress, SyncIndexRequest } from "../../actors/thread/control-requests.ts";
+import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
-import type { IndexProgress, SyncIndexRequest } from "../../thread/control-requests.ts";
-import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { Directory } from "../directory.ts";
 import { isKnownFormat } from "../state/record.ts";

@@ -1,5 +1,5 @@
+import { nameTableBytes } from "../../actors/thread/name-table.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import { nameTableBytes } from "../../thread/name-table.ts";
 
 /** Words of a row's entry. */
 const CONNECTION = 0;

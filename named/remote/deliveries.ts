@@ -1,16 +1,16 @@
 /** Turns the message of a turn into what its device is sent. */
 import { createHash } from "node:crypto";
 import { deadlineOf } from "../../actors/current-message.ts";
+import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
+import { addressIn } from "../../actors/thread/addresses.ts";
+import type { ThreadView } from "../../actors/thread/memory.ts";
+import { isOutside, messageIdOf } from "../../actors/thread/message-id.ts";
 import { type Call, isCall } from "../../api/named/call.ts";
 import type { Delivery } from "../../api/named/devices.ts";
 import { FRAME_SOURCE, FRAME_TYPE, framePriority } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
-import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
-import { addressIn } from "../../thread/addresses.ts";
-import type { ThreadView } from "../../thread/memory.ts";
-import { isOutside, messageIdOf } from "../../thread/message-id.ts";
 import type { Activation } from "../activation.ts";
 import { Verb } from "../calls/protocol.ts";
 

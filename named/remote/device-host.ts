@@ -1,8 +1,8 @@
 import type { AgentCell } from "../../actors/cell.ts";
+import type { NameTable } from "../../actors/thread/name-table.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { seedProfile } from "../../coordination/registry/profile.ts";
-import type { NameTable } from "../../thread/name-table.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
 import type { Unloader } from "../loading/unloader.ts";

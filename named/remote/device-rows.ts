@@ -1,10 +1,10 @@
+import type { NameTable } from "../../actors/thread/name-table.ts";
 import { ABSENT, PRESENT } from "../../coordination/registry/presence.ts";
 import {
   FLAG_LATENCY_MEASURED,
   FLAG_LATENCY_REPORTED,
   FLAG_PROCESSING_MEASURED,
 } from "../../coordination/registry/registry.ts";
-import type { NameTable } from "../../thread/name-table.ts";
 import type { NamedThread } from "../thread.ts";
 import type { ConnectionTable } from "./connection-table.ts";
 import { Beat, type HeartbeatReader } from "./heartbeat-ring.ts";

@@ -1,4 +1,6 @@
 import type { AgentCell } from "../../actors/cell.ts";
+import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
+import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { deadlineError } from "../../api/actor/errors.ts";
 import { refuse } from "../../api/actor/refusal.ts";
@@ -8,8 +10,6 @@ import { keyOfName } from "../../api/named/name.ts";
 import { FRAME_TYPE, FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag, ROW_RELEASE_ERROR } from "../../mailbox/operation-frame.ts";
-import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
-import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import { countDeviceCall } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";

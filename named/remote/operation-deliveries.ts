@@ -1,9 +1,12 @@
+import type { DeviceOperations } from "../../actors/operations/sector/device-operations.ts";
+import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
+import type {
+  ListUnreachedRequest,
+  LoadDevicesRequest,
+} from "../../actors/thread/control-requests.ts";
 import type { Delivery } from "../../api/named/devices.ts";
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { DeviceOperations } from "../../operations/sector/device-operations.ts";
-import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
-import type { ListUnreachedRequest, LoadDevicesRequest } from "../../thread/control-requests.ts";
 import type { Activation } from "../activation.ts";
 import type { Directory } from "../directory.ts";
 import { type Listing, pageOf } from "../groups/listing.ts";

@@ -1,7 +1,7 @@
+import { hashRange } from "../../actors/thread/names.ts";
+import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { sectorsOfShard } from "../../coordination/topology/placement.ts";
-import { hashRange } from "../../thread/names.ts";
-import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import type { DueAgent, StoreAccess } from "../stores/store.ts";
 import { type NamedThread, pause, retryDelayMs, thawed } from "../thread.ts";
 

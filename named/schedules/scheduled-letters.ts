@@ -1,7 +1,7 @@
 import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import type { Call } from "../../api/named/call.ts";
 import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
-import { coordinatorOfName } from "../../thread/addresses.ts";
 import type { NamedThread } from "../thread.ts";
 
 /** Whether a call can be a dead letter. A schedule takes larger arguments than a message does. */

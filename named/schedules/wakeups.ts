@@ -1,8 +1,8 @@
+import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
+import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
-import { hashOf, sectorOfHash } from "../../thread/names.ts";
-import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { Activation } from "../activation.ts";
 import type { Catalog } from "../catalog.ts";
 import type { Directory } from "../directory.ts";

@@ -9,9 +9,9 @@
  * An agent's index fields, and then its rows, follow it as entries of their own. Rows are encoded as writes, in pages.
  */
 
+import { hashOf } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { CutError } from "../../api/mesh/cut.ts";
-import { hashOf } from "../../thread/names.ts";
 import { HIGHEST, type KeyRange, rangeAfter } from "./ordered-keys.ts";
 import { readWrites } from "./row-writes.ts";
 import { bytesOf, textOf } from "./rows.ts";

@@ -1,8 +1,8 @@
 /** The statements of the PostgreSQL store. In each, `$1` is the mesh's name. */
 
+import { sectorOfHash } from "../../actors/thread/names.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { PgValue } from "../../platform/postgres.ts";
-import { sectorOfHash } from "../../thread/names.ts";
 import { entriesOf } from "./index-entries.ts";
 import { blobOf } from "./ordered-keys.ts";
 import { AGENTS } from "./postgres-schema.ts";

@@ -1,11 +1,14 @@
 import { randomUUID } from "node:crypto";
+import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { connectionConfig, storeError } from "../../conflicts/store/postgres-connections.ts";
-import { migrate } from "../../conflicts/store/postgres-schema.ts";
-import type { StorePlan } from "../../conflicts/store/store-plan.ts";
 import type { PgClient, PgRow, PgValue } from "../../platform/postgres.ts";
 import { PgPool } from "../../platform/postgres-pool.ts";
-import { hashOf, sectorOfHash } from "../../thread/names.ts";
+import {
+  connectionConfig,
+  storeError,
+} from "../../supervisors/conflicts/store/postgres-connections.ts";
+import { migrate } from "../../supervisors/conflicts/store/postgres-schema.ts";
+import type { StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { hasRows } from "../state/record.ts";
 import { type Dump, DumpWriter, FIRST_ROWS, readDump } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";

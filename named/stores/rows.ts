@@ -1,6 +1,6 @@
 /** Conversions that the stores share. The SQL drivers differ in the types of blobs and large integers. */
 
-import { hashOf } from "../../thread/names.ts";
+import { hashOf } from "../../actors/thread/names.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { byteStringOf } from "./ordered-keys.ts";
 import { appendWrites, KEEP_ROWS } from "./row-writes.ts";

@@ -1,6 +1,6 @@
+import { extendedDeadline } from "../../actors/thread/debugger-pauses.ts";
+import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { extendedDeadline } from "../../thread/debugger-pauses.ts";
-import type { TimerId, TimerTarget } from "../../thread/timer-wheel.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 

@@ -1,5 +1,6 @@
 import { isThenable } from "../../actors/awaiting-turns.ts";
 import type { AgentCell } from "../../actors/cell.ts";
+import type { NameTable } from "../../actors/thread/name-table.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import { PayloadTooLargeError } from "../../api/actor/errors.ts";
@@ -9,7 +10,6 @@ import type { Call } from "../../api/named/call.ts";
 import { FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import type { NameTable } from "../../thread/name-table.ts";
 import type { Activation } from "../activation.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";

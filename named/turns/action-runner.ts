@@ -1,4 +1,5 @@
 import type { AgentCell } from "../../actors/cell.ts";
+import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
 import type { TurnEnd } from "../../actors/turn-end.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
@@ -7,7 +8,6 @@ import { kindOfName } from "../../api/named/name.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { SLOT_DEATHS } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import { hashOf, sectorOfHash } from "../../thread/names.ts";
 import type { Activation } from "../activation.ts";
 import { nameTurn } from "../call-spans.ts";
 import {

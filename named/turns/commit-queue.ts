@@ -1,5 +1,5 @@
+import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
-import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { NamedThread } from "../thread.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { Commit, type PendingSend, type SnapshotListener } from "../../actors/commit.ts";
+import { hashOf } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { hashOf } from "../../thread/names.ts";
 import type { Activation } from "../activation.ts";
 import type { EventHost } from "../events/event-host.ts";
 import { dueOf } from "../schedules/schedule-table.ts";

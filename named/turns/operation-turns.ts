@@ -1,10 +1,10 @@
 import { isThenable } from "../../actors/awaiting-turns.ts";
 import type { AgentCell } from "../../actors/cell.ts";
+import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import { DeferredEnd } from "../../actors/turn-end.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import type { Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
 import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import { DESTROYED, UNLOADED, Verb } from "../calls/protocol.ts";

@@ -1,5 +1,5 @@
 import type { CellTable } from "../../actors/cell-table.ts";
-import type { SectorOperation } from "../../operations/sector/sector-operation.ts";
+import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import { Activation } from "../activation.ts";
 
 /** Agents that are read ahead at once. */

@@ -1,3 +1,4 @@
+import type { TimerId } from "../../actors/thread/timer-wheel.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Call } from "../../api/named/call.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
@@ -6,7 +7,6 @@ import { FRAME_TYPE, FrameKind, frameKind, framePriority } from "../../mailbox/f
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
-import type { TimerId } from "../../thread/timer-wheel.ts";
 import type { Activation } from "../activation.ts";
 import { peekVerb } from "../calls/calls.ts";
 import { Step, type StreamReply, Verb } from "../calls/protocol.ts";

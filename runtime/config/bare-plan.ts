@@ -1,7 +1,7 @@
+import { createMemory, type MeshPlan, planLanes } from "../../actors/thread/memory.ts";
 import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
-import { createMemory, type MeshPlan, planLanes } from "../../thread/memory.ts";
 
 const LANE_BYTES = 65_536;
 const MAX_PAYLOAD_BYTES = 65_536;

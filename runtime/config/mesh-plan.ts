@@ -1,8 +1,13 @@
+import {
+  createMemory,
+  type JournalPlan,
+  type MeshPlan,
+  planLanes,
+} from "../../actors/thread/memory.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { createRegistry } from "../../coordination/registry/registry.ts";
-import { topologyFrom } from "../../persistence/freeze/cut-topology.ts";
-import { createMemory, type JournalPlan, type MeshPlan, planLanes } from "../../thread/memory.ts";
-import type { TrustPlan } from "../../trust/lanes/trust-plan.ts";
+import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
+import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
 import { custodyBytesFor } from "./custody-size.ts";
 import type { Settings } from "./options.ts";
 import { markPrograms } from "./programs.ts";

@@ -1,12 +1,12 @@
 import { availableParallelism } from "node:os";
 import { resolve as resolvePath } from "node:path";
+import { MAX_PAYLOAD_BYTES } from "../../actors/thread/memory.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { ReloadOptions } from "../../api/mesh/reload-api.ts";
 import type { RestartType, Supervision } from "../../api/mesh/supervision.ts";
 import { TRUST_LEVELS } from "../../api/mesh/trust-api.ts";
-import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
 import {
   BREAKER_SETTINGS,
@@ -22,14 +22,14 @@ import {
   MAX_DISK_OVERFLOW_BYTES,
   MAX_MEMORY_OVERFLOW_BYTES,
 } from "../../mailbox/overflow-memory.ts";
-import { spawnRowsNeeded } from "../../persistence/freeze/cut-rows.ts";
-import { topologyFrom } from "../../persistence/freeze/cut-topology.ts";
+import { VALUE_MODES, type ValueMode } from "../../mailbox/value-modes.ts";
 import { systemSeed } from "../../platform/clock.ts";
 import { defaultDataWaitMs } from "../../platform/deploys.ts";
-import { VALUE_MODES, type ValueMode } from "../../protocol/value-modes.ts";
+import type { TrustLevel } from "../../platform/trust/lanes/trust-plan.ts";
+import { spawnRowsNeeded } from "../../storage/freeze/cut-rows.ts";
+import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
+import { readStore, type StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
-import { MAX_PAYLOAD_BYTES } from "../../thread/memory.ts";
-import type { TrustLevel } from "../../trust/lanes/trust-plan.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { MAX_CUSTODY_BYTES } from "./custody-size.ts";
 import { withNamedRows } from "./named-topology.ts";

@@ -1,5 +1,5 @@
+import { MAX_PAYLOAD_BYTES } from "../../actors/thread/memory.ts";
 import { codeUrl } from "../../platform/package-files.ts";
-import { MAX_PAYLOAD_BYTES } from "../../thread/memory.ts";
 import type { AgentModules } from "./agent-modules.ts";
 
 const USUAL_BYTES = 64 * 1024;
@@ -14,7 +14,7 @@ export function defaultPayloadBytes(
   { modules, moduleOptions }: AgentModules,
   hasNodes: boolean,
 ): number {
-  const llm = codeUrl("adapters/llm/llm-agent.ts").href;
+  const llm = codeUrl("network/adapters/llm/llm-agent.ts").href;
   const named = codeUrl("named/named-agent.ts").href;
   const models = modules.map((url, place) =>
     url === llm ? moduleOptions[place] : url === named && Object(moduleOptions[place]).llm?.options,

@@ -1,4 +1,6 @@
 /** Reads the `remoteKinds` option. */
+
+import { isKindName, MAX_KIND_BYTES } from "../../actors/thread/names.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { RemoteKind, RemoteKindOptions } from "../../api/named/devices.ts";
@@ -6,9 +8,8 @@ import {
   IMPEDANCE_CLASSES,
   impedanceClassIndex,
 } from "../../coordination/topology/impedance-class.ts";
-import { checkMqttOptions } from "../../devices/mqtt/options.ts";
 import type { RemoteKindSettings } from "../../named/remote/protocol.ts";
-import { isKindName, MAX_KIND_BYTES } from "../../thread/names.ts";
+import { checkMqttOptions } from "../../network/devices/mqtt/options.ts";
 
 const FIELDS: readonly (keyof RemoteKindOptions)[] = [
   "joinToken",

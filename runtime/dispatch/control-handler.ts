@@ -1,12 +1,18 @@
 import { inspect } from "node:util";
+import { MAX_STATE_TEXT, printed } from "../../actors/inspection/printed.ts";
 import { outsideAsk } from "../../actors/messaging/inbox.ts";
+import type {
+  InspectReply,
+  Look,
+  MoveRequest,
+  Request,
+} from "../../actors/thread/control-requests.ts";
 import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
 import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
 import { rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
-import { MAX_STATE_TEXT, printed } from "../../inspection/printed.ts";
 import { FRAME_OPERATION_F64, FRAME_SOURCE, FRAME_TARGET } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
@@ -14,7 +20,6 @@ import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { RepairHandler } from "../../supervisors/healing/repair-handler.ts";
 import { OperatorRestarts } from "../../supervisors/operator-restarts.ts";
-import type { InspectReply, Look, MoveRequest, Request } from "../../thread/control-requests.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /** Longest text of a message that is shown. */

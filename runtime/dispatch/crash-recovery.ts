@@ -1,4 +1,5 @@
 import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import { addressIn } from "../../actors/thread/addresses.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { FLAG_LOST, rowsInUse } from "../../coordination/registry/registry.ts";
 import {
@@ -21,7 +22,6 @@ import {
 } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
-import { addressIn } from "../../thread/addresses.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { SuspectReplay } from "./suspect-replay.ts";
 

@@ -1,6 +1,5 @@
 import { readReceipts } from "../../actors/messaging/ack-batcher.ts";
 import { readResponses } from "../../actors/messaging/packed-responses.ts";
-import { agentInConflict } from "../../conflicts/conflict-reporter.ts";
 import {
   FRAME_OPERATION_F64,
   FRAME_SOURCE,
@@ -9,6 +8,7 @@ import {
   frameTrinary,
 } from "../../mailbox/frame.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import { agentInConflict } from "../../supervisors/conflicts/conflict-reporter.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /** Hands such a frame on to main; false for one of another kind. */

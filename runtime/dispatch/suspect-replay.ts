@@ -1,5 +1,5 @@
 import type { AgentCell } from "../../actors/cell.ts";
-import type { TimerTarget } from "../../thread/timer-wheel.ts";
+import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /** A suspect runs alone for this long at most, ms. */

@@ -1,5 +1,5 @@
+import type { SavedState } from "../../actors/thread/control-requests.ts";
 import type { Log } from "../../api/actor/ports.ts";
-import type { SavedState } from "../../thread/control-requests.ts";
 import { isUsersFile } from "../config/agent-modules.ts";
 import { ModuleCopies } from "./module-copies.ts";
 

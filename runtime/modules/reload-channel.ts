@@ -3,7 +3,7 @@
  * when the thread exits: a dead thread does not reply, and its successor starts with the active version.
  */
 import type { MessagePort } from "node:worker_threads";
-import type { SavedState } from "../../thread/control-requests.ts";
+import type { SavedState } from "../../actors/thread/control-requests.ts";
 
 /** A version command; `module` is the module's index. */
 export type VersionOrder =

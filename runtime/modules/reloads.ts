@@ -1,12 +1,12 @@
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { MessagePort } from "node:worker_threads";
+import type { SavedState } from "../../actors/thread/control-requests.ts";
+import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { ReloadOptions, ReloadResult } from "../../api/mesh/reload-api.ts";
 import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
-import type { SavedState } from "../../thread/control-requests.ts";
-import type { MeshPlan } from "../../thread/memory.ts";
 import { isUsersFile } from "../config/agent-modules.ts";
 import type { ModuleVersions } from "./module-versions.ts";
 import { ModuleWatch } from "./module-watch.ts";

@@ -1,10 +1,10 @@
 import { fileURLToPath } from "node:url";
+import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { formatError } from "../../api/actor/error-details.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { sectorsOfShard } from "../../coordination/topology/placement.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import type { MeshPlan } from "../../thread/memory.ts";
 
 /** Subscriptions to a mesh's failures; each returns an unsubscribe function. */
 export interface Failures {

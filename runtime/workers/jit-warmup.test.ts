@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
+import { journalBytes } from "../../actors/thread/journal-memory.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
-import { journalBytes } from "../../thread/journal-memory.ts";
 import { barePlan } from "../config/bare-plan.ts";
 import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
 

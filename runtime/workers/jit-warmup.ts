@@ -1,10 +1,10 @@
+import type { MeshPlan } from "../../actors/thread/memory.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { shrinkHeap } from "../../platform/heap.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
-import type { MeshPlan } from "../../thread/memory.ts";
 import { BEHAVIORS } from "./warmup-behaviors.ts";
 import { ARRIVAL_MS, WarmUpMesh } from "./warmup-mesh.ts";
 

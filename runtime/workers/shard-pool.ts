@@ -1,4 +1,5 @@
 import { MessageChannel, type MessagePort } from "node:worker_threads";
+import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { reviveError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
@@ -19,9 +20,8 @@ import {
 import { backOffMs } from "../../platform/back-off.ts";
 import { warnOfConversion } from "../../platform/conversion-warning.ts";
 import type { LogOptions } from "../../platform/log.ts";
+import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
-import type { MeshPlan } from "../../thread/memory.ts";
-import type { Session } from "../../trust/lanes/trust-plan.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";
 import { serveAdapterServices } from "./main-thread-rpc.ts";
 import type { ShardEnd, ShardTask, SpareTask } from "./shard.ts";

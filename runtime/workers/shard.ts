@@ -1,4 +1,6 @@
 import { type MessagePort, threadId } from "node:worker_threads";
+import type { SavedState } from "../../actors/thread/control-requests.ts";
+import { type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { describeError, type ErrorDetails } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -17,9 +19,7 @@ import { createLog, type LogOptions } from "../../platform/log.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { catchStrayErrors, crashThread } from "../../platform/stray-errors.ts";
 import { openTelemetry } from "../../platform/telemetry.ts";
-import type { SavedState } from "../../thread/control-requests.ts";
-import { type MeshPlan, viewMemory } from "../../thread/memory.ts";
-import type { Session } from "../../trust/lanes/trust-plan.ts";
+import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import type { Death } from "../dispatch/crash-recovery.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";
 import {

@@ -1,9 +1,9 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { SharedContext } from "../../actors/thread/control-requests.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import type { SharedContext } from "../../thread/control-requests.ts";
 import type { NoContext } from "./repair-handler.ts";
 
 /** Donors to ask before giving up. */

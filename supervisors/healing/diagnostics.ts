@@ -1,3 +1,6 @@
+import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
+import { addressIn } from "../../actors/thread/addresses.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { HealFinding } from "../../api/mesh/heal-api.ts";
 import type { DeadLetters, WorkerStatus } from "../../api/mesh/mesh-api.ts";
@@ -11,9 +14,6 @@ import {
 } from "../../coordination/registry/agent-state.ts";
 import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
-import { type AgentRange, selectRange } from "../../operations/orchestrator/selection.ts";
-import { addressIn } from "../../thread/addresses.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 
 /** A turn that has run longer than this blocks its worker, and `heal` replaces the worker, ms. */
 const BLOCKED_MS = 1000;

@@ -7,6 +7,8 @@ import type { Checkpoints } from "../../actors/checkpoints.ts";
 import type { ContextIntegrity } from "../../actors/context-integrity.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import { digestOf } from "../../actors/messaging/shared-payloads.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { HealRequest, SharedContext } from "../../actors/thread/control-requests.ts";
 import {
   ACTIVE,
   DEGRADED,
@@ -15,8 +17,6 @@ import {
   VACANT_SLOT,
 } from "../../coordination/registry/agent-state.ts";
 import { clusterOf } from "../../coordination/topology/topology.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import type { HealRequest, SharedContext } from "../../thread/control-requests.ts";
 import type { Roles } from "../roles.ts";
 import type { SupervisionTree } from "../supervision-tree.ts";
 

@@ -1,3 +1,6 @@
+import type { StatusReader } from "../../actors/inspection/status.ts";
+import { addressIn } from "../../actors/thread/addresses.ts";
+import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Why } from "../../api/mesh/why-api.ts";
 import { operationalState } from "../../coordination/registry/agent-state.ts";
@@ -5,12 +8,9 @@ import { PRESENT, reportedState } from "../../coordination/registry/presence.ts"
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
 import { kindOf } from "../../coordination/topology/topology.ts";
-import type { StatusReader } from "../../inspection/status.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_THREAD_ID } from "../../mailbox/layout.ts";
 import { stackOfThread } from "../../platform/worker-stack.ts";
-import { addressIn } from "../../thread/addresses.ts";
-import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import type { AdminActions } from "./admin-actions.ts";
 
 /** Maximum length of a reported chain of waiting agents. */

@@ -1,6 +1,7 @@
 import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import { isSilent } from "../../actors/messaging/silent-agents.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
 import type { Log } from "../../api/actor/ports.ts";
@@ -26,7 +27,6 @@ import {
   sectorAddress,
 } from "../../coordination/topology/address.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 
 /** Time that a probed agent has to answer, ms. */
 const PROBE_MS = 5_000;

@@ -1,4 +1,8 @@
 import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { Gather } from "../../actors/operations/orchestrator/gather.ts";
+import { ProgressMap } from "../../actors/operations/sector/sector-progress.ts";
+import { addressIn } from "../../actors/thread/addresses.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { FailureClass, FailureCount, FailureReport } from "../../api/mesh/failure-api.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
@@ -14,10 +18,6 @@ import { clusterAddress, sectorAddress } from "../../coordination/topology/addre
 import { clusterOf, isNamedRow, sectorOf } from "../../coordination/topology/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
-import type { Gather } from "../../operations/orchestrator/gather.ts";
-import { ProgressMap } from "../../operations/sector/sector-progress.ts";
-import { addressIn } from "../../thread/addresses.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import { FAILURE_CLASSES, failureClass } from "../failure-classes.ts";
 import { FailureDetector } from "../failure-detector.ts";
 import type { ShardIncident } from "../supervision-tree.ts";

@@ -1,3 +1,9 @@
+import {
+  countExpectedInactive,
+  countIsolated,
+  isMember,
+} from "../../actors/inspection/agent-counts.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
@@ -13,8 +19,6 @@ import {
   type OperatingMode,
   rankOf,
 } from "../../coordination/safeguards/operating-mode.ts";
-import { countExpectedInactive, countIsolated, isMember } from "../../inspection/agent-counts.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 
 /** Maximum operations waiting for a better mode; further ones are refused. */
 const MAX_QUEUED = 256;

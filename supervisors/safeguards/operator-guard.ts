@@ -3,7 +3,7 @@ import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Enrolment, Operator, OperatorAct, OperatorSign } from "../../api/mesh/trust-types.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { type OperatorAlarm, OperatorWatch } from "../../trust/crypto/operator-watch.ts";
+import { type OperatorAlarm, OperatorWatch } from "../../platform/trust/crypto/operator-watch.ts";
 import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
 import type { ThreatLog } from "./threat-log.ts";
 

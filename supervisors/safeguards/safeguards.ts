@@ -1,5 +1,6 @@
 import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
@@ -9,7 +10,6 @@ import type { Peers } from "../../api/mesh/peers.ts";
 import type { RouteTable } from "../../coordination/routing/routes.ts";
 import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import { MeshCircuits } from "./circuits.ts";
 import { FailureClassifier } from "./failure-classifier.ts";

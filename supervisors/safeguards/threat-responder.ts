@@ -1,4 +1,5 @@
 import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
@@ -24,8 +25,7 @@ import {
   sectorOf,
 } from "../../coordination/topology/topology.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import type { Accused } from "../../trust/authority/forgery-detector.ts";
+import type { Accused } from "../../platform/trust/authority/forgery-detector.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import type { MeshCircuits } from "./circuits.ts";
 import type { OperatorBaselineFile } from "./operator-baseline-file.ts";

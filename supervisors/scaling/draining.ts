@@ -1,7 +1,7 @@
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ScaleProgress } from "../../api/mesh/scale-api.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import type { Population } from "./population.ts";
 
 /** Polling interval, ms, and the number of consecutive polls for which an agent must be idle. */

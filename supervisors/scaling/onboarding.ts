@@ -1,7 +1,7 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ScaleProgress } from "../../api/mesh/scale-api.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import { CanaryRamp } from "./canary-ramp.ts";
 import { ClassPeers } from "./class-peers.ts";
 import type { Population } from "./population.ts";

@@ -1,3 +1,4 @@
+import type { ThreadView } from "../../actors/thread/memory.ts";
 import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routing/routes.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
@@ -8,7 +9,6 @@ import {
   topologySize,
 } from "../../coordination/topology/topology.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { ThreadView } from "../../thread/memory.ts";
 import type { PopulationFile } from "./population-file.ts";
 
 /** The dependencies of `Population`. */

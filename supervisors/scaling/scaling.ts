@@ -1,4 +1,6 @@
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
+import { selectRange } from "../../actors/operations/orchestrator/selection.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type {
   GrowOptions,
@@ -19,9 +21,7 @@ import {
   planShrink,
   runsOf,
 } from "../../coordination/topology/growth-plan.ts";
-import { selectRange } from "../../operations/orchestrator/selection.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import { Draining } from "./draining.ts";
 import { Onboarding } from "./onboarding.ts";
 import type { Population } from "./population.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import type { Cut, Mesh } from "../../index.ts";
-import { readCut } from "../../persistence/freeze/cut-file.ts";
+import { readCut } from "../../storage/freeze/cut-file.ts";
 import { call, pause, settled, startMesh, until } from "../support/mesh.ts";
 
 const folders: string[] = [];

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import type { Cut, EndedOperation, LiveOperation, Mesh, MeshOptions } from "../../index.ts";
-import { carriedOperations } from "../../persistence/freeze/carried-operations.ts";
-import { readCut } from "../../persistence/freeze/cut-file.ts";
+import { carriedOperations } from "../../storage/freeze/carried-operations.ts";
+import { readCut } from "../../storage/freeze/cut-file.ts";
 import { cutOf } from "../support/cut.ts";
 import { call, pause, SMALL, settled, startMesh, until } from "../support/mesh.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, test } from "vitest";
-import { SqliteLog } from "../../conflicts/store/sqlite-log.ts";
+import { SqliteLog } from "../../supervisors/conflicts/store/sqlite-log.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
 
 /** Number of kills; set `CONFLICT_KILLS=100` for more than CI has time for. */

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { serveMesh } from "../../cli/serve-mesh.ts";
+import { serveMesh } from "../../console/cli/serve-mesh.ts";
 import {
   agentModule,
   call,

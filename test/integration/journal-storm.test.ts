@@ -1,6 +1,6 @@
 // Main dies with its machine, its worker dies, its disk fails: everything reported as on disk takes effect, once.
 import { describe, expect, test } from "vitest";
-import type { JournalFile } from "../../persistence/journal/journal-files.ts";
+import type { JournalFile } from "../../storage/journal/journal-files.ts";
 import {
   type JournalSabotage,
   type JournalStormOutcome,

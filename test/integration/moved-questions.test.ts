@@ -1,19 +1,19 @@
 // Questions to people while the asking agents move between nodes, and nodes join and leave.
 
 import { assert, beforeEach, describe, test } from "vitest";
-import { attend } from "../../adapters/human/human-agent.ts";
 import type { MeshError } from "../../api/actor/errors.ts";
 import type { AdapterService } from "../../api/mesh/agent-api.ts";
 import type { InboxItem } from "../../api/mesh/conflict-api.ts";
 import { promised } from "../../api/mesh/conflict-log.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { ConflictRecorder } from "../../conflicts/conflict-recorder.ts";
-import { QuestionInbox } from "../../conflicts/human-inbox.ts";
-import { MemoryLog } from "../../conflicts/store/memory-log.ts";
-import { DistributedInbox } from "../../nodes/services/inbox.ts";
+import { attend } from "../../network/adapters/human/human-agent.ts";
+import { DistributedInbox } from "../../network/nodes/services/inbox.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { createLog } from "../../platform/log.ts";
 import { systemLater } from "../../platform/scheduler.ts";
+import { ConflictRecorder } from "../../supervisors/conflicts/conflict-recorder.ts";
+import { QuestionInbox } from "../../supervisors/conflicts/human-inbox.ts";
+import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";
 import { LinkedNodes } from "../support/linked-nodes.ts";
 import { until } from "../support/mesh.ts";
 

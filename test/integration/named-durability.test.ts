@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { hashOf, sectorOfHash } from "../../thread/names.ts";
+import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
 import { pause, settled, until } from "../support/mesh.ts";
 import {
   KINDS,

@@ -1,8 +1,8 @@
 // Impersonation and privilege escalation attempts: each is rejected, counted and logged.
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { checkAudit } from "../../cli/audit/audit-check.ts";
-import { auditPaths } from "../../cli/audit/audit-file.ts";
+import { checkAudit } from "../../console/cli/audit/audit-check.ts";
+import { auditPaths } from "../../console/cli/audit/audit-file.ts";
 import { ATTACKS } from "../proofs/operator-attacks.ts";
 import { OperatorWorld } from "../support/operator-world.ts";
 

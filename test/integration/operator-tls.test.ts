@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
 import { afterEach, assert, beforeEach, test } from "vitest";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import { readTls } from "../../console/http/tls-files.ts";
 import { openHttpFrontEnd } from "../../console/http-front-end.ts";
 import { Authorizer } from "../../console/operator/authorizer.ts";

@@ -4,9 +4,9 @@ import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_PARKED } from "../../mailbox/layout.ts";
 import { REPORT_MAPS } from "../../mailbox/operation-frame.ts";
 import type { MainServices } from "../../runtime/main-services.ts";
-import type { FaultProfile } from "../../simulator/faults.ts";
-import type { Invariant } from "../../simulator/oracle.ts";
-import type { Sabotage, SimulationOptions } from "../../simulator/simulation.ts";
+import type { FaultProfile } from "../../testing/simulator/faults.ts";
+import type { Invariant } from "../../testing/simulator/oracle.ts";
+import type { Sabotage, SimulationOptions } from "../../testing/simulator/simulation.ts";
 import { failingCluster, profile, simulateSmall } from "../support/simulated.ts";
 
 /** Seeds that are tried until one finds the bug. */

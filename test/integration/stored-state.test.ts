@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { readCut } from "../../persistence/freeze/cut-file.ts";
+import { readCut } from "../../storage/freeze/cut-file.ts";
 import { agentModule, call, createMesh, until } from "../support/mesh.ts";
 import { Person } from "../support/person.ts";
 import { BIN, environmentOf } from "../support/program.ts";

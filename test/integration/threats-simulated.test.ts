@@ -2,11 +2,11 @@
 import { expect, test } from "vitest";
 import { PEOPLE } from "../../coordination/topology/impedance-class.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
-import { loadTraceMix } from "../../demo/traces.ts";
 import type { Mesh, Threat } from "../../index.ts";
-import { QUESTION } from "../../simulator/remote-agent.ts";
-import { shapeOf } from "../../simulator/shape.ts";
-import { type MeshInUse, simulate } from "../../simulator/simulation.ts";
+import { loadTraceMix } from "../../testing/demo/traces.ts";
+import { QUESTION } from "../../testing/simulator/remote-agent.ts";
+import { shapeOf } from "../../testing/simulator/shape.ts";
+import { type MeshInUse, simulate } from "../../testing/simulator/simulation.ts";
 import { PLAYBOOKS } from "../proofs/operator-trials.ts";
 import { attackTiming } from "../proofs/timing-trials.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";

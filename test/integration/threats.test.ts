@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import { runOnMesh } from "../../console/command/line.ts";
 import { Authorizer } from "../../console/operator/authorizer.ts";
 import { type Caller, operatorOf, ownerOf } from "../../console/operator/role.ts";

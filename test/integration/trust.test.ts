@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Evidence, Mesh, Threat } from "../../index.ts";
-import { takePicture } from "../../simulator/live-picture.ts";
+import { takePicture } from "../../testing/simulator/live-picture.ts";
 import { call, settled, startMesh, until } from "../support/mesh.ts";
 import { Person } from "../support/person.ts";
 
-const { COMMANDS } = await built("cli/commands.js");
+const { COMMANDS } = await built("console/cli/commands.js");
 const { runOnMesh } = await built("console/command/line.js");
-const { KeyStore } = await built("trust/keys/key-store.js");
+const { KeyStore } = await built("platform/trust/keys/key-store.js");
 const NEAR = "sector-1/cluster-1/agent-1";
 const FAR = "sector-4/cluster-1/agent-1";
 /** On the same thread as the first. */

@@ -40,7 +40,7 @@ export const custodyMutants: readonly Mutant[] = [
     on: 0,
     edits: [
       {
-        file: "thread/context.js",
+        file: "actors/thread/context.js",
         from: "this.#done[this.#doneCount++] = slot;",
         to: "this.view.custody.free(slot);",
       },
@@ -99,9 +99,9 @@ export const custodyMutants: readonly Mutant[] = [
     name: "stamped before it is whole",
     on: 0,
     edits: [
-      { file: "thread/context.js", from: "CONTROL_EPOCH,", to: "SlotState, CONTROL_EPOCH," },
+      { file: "actors/thread/context.js", from: "CONTROL_EPOCH,", to: "SlotState, CONTROL_EPOCH," },
       {
-        file: "thread/context.js",
+        file: "actors/thread/context.js",
         from: "copyWords(source,",
         to: "custody.stamp(slot, SlotState.QUEUED, 0); copyWords(source,",
       },

@@ -54,14 +54,14 @@ const LOADED = [
   "mailbox/slabs.js",
   "mailbox/custody.js",
   "coordination/registry/agent-state.js",
-  "thread/commit-size.js",
-  "thread/context.js",
+  "actors/thread/commit-size.js",
+  "actors/thread/context.js",
   "runtime/dispatch/dispatcher.js",
   "actors/messaging/ack-batcher.js",
   "actors/messaging/inbox.js",
   "actors/checkpoints.js",
   "runtime/dispatch/crash-recovery.js",
-  "persistence/freeze/freeze-barrier.js",
+  "storage/freeze/freeze-barrier.js",
 ];
 /** Word of a frame that holds the number of a message. */
 const NUMBER = 15;

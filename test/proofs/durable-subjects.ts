@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { SqliteLog } from "../../conflicts/store/sqlite-log.ts";
-import { readCut } from "../../persistence/freeze/cut-file.ts";
+import { readCut } from "../../storage/freeze/cut-file.ts";
+import { SqliteLog } from "../../supervisors/conflicts/store/sqlite-log.ts";
 import { journal } from "./durable-kills.ts";
 import type { DurableSubject } from "./power-cut.ts";
 

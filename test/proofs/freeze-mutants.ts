@@ -1,7 +1,7 @@
 // Mutations of the built freeze barrier that the exploration must detect.
 import type { Mutant } from "./stepped-code.ts";
 
-const FILE = "persistence/freeze/freeze-barrier.js";
+const FILE = "storage/freeze/freeze-barrier.js";
 
 export const freezeMutants: readonly Mutant[] = [
   {

@@ -38,7 +38,7 @@ const LOADED = [
   "mailbox/doorbell.js",
   "mailbox/lanes.js",
   "mailbox/cycle-counters.js",
-  "thread/context.js",
+  "actors/thread/context.js",
   "runtime/dispatch/dispatcher.js",
 ];
 

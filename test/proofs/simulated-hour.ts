@@ -1,8 +1,8 @@
 // Checks the performance targets over an hour of virtual time, and measures the cost of simulating that hour.
 import type { Kpi } from "../../coordination/kpis/kpi.ts";
-import type { FaultProfile } from "../../simulator/faults.ts";
-import type { SimulationOutcome } from "../../simulator/simulation.ts";
-import type { Load } from "../../simulator/workload.ts";
+import type { FaultProfile } from "../../testing/simulator/faults.ts";
+import type { SimulationOutcome } from "../../testing/simulator/simulation.ts";
+import type { Load } from "../../testing/simulator/workload.ts";
 import { count, number, type Proof, type Row } from "./proof.ts";
 
 const HOUR_MS = 3_600_000;
@@ -49,10 +49,10 @@ async function hour(
   { name: what, faults, load, withinS = Number.POSITIVE_INFINITY }: Hour,
   seed: number,
 ): Promise<{ readonly kpis: SimulationOutcome["kpis"]; readonly row: Row }> {
-  const { simulate } = await built("simulator/simulation.js");
-  const { shapeOf, loadWithin } = await built("simulator/shape.js");
-  const { FAULT_PROFILES } = await built("simulator/faults.js");
-  const { loadTraceMix } = await built("demo/traces.js");
+  const { simulate } = await built("testing/simulator/simulation.js");
+  const { shapeOf, loadWithin } = await built("testing/simulator/shape.js");
+  const { FAULT_PROFILES } = await built("testing/simulator/faults.js");
+  const { loadTraceMix } = await built("testing/demo/traces.js");
   const shape = shapeOf(agents);
   const before = process.cpuUsage();
   const { kpis, violation, events }: SimulationOutcome = await simulate({

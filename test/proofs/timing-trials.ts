@@ -1,9 +1,9 @@
 // A tenth of the agents in a simulated mesh collude to misreport their timing. Measures the time to detection and the
 // cost to honest agents.
-import { loadTraceMix } from "../../demo/traces.ts";
-import { shapeOf } from "../../simulator/shape.ts";
-import { type MeshInUse, simulate } from "../../simulator/simulation.ts";
-import { HOURLY_LOAD } from "../../simulator/workload.ts";
+import { loadTraceMix } from "../../testing/demo/traces.ts";
+import { shapeOf } from "../../testing/simulator/shape.ts";
+import { type MeshInUse, simulate } from "../../testing/simulator/simulation.ts";
+import { HOURLY_LOAD } from "../../testing/simulator/workload.ts";
 import { profile } from "../support/simulated.ts";
 
 const AGENTS = 600;

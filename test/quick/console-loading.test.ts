@@ -29,16 +29,14 @@ function reachableFrom(entries: string[]): string[] {
 }
 
 test("no entry point or thread loads the console until serveMesh is called", () => {
-  const folders = matches(read("tsconfig.build.json"), /^ {4}"(?!cli"|console|bench)(\w+)",?$/gm);
+  const folders = matches(read("tsconfig.build.json"), /^ {4}"(?!console|bench)(\w+)",?$/gm);
   const elsewhere = new Set(folders.flatMap(declaredIn));
-  const own = new Set(
-    ["cli", "console"].flatMap(declaredIn).filter((name) => !elsewhere.has(name)),
-  );
+  const own = new Set(declaredIn("console").filter((name) => !elsewhere.has(name)));
   const loadedBy = (entries: string[]) => reachableFrom(entries).filter((name) => own.has(name));
   const { files } = JSON.parse(read("package.json"));
-  const entries = files.filter((path: string) => /^dist\/(?!cli\/)[\w/-]+\.js$/.test(path));
+  const entries = files.filter((path: string) => /^dist\/(?!console\/)[\w/-]+\.js$/.test(path));
   expect(loadedBy(entries)).toEqual(["serveMesh"]);
-  expect(loadedBy(["dist/cli/main.js"])).toEqual(
+  expect(loadedBy(["dist/console/cli/main.js"])).toEqual(
     expect.arrayContaining(["HttpServer", "isLoopback"]),
   );
 });

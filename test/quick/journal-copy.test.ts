@@ -5,21 +5,21 @@ import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { JOURNAL_BATCHES, JOURNAL_CONTROL_WORDS, JOURNAL_COPIED } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
-import type { SectorLeases } from "../../nodes/leases/sector-leases.ts";
+import type { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
+import type { SectorLeases } from "../../network/nodes/leases/sector-leases.ts";
 import {
   decodeRecord,
   encodeRecord,
   JournalReplicator,
-} from "../../nodes/replication/journal-replicator.ts";
-import { OrphanedJournals } from "../../nodes/replication/orphaned-journals.ts";
-import { SectorStates } from "../../nodes/replication/sector-states.ts";
-import { SharedConfigStore } from "../../nodes/replication/shared-config-store.ts";
-import { openJournalFiles } from "../../persistence/journal/journal-files.ts";
-import { segmentName } from "../../persistence/journal/journal-segments.ts";
-import { isCopied, JournalTail } from "../../persistence/journal/journal-tail.ts";
-import { SeededRandom } from "../../simulator/random.ts";
-import { VirtualTime } from "../../simulator/virtual-time.ts";
+} from "../../network/nodes/replication/journal-replicator.ts";
+import { OrphanedJournals } from "../../network/nodes/replication/orphaned-journals.ts";
+import { SectorStates } from "../../network/nodes/replication/sector-states.ts";
+import { SharedConfigStore } from "../../network/nodes/replication/shared-config-store.ts";
+import { openJournalFiles } from "../../storage/journal/journal-files.ts";
+import { segmentName } from "../../storage/journal/journal-segments.ts";
+import { isCopied, JournalTail } from "../../storage/journal/journal-tail.ts";
+import { SeededRandom } from "../../testing/simulator/random.ts";
+import { VirtualTime } from "../../testing/simulator/virtual-time.ts";
 import { JournalHarness } from "../support/journal-desk.ts";
 import { type NodeLine, NodeServer } from "../support/node-network.ts";
 

@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, describe, test } from "vitest";
 import { parse } from "yaml";
-import { readConfig } from "../../cli/start/config.ts";
+import { readConfig } from "../../console/cli/start/config.ts";
 import { metricsOf } from "../../console/reports/metrics.ts";
 import { FakeMesh } from "../support/fake-mesh.ts";
 import { type Block, blocksOf, consoleOf, fileName, PAGES } from "../support/snippets.ts";

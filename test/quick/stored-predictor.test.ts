@@ -2,6 +2,8 @@
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { expect, test } from "vitest";
+import { openPredictor } from "../../actors/operations/sector/lead-times.ts";
+import { viewMemory } from "../../actors/thread/memory.ts";
 import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
 import {
   createPredictor,
@@ -9,9 +11,7 @@ import {
   predictorBytes,
 } from "../../coordination/prediction/prediction.ts";
 import { Profiles } from "../../named/loading/profiles.ts";
-import { openPredictor } from "../../operations/sector/lead-times.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
-import { viewMemory } from "../../thread/memory.ts";
 
 const stored = JSON.parse(
   readFileSync(new URL("../fixtures/0.1.0/predictor.json", import.meta.url), "utf8"),

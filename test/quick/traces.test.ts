@@ -1,6 +1,6 @@
 // Message causality across workers, as reported by mesh.traces and the command.
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import { meshCommandNamed, runOnMesh } from "../../console/command/line.ts";
 import { createStyle } from "../../console/terminal/style.ts";
 import type { Mesh } from "../../index.ts";

@@ -14,7 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { checkAudit, readAudit } from "../../cli/audit/audit-check.ts";
+import { checkAudit, readAudit } from "../../console/cli/audit/audit-check.ts";
 import {
   ANCHORED,
   auditPaths,
@@ -23,14 +23,14 @@ import {
   segmentsOf,
   writeHead,
   writeLine,
-} from "../../cli/audit/audit-file.ts";
-import { AuditLog } from "../../cli/audit/audit-log.ts";
+} from "../../console/cli/audit/audit-file.ts";
+import { AuditLog } from "../../console/cli/audit/audit-log.ts";
 import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
 import { seededRandom, systemSeed } from "../../platform/clock.ts";
-import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
-import type { Signer } from "../../trust/crypto/signatures.ts";
-import { logSigner } from "../../trust/keys/log-signer.ts";
-import { ChainAnchor } from "../../trust/logs/chain-anchor.ts";
+import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
+import type { Signer } from "../../platform/trust/crypto/signatures.ts";
+import { logSigner } from "../../platform/trust/keys/log-signer.ts";
+import { ChainAnchor } from "../../platform/trust/logs/chain-anchor.ts";
 import { until } from "../support/mesh.ts";
 
 const BIN = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));

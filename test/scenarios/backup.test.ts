@@ -3,9 +3,9 @@ import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promise
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Backup } from "../../cli/data/backups.ts";
+import type { Backup } from "../../console/cli/data/backups.ts";
 import type { Mesh } from "../../index.ts";
-import { readCut } from "../../persistence/freeze/cut-file.ts";
+import { readCut } from "../../storage/freeze/cut-file.ts";
 import {
   agentModule,
   call,
@@ -17,7 +17,7 @@ import {
 } from "../support/mesh.ts";
 import { Person } from "../support/person.ts";
 
-const { COMMANDS } = await built("cli/commands.js");
+const { COMMANDS } = await built("console/cli/commands.js");
 const { runOnMesh } = await built("console/command/line.js");
 
 const LEDGER = "sector-1/cluster-1/agent-1";

@@ -1,11 +1,11 @@
 // Seeded damage to the frames of a client. `SEED=2` tries other cases.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { Access } from "../../clients/access.ts";
-import { ClientEndpoint } from "../../clients/endpoint.ts";
+import { encodeValue } from "../../api/protocol/json-values.ts";
+import { Access } from "../../network/web/access.ts";
+import { ClientEndpoint } from "../../network/web/endpoint.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { systemLater, turnOfEventLoop } from "../../platform/scheduler.ts";
-import { encodeValue } from "../../protocol/json-values.ts";
 import { exactValues } from "../support/exact-values.ts";
 import { until } from "../support/mesh.ts";
 import { startNamed } from "../support/named.ts";

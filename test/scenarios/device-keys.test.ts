@@ -3,7 +3,7 @@
 import { createPrivateKey } from "node:crypto";
 import { cpSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { restoreBackup, writeBackup } from "../../dist/cli/data/backups.js";
+import { restoreBackup, writeBackup } from "../../dist/console/cli/data/backups.js";
 import { readCut, serveMesh } from "../../dist/index.js";
 import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";

@@ -1,8 +1,7 @@
 // The live feed from the page's side: what it sends, and what it costs without viewers.
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { WebSocket } from "ws";
-import { COMMANDS } from "../../cli/commands.ts";
-import { HttpServer } from "../../console/http-server.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import {
   applyFrame,
   FEED_PROTOCOL,
@@ -10,7 +9,8 @@ import {
   FRAME_DELTA,
   FRAME_FULL,
   sequenceOf,
-} from "../../dashboard/wire.ts";
+} from "../../console/dashboard/wire.ts";
+import { HttpServer } from "../../console/http-server.ts";
 import { FakeMesh } from "../support/fake-mesh.ts";
 import { until } from "../support/mesh.ts";
 

@@ -1,8 +1,8 @@
 // The join protocol over the mesh's WebSocket: messages, calls, resumption, and devices that misbehave.
 import { expect, test } from "vitest";
+import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
 import { isPrivate } from "../../console/http/join-route.ts";
 import { serveMesh } from "../../dist/index.js";
-import { encodeHeartbeat } from "../../protocol/heartbeat.ts";
 import { selfSigned } from "../support/certificate.ts";
 import { until } from "../support/mesh.ts";
 import {

@@ -1,6 +1,6 @@
 // The live view: mesh.live agrees with what the mesh reports.
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import type { BlastRadius } from "../../console/command/blast-radius.ts";
 import { runOnMesh } from "../../console/command/line.ts";
 import { OPERATION_MARKS } from "../../coordination/registry/operation-mark.ts";

@@ -1,6 +1,6 @@
 // What an operator sees of kinds: their counters, `find`, and an agent's details.
 import { expect, onTestFinished, test } from "vitest";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import { localLine } from "../../console/command/line.ts";
 import { readTyped } from "../../console/command/typed-line.ts";
 import { createStyle } from "../../console/terminal/style.ts";

@@ -1,10 +1,10 @@
 // `kind:key` in the mesh's methods, the commands and the HTTP API.
 import { afterAll, assert, beforeAll, describe, expect, test } from "vitest";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { COMMANDS } from "../../cli/commands.ts";
-import { serveMesh } from "../../cli/serve-mesh.ts";
-import { readConfig } from "../../cli/start/config.ts";
-import { meshOptions } from "../../cli/start/mesh-options.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
+import { serveMesh } from "../../console/cli/serve-mesh.ts";
+import { readConfig } from "../../console/cli/start/config.ts";
+import { meshOptions } from "../../console/cli/start/mesh-options.ts";
 import { localLine } from "../../console/command/line.ts";
 import { readTyped } from "../../console/command/typed-line.ts";
 import { wordsOf } from "../../console/command/words.ts";

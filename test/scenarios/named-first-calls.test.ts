@@ -1,10 +1,10 @@
 // biome-ignore-all lint/suspicious/noAssignInExpressions: one-line actions
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
+import { hashOf } from "../../actors/thread/names.ts";
 import { NameFilter } from "../../named/stores/name-filter.ts";
 import { packAgents, unpackAgents } from "../../named/stores/packed-agents.ts";
 import { SqliteStore } from "../../named/stores/sqlite-store.ts";
-import { hashOf } from "../../thread/names.ts";
 import { until } from "../support/mesh.ts";
 import { run, startNamed, temporaryDirectory } from "../support/named.ts";
 import { stored } from "../support/store-contract.ts";

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { readConfig } from "../../cli/start/config.ts";
-import { meshOptions } from "../../cli/start/mesh-options.ts";
+import { readConfig } from "../../console/cli/start/config.ts";
+import { meshOptions } from "../../console/cli/start/mesh-options.ts";
 import { startChatServer } from "../support/chat-server.ts";
 import { createMesh, until } from "../support/mesh.ts";
 

@@ -1,6 +1,6 @@
 // Several nodes in shared virtual time, without faults: the traffic between them adds up.
 import { expect, test } from "vitest";
-import { shapeOf } from "../../simulator/shape.ts";
+import { shapeOf } from "../../testing/simulator/shape.ts";
 import { LoadAgents, loadTask } from "../support/load-agents.ts";
 import { NodeFleet } from "../support/node-fleet.ts";
 

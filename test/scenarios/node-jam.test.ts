@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import { REJECTED } from "../../api/actor/receipt.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
-import { shapeOf } from "../../simulator/shape.ts";
+import { shapeOf } from "../../testing/simulator/shape.ts";
 import { NodeFleet } from "../support/node-fleet.ts";
 
 /** Two sectors, one for each node. */

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { afterEach, assert, beforeEach, test } from "vitest";
 import { WebSocket } from "ws";
-import { FEED_PROTOCOL } from "../../dashboard/wire.ts";
+import { FEED_PROTOCOL } from "../../console/dashboard/wire.ts";
 import { OperatorWorld } from "../support/operator-world.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";

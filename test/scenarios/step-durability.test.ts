@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { defineKind } from "../../index.ts";
-import { JournalWriter } from "../../persistence/journal/journal-writer.ts";
-import { JournalDisk } from "../../simulator/journal-disk.ts";
+import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { testMesh } from "../../testing/index.ts";
+import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 
 /** Enough agents that some share a thread with their caller, and some do not. */
 const KEYS = ["a", "b", "c", "d", "e", "f"];

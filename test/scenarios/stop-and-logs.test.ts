@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterEach, assert, beforeEach, expect, test } from "vitest";
-import { serveMesh } from "../../cli/serve-mesh.ts";
+import { serveMesh } from "../../console/cli/serve-mesh.ts";
 import { agentModule, startMesh } from "../support/mesh.ts";
 import { Program } from "../support/program.ts";
 

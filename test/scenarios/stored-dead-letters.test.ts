@@ -4,7 +4,7 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { readCut } from "../../persistence/freeze/cut-file.ts";
+import { readCut } from "../../storage/freeze/cut-file.ts";
 import { agentModule, call, startMesh, until } from "../support/mesh.ts";
 
 const PAYER = "sector-1/cluster-1/agent-1";

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { segmentName } from "../../persistence/journal/journal-segments.ts";
+import { segmentName } from "../../storage/journal/journal-segments.ts";
 import { call, startMesh } from "../support/mesh.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";

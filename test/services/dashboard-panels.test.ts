@@ -2,7 +2,7 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe } from "vitest";
 import { openBrowser } from "../../bench/browser.ts";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import { type Command, meshCommand } from "../../console/command/command.ts";
 import { choice, flag, text } from "../../console/command/values.ts";
 import { HttpServer } from "../../console/http-server.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterAll, assert, beforeAll, describe } from "vitest";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
 import { NatsServer } from "../../bench/nats-server.ts";
-import { openBus } from "../../nodes/open-bus.ts";
+import { openBus } from "../../network/nodes/open-bus.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { makeOperator } from "../support/nats-operator.ts";
 import { Person } from "../support/person.ts";

@@ -6,8 +6,8 @@ import type { Browser, BrowserContextOptions, CDPSession, Page } from "playwrigh
 import { afterAll, afterEach, assert, beforeAll, beforeEach } from "vitest";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { openBrowser } from "../../bench/browser.ts";
-import { AuditLog } from "../../cli/audit/audit-log.ts";
-import { COMMANDS } from "../../cli/commands.ts";
+import { AuditLog } from "../../console/cli/audit/audit-log.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import { HttpServer } from "../../console/http-server.ts";
 import { Authorizer } from "../../console/operator/authorizer.ts";
 import { FakeMesh } from "../support/fake-mesh.ts";

@@ -1,9 +1,9 @@
 // The conflict log, the node lock and the store of named agents behind a real PgBouncer in transaction mode.
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
-import { PostgresLog } from "../../conflicts/store/postgres-log.ts";
-import { readStore } from "../../conflicts/store/store-plan.ts";
 import { PostgresStore } from "../../named/stores/postgres-store.ts";
+import { PostgresLog } from "../../supervisors/conflicts/store/postgres-log.ts";
+import { readStore } from "../../supervisors/conflicts/store/store-plan.ts";
 import { conflict } from "../support/conflict-log-contract.ts";
 import { until } from "../support/mesh.ts";
 import { startPgBouncer } from "../support/pgbouncer.ts";

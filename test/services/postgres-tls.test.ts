@@ -4,9 +4,12 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
-import { connectionConfig, storeError } from "../../conflicts/store/postgres-connections.ts";
-import { readStore } from "../../conflicts/store/store-plan.ts";
 import { PgClient } from "../../platform/postgres.ts";
+import {
+  connectionConfig,
+  storeError,
+} from "../../supervisors/conflicts/store/postgres-connections.ts";
+import { readStore } from "../../supervisors/conflicts/store/store-plan.ts";
 import { PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";
 

@@ -1,8 +1,8 @@
 // Tables of an earlier version in a real PostgreSQL, with entries in them.
 import { afterAll, beforeAll, expect } from "vitest";
-import { PostgresLog } from "../../conflicts/store/postgres-log.ts";
-import { SCHEMA_VERSION, schemaSql } from "../../conflicts/store/postgres-schema.ts";
-import { readStore, type StorePlan } from "../../conflicts/store/store-plan.ts";
+import { PostgresLog } from "../../supervisors/conflicts/store/postgres-log.ts";
+import { SCHEMA_VERSION, schemaSql } from "../../supervisors/conflicts/store/postgres-schema.ts";
+import { readStore, type StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { conflict } from "../support/conflict-log-contract.ts";
 import { OWNER, OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { testWith } from "../support/programs.ts";

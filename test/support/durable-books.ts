@@ -1,7 +1,7 @@
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
 import { ready } from "../../api/actor/result.ts";
-import type { Oracle } from "../../simulator/oracle.ts";
+import type { Oracle } from "../../testing/simulator/oracle.ts";
 import type { SimulatedMesh } from "./simulated-mesh.ts";
 
 /** A durable message. Its turn records `id` and sends each of `sends` durably. */

@@ -1,5 +1,5 @@
 // Explorer model of main's side of a freeze. It runs alongside the worker of `custody-protocol.ts`, which uses the real
-// `FreezeBarrier`. The steps follow `persistence/freeze/freezer.ts`: the command, the wait for FROZEN, two cycles and
+// `FreezeBarrier`. The steps follow `storage/freeze/freezer.ts`: the command, the wait for FROZEN, two cycles and
 // QUIET, the snapshot, and the thaw. The snapshot is read twice, because a frozen mesh must not change.
 import type { Operation, Role } from "../proofs/explorer.ts";
 import type { Module } from "../proofs/stepped-code.ts";

@@ -1,5 +1,6 @@
 // Two threads with a mesh's safeguards, on a test clock.
 
+import type { MainSink } from "../../actors/thread/main-sink.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { CircuitEvent } from "../../api/mesh/circuit-api.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
@@ -11,7 +12,6 @@ import { RouteTable } from "../../coordination/routing/routes.ts";
 import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
 import { Safeguards } from "../../supervisors/safeguards/safeguards.ts";
 import type { ShardIncident } from "../../supervisors/supervision-tree.ts";
-import type { MainSink } from "../../thread/main-sink.ts";
 import { type TwoThreads, twoThreads } from "./two-threads.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };

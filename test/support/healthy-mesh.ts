@@ -5,9 +5,9 @@
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import { ready } from "../../api/actor/result.ts";
 import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
-import type { Violation } from "../../simulator/oracle.ts";
-import { SeededRandom } from "../../simulator/random.ts";
 import { Watchdog } from "../../supervisors/watchdog.ts";
+import type { Violation } from "../../testing/simulator/oracle.ts";
+import { SeededRandom } from "../../testing/simulator/random.ts";
 import { type MeshWorld, meshWorld, passUntil, SimulatedMesh } from "./simulated-mesh.ts";
 
 /** Class A has the strictest score: one point a millisecond. */

@@ -14,12 +14,9 @@ import {
 } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { Ring, ringBytes } from "../../mailbox/ring.ts";
-import { LiveEntries } from "../../persistence/journal/journal-live.ts";
-import {
-  type RecoveredJournal,
-  recoverJournal,
-} from "../../persistence/journal/journal-recovery.ts";
-import { JournalWriter } from "../../persistence/journal/journal-writer.ts";
+import { LiveEntries } from "../../storage/journal/journal-live.ts";
+import { type RecoveredJournal, recoverJournal } from "../../storage/journal/journal-recovery.ts";
+import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { MemoryJournal } from "./memory-journal.ts";
 
 const RING_BYTES = 256 * 1024;

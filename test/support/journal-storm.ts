@@ -1,3 +1,5 @@
+import { journalBytes, journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
+import { createMemory, type MeshPlan, planLanes, viewMemory } from "../../actors/thread/memory.ts";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { ActorContext } from "../../api/actor/context.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
@@ -6,17 +8,15 @@ import { type Ready, ready } from "../../api/actor/result.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
-import { restoreCut } from "../../persistence/freeze/cut-restorer.ts";
-import { cutOfJournal, recoverJournal } from "../../persistence/journal/journal-recovery.ts";
-import { JournalWriter } from "../../persistence/journal/journal-writer.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { bootShard } from "../../runtime/workers/shard-boot.ts";
-import { JOURNAL_FAULTS, JournalDisk } from "../../simulator/journal-disk.ts";
-import { SeededRandom } from "../../simulator/random.ts";
+import { restoreCut } from "../../storage/freeze/cut-restorer.ts";
+import { cutOfJournal, recoverJournal } from "../../storage/journal/journal-recovery.ts";
+import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
-import { journalBytes, journalControl, journalRing } from "../../thread/journal-memory.ts";
-import { createMemory, type MeshPlan, planLanes, viewMemory } from "../../thread/memory.ts";
+import { JOURNAL_FAULTS, JournalDisk } from "../../testing/simulator/journal-disk.ts";
+import { SeededRandom } from "../../testing/simulator/random.ts";
 
 const TOPOLOGY = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 4, spawnCapacity: 0 };
 const AGENTS = 8;

@@ -5,7 +5,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 const LONGEST: readonly string[] = [
   "test/integration/worker-kills.test.ts",
   "test/services/nodes-takeovers.test.ts",
-  "simulator/simulation.test.ts",
+  "testing/simulator/simulation.test.ts",
   "test/services/docs.test.ts",
   "test/integration/workers.test.ts",
   "test/integration/cascades.test.ts",

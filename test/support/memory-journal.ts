@@ -1,5 +1,5 @@
 // In-memory journal files that model a disk: what is written, what is synced, and what fails.
-import type { JournalFile, JournalFiles } from "../../persistence/journal/journal-files.ts";
+import type { JournalFile, JournalFiles } from "../../storage/journal/journal-files.ts";
 
 interface Entry {
   bytes: Uint8Array;

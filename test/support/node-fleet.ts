@@ -1,8 +1,8 @@
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
-import { SeededRandom } from "../../simulator/random.ts";
-import type { Shape } from "../../simulator/shape.ts";
+import { SeededRandom } from "../../testing/simulator/random.ts";
+import type { Shape } from "../../testing/simulator/shape.ts";
 import { addTraffic, NO_TRAFFIC, type Traffic } from "./line-traffic.ts";
 import { NodeServer } from "./node-network.ts";
 import { signedLines } from "./signed-lines.ts";

@@ -1,13 +1,18 @@
-import { SeenRecords } from "../../nodes/jetstream/seen-records.ts";
+import { SeenRecords } from "../../network/nodes/jetstream/seen-records.ts";
 import type {
   LeaseRecord,
   LeaseWrite,
   LeaseWritten,
   NodeRecord,
-} from "../../nodes/leases/lease-records.ts";
-import type { Join, LogEntry, NodeBus, RecordListener } from "../../nodes/transport/node-bus.ts";
-import type { SeededRandom } from "../../simulator/random.ts";
-import type { VirtualTime } from "../../simulator/virtual-time.ts";
+} from "../../network/nodes/leases/lease-records.ts";
+import type {
+  Join,
+  LogEntry,
+  NodeBus,
+  RecordListener,
+} from "../../network/nodes/transport/node-bus.ts";
+import type { SeededRandom } from "../../testing/simulator/random.ts";
+import type { VirtualTime } from "../../testing/simulator/virtual-time.ts";
 import { LineMeter, type Words } from "./line-traffic.ts";
 
 /** Range of the one-way delay between a node and the server, ms. */

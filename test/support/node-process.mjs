@@ -118,7 +118,7 @@ const actions = {
   command: async (name, args) => {
     // Imported on demand, because other uses of the node do not need it.
     const { runOnMesh } = await import("../../dist/console/command/line.js");
-    const { COMMANDS } = await import("../../dist/cli/commands.js");
+    const { COMMANDS } = await import("../../dist/console/cli/commands.js");
     return runOnMesh(COMMANDS, mesh, name, args, new AbortController().signal);
   },
   trip: (address, reason) => mesh.circuits.trip(address, reason),

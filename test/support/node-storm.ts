@@ -1,12 +1,12 @@
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import { ready } from "../../api/actor/result.ts";
 import { createTopology, sectorOf } from "../../coordination/topology/topology.ts";
-import type { Membership } from "../../nodes/membership.ts";
+import type { Membership } from "../../network/nodes/membership.ts";
 import type { MainServices } from "../../runtime/main-services.ts";
-import { JournalDisk } from "../../simulator/journal-disk.ts";
-import type { Oracle, Violation } from "../../simulator/oracle.ts";
-import { SeededRandom } from "../../simulator/random.ts";
-import type { VirtualTime } from "../../simulator/virtual-time.ts";
+import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
+import type { Oracle, Violation } from "../../testing/simulator/oracle.ts";
+import { SeededRandom } from "../../testing/simulator/random.ts";
+import type { VirtualTime } from "../../testing/simulator/virtual-time.ts";
 import { bookkeeper, DurableBooks, type Entry, type Send } from "./durable-books.ts";
 import { NodeServer } from "./node-network.ts";
 import { type MeshWorld, meshWorld, passUntil } from "./simulated-mesh.ts";

@@ -1,7 +1,7 @@
 // Twelve attacks by an intruder who controls an operator's interface, at human or script speed.
 
 import type { OperatorAct, OperatorRule } from "../../api/mesh/trust-types.ts";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import { checkArguments } from "../../console/command/command.ts";
 import { meshCommandNamed } from "../../console/command/line.ts";
 import { actOf } from "../../console/command/operator-acts.ts";

@@ -6,15 +6,15 @@ import { join } from "node:path";
 import { Secret, TOTP } from "otpauth";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { OperatorAct, OperatorSign, ThreatStatus } from "../../api/mesh/threat-api.ts";
-import { AuditLog } from "../../cli/audit/audit-log.ts";
-import { COMMANDS } from "../../cli/commands.ts";
+import { AuditLog } from "../../console/cli/audit/audit-log.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import { meshCommand } from "../../console/command/command.ts";
 import { type Control, openControl } from "../../console/control/control.ts";
 import { HttpServer } from "../../console/http-server.ts";
 import type { NumberedEntry } from "../../console/operator/audit-entry.ts";
 import { Authorizer, type AuthorizerOptions } from "../../console/operator/authorizer.ts";
 import type { Role } from "../../console/operator/role.ts";
-import { rootSecretFault } from "../../trust/keys/root-proof.ts";
+import { rootSecretFault } from "../../platform/trust/keys/root-proof.ts";
 import { SoftwareAuthenticator } from "./authenticator.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 

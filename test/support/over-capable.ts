@@ -2,10 +2,10 @@
 // messages that need a capability their token lacks.
 import { createHash } from "node:crypto";
 import { TOKEN_LIFETIME_MS } from "../../api/mesh/trust-types.ts";
-import { issueRoot, issueSector } from "../../trust/crypto/identity.ts";
-import { nativeSignatures } from "../../trust/crypto/native-signatures.ts";
-import { NOTHING_REVOKED } from "../../trust/crypto/revocation.ts";
-import type { Signer } from "../../trust/crypto/signatures.ts";
+import { issueRoot, issueSector } from "../../platform/trust/crypto/identity.ts";
+import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
+import { NOTHING_REVOKED } from "../../platform/trust/crypto/revocation.ts";
+import type { Signer } from "../../platform/trust/crypto/signatures.ts";
 import {
   attenuateToken,
   checkToken,
@@ -15,7 +15,7 @@ import {
   type TokenUse,
   type TrustedToken,
   useFault,
-} from "../../trust/crypto/token-chain.ts";
+} from "../../platform/trust/crypto/token-chain.ts";
 import type { Tally } from "./forgeries.ts";
 
 const NOW_MS = 1_800_000_000_000;

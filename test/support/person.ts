@@ -3,9 +3,9 @@ import { EventEmitter } from "node:events";
 import { PassThrough } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { askModel } from "../../cli/ask-model.ts";
-import { COMMANDS } from "../../cli/commands.ts";
-import { main } from "../../cli/main.ts";
+import { askModel } from "../../console/cli/ask-model.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
+import { main } from "../../console/cli/main.ts";
 import type { FrontEnd } from "../../console/command/front-end.ts";
 import { FakeMesh } from "./fake-mesh.ts";
 

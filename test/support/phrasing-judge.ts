@@ -1,7 +1,7 @@
 /** Compares how a list of natural-language sentences is parsed with the equivalent typed command lines. */
 import assert from "node:assert";
 import { resolve } from "node:path";
-import { COMMANDS } from "../../cli/commands.ts";
+import { COMMANDS } from "../../console/cli/commands.ts";
 import { readWords } from "../../console/command/arguments.ts";
 import { type Command, changesWith } from "../../console/command/command.ts";
 import { wordsOf } from "../../console/command/words.ts";

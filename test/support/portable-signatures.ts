@@ -6,7 +6,7 @@ import {
   type Signatures,
   type Signer,
   type Verifier,
-} from "../../trust/crypto/signatures.ts";
+} from "../../platform/trust/crypto/signatures.ts";
 
 /**
  * Ed25519 in JavaScript, for environments without `node:crypto` (a browser, a remote agent) and as a cross-check in

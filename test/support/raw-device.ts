@@ -2,9 +2,9 @@
 import { generateKeyPairSync, randomUUID, sign } from "node:crypto";
 import { onTestFinished } from "vitest";
 import { WebSocket } from "ws";
+import { proofText } from "../../api/protocol/frames.ts";
+import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
 import { serveMesh } from "../../dist/index.js";
-import { proofText } from "../../protocol/frames.ts";
-import { encodeHeartbeat } from "../../protocol/heartbeat.ts";
 import { until } from "./mesh.ts";
 import { startNamed } from "./named.ts";
 

@@ -1,3 +1,4 @@
+import type { MeshPlan } from "../../actors/thread/memory.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { createCapabilityTable } from "../../coordination/registry/capability.ts";
 import { placeSectors } from "../../coordination/topology/placement.ts";
@@ -6,18 +7,17 @@ import {
   sectorOf,
   type TopologyOptions,
 } from "../../coordination/topology/topology.ts";
-import { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
+import { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { MainServices } from "../../runtime/main-services.ts";
-import { EventTrace } from "../../simulator/event-trace.ts";
-import type { JournalDisk } from "../../simulator/journal-disk.ts";
-import { Oracle } from "../../simulator/oracle.ts";
-import { SeededRandom } from "../../simulator/random.ts";
-import { SimulatedJournal } from "../../simulator/simulated-journal.ts";
-import { planOf, SILENT } from "../../simulator/simulation.ts";
-import { Threads } from "../../simulator/threads.ts";
-import { VirtualTime } from "../../simulator/virtual-time.ts";
-import type { MeshPlan } from "../../thread/memory.ts";
+import { EventTrace } from "../../testing/simulator/event-trace.ts";
+import type { JournalDisk } from "../../testing/simulator/journal-disk.ts";
+import { Oracle } from "../../testing/simulator/oracle.ts";
+import { SeededRandom } from "../../testing/simulator/random.ts";
+import { SimulatedJournal } from "../../testing/simulator/simulated-journal.ts";
+import { planOf, SILENT } from "../../testing/simulator/simulation.ts";
+import { Threads } from "../../testing/simulator/threads.ts";
+import { VirtualTime } from "../../testing/simulator/virtual-time.ts";
 
 /** Microtask turns after each step. */
 const SETTLE_TURNS = 8;

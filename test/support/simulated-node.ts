@@ -1,10 +1,10 @@
-import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
-import { Membership } from "../../nodes/membership.ts";
-import { DistributedEvents } from "../../nodes/services/events.ts";
-import { openGossip } from "../../nodes/services/gossip-sources.ts";
-import type { NodeBus } from "../../nodes/transport/node-bus.ts";
+import type { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
+import { Membership } from "../../network/nodes/membership.ts";
+import { DistributedEvents } from "../../network/nodes/services/events.ts";
+import { openGossip } from "../../network/nodes/services/gossip-sources.ts";
+import type { NodeBus } from "../../network/nodes/transport/node-bus.ts";
 import { localServices } from "../../runtime/local-services.ts";
-import { SILENT } from "../../simulator/simulation.ts";
+import { SILENT } from "../../testing/simulator/simulation.ts";
 import type { NodeLine, NodeServer } from "./node-network.ts";
 import { type MeshWorld, SimulatedMesh, type SimulatedMeshOptions } from "./simulated-mesh.ts";
 

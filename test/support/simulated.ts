@@ -1,12 +1,16 @@
 // Small simulated meshes for tests: sixty agents on three workers, with every kind of fault.
-import { loadTraceMix } from "../../demo/traces.ts";
-import { FAULT_PROFILES, type FaultProfile, type ScriptedFault } from "../../simulator/faults.ts";
-import { shapeOf } from "../../simulator/shape.ts";
+import { loadTraceMix } from "../../testing/demo/traces.ts";
+import {
+  FAULT_PROFILES,
+  type FaultProfile,
+  type ScriptedFault,
+} from "../../testing/simulator/faults.ts";
+import { shapeOf } from "../../testing/simulator/shape.ts";
 import {
   type SimulationOptions,
   type SimulationOutcome,
   simulate,
-} from "../../simulator/simulation.ts";
+} from "../../testing/simulator/simulation.ts";
 
 const traces = await loadTraceMix();
 

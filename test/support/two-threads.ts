@@ -1,19 +1,19 @@
 // Main and one or more shards as dispatchers on a single thread, which run only through `cycle`. For tests that cannot
 // be timed on real threads, such as changing their memory between two steps.
 
+import type { GatherPlan } from "../../actors/operations/orchestrator/gather.ts";
+import { ScatterGather } from "../../actors/operations/orchestrator/scatter-gather.ts";
+import type { MainSink } from "../../actors/thread/main-sink.ts";
+import { type JournalPlan, type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
-import type { ConflictReport } from "../../conflicts/conflict-reporter.ts";
 import { sectorsOfShard } from "../../coordination/topology/placement.ts";
 import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import type { GatherPlan } from "../../operations/orchestrator/gather.ts";
-import { ScatterGather } from "../../operations/orchestrator/scatter-gather.ts";
 import { seededRandom } from "../../platform/clock.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { MainSink } from "../../thread/main-sink.ts";
-import { type JournalPlan, type MeshPlan, viewMemory } from "../../thread/memory.ts";
+import type { ConflictReport } from "../../supervisors/conflicts/conflict-reporter.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 

@@ -1,0 +1,91 @@
+import type { AgentCounts } from "../../api/mesh/live-api.ts";
+import {
+  ACTIVE,
+  DEGRADED,
+  QUARANTINED,
+  STOPPED,
+  VACANT_SLOT,
+} from "../../coordination/registry/agent-state.ts";
+import { PRESENT, reportedState } from "../../coordination/registry/presence.ts";
+import { FLAG_DEGRADED } from "../../coordination/registry/registry.ts";
+import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
+import { CIRCUIT_MARKS, RouteMark } from "../../coordination/routing/routes.ts";
+import { namedRowsOf } from "../../coordination/topology/topology.ts";
+import type { ThreadView } from "../thread/memory.ts";
+
+/** Counts the agents of the rows [from, to). */
+export function countAgents(view: ThreadView, from: number, to: number): AgentCounts {
+  const { registry } = view;
+  const { flags } = registry;
+  let total = 0;
+  let active = 0;
+  let degraded = 0;
+  let quarantined = 0;
+  for (let row = from; row < to; row++) {
+    const state = reportedState(registry, row);
+    // The fast path: nearly all agents are active, and each node counts the agents of all nodes.
+    if (state === ACTIVE) {
+      active++;
+      if ((flags[row] & FLAG_DEGRADED) !== 0) degraded++;
+    } else if (!isMember(view, row)) continue;
+    else if (state === DEGRADED) degraded++;
+    else if (state === QUARANTINED) quarantined++;
+    total++;
+  }
+  return { total, active, degraded, quarantined, offline: total - active - quarantined };
+}
+
+/** Counts the agents of the mesh for which a circuit breaker refuses traffic. */
+export function countIsolated(view: ThreadView): number {
+  const { routes, topology } = view;
+  if (routes.isClear) return 0;
+  let isolated = 0;
+  for (let row = 0; row < topology.agents; row++)
+    if ((routes.marks[row] & CIRCUIT_MARKS) !== 0 && isMember(view, row)) isolated++;
+  return isolated;
+}
+
+/** Counts the sectors in which too few agents run. An agent whose device is offline runs all the same. */
+export function countFailingSectors(view: ThreadView): number {
+  const { registry, topology } = view;
+  let failing = 0;
+  for (let sector = 0; sector < topology.sectors; sector++) {
+    const named = namedRowsOf(topology, sector);
+    let [running, members] = [0, 0];
+    for (let row = sector * topology.agentsPerSector; row < named.to; row++) {
+      const state = row < named.from ? reportedState(registry, row) : registry.state[row];
+      if (state === ACTIVE) running++;
+      if (state === ACTIVE || isMember(view, row)) members++;
+    }
+    if (members > 0 && running <= HEALTHY_ACTIVE_RATE * members) failing++;
+  }
+  return failing;
+}
+
+/** Counts the rows that no named agent is using. */
+export function countFreeNamedRows({ registry, topology }: ThreadView): number {
+  let free = 0;
+  for (let sector = 0; topology.named > 0 && sector < topology.sectors; sector++) {
+    const { from, to } = namedRowsOf(topology, sector);
+    for (let row = from; row < to; row++) if (registry.state[row] === VACANT_SLOT) free++;
+  }
+  return free;
+}
+
+/** Counts the agents that are not active through no fault of the mesh: they stopped themselves, or their device is offline. */
+export function countExpectedInactive(view: ThreadView): number {
+  const { state, presence, stoppedItself } = view.registry;
+  let inactive = 0;
+  for (let row = 0; row < view.topology.agents; row++) {
+    const isAway = state[row] === ACTIVE && presence[row] !== PRESENT;
+    const hasFinished = state[row] === STOPPED && stoppedItself[row] !== 0;
+    if ((isAway || hasFinished) && isMember(view, row)) inactive++;
+  }
+  return inactive;
+}
+
+/** Whether an inactive agent counts as a member. A joining agent that is not up yet does not count as missing. */
+export function isMember({ registry, routes }: ThreadView, row: number): boolean {
+  if (registry.state[row] === VACANT_SLOT) return false;
+  return (routes.marks[row] & RouteMark.OUTSIDE) === 0;
+}

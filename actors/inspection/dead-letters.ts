@@ -1,0 +1,281 @@
+import type { CutDeadLetter } from "../../api/mesh/cut.ts";
+import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
+import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/mesh-api.ts";
+import { refWithTag } from "../../coordination/registry/child-ref.ts";
+import {
+  FRAME_DATA,
+  FRAME_HASH,
+  FRAME_PAYLOAD,
+  FRAME_RELEASE_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+  framePriority,
+} from "../../mailbox/frame.ts";
+import { childStampAt } from "../messaging/child-stamp.ts";
+import { STORED_LETTER } from "../messaging/dead-letter-code.ts";
+import {
+  type AddressView,
+  addressIn,
+  isName,
+  isSelected,
+  recipientOf,
+} from "../thread/addresses.ts";
+import { HEADER_VERB } from "../thread/names.ts";
+import { type ReplayCounts, type ReplayFilter, replayAll } from "./replay-all.ts";
+import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
+
+/** Non-durable letters kept for listing and replay; older ones are only counted. */
+const KEPT = 10_000;
+/** The number of replayed letter ids that are remembered: as many letters as other nodes list of this one. */
+const REPLAYED = 1000;
+/** Length of a summary window, ms. */
+const WINDOW_MS = 60_000;
+
+type Counts = Record<DeadLetterReason, number>;
+
+function noCounts(): Counts {
+  return Object.fromEntries(DEAD_LETTER_REASONS.map((reason) => [reason, 0])) as Counts;
+}
+
+/** The parts of the mesh that the dead-letter store uses. */
+export interface DeadLetterHost extends AddressView {
+  nowMs(): number;
+  /** Resends the message; true if it was accepted, which also deletes a stored letter's `record` from disk. */
+  resend(letter: DeadLetter, record?: CutDeadLetter, childRef?: number): Promise<boolean>;
+  /** The message of a stored letter; throws when it cannot be decoded. */
+  decode(record: CutDeadLetter): unknown;
+  /** `store` writes a letter to the journal, and `erase` deletes one. */
+  store(record: CutDeadLetter): void;
+  erase(record: CutDeadLetter): void;
+  /** Reports stored letters deleted at the limit; called at most once per window. */
+  onEvicted(count: number): void;
+  onLetter(letter: DeadLetter): void;
+  /** Called once for each window that had dead letters. */
+  onWindow(counts: Readonly<Partial<Counts>>, windowMs: number): void;
+}
+
+/** Stores undeliverable messages with the reason. It keeps the durable ones and the latest others, and counts all. */
+export class DeadLetterStore implements DeadLetters {
+  readonly #host: DeadLetterHost;
+  #letters: DeadLetter[] = [];
+  readonly #stored = new StoredLetters((record) => {
+    this.#host.erase(record);
+    this.#evicted++;
+  });
+  /** Stored letters deleted at the limit since the last report, and the time of that report, ms. */
+  #evicted = 0;
+  #evictedReportMs = Number.NEGATIVE_INFINITY;
+  /** Ids of the letters that are being replayed. */
+  readonly #replaying = new Set<number>();
+  /** The ref of each letter's target child, whose address may since have been reused. */
+  readonly #childRefs = new WeakMap<DeadLetter, number>();
+  /** Calls are listed without their header, and replayed with it. */
+  readonly #wholeCalls = new WeakMap<DeadLetter, unknown>();
+  #total: Counts = noCounts();
+  #window: Counts = noCounts();
+  #windowSinceMs: number;
+  #nextId = 1;
+  /** Ids of the most recently replayed letters. */
+  readonly replayed: number[] = [];
+
+  constructor(host: DeadLetterHost) {
+    this.#host = host;
+    this.#windowSinceMs = host.nowMs();
+  }
+
+  /** Handles a DEAD_LETTER frame; see `Outbox` for its fields. */
+  receive(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void {
+    const at = word >>> 1;
+    const code = doubles[at + 2] % 16;
+    const unlisted = Math.floor(doubles[at + 2] / 16);
+    const facts = {
+      atMs: doubles[at + 5],
+      reason: DEAD_LETTER_REASONS[code] ?? "undecodable",
+      target: words[word + FRAME_TARGET],
+      sender: words[word + FRAME_SOURCE],
+      sequence: doubles[at + 3],
+      priority: framePriority(words[word + FRAME_TYPE]),
+    };
+    this.#count(facts.reason, 1 + unlisted);
+    const isStored = words[word + FRAME_HASH] === STORED_LETTER;
+    const letter = this.#letterOf(facts, message, isStored);
+    const { topology } = this.#host;
+    const stamp = childStampAt(words, doubles, word);
+    if (facts.target >= topology.spawnBase && stamp > 0)
+      this.#childRefs.set(letter, refWithTag(topology, facts.target, stamp - 1));
+    if (isStored) {
+      const record = {
+        ...facts,
+        origin: doubles[at + 4],
+        payload: payloadAt(words, doubles, word),
+      };
+      this.#stored.add({ letter, record, isOrphan: false });
+    } else this.#letters.push(letter);
+    // Trimmed in large steps, so that a flood does not move the whole list for each letter.
+    if (this.#letters.length > KEPT * 1.25) this.#letters = this.#letters.slice(-KEPT);
+    this.#host.onLetter(letter);
+  }
+
+  /** Lists the stored letters of an earlier run. `isNew` says that this mesh's journal does not have them yet. */
+  restore(records: readonly CutDeadLetter[], isNew: boolean): void {
+    for (const record of records) {
+      if (isNew) this.#host.store(record);
+      let message: unknown;
+      try {
+        message = this.#host.decode(record);
+      } catch {
+        // It may be a dead letter because it cannot be decoded. Its bytes are kept.
+      }
+      const isOrphan = record.target >= this.#host.topology.spawnBase;
+      this.#stored.add({ letter: this.#letterOf(record, message, true), record, isOrphan });
+    }
+  }
+
+  /** The stored letters, oldest first, for a cut. */
+  records(): readonly CutDeadLetter[] {
+    return this.#stored.all().map(({ record }) => record);
+  }
+
+  #letterOf(
+    { atMs, reason, target, sender, sequence, priority }: Omit<CutDeadLetter, "origin" | "payload">,
+    message: unknown,
+    isStored: boolean,
+  ): DeadLetter {
+    const host = this.#host;
+    const recipient = recipientOf(host, target, message);
+    const hasHeader =
+      isName(host, recipient) && Array.isArray(message) && message[1] === HEADER_VERB;
+    const letter: DeadLetter = {
+      id: this.#nextId++,
+      atMs,
+      reason,
+      target: recipient,
+      sender:
+        sender < 0 || sender === host.topology.orchestrator ? undefined : addressIn(host, sender),
+      sequence,
+      priority,
+      message: hasHeader ? message.toSpliced(1, 2) : message,
+      ...(isStored && { durable: true }),
+    };
+    if (hasHeader && !isStored) this.#wholeCalls.set(letter, message);
+    return letter;
+  }
+
+  /** Oldest first. */
+  #all(): readonly DeadLetter[] {
+    const stored = this.#stored.all().map(({ letter }) => letter);
+    return stored.length === 0
+      ? this.#letters
+      : stored.concat(this.#letters).sort((a, b) => a.id - b.id);
+  }
+
+  /** Closes the summary window when it is due; called by main's timer. */
+  tick(): void {
+    const nowMs = this.#host.nowMs();
+    if (this.#evicted > 0 && nowMs - this.#evictedReportMs >= WINDOW_MS) {
+      this.#host.onEvicted(this.#evicted);
+      this.#evicted = 0;
+      this.#evictedReportMs = nowMs;
+    }
+    if (nowMs - this.#windowSinceMs < WINDOW_MS) return;
+    const counts = Object.fromEntries(
+      Object.entries(this.#window).filter(([, count]) => count > 0),
+    );
+    if (Object.keys(counts).length > 0) this.#host.onWindow(counts, nowMs - this.#windowSinceMs);
+    this.#window = noCounts();
+    this.#windowSinceMs = nowMs;
+  }
+
+  list(
+    options: { reason?: DeadLetterReason; target?: string; limit?: number } = {},
+  ): readonly DeadLetter[] {
+    const { reason, target, limit = 100 } = options;
+    return this.#all()
+      .filter(
+        (letter) =>
+          (reason === undefined || letter.reason === reason) &&
+          (target === undefined || isSelected(letter.target, target)),
+      )
+      .slice(-limit)
+      .reverse();
+  }
+
+  get lastId(): number {
+    return this.#nextId - 1;
+  }
+
+  /** Up to `most` letters with an id above `id`, oldest first. */
+  after(id: number, most: number): readonly DeadLetter[] {
+    if (id >= this.lastId) return [];
+    const all = this.#all();
+    const from = all.findIndex((letter) => letter.id > id);
+    return from < 0 ? [] : all.slice(from, from + most);
+  }
+
+  summary(): ReturnType<DeadLetters["summary"]> {
+    return {
+      total: { ...this.#total },
+      window: { ...this.#window },
+      windowMs: this.#host.nowMs() - this.#windowSinceMs,
+    };
+  }
+
+  async replay(id: number): Promise<boolean> {
+    const stored = this.#stored.get(id);
+    const letter = stored?.letter ?? this.#letters.find((each) => each.id === id);
+    if (letter === undefined || this.#replaying.has(id)) return false;
+    if (stored !== undefined && !this.#canResend(stored)) return false;
+    this.#replaying.add(id);
+    try {
+      // Decoded again: a listener may have changed the message that is listed.
+      const message = stored
+        ? this.#host.decode(stored.record)
+        : (this.#wholeCalls.get(letter) ?? letter.message);
+      if (
+        !(await this.#host.resend(
+          { ...letter, message },
+          stored?.record,
+          this.#childRefs.get(letter),
+        ))
+      )
+        return false;
+    } finally {
+      this.#replaying.delete(id);
+    }
+    if (stored !== undefined) this.#stored.delete(id);
+    else this.#letters = this.#letters.filter((each) => each.id !== id);
+    if (this.replayed.push(id) > REPLAYED) this.replayed.shift();
+    return true;
+  }
+
+  replayAll(filter: ReplayFilter = {}): Promise<ReplayCounts> {
+    return replayAll(this, filter);
+  }
+
+  /** An undecodable message would be resent as `undefined`, which would lose its bytes. */
+  #canResend({ letter, record, isOrphan }: StoredLetter): boolean {
+    return !isOrphan && (letter.message !== undefined || record.payload === undefined);
+  }
+
+  #count(reason: DeadLetterReason, count: number): void {
+    this.#total[reason] += count;
+    this.#window[reason] += count;
+  }
+}
+
+/** A copy of the payload of the frame at `word`. */
+function payloadAt(
+  words: Int32Array,
+  doubles: Float64Array,
+  word: number,
+): CutDeadLetter["payload"] {
+  const flags = frameFlags(words[word + FRAME_TYPE]);
+  if ((flags & FrameFlag.NOTHING) !== 0) return undefined;
+  if ((flags & FrameFlag.NUMBER) !== 0)
+    return { number: doubles[(word >>> 1) + FRAME_RELEASE_F64] };
+  const from = words.byteOffset + (word + FRAME_DATA) * 4;
+  return { bytes: new Uint8Array(words.buffer, from, words[word + FRAME_PAYLOAD]).slice() };
+}

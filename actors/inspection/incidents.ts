@@ -1,0 +1,78 @@
+import type { Log } from "../../api/actor/ports.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+
+/** Incidents kept for `inspect`. */
+const KEPT = 5000;
+/** Incidents logged individually per second; the rest are counted in one line. */
+const LINES_PER_SECOND = 200;
+
+/** Failures and their supervisors' decisions. Each is logged, listed and emitted to listeners. */
+export class Incidents {
+  readonly #log: Log;
+  readonly #notify: (incident: Incident) => void;
+  #incidents: Incident[] = [];
+  /** The total number of incidents so far. */
+  count = 0;
+  #secondMs = 0;
+  #lines = 0;
+
+  constructor(log: Log, tell: (incident: Incident) => void) {
+    this.#log = log;
+    this.#notify = tell;
+  }
+
+  add(incident: Incident): void {
+    this.#incidents.push(incident);
+    this.count++;
+    if (this.#incidents.length > KEPT * 1.25) this.#incidents = this.#incidents.slice(-KEPT);
+    this.#write(incident);
+    this.#notify(incident);
+  }
+
+  /** Newest first. */
+  list(): readonly Incident[] {
+    return this.#incidents.slice(-KEPT).reverse();
+  }
+
+  /** Up to `most` incidents after the first `count`, oldest first, and the `count` to pass next time. */
+  since(count: number, most: number): { readonly incidents: Incident[]; readonly count: number } {
+    const gone = this.count - this.#incidents.length;
+    const from = Math.max(0, count - gone);
+    const incidents = this.#incidents.slice(from, from + most);
+    return { incidents, count: gone + from + incidents.length };
+  }
+
+  /** The incidents of an address and of everything below it, newest first. */
+  of(address: string, limit = 20): readonly Incident[] {
+    const found: Incident[] = [];
+    // A slash in a key is only text.
+    const isName = address.includes(":");
+    for (let i = this.#incidents.length - 1; i >= 0 && found.length < limit; i--) {
+      const { subject } = this.#incidents[i];
+      if (subject === address || (!isName && subject.startsWith(`${address}/`)))
+        found.push(this.#incidents[i]);
+    }
+    return found;
+  }
+
+  /** Rate-limited, so that a thousand simultaneous crashes do not cause a thousand blocking writes. */
+  #write(incident: Incident): void {
+    const second = Math.floor(incident.atMs / 1000);
+    if (second !== this.#secondMs) {
+      if (this.#lines > LINES_PER_SECOND) {
+        this.#log.warn(
+          { more: this.#lines - LINES_PER_SECOND },
+          "more incidents in the same second; see `inspect`",
+        );
+      }
+      this.#secondMs = second;
+      this.#lines = 0;
+    }
+    if (++this.#lines > LINES_PER_SECOND) return;
+    const { subject, error, decision, delayMs, exception } = incident;
+    const fields = { subject, decision, delayMs, error, ...(exception && { exception }) };
+    if (decision === "continue")
+      this.#log.error(fields, `${subject}: unhandled error in agent code`);
+    else this.#log.warn(fields, `${subject}: ${decision}`);
+  }
+}

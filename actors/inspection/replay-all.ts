@@ -1,0 +1,61 @@
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
+import type { DeadLetters } from "../../api/mesh/mesh-api.ts";
+
+/** Letters that are resent together, so that they share a write of the journal. */
+const BATCH = 256;
+const FIELDS: readonly string[] = ["reason", "target", "node", "limit"];
+
+/** The filter of `list`, whose `limit` here keeps the oldest letters. */
+export type ReplayFilter = NonNullable<Parameters<DeadLetters["list"]>[0]> & {
+  /** Only the letters of this node. */
+  readonly node?: string;
+};
+
+/** How many letters were accepted, and how many stay in the list. */
+export interface ReplayCounts {
+  readonly replayed: number;
+  readonly remaining: number;
+}
+
+/**
+ * Replays the letters that match now, oldest first, so one that dies again is not resent twice. Rejects as `replay`
+ * does; the letters that were accepted until then stay replayed.
+ */
+export async function replayAll(
+  letters: Pick<DeadLetters, "list" | "replay">,
+  given: ReplayFilter,
+): Promise<ReplayCounts> {
+  checkFilter(given);
+  const { limit, node, ...filter } = given;
+  const matching = letters
+    .list({ ...filter, limit: Number.MAX_SAFE_INTEGER })
+    .filter((letter) => node === undefined || letter.node === node)
+    .sort((one, other) => one.atMs - other.atMs || one.id - other.id);
+  const chosen = matching.slice(0, limit);
+  let replayed = 0;
+  for (let from = 0; from < chosen.length; from += BATCH) {
+    const batch = chosen.slice(from, from + BATCH);
+    const accepted = await Promise.all(batch.map(({ id, node }) => letters.replay(id, node)));
+    replayed += accepted.filter(Boolean).length;
+  }
+  return { replayed, remaining: matching.length - replayed };
+}
+
+/** A misspelled field must not replay everything. */
+function checkFilter(filter: ReplayFilter): void {
+  const expected = `an object with ${FIELDS.join(", ")}`;
+  if (typeof filter !== "object" || filter === null)
+    throw new InvalidOptionError("replayAll: filter", filter, expected);
+  const unknown = Object.keys(filter).find((field) => !FIELDS.includes(field));
+  if (unknown !== undefined) throw new InvalidOptionError("replayAll: filter", unknown, expected);
+  const { reason, limit } = filter;
+  if (reason !== undefined && !DEAD_LETTER_REASONS.includes(reason))
+    throw new InvalidOptionError(
+      "replayAll: reason",
+      reason,
+      `one of ${DEAD_LETTER_REASONS.join(", ")}`,
+    );
+  if (limit !== undefined && !(Number.isInteger(limit) && limit >= 1))
+    throw new InvalidOptionError("replayAll: limit", limit, "a whole number from 1 up");
+}

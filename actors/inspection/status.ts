@@ -1,0 +1,315 @@
+import type { Clock } from "../../api/actor/ports.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { AgentFilter, Inspection, MeshStatus, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type { Peers } from "../../api/mesh/peers.ts";
+import {
+  type AgentImpedance,
+  readRow,
+  totalDelayOf,
+} from "../../coordination/registry/agent-impedance.ts";
+import { ACTIVE, DEGRADED, operationalState } from "../../coordination/registry/agent-state.ts";
+import type { CapabilityTable } from "../../coordination/registry/capability.ts";
+import { reportedState } from "../../coordination/registry/presence.ts";
+import { FLAG_DEGRADED, type Registry } from "../../coordination/registry/registry.ts";
+import {
+  type GlobalStats,
+  readClusterSummary,
+  readSectorSummary,
+} from "../../coordination/registry/summary.ts";
+import { LastingScores } from "../../coordination/safeguards/lasting-scores.ts";
+import {
+  clusterOf,
+  kindOf,
+  sectorOf,
+  type Topology,
+} from "../../coordination/topology/topology.ts";
+import { readCounts } from "../../mailbox/cycle-counters.ts";
+import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
+import {
+  CONTROL_CURRENT,
+  CONTROL_FROZEN,
+  CONTROL_PARKED,
+  CONTROL_SINCE_F64,
+  CONTROL_STATE,
+  CONTROL_TURNS,
+  COUNT_COUNT,
+  Count,
+  ThreadState,
+} from "../../mailbox/layout.ts";
+import { addressIn } from "../thread/addresses.ts";
+import type { MeshPlan, ThreadView } from "../thread/memory.ts";
+import { countAgents, countFailingSectors } from "./agent-counts.ts";
+
+/** A turn shown as "blocked" has run longer than this, ms. */
+const BLOCKED_MS = 200;
+
+/** How often the worker of each thread was replaced. */
+export interface WorkerRestarts {
+  restartsOf(thread: number): number;
+}
+
+/** Reads a mesh's status from shared memory, so it works even when the threads do not answer. */
+export class StatusReader {
+  readonly #plan: MeshPlan;
+  readonly #view: ThreadView;
+  readonly #workers: WorkerRestarts;
+  readonly #clock: Clock;
+  readonly #startedMs: number;
+  readonly #lasting: LastingScores;
+  readonly #peers: Peers;
+  readonly #counts = new Float64Array(COUNT_COUNT);
+  readonly #sums = new Float64Array(COUNT_COUNT);
+  /** Agents by thread, as last counted. */
+  readonly #members: Int32Array;
+
+  constructor(
+    plan: MeshPlan,
+    view: ThreadView,
+    workers: WorkerRestarts,
+    clock: Clock,
+    peers: Peers,
+  ) {
+    this.#peers = peers;
+    this.#plan = plan;
+    this.#view = view;
+    this.#workers = workers;
+    this.#clock = clock;
+    this.#startedMs = clock.nowMs();
+    this.#lasting = new LastingScores(view.topology.agents);
+    this.#members = new Int32Array(plan.threads);
+  }
+
+  /** Samples the impedance scores; called about once a second while the mesh runs. */
+  sampleScores(): void {
+    this.#lasting.sample(this.#view.registry.score);
+  }
+
+  read(state: MeshStatus["state"], stats: GlobalStats): MeshStatus {
+    const sums = this.#sum();
+    const { topology } = this.#view;
+    const accounted =
+      sums[Count.HANDLED] + sums[Count.EXPIRED] + sums[Count.DEAD_LETTERED] + sums[Count.IN_FLIGHT];
+    const agents = this.#countAgents();
+    const isRecounted = topology.named > 0 && stats.sectorsDegraded > 0;
+    const failing = isRecounted
+      ? Math.min(stats.sectorsDegraded, countFailingSectors(this.#view))
+      : 0;
+    const workers = Array.from({ length: this.#plan.threads - 1 }, (_, i) =>
+      this.#worker(i + 1, this.#members[i + 1]),
+    );
+    return {
+      agents,
+      sectors: {
+        total: topology.sectors,
+        // A sector of named agents is healthy while none of them is loaded, too.
+        healthy: topology.named > 0 ? topology.sectors - failing : stats.sectorsHealthy,
+      },
+      meanImpedance: stats.globalMeanImpedance,
+      p95Impedance: stats.globalP95Impedance,
+      heartbeats: sums[Count.HEARTBEATS],
+      messages: {
+        sent: sums[Count.SENT],
+        accepted: sums[Count.ACCEPTED],
+        handled: sums[Count.HANDLED],
+        expired: sums[Count.EXPIRED],
+        deadLettered: sums[Count.DEAD_LETTERED],
+        inFlight: sums[Count.IN_FLIGHT],
+        redelivered: sums[Count.REDELIVERED],
+        shed: [sums[Count.SHED], sums[Count.SHED + 1], sums[Count.SHED + 2]],
+        conflicts: sums[Count.CONFLICTS],
+        corrupt: sums[Count.CORRUPT],
+      },
+      lost: sums[Count.ACCEPTED] - accounted,
+      restarts: {
+        agents: sums[Count.RESTARTS],
+        workers: workers.reduce((total, worker) => total + worker.restarts, 0),
+      },
+      workers,
+      uptimeMs: this.#clock.nowMs() - this.#startedMs,
+      state,
+    };
+  }
+
+  /** Messages in custody or in transit, mesh-wide, as of the last commits. */
+  inFlight(): number {
+    const sums = this.#sum();
+    return sums[Count.IN_FLIGHT] + Math.max(0, sums[Count.SENT] - sums[Count.ACCEPTED]);
+  }
+
+  /** Messages redelivered on `thread` since the start. */
+  redelivered(thread: number): number {
+    readCounts(controlDoublesOf(this.#plan.memory.control, thread), this.#counts);
+    return this.#counts[Count.REDELIVERED];
+  }
+
+  #sum(): Float64Array {
+    this.#sums.fill(0);
+    for (let thread = 0; thread < this.#plan.threads; thread++) {
+      readCounts(controlDoublesOf(this.#plan.memory.control, thread), this.#counts);
+      for (let i = 0; i < COUNT_COUNT; i++) this.#sums[i] += this.#counts[i];
+    }
+    return this.#sums;
+  }
+
+  /** One pass over all rows, which main makes every second. */
+  #countAgents(): MeshStatus["agents"] {
+    const { topology, placement } = this.#view;
+    const members = this.#members.fill(0);
+    const sum = { total: 0, active: 0, degraded: 0, offline: 0, quarantined: 0 };
+    for (let from = 0; from < topology.agents; from += topology.agentsPerSector) {
+      const counts = countAgents(this.#view, from, from + topology.agentsPerSector);
+      sum.total += counts.total;
+      sum.active += counts.active;
+      sum.degraded += counts.degraded;
+      sum.offline += counts.offline;
+      sum.quarantined += counts.quarantined;
+      // A sector is never split across threads.
+      members[placement[from]] += counts.total;
+    }
+    return sum;
+  }
+
+  /** A shard as the watchdog sees it. */
+  worker(thread: number): WorkerStatus {
+    this.#countAgents();
+    return this.#worker(thread, this.#members[thread]);
+  }
+
+  #worker(thread: number, agents: number): WorkerStatus {
+    const control = controlOf(this.#plan.memory.control, thread);
+    const current = Atomics.load(control, CONTROL_CURRENT);
+    const sinceMs =
+      this.#clock.nowMs() - controlDoublesOf(this.#plan.memory.control, thread)[CONTROL_SINCE_F64];
+    return {
+      name: `worker-${thread}`,
+      state: stateName(control, current !== 0 && sinceMs > BLOCKED_MS),
+      agents,
+      turns: Atomics.load(control, CONTROL_TURNS) >>> 0,
+      restarts: this.#workers.restartsOf(thread),
+      ...(current === 0
+        ? {}
+        : {
+            current: { address: addressIn(this.#view, current - 1), sinceMs: Math.max(0, sinceMs) },
+          }),
+    };
+  }
+
+  /** `worker-1`, `main`, or the node that runs its sector. */
+  workerOf(index: number): string {
+    const { placement, topology } = this.#view;
+    const thread = placement[index];
+    if (thread !== 0) return `worker-${thread}`;
+    const sector = sectorOf(topology, index);
+    const node = sector < 0 ? undefined : this.#peers.hostOfSector(sector);
+    return node === undefined ? "main" : `node ${node}`;
+  }
+
+  /** An inspection without the agent's own state. */
+  inspect(
+    index: number,
+    capabilities: CapabilityTable,
+    incidents: readonly Incident[],
+  ): Omit<Inspection, "state"> {
+    const { registry, topology } = this.#view;
+    const cluster = clusterOf(topology, index);
+    const sector = sectorOf(topology, index);
+    const running = this.running(index);
+    return {
+      address: addressIn(this.#view, index),
+      kind: kindOf(topology, index),
+      worker: this.workerOf(index),
+      impedance: this.#row(index, capabilities),
+      restarts: registry.restarts[index],
+      generation: registry.generation[index],
+      handled: registry.handled[index],
+      failed: registry.failed[index],
+      ...(running === undefined ? {} : { current: running }),
+      queue: { depth: registry.queueDepth[index], bytes: registry.queueBytes[index] },
+      incidents,
+      ...(cluster < 0
+        ? {}
+        : { cluster: readClusterSummary(this.#view.clusters, topology, cluster) }),
+      ...(sector < 0 ? {} : { sector: readSectorSummary(this.#view.sectors, topology, sector) }),
+    };
+  }
+
+  /** The agent's open turn, if any. */
+  running(index: number): Inspection["current"] | undefined {
+    const { registry, placement } = this.#view;
+    const thread = placement[index];
+    const nowMs = this.#clock.nowMs();
+    const waitsOn =
+      registry.waitsOn[index] < 0 ? [] : [addressIn(this.#view, registry.waitsOn[index])];
+    if (registry.currentSinceMs[index] > 0) {
+      const sinceMs = nowMs - registry.currentSinceMs[index];
+      return { sequence: registry.currentMessage[index], sinceMs, waitsOn, suspended: true };
+    }
+    const control = controlOf(this.#plan.memory.control, thread);
+    if (thread === 0 || Atomics.load(control, CONTROL_CURRENT) !== index + 1) return undefined;
+    const sinceMs = nowMs - controlDoublesOf(this.#plan.memory.control, thread)[CONTROL_SINCE_F64];
+    return { sequence: registry.currentMessage[index], sinceMs, waitsOn: [], suspended: false };
+  }
+
+  agents(
+    filter: AgentFilter,
+    capabilities: CapabilityTable,
+    candidates: Iterable<number>,
+    registry: Registry,
+  ): readonly AgentImpedance[] {
+    const { topology } = this.#view;
+    const found: number[] = [];
+    for (const index of candidates)
+      if (matches(filter, registry, capabilities, topology, index)) found.push(index);
+    if (filter.slow === true) {
+      // Read once: workers write these columns while the sort runs.
+      const delays = new Float64Array(registry.state.length);
+      for (const index of found) delays[index] = totalDelayOf(registry, index) ?? -1;
+      found.sort((a, b) => delays[b] - delays[a]);
+    }
+    return found.slice(0, filter.limit ?? 100).map((index) => this.#row(index, capabilities));
+  }
+
+  #row(index: number, capabilities: CapabilityTable): AgentImpedance {
+    const { registry, topology, names } = this.#view;
+    const row = readRow(registry, topology, capabilities, index, this.#lasting.of(index));
+    const name = names?.nameOf(index);
+    return name === undefined ? row : { ...row, agentId: name };
+  }
+}
+
+function matches(
+  filter: AgentFilter,
+  registry: Registry,
+  capabilities: CapabilityTable,
+  topology: Topology,
+  index: number,
+): boolean {
+  const state = reportedState(registry, index);
+  if (filter.state === "degraded") {
+    const flagged = state === ACTIVE && (registry.flags[index] & FLAG_DEGRADED) !== 0;
+    if (state !== DEGRADED && !flagged) return false;
+  } else if (filter.state !== undefined && operationalState(state) !== filter.state) {
+    return false;
+  }
+  const row =
+    filter.class === undefined && filter.capability === undefined
+      ? undefined
+      : readRow(registry, topology, capabilities, index);
+  if (filter.class !== undefined && row?.agentClass !== filter.class) return false;
+  return filter.capability === undefined || row?.capabilities.includes(filter.capability) === true;
+}
+
+function stateName(control: Int32Array, blocked: boolean): WorkerStatus["state"] {
+  switch (Atomics.load(control, CONTROL_STATE)) {
+    case ThreadState.RUNNING:
+      if (blocked) return "blocked";
+      if (Atomics.load(control, CONTROL_FROZEN) !== 0) return "frozen";
+      return Atomics.load(control, CONTROL_PARKED) === 1 ? "parked" : "running";
+    case ThreadState.LOST:
+      return "restarting";
+    case ThreadState.STARTING:
+      return "starting";
+    default:
+      return "stopped";
+  }
+}

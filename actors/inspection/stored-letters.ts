@@ -1,0 +1,64 @@
+import type { CutDeadLetter } from "../../api/mesh/cut.ts";
+import type { DeadLetter } from "../../api/mesh/mesh-api.ts";
+
+/** Limits on stored dead letters and on their payload bytes. Beyond either, the oldest is deleted. */
+export const MAX_STORED_LETTERS = 100_000;
+export const MAX_STORED_BYTES: number = 64 * 1024 * 1024;
+
+/** A durable dead letter: as it is listed, and as it is stored. */
+export interface StoredLetter {
+  readonly letter: DeadLetter;
+  readonly record: CutDeadLetter;
+  /** Its target was a child of an earlier run, whose address may be another child's now. */
+  readonly isOrphan: boolean;
+}
+
+/** The index of the durable dead letters in the journal, oldest first. It enforces their limit. */
+export class StoredLetters {
+  readonly #onEvict: (record: CutDeadLetter) => void;
+  readonly #maxLetters: number;
+  readonly #maxBytes: number;
+  readonly #byId = new Map<number, StoredLetter>();
+  #bytes = 0;
+
+  /** `onEvict` is called for each letter deleted to make space. */
+  constructor(
+    onEvict: (record: CutDeadLetter) => void,
+    maxLetters: number = MAX_STORED_LETTERS,
+    maxBytes: number = MAX_STORED_BYTES,
+  ) {
+    this.#onEvict = onEvict;
+    this.#maxLetters = maxLetters;
+    this.#maxBytes = maxBytes;
+  }
+
+  add(stored: StoredLetter): void {
+    this.#byId.set(stored.letter.id, stored);
+    this.#bytes += bytesOf(stored.record);
+    while (this.#byId.size > this.#maxLetters || this.#bytes > this.#maxBytes) {
+      const [[id, oldest]] = this.#byId;
+      this.delete(id);
+      this.#onEvict(oldest.record);
+    }
+  }
+
+  get(id: number): StoredLetter | undefined {
+    return this.#byId.get(id);
+  }
+
+  delete(id: number): void {
+    const stored = this.#byId.get(id);
+    if (stored === undefined) return;
+    this.#byId.delete(id);
+    this.#bytes -= bytesOf(stored.record);
+  }
+
+  /** Oldest first. */
+  all(): StoredLetter[] {
+    return [...this.#byId.values()];
+  }
+}
+
+function bytesOf({ payload }: CutDeadLetter): number {
+  return payload !== undefined && "bytes" in payload ? payload.bytes.length : 0;
+}

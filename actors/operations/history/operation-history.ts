@@ -1,0 +1,156 @@
+import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
+import type { Clock } from "../../../api/actor/ports.ts";
+import type { EndedOperation } from "../../../api/mesh/live-api.ts";
+import type { OperationTrace, OperationTraceOptions } from "../../../api/mesh/trace-api.ts";
+import type { ThreadView } from "../../thread/memory.ts";
+import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
+import type { GatherWatcher, ScatterGather } from "../orchestrator/scatter-gather.ts";
+import { selectRange } from "../orchestrator/selection.ts";
+import { strategyOf } from "../orchestrator/strategy.ts";
+import { type ShareRecord, slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";
+
+/** Ended operations that are kept. */
+const MAX_ENDED = 60;
+/** Limit on the bytes of per-agent rows. Beyond it, the oldest operations keep only their sectors' times. */
+export const MAX_ROW_BYTES: number = 16 * 1_048_576;
+/** Default and maximum number of paths in a trace. */
+const PATHS = 20;
+export const MAX_PATHS = 10_000;
+
+/** The alias for the newest operation. */
+const LAST = "last";
+
+/** A running or ended operation. */
+interface Remembered extends TierRecord {
+  readonly id: string;
+  /** Another node began it. */
+  readonly isPart: boolean;
+  readonly verb: OperationTrace["verb"];
+  readonly strategy: OperationTrace["strategy"];
+  readonly state: "running" | EndedOperation["end"];
+  /** Agents that were selected and are in no share. */
+  readonly leftOut: number;
+  readonly gateMs: number | undefined;
+  readonly endedMs: number | undefined;
+  readonly shares: readonly (ShareRecord & { rows: Float32Array | undefined })[];
+}
+
+/** Keeps the traces of running and recently ended operations. */
+export class OperationHistory implements GatherWatcher {
+  readonly #view: ThreadView;
+  readonly #gathers: ScatterGather;
+  readonly #clock: Clock;
+  readonly #running = new Map<number, Gather>();
+  /** Oldest first. */
+  readonly #ended: Remembered[] = [];
+  #rowBytes = 0;
+
+  constructor(view: ThreadView, gathers: ScatterGather, clock: Clock) {
+    this.#view = view;
+    this.#gathers = gathers;
+    this.#clock = clock;
+    gathers.watch(this);
+  }
+
+  began(gather: Gather): void {
+    this.#running.set(gather.operation, gather);
+  }
+
+  ended(gather: Gather, end: GatherEnd): void {
+    this.#running.delete(gather.operation);
+    const remembered = this.#remember(gather, end, this.#clock.nowMs());
+    this.#ended.push(remembered);
+    this.#rowBytes += rowBytesOf(remembered);
+    if (this.#ended.length > MAX_ENDED) {
+      const [oldest] = this.#ended.splice(0, 1);
+      this.#rowBytes -= rowBytesOf(oldest);
+    }
+    for (const old of this.#ended) {
+      if (this.#rowBytes <= MAX_ROW_BYTES) break;
+      this.#rowBytes -= rowBytesOf(old);
+      for (const share of old.shares) share.rows = undefined;
+    }
+  }
+
+  /** See `Traces.operation`. */
+  trace(operationId: string, options: OperationTraceOptions = {}): OperationTrace {
+    const { limit = PATHS, within } = options;
+    if (!Number.isInteger(limit) || limit < 1 || limit > MAX_PATHS)
+      throw new InvalidOptionError("limit", limit, `a whole number from 1 to ${MAX_PATHS}`);
+    const { topology } = this.#view;
+    const spans = within === undefined ? undefined : selectRange(topology, within);
+    const found = this.#find(operationId);
+    const { id, verb, strategy, state, createdMs, arrivalMs, gateMs, endedMs } = found;
+    const tiers = tiersOf(found, topology);
+    const hops = tiers.map(({ hop }) => hop);
+    const { paths, total } = slowestPaths(found, tiers, topology, spans, limit);
+    return {
+      operationId: id,
+      ...(found.isPart && { isPart: true as const }),
+      verb,
+      strategy,
+      state,
+      createdMs,
+      ...(arrivalMs > 0 && { arrivalMs }),
+      ...(gateMs !== undefined && { gateMs }),
+      ...(endedMs !== undefined && { endedMs }),
+      selected: hops.reduce((sum, { agents }) => sum + agents, found.leftOut),
+      ready: hops.reduce((sum, { ready }) => sum + ready, 0),
+      sectors: hops.length,
+      clusters: tiers.reduce((sum, { clusters }) => sum + clusters.length, 0),
+      agentTimes: found.shares.some(({ rows }) => rows !== undefined),
+      total,
+      paths,
+    };
+  }
+
+  /** The newest attempt with this id, which retries share. Prefers a whole operation to a part. */
+  #find(operationId: string): Remembered {
+    const isMeant = (id: string): boolean => operationId === LAST || id === operationId;
+    for (const isPart of [false, true]) {
+      const out = [...this.#running.values()].findLast(
+        ({ plan }) => isMeant(plan.facts.messageId) && (plan.isPart === true) === isPart,
+      );
+      if (out !== undefined) return this.#remember(out, "running", undefined);
+      const ended = this.#ended.findLast((one) => isMeant(one.id) && one.isPart === isPart);
+      if (ended !== undefined) return ended;
+    }
+    throw new MeshError(
+      "MESH_NOT_TRACED",
+      `trace: no record of operation ${operationId}: ` +
+        `only running operations and the last ${MAX_ENDED} finished ones are kept`,
+    );
+  }
+
+  #remember(gather: Gather, state: Remembered["state"], endedMs: number | undefined): Remembered {
+    const { operation, plan, shares } = gather;
+    const strategy = strategyOf(plan);
+    const { openedMs } = this.#gathers.gateOf(gather);
+    return {
+      operation,
+      id: plan.facts.messageId,
+      isPart: plan.isPart === true,
+      verb: plan.facts.verb,
+      strategy,
+      state,
+      leftOut: gather.leftOut,
+      createdMs: plan.createdMs,
+      arrivalMs: plan.arrivalMs,
+      gateMs: strategy === "wave" && openedMs > 0 ? openedMs : undefined,
+      endedMs,
+      shares: Array.from(shares.values(), shareRecord),
+      // Later operations overwrite the marks of one that has ended.
+      marks: endedMs === undefined ? this.#view.registry.mark : undefined,
+    };
+  }
+}
+
+/** Copies only the traced fields, so that the share can be collected and its rows dropped later. */
+function shareRecord(share: ShareRecord): ShareRecord & { rows: Float32Array | undefined } {
+  const { sector, map, maps, rows, takenMs, plannedMs, reportedMs, arrivedMs } = share;
+  return { sector, map, maps, rows, takenMs, plannedMs, reportedMs, arrivedMs };
+}
+
+function rowBytesOf({ shares }: Remembered): number {
+  return shares.reduce((sum, { rows }) => sum + (rows?.byteLength ?? 0), 0);
+}

@@ -1,0 +1,89 @@
+import { InvalidOptionError } from "../../../api/actor/errors.ts";
+import type { EndedOperation, Live } from "../../../api/mesh/live-api.ts";
+import type { RecordedOperation } from "../../../api/mesh/trace-api.ts";
+import type { OperationEntry } from "../../../coordination/conflicts/conflict-entry.ts";
+import type { Gather } from "../orchestrator/gather.ts";
+import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";
+
+/** Default and maximum number of operations listed. */
+const DEFAULT_LIMIT = 50;
+export const MOST_OPERATIONS = 10_000;
+/** With this many entries waiting for the store, the rest of the buffer is reserved for conflicts. */
+const MOST_WAITING = 10_000;
+
+/** The store that the nodes share. */
+export interface OperationStore {
+  /** `waiting` is the number of entries that are not written yet. */
+  storeStatus(): { readonly waiting: number };
+  recordOperation(operation: OperationEntry): void;
+  /** Newest first. */
+  operations(limit: number): Promise<readonly RecordedOperation[]>;
+}
+
+/**
+ * The history of operations. With a shared store it has all ended operations of all nodes; otherwise the recent ones in
+ * memory.
+ */
+export class PastOperations implements GatherWatcher {
+  readonly #live: Live;
+  readonly #store: () => OperationStore;
+  readonly #isShared: boolean;
+
+  constructor(live: Live, store: () => OperationStore, isShared: boolean) {
+    this.#live = live;
+    this.#store = store;
+    this.#isShared = isShared;
+  }
+
+  began(_gather: Gather): void {}
+
+  ended({ plan }: Pick<Gather, "plan">): void {
+    // Only the node that began an operation records it, once and in full.
+    if (!this.#isShared || plan.isPart === true) return;
+    const store = this.#store();
+    const last = this.#live.endedOperations().at(-1);
+    if (last === undefined || store.storeStatus().waiting >= MOST_WAITING) return;
+    store.recordOperation(entryOf(last));
+  }
+
+  /** Ids of operations that another node began, of which only a part is known here. */
+  get parts(): readonly string[] {
+    return this.#live.endedOperations().flatMap(({ id, isPart }) => (isPart === true ? [id] : []));
+  }
+
+  /** Newest first. InvalidOptionError for an invalid limit. */
+  async list(limit: number = DEFAULT_LIMIT): Promise<readonly RecordedOperation[]> {
+    if (!Number.isInteger(limit) || limit < 1 || limit > MOST_OPERATIONS)
+      throw new InvalidOptionError("limit", limit, `a whole number from 1 to ${MOST_OPERATIONS}`);
+    if (this.#isShared) return this.#store().operations(limit);
+    return this.#live.endedOperations().toReversed().slice(0, limit).map(entryOf);
+  }
+}
+
+function entryOf({
+  id,
+  verb,
+  strategy,
+  createdMs,
+  arrivalMs,
+  endedMs,
+  end,
+  agents,
+}: EndedOperation): OperationEntry {
+  const { selected, ready, acted, conflict, failed, skipped } = agents;
+  return {
+    operationId: id,
+    verb,
+    strategy,
+    createdMs,
+    ...(arrivalMs !== undefined && arrivalMs > 0 && { arrivalMs }),
+    endedMs,
+    end,
+    selected,
+    ready,
+    acted,
+    conflict,
+    failed,
+    skipped,
+  };
+}

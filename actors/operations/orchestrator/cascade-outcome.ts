@@ -1,0 +1,183 @@
+import { MeshError } from "../../../api/actor/errors.ts";
+import type {
+  CascadePhase,
+  CascadeResult,
+  CascadeStrategy,
+  GatherResult,
+  ResumeOptions,
+  TierReceipt,
+} from "../../../api/mesh/operation-api.ts";
+import { addSkipCounts } from "../../../api/mesh/skip-counts.ts";
+import type { QuorumDecision } from "../../../coordination/planning/quorum.ts";
+import { IMPEDANCE_CLASSES } from "../../../coordination/topology/impedance-class.ts";
+import type { Topology } from "../../../coordination/topology/topology.ts";
+import { conclude, type Ended } from "./ended.ts";
+import type { Gather, SectorShare } from "./gather.ts";
+import { gatherOutcome, type OutcomeFacts } from "./gather-outcome.ts";
+import { countSkips, type Skip } from "./skips.ts";
+
+/**
+ * The result of a cascade: its phases combined, and its progress on each tier. `unphased` are selected agents that are
+ * in no phase.
+ */
+export function cascadeOutcome(
+  strategy: CascadeStrategy,
+  ended: readonly Ended[],
+  phases: readonly CascadePhase[],
+  people: Promise<GatherResult> | undefined,
+  topology: Topology,
+  unphased: readonly Skip[] = [],
+): CascadeResult {
+  const whole = phases.length === 0 ? ended[0].outcome : wholeOf(ended, unphased);
+  const tiers = ended.map((one) => tiersOf(one, topology));
+  const { addressed, ready, conflict, elapsedMs } = whole;
+  return withOwn(whole, {
+    status: ended.some(({ end }) => end === "gate-failed") ? "FAILED_AT_SECTOR" : whole.status,
+    strategy,
+    phases,
+    people,
+    sectors: furthest(tiers.map(({ sectors }) => sectors)),
+    clusters: furthest(tiers.map(({ clusters }) => clusters)),
+    agents: { expected: addressed, reached: ready + conflict, elapsedMs },
+  });
+}
+
+/**
+ * Combines the phases of one operation; their times add up. Resuming the result retries all unfinished agents.
+ * `blocked` are phases that a resume could not retry, because none of their unfinished agents is routable.
+ */
+function wholeOf(
+  ended: readonly Ended[],
+  unphased: readonly Skip[],
+  blocked: readonly Ended[] = [],
+): GatherResult {
+  const others = [...blocked.flatMap((one) => one.unreachable()), ...unphased];
+  const outcomes = ended.map(({ outcome }) => outcome);
+  const isAchieved = outcomes.every(({ quorumMs }) => quorumMs !== undefined);
+  const whole = gatherOutcome(
+    ended.map(({ gather }) => gather),
+    {
+      ...ended[0].facts,
+      leftOut: [...ended.flatMap(({ facts }) => facts.leftOut), ...others],
+      skips: ended.flatMap(({ facts }) => facts.skips),
+      skippedBy: addSkipCounts([...outcomes.map(({ skippedBy }) => skippedBy), countSkips(others)]),
+      elapsedMs: outcomes.reduce((sum, { elapsedMs }) => sum + elapsedMs, 0),
+      quorumMs: isAchieved
+        ? outcomes.reduce((sum, { quorumMs = 0 }) => sum + quorumMs, 0)
+        : undefined,
+      resume: (options) => resumeOpen([...ended, ...blocked], unphased, options),
+    },
+  );
+  const quorum = quorumOf(ended, whole.quorum);
+  return withOwn(whole, { quorum, status: quorum.achieved ? "SUCCESS" : "PARTIAL" });
+}
+
+/** Each phase must meet its own threshold; other phases cannot make up for it. The counts cover all phases. */
+function quorumOf(ended: readonly Ended[], counts: QuorumDecision): QuorumDecision {
+  const { readyCount, conflictCount, transitCount, confidence } = counts;
+  const counted = { readyCount, conflictCount, transitCount, confidence };
+  for (const { gather, outcome, facts, nobody } of ended) {
+    const { quorum } = outcome;
+    if (quorum.achieved) continue;
+    const reason = `${classNameOf(gather, facts)}: ${nobody?.message ?? quorum.reason}`;
+    return { ...quorum, ...counted, reason };
+  }
+  return { ...counted, achieved: true, decision: "PROCEED" };
+}
+
+/** The class of a phase: that of any of its agents, even if it was sent to none. */
+function classNameOf({ shares }: Gather, { topology, leftOut }: OutcomeFacts): string {
+  const { classOf, agentsPerSector } = topology;
+  for (const share of shares.values())
+    for (const bit of share.bits())
+      return IMPEDANCE_CLASSES[classOf[share.sector * agentsPerSector + bit]].name;
+  return IMPEDANCE_CLASSES[classOf[leftOut[0].agent]].name;
+}
+
+/** A copy of a result with some members overridden. */
+function withOwn<Own extends object>(
+  whole: GatherResult,
+  own: Own,
+): Omit<GatherResult, keyof Own> & Own {
+  // Copy descriptors, so that getters stay lazy.
+  return Object.defineProperties(
+    {},
+    { ...Object.getOwnPropertyDescriptors(whole), ...Object.getOwnPropertyDescriptors(own) },
+  ) as Omit<GatherResult, keyof Own> & Own;
+}
+
+/** Resumes the unfinished phases in order, and combines their results. */
+async function resumeOpen(
+  ended: readonly Ended[],
+  unphased: readonly Skip[],
+  options: ResumeOptions | undefined,
+): Promise<GatherResult> {
+  const again: Ended[] = [];
+  const blocked: Ended[] = [];
+  for (const one of ended) {
+    const { ready, conflict, selected } = one.outcome;
+    if (ready + conflict === selected) continue;
+    try {
+      const isLater = again.some(({ nobody }) => nobody === undefined);
+      again.push(await one.resume(options, isLater));
+    } catch (error) {
+      // A phase's remaining agents may all be behind open breakers; the next phase is still tried.
+      if (!(error instanceof MeshError) || error.code !== "MESH_NOTHING_LEFT") throw error;
+      blocked.push(one);
+    }
+  }
+  if (again.length === 0) return (blocked[0] ?? ended[0]).outcome.resume(options);
+  return wholeOf(conclude(again), unphased, blocked);
+}
+
+interface Tiers {
+  readonly sectors: TierReceipt;
+  readonly clusters: TierReceipt;
+}
+
+function tiersOf({ gather, end, sectors, startedMs, endedMs }: Ended, topology: Topology): Tiers {
+  const elapsedMs = (atMs: number): number => (atMs > 0 ? atMs : endedMs) - startedMs;
+  let expected = 0;
+  let reached = 0;
+  let reporting = 0;
+  let plannedMs = 0;
+  for (const share of gather.shares.values()) {
+    expected += clustersOf(share, topology);
+    reached += share.clusters;
+    if (share.plannedMs === 0) continue;
+    reporting++;
+    plannedMs = Math.max(plannedMs, share.plannedMs);
+  }
+  // Without a gate, a sector's report counts as its confirmation.
+  const confirmed =
+    end === "gate-failed" ? sectors.confirmed : Math.max(sectors.confirmed, reporting);
+  return {
+    sectors: {
+      expected: gather.shares.size,
+      reached: confirmed,
+      elapsedMs: elapsedMs(sectors.openedMs),
+    },
+    clusters: { expected, reached, elapsedMs: elapsedMs(plannedMs) },
+  };
+}
+
+/** Clusters of which at least one agent is addressed. */
+function clustersOf(share: SectorShare, topology: Topology): number {
+  if (share.selected === topology.agentsPerSector) return topology.clustersPerSector;
+  const clusters = new Set<number>();
+  for (const bit of share.bits()) clusters.add(Math.floor(bit / topology.agentsPerCluster));
+  return clusters.size;
+}
+
+/** Combines phases: the highest counts of any phase, and the total time. */
+function furthest(receipts: readonly TierReceipt[]): TierReceipt {
+  let expected = 0;
+  let reached = 0;
+  let elapsedMs = 0;
+  for (const receipt of receipts) {
+    expected = Math.max(expected, receipt.expected);
+    reached = Math.max(reached, receipt.reached);
+    elapsedMs += receipt.elapsedMs;
+  }
+  return { expected, reached, elapsedMs };
+}

@@ -1,0 +1,351 @@
+import { proportionOf, type Weighing, weightOf } from "../../../api/actor/behavior.ts";
+import type { Forecast } from "../../../api/mesh/operation-api.ts";
+import {
+  DEVICE_MARGIN_MS,
+  type DeviceConnections,
+  deviceSendMs,
+} from "../../../coordination/planning/device-traffic.ts";
+import {
+  agentsFor,
+  earliestArrivalMs,
+  expectedReady,
+  quorumProbability,
+} from "../../../coordination/planning/schedule.ts";
+import { remoteWorkMs } from "../../../coordination/planning/worker-capacity.ts";
+import { probabilityAt } from "../../../coordination/prediction/margin-curve.ts";
+import type { Load, Predictor } from "../../../coordination/prediction/prediction.ts";
+import { PRESENT, UNCONFIRMED } from "../../../coordination/registry/presence.ts";
+import {
+  FLAG_LATENCY_REPORTED,
+  FLAG_PROCESSING_MEASURED,
+} from "../../../coordination/registry/registry.ts";
+import { isPerson } from "../../../coordination/registry/timing-class.ts";
+import { isNamedRow } from "../../../coordination/topology/topology.ts";
+import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
+import {
+  LeadTimes,
+  outstandingWork,
+  queuedWork,
+  waitsOnlyForWorker,
+} from "../sector/lead-times.ts";
+import { type TimedAction, timedActionOf } from "../sector/timed-action.ts";
+import type { GatherSettings, OperationPlan } from "./operation-plan.ts";
+import { countSkips, endedReason, type Skip, skipPlan, unroutable } from "./skips.ts";
+
+/** Dispatch overhead of an operation before lead times count, ms: a fixed part, and a part per agent. */
+const DISPATCH_MS = 2;
+const DISPATCH_MS_AN_AGENT = 1e-4;
+/** The part per named agent, all of which get their message at once. */
+const DISPATCH_MS_A_NAMED_AGENT = 5e-3;
+
+const MEASURED = FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED;
+
+/** Mean deviations above the median that cover nearly all samples. */
+const SURE_SPREADS = 2;
+/** The .90 and .99 quantiles of a normal distribution, relative to its .95 quantile. */
+const NORMAL_90 = 0.78;
+const NORMAL_99 = 1.41;
+
+/** The input of a forecast. */
+export interface Question {
+  readonly agents: Int32Array;
+  readonly nowMs: number;
+  readonly readyBy: number;
+  readonly weight: number;
+  readonly payload: unknown;
+  /** Whether agents that are READY early wait for T. */
+  readonly hold?: boolean;
+  readonly quorum: number;
+  /** Whether skipped agents count against the quorum. */
+  readonly isOfSelected?: boolean;
+  /** READY within this time after T counts, ms. */
+  readonly windowMs: number;
+  /** No turn begins later than this after `nowMs`, ms. */
+  readonly ttlMs: number;
+}
+
+/**
+ * Predicts operations from the per-agent estimates that the workers keep in shared memory. Reading them involves no
+ * agent and works while workers hang.
+ */
+export class Forecasts {
+  readonly #deviceConnections: (() => DeviceConnections | undefined) | undefined;
+  readonly #plan: MeshPlan;
+  readonly #view: ThreadView;
+  /** By thread; undefined for main, which stands for other nodes. */
+  readonly #leadTimes: readonly (LeadTimes | undefined)[];
+  /** The action of the question that is being answered. */
+  #action: TimedAction | undefined;
+  #weighed = { payload: undefined as unknown, weights: new Map<object, number>() };
+  readonly #load: Load = { tMs: 0, weight: 1, queuedWork: 0 };
+
+  readonly #behaviorOf: (agent: number) => Weighing | undefined;
+
+  /** `behaviors` are indexed by module, and supply message weights. */
+  constructor(
+    plan: MeshPlan,
+    view: ThreadView,
+    behaviors: readonly Weighing[],
+    deviceConnections?: () => DeviceConnections | undefined,
+  ) {
+    this.#deviceConnections = deviceConnections;
+    this.#plan = plan;
+    this.#view = view;
+    this.#behaviorOf = (agent) => behaviors[plan.moduleOf?.[agent] ?? 0];
+    this.#leadTimes = Array.from({ length: plan.threads }, (_, thread) =>
+      thread === 0 ? undefined : new LeadTimes(plan, view, thread),
+    );
+  }
+
+  /**
+   * The earliest T by which `quorum` of the agents are expected to be READY, ms of the mesh clock. People and offline
+   * agents count only if no other agents are asked.
+   */
+  earliestQuorumMs(question: Question): number {
+    return this.#earliest(question, this.#leads(question));
+  }
+
+  /**
+   * Predicts the outcome with T at `arrivalMs`, listing at most `limit` skipped agents. `shut` are selected agents that
+   * the routes exclude.
+   */
+  forecast(
+    question: Question,
+    arrivalMs: number | undefined,
+    limit: number,
+    shut: Int32Array,
+  ): Forecast {
+    const { agents, nowMs } = question;
+    const leads = this.#leads(question);
+    const earliestQuorumMs = this.#earliest(question, leads);
+    const atMs = arrivalMs ?? earliestQuorumMs;
+    const availableMs = atMs - nowMs;
+    const isInVain = question.ttlMs < availableMs;
+    const unreachable = unroutable(this.#view, shut);
+    const slow: (Skip & { readonly wouldNeedMs: number })[] = [];
+    const inWindow: number[] = [];
+    let byT = 0;
+    for (let i = 0; i < agents.length; i++) {
+      const isLate = leads[i] > availableMs;
+      const agent = agents[i];
+      const ended = endedReason(this.#view, agent);
+      if (ended !== undefined) {
+        unreachable.push({ agent, reason: ended });
+        continue;
+      }
+      const isHeldUp =
+        arrivalMs === undefined && waitsOnlyForWorker(this.#view.registry, agent, availableMs);
+      if (
+        isInVain ||
+        (isLate && !isHeldUp && this.#isSkipped(agent, question, leads[i], availableMs))
+      ) {
+        slow.push({
+          agent,
+          reason: "insufficient_lead_time",
+          // An operation that expires before T would need to last until T.
+          wouldNeedMs: isInVain ? availableMs : leads[i],
+          availableMs: Math.min(availableMs, question.ttlMs),
+        });
+        continue;
+      }
+      if (this.#view.registry.presence[agent] === UNCONFIRMED) {
+        inWindow.push(0);
+        continue;
+      }
+      // It is sent at its lead time, not immediately, so it has only the lead time and the window.
+      const hasMs = isLate ? availableMs : leads[i];
+      byT += isLate ? this.#probabilityReady(agents[i], hasMs, question) : question.readyBy;
+      inWindow.push(this.#probabilityReady(agents[i], hasMs + question.windowMs, question));
+    }
+    const skips = [...unreachable, ...slow.sort((a, b) => b.wouldNeedMs - a.wouldNeedMs)];
+    const scheduled = inWindow.length;
+    const needed = agentsFor(
+      question.quorum,
+      scheduled + (question.isOfSelected ? skips.length : 0),
+    );
+    return {
+      arrivalMs: atMs,
+      availableMs,
+      selected: agents.length + shut.length,
+      scheduled,
+      skipped: skips.length,
+      skippedBy: countSkips(skips),
+      expectedReady: byT,
+      expectedInWindow: expectedReady(inWindow),
+      quorumProbability:
+        scheduled === 0 || needed > scheduled ? 0 : quorumProbability(inWindow, needed),
+      earliestQuorumMs,
+      skips: skips.slice(0, limit).map((skip) => skipPlan(skip, this.#view.topology)),
+    };
+  }
+
+  /**
+   * The `q` quantile of the time from sending to `agent` until it is READY, ms. `out` is the number of messages that
+   * the caller knows to be in transit to it.
+   */
+  leadMs(agent: number, q: number, weight: number, nowMs: number, out = 0): number {
+    const leads = this.#leadsOf(agent);
+    if (leads === undefined) return this.#remoteLeadMs(agent, q, out);
+    const { predictor } = leads.general;
+    const index = agent - leads.from;
+    const load = this.#loadOf(agent, predictor, index, weight, nowMs);
+    load.queuedWork = Math.max(load.queuedWork, out);
+    return predictor.predict(index, q, load) * proportionOf(this.#behaviorOf(agent), weight);
+  }
+
+  /** {@link leadMs} for another node's agent, estimated from its registry row alone. */
+  #remoteLeadMs(agent: number, q: number, out: number): number {
+    const { registry } = this.#view;
+    const processingMs = registry.processingMs[agent];
+    const heldMs = Math.max(outstandingWork(registry, agent), out) * processingMs;
+    const spreadMs = registry.latencySpreadMs[agent] + registry.processingSpreadMs[agent];
+    const usualMs =
+      registry.latencyMs[agent] + Math.max(heldMs, registry.queuedWorkMs[agent]) + processingMs;
+    return usualMs + (q > 0.5 ? SURE_SPREADS * spreadMs : 0);
+  }
+
+  /** The same for an action without `prepare`, which needs only the delivery and the agent's backlog. */
+  #remotePlainLeadMs(agent: number): number {
+    const { registry } = this.#view;
+    const wayMs = registry.latencyMs[agent] + SURE_SPREADS * registry.latencySpreadMs[agent];
+    return wayMs + outstandingWork(registry, agent) * registry.processingMs[agent];
+  }
+
+  /** The inverse: the probability that another node's agent is READY within `availableMs`. */
+  #remoteProbability(agent: number, availableMs: number): number {
+    const usualMs = this.#remoteLeadMs(agent, 0.5, 0);
+    if (availableMs < usualMs) {
+      // It cannot be READY before the message arrives.
+      const wayMs = this.#view.registry.latencyMs[agent];
+      return availableMs <= wayMs ? 0 : (0.5 * (availableMs - wayMs)) / (usualMs - wayMs);
+    }
+    const sureMs = this.#remoteLeadMs(agent, 0.95, 0) - usualMs;
+    return probabilityAt(availableMs - usualMs, sureMs * NORMAL_90, sureMs, sureMs * NORMAL_99);
+  }
+
+  /** Whether the agent's worker would skip it, now that it is predicted to be too slow. */
+  #isSkipped(agent: number, question: Question, leadMs: number, availableMs: number): boolean {
+    const { readyBy: q, nowMs } = question;
+    const action = this.#actionAt(agent);
+    const leads = this.#leadsOf(agent);
+    if (leads !== undefined)
+      return leads.isSkipped({ agent, action, q, leadMs, availableMs, nowMs });
+    const { registry } = this.#view;
+    if (availableMs <= 0 || isPerson(registry, agent)) return true;
+    // Another node reports only whether it has measured an agent, not how often or in which action.
+    return action === undefined && (registry.flags[agent] & MEASURED) !== 0;
+  }
+
+  /**
+   * When the measurement behind an agent's general estimate was taken, ms of the mesh clock: 0 if that is not known, and
+   * undefined if the agent has not been measured.
+   */
+  measuredMs(agent: number): number | undefined {
+    const leads = this.#leadsOf(agent);
+    if (leads === undefined)
+      return (this.#view.registry.flags[agent] & MEASURED) === 0 ? undefined : 0;
+    const { predictor, evidence } = leads.general;
+    const index = agent - leads.from;
+    return predictor.samples(index) > 0 ? evidence.measuredMs[index] : undefined;
+  }
+
+  #leadsOf(agent: number): LeadTimes | undefined {
+    return this.#leadTimes[this.#view.placement[agent]];
+  }
+
+  #actionAt(agent: number): TimedAction | undefined {
+    return this.#action && isNamedRow(this.#view.topology, agent) ? this.#action : undefined;
+  }
+
+  /** The weight of `payload` for `agent`. `weight` is the sender's value; 1 means unspecified. */
+  weightFor(agent: number, payload: unknown, weight = 1): number {
+    const behavior = this.#behaviorOf(agent);
+    if (weight !== 1 || behavior?.weigh === undefined) return weight;
+    // Cached, because this is called for thousands of agents in a row with one payload.
+    if (payload !== this.#weighed.payload) this.#weighed = { payload, weights: new Map() };
+    let own = this.#weighed.weights.get(behavior);
+    if (own === undefined) {
+      own = weightOf(behavior, payload);
+      this.#weighed.weights.set(behavior, own);
+    }
+    return own;
+  }
+
+  #probabilityReady(agent: number, availableMs: number, question: Question): number {
+    const { weight, payload, nowMs } = question;
+    const leads = this.#leadsOf(agent);
+    const action = this.#actionAt(agent);
+    if (leads === undefined) {
+      if (action?.prepares !== false) return this.#remoteProbability(agent, availableMs);
+      return Number(availableMs > this.#remotePlainLeadMs(agent));
+    }
+    if (action !== undefined) return leads.actionProbability(agent, action, availableMs, nowMs);
+    const { predictor } = leads.general;
+    const index = agent - leads.from;
+    const own = this.weightFor(agent, payload, weight);
+    const load = this.#loadOf(agent, predictor, index, own, nowMs);
+    const usualMs = availableMs / proportionOf(this.#behaviorOf(agent), own);
+    return predictor.probabilityReady(index, usualMs, load);
+  }
+
+  #leads({ agents, readyBy, weight, payload, hold, nowMs }: Question): Float64Array {
+    const leads = new Float64Array(agents.length);
+    // Clear the cache: the payload object may have been mutated since the last forecast.
+    this.#weighed = { payload: undefined, weights: new Map() };
+    this.#action = hold === true ? timedActionOf(this.#view.names, payload) : undefined;
+    for (let i = 0; i < agents.length; i++) {
+      const agent = agents[i];
+      const action = this.#actionAt(agent);
+      const local = this.#leadsOf(agent);
+      if (action !== undefined && local !== undefined)
+        leads[i] = local.actionLeadMs(agent, action, readyBy, nowMs);
+      else if (action?.prepares === false) leads[i] = this.#remotePlainLeadMs(agent);
+      else leads[i] = this.leadMs(agent, readyBy, this.weightFor(agent, payload, weight), nowMs);
+    }
+    return leads;
+  }
+
+  #loadOf(agent: number, predictor: Predictor, index: number, weight: number, nowMs: number): Load {
+    const load = this.#load;
+    load.tMs = nowMs;
+    load.weight = weight;
+    load.queuedWork = queuedWork(this.#view.registry, agent, predictor, index);
+    return load;
+  }
+
+  #earliest(question: Question, leads: Float64Array): number {
+    const { agents, nowMs, quorum, isOfSelected, hold, ttlMs } = question;
+    const { registry } = this.#view;
+    const machines = new Float64Array(leads.length);
+    let count = 0;
+    for (let i = 0; i < leads.length; i++)
+      if (!isPerson(registry, agents[i]) && registry.presence[agents[i]] === PRESENT)
+        machines[count++] = leads[i];
+    const counted = count > 0 ? machines.subarray(0, count) : leads.slice();
+    const trafficMs = deviceSendMs(this.#view, agents, this.#deviceConnections?.());
+    const devicesMs = trafficMs > 0 ? trafficMs + DEVICE_MARGIN_MS : 0;
+    const eachMs = this.#action === undefined ? DISPATCH_MS_AN_AGENT : DISPATCH_MS_A_NAMED_AGENT;
+    const dispatchMs = DISPATCH_MS + eachMs * agents.length + devicesMs;
+    // Even with a quorum of 0, choose a T at which one agent can be READY. Where skips count against the quorum, a T
+    // that skips as many agents as it allows would leave no room for one that is late.
+    const share = isOfSelected ? 1 : Math.max(quorum, 1 / counted.length);
+    // Only agents that hold can be sent to early, which spreads the work over the time until T.
+    const workMs = hold === true ? remoteWorkMs(this.#plan, this.#view, agents) : 0;
+    // A late act is better than an expired one.
+    const leastMs = Math.min(workMs, ttlMs / 2);
+    return Math.max(earliestArrivalMs(nowMs, counted, share) + dispatchMs, nowMs + leastMs);
+  }
+}
+
+/** The forecast input for a planned operation and its agents. */
+export function questionOf(
+  plan: OperationPlan,
+  { thresholds, windowMs }: GatherSettings,
+  agents: Int32Array,
+  nowMs: number,
+): Question {
+  const { readyBy, weight, payload, hold, ttlMs } = plan;
+  const quorum = thresholds.requiredReadyRate;
+  const isOfSelected = thresholds.quorumOf === "selected";
+  return { agents, nowMs, readyBy, weight, payload, hold, windowMs, ttlMs, quorum, isOfSelected };
+}

@@ -1,0 +1,362 @@
+import type { Compensation, MeshMessage } from "../../../api/actor/message.ts";
+import type {
+  AgentOutcome,
+  AgentPlan,
+  GatherResult,
+  OperationProgress,
+  RefusalReport,
+  ResumeOptions,
+  SkipCounts,
+} from "../../../api/mesh/operation-api.ts";
+import { decideQuorum, type QuorumThresholds } from "../../../coordination/planning/quorum.ts";
+import { addressOf } from "../../../coordination/topology/address.ts";
+import type { Topology } from "../../../coordination/topology/topology.ts";
+import {
+  OperationFlag,
+  ROW_ACT_ERROR,
+  ROW_CONFIDENCE,
+  ROW_FLOATS,
+  ROW_LEAD,
+  ROW_PROCESSING,
+  ROW_READY_ERROR,
+  ROW_RELEASE_ERROR,
+  rowFloats,
+} from "../../../mailbox/operation-frame.ts";
+import { hexOf } from "../../messaging/shared-payloads.ts";
+import { type AddressView, addressIn } from "../../thread/addresses.ts";
+import { ProgressMap } from "../sector/sector-progress.ts";
+import { quantiles, summarizeErrors } from "./error-summary.ts";
+import type { Gather, GatherCounts, SectorShare } from "./gather.ts";
+import { type Skip, skipPlan } from "./skips.ts";
+
+/** What a result needs in addition to the sectors' reports. */
+export interface OutcomeFacts {
+  readonly topology: Topology;
+  readonly names?: AddressView["names"];
+  readonly windowMs: number;
+  readonly thresholds: QuorumThresholds;
+  /** Selected, and in no share of the operation. */
+  readonly leftOut: readonly Skip[];
+  /** In a share, and skipped by their sector. */
+  readonly skips: readonly Skip[];
+  /** Both, counted by reason. If another process began the operation, `leftOut` is known only by these counts. */
+  readonly skippedBy: SkipCounts;
+  /** The wall clock minus the mesh clock, ms. */
+  readonly wallOffsetMs: number;
+  readonly elapsedMs: number;
+  /** From the start until the quorum was known to be READY, ms; undefined when it never was. */
+  readonly quorumMs: number | undefined;
+  readonly resume: (options: ResumeOptions | undefined) => Promise<GatherResult>;
+}
+
+/**
+ * Builds an operation's result from one gather, or from those of its phases. Counts are computed now; members that need
+ * a scan of all agents are computed on access.
+ */
+export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): GatherResult {
+  const [{ plan }] = gathers;
+  const counts = sumOf(gathers);
+  const sentTo = gathers.reduce((sum, gather) => sum + gather.selected, 0);
+  const addressed = sentTo - counts.skipped;
+  const { ready, conflict } = counts;
+  const refusals = refusalsOf(gathers, facts);
+  const { leftOut, skips, skippedBy } = facts;
+  const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
+  // With no agent addressed the quorum must fail; the plan has the skip reasons.
+  const quorum = decideQuorum(
+    { addressed: Math.max(1, addressed), ready, conflict, failed: counts.failed, skipped },
+    facts.thresholds,
+  );
+  const timed = plan.arrivalMs > 0;
+  const columns = new Columns(gathers, sentTo, timed);
+  const { windowMs, topology } = facts;
+  const errors = (column: number): Float64Array =>
+    timed ? columns.of(column) : new Float64Array(0);
+  const readyErrors = (): Float64Array =>
+    timed ? columns.ofReady(ROW_READY_ERROR) : new Float64Array(0);
+  return {
+    status: quorum.achieved ? "SUCCESS" : "PARTIAL",
+    operationId: plan.facts.messageId,
+    arrivalMs: timed ? plan.arrivalMs + facts.wallOffsetMs : undefined,
+    selected: addressed + skipped,
+    addressed,
+    ready,
+    conflict,
+    transit: addressed - ready - conflict,
+    // A sector reports both failures and refusals as turns without a result.
+    failed: counts.failed - refusals.length,
+    refused: refusals.length,
+    refusals,
+    skipped,
+    skippedBy,
+    coverage: actedIn(gathers) / Math.max(1, addressed + skipped),
+    responseRate: addressed === 0 ? 0 : ready / addressed,
+    quorum,
+    elapsedMs: facts.elapsedMs,
+    quorumMs: facts.quorumMs,
+    get message(): MeshMessage {
+      return makeMessage(gathers, facts);
+    },
+    get arrival() {
+      return summarizeErrors(readyErrors(), windowMs);
+    },
+    get acting() {
+      return summarizeErrors(errors(ROW_ACT_ERROR), windowMs);
+    },
+    get release() {
+      return summarizeErrors(errors(ROW_RELEASE_ERROR), windowMs);
+    },
+    get idleMs() {
+      const all = readyErrors();
+      return all.reduce((sum, error) => sum + Math.max(0, -error), 0) / Math.max(1, all.length);
+    },
+    get latency() {
+      return quantiles(columns.latencies());
+    },
+    get conflicts() {
+      return gathers.flatMap(({ conflicts }) =>
+        conflicts.map(({ agent, detail }) => ({ address: addressOf(topology, agent), detail })),
+      );
+    },
+    plan: () =>
+      joined(
+        plansOf(gathers, topology, skips),
+        leftOut.map((skip) => skipPlan(skip, topology)),
+      ),
+    outcomes: () =>
+      joined(outcomesOf(gathers, topology, skips), leftOutOutcomes(leftOut, topology)),
+    resume: (options) => facts.resume(options),
+  };
+}
+
+/** The refusals of agents that their sectors have reported too, so that the counts add up. */
+export function refusalsOf(gathers: readonly Gather[], view: AddressView): RefusalReport[] {
+  const { agentsPerSector } = view.topology;
+  const reports: RefusalReport[] = [];
+  for (const { refusals, shares } of gathers) {
+    for (const [agent, reason] of refusals) {
+      const share = shares.get(Math.floor(agent / agentsPerSector));
+      if (share?.has(ProgressMap.FAILED, agent % agentsPerSector) === true)
+        reports.push({ address: addressIn(view, agent), ...reason });
+    }
+  }
+  return reports;
+}
+
+/** The errors by which an operation's predictions are judged, ms; negative is early. Empty without a T. */
+export interface Punctuality {
+  /** READY − T of all agents that were READY. */
+  readonly ready: Float64Array;
+  /** Arrival − T, where arrival is the time of acting with `hold`, and of READY otherwise. */
+  readonly arrival: Float64Array;
+}
+
+/** How punctual the agents of an attempt were. */
+export function punctualityOf(gather: Gather): Punctuality {
+  const { arrivalMs, flags } = gather.plan;
+  if (arrivalMs === 0) return { ready: new Float64Array(0), arrival: new Float64Array(0) };
+  const columns = new Columns([gather], gather.selected, true);
+  const ready = columns.ofReady(ROW_READY_ERROR);
+  const holds = (flags & OperationFlag.HOLD) !== 0;
+  return { ready, arrival: holds ? columns.of(ROW_ACT_ERROR) : ready };
+}
+
+/** An agent that does not hold for T acts in the turn that makes it READY. */
+function actedIn(gathers: readonly Gather[]): number {
+  let acted = 0;
+  for (const { plan, counts } of gathers)
+    acted += (plan.flags & OperationFlag.HOLD) === 0 ? counts.ready : counts.acted;
+  return acted;
+}
+
+function sumOf(gathers: readonly Gather[]): GatherCounts {
+  const sum: GatherCounts = { ready: 0, conflict: 0, failed: 0, skipped: 0, acted: 0 };
+  for (const { counts } of gathers) {
+    for (const key of Object.keys(sum) as (keyof GatherCounts)[]) sum[key] += counts[key];
+  }
+  return sum;
+}
+
+/** Column-wise access to the timing rows of all agents. */
+class Columns {
+  readonly #gathers: readonly Gather[];
+  readonly #agents: number;
+  readonly #timed: boolean;
+
+  constructor(gathers: readonly Gather[], agents: number, timed: boolean) {
+    this.#gathers = gathers;
+    this.#agents = agents;
+    this.#timed = timed;
+  }
+
+  /** A column, for the agents that have a value in it. */
+  of(column: number): Float64Array {
+    return this.#pick(column, column, false);
+  }
+
+  /** A column, for the agents that were READY. */
+  ofReady(column: number): Float64Array {
+    return this.#pick(column, this.#timed ? ROW_READY_ERROR : 0, true);
+  }
+
+  #pick(column: number, present: number, isOfReady: boolean): Float64Array {
+    const values = new Float64Array(this.#agents);
+    let count = 0;
+    for (const { shares, counts } of this.#gathers) {
+      // Agents in CONFLICT have a time too; only the bitmaps distinguish them from READY ones.
+      const isMixed = isOfReady && counts.conflict + counts.failed > 0;
+      for (const share of shares.values()) {
+        const { rows = NO_ROWS } = share;
+        const bits = isMixed ? [...share.bits()] : [];
+        for (let at = 0, place = 0; at < rows.length; at += rowFloats(this.#timed), place++) {
+          if (Number.isNaN(rows[at + present])) continue;
+          if (!isMixed || share.stateOf(bits[place]) === 1) values[count++] = rows[at + column];
+        }
+      }
+    }
+    return values.subarray(0, count);
+  }
+
+  /** Time from sending to READY, for each agent. */
+  latencies(): Float64Array {
+    // Without a T, a row holds only that latency.
+    if (!this.#timed) return this.ofReady(0).slice();
+    const errors = this.ofReady(ROW_READY_ERROR);
+    const leads = this.ofReady(ROW_LEAD);
+    const releases = this.ofReady(ROW_RELEASE_ERROR);
+    return errors.map((error, i) => error + leads[i] - releases[i]);
+  }
+}
+
+const NO_ROWS = new Float32Array(0);
+
+interface AgentShare {
+  readonly gather: Gather;
+  readonly share: SectorShare;
+  readonly bit: number;
+  readonly agent: number;
+  readonly address: string;
+  readonly row: Float32Array | undefined;
+}
+
+function* agentsOf(gathers: readonly Gather[], topology: Topology): Iterable<AgentShare> {
+  for (const gather of gathers) {
+    const timed = gather.plan.arrivalMs > 0;
+    for (const share of gather.shares.values()) {
+      let place = 0;
+      for (const bit of share.bits()) {
+        const agent = share.sector * topology.agentsPerSector + bit;
+        const from = place++ * ROW_FLOATS;
+        const row = timed ? share.rows?.subarray(from, from + ROW_FLOATS) : undefined;
+        yield { gather, share, bit, agent, address: addressOf(topology, agent), row };
+      }
+    }
+  }
+}
+
+function byAgent(skips: readonly Skip[]): ReadonlyMap<number, Skip> {
+  return new Map(skips.map((skip) => [skip.agent, skip]));
+}
+
+function* plansOf(
+  gathers: readonly Gather[],
+  topology: Topology,
+  skips: readonly Skip[],
+): Iterable<AgentPlan> {
+  const skipOf = byAgent(skips);
+  for (const { gather, agent, address, row } of agentsOf(gathers, topology)) {
+    const skip = skipOf.get(agent);
+    if (skip !== undefined) yield skipPlan(skip, topology);
+    else if (row !== undefined && !Number.isNaN(row[ROW_LEAD])) {
+      yield {
+        status: "SCHEDULED",
+        address,
+        sendAtMs: gather.plan.arrivalMs - row[ROW_LEAD],
+        leadTimeMs: row[ROW_LEAD],
+        expectedProcessingMs: row[ROW_PROCESSING],
+        confidence: row[ROW_CONFIDENCE],
+      };
+    }
+  }
+}
+
+function* outcomesOf(
+  gathers: readonly Gather[],
+  topology: Topology,
+  skips: readonly Skip[],
+): Iterable<AgentOutcome> {
+  const skipOf = byAgent(skips);
+  for (const { gather, share, bit, agent, address, row } of agentsOf(gathers, topology)) {
+    const { values, plan } = gather;
+    const skip = skipOf.get(agent);
+    const hasNoResult = share.has(ProgressMap.FAILED, bit);
+    const refusal = hasNoResult ? gather.refusals.get(agent) : undefined;
+    const readyErrorMs = row?.[ROW_READY_ERROR] ?? Number.NaN;
+    const actErrorMs = row?.[ROW_ACT_ERROR] ?? Number.NaN;
+    yield {
+      address,
+      state: share.stateOf(bit),
+      skipped: skip !== undefined,
+      ...(skip !== undefined && { reason: skip.reason }),
+      failed: hasNoResult && refusal === undefined,
+      ...(refusal !== undefined && { refusal }),
+      ...(plan.arrivalMs > 0 && !Number.isNaN(readyErrorMs) && { readyErrorMs }),
+      ...(!Number.isNaN(actErrorMs) && { actErrorMs }),
+      ...(values?.has(agent) === true && { value: values.get(agent) }),
+    };
+  }
+}
+
+function* joined<T>(first: Iterable<T>, second: Iterable<T>): Iterable<T> {
+  yield* first;
+  yield* second;
+}
+
+function* leftOutOutcomes(skips: readonly Skip[], topology: Topology): Iterable<AgentOutcome> {
+  for (const { agent, reason } of skips)
+    yield { address: addressOf(topology, agent), state: 0, skipped: true, reason, failed: false };
+}
+
+function makeMessage(
+  gathers: readonly Gather[],
+  { topology, skips, wallOffsetMs }: OutcomeFacts,
+): MeshMessage {
+  const [{ plan, digest }] = gathers;
+  const { facts } = plan;
+  const compensationApplied: Record<string, Compensation> = {};
+  for (const entry of plansOf(gathers, topology, skips)) {
+    if (entry.status === "SKIP") continue;
+    const { address, leadTimeMs, expectedProcessingMs, confidence } = entry;
+    compensationApplied[address] = { leadTimeMs, expectedProcessingMs, confidence };
+  }
+  return Object.freeze({
+    messageId: facts.messageId,
+    correlationId: facts.correlationId,
+    causationId: facts.causationId,
+    sourceAgentId: "orchestrator",
+    targetAgentIds: Array.from(agentsOf(gathers, topology), ({ address }) => address),
+    routingStrategy: facts.strategy,
+    createdAt: new Date(plan.createdMs + wallOffsetMs).toISOString(),
+    ...(plan.arrivalMs > 0 && {
+      targetArrivalTime: new Date(plan.arrivalMs + wallOffsetMs).toISOString(),
+    }),
+    ttlMs: facts.ttlMs,
+    priority: plan.priority as MeshMessage["priority"],
+    payloadWeight: facts.payloadWeight,
+    requiresCapabilities: facts.requiresCapabilities,
+    compensationApplied,
+    verb: facts.verb,
+    payload: plan.payload,
+    payloadHash: hexOf(digest),
+    trinaryExpectation: facts.trinaryExpectation,
+  });
+}
+
+/** The progress of an operation, for `onProgress`. */
+export function progressOf(gather: Gather): OperationProgress {
+  const { counts, addressed } = gather;
+  const tier = gather.finals > 0 || counts.ready > 0 ? "agents" : "sectors";
+  const { ready, conflict, failed } = counts;
+  const skipped = counts.skipped + gather.leftOut;
+  return { tier, sectors: gather.finals, ready, conflict, failed, skipped, addressed };
+}

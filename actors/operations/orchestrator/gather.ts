@@ -1,0 +1,393 @@
+import type { RefusalReason } from "../../../api/actor/refusal.ts";
+import type { ConflictDetail, Trinary } from "../../../api/actor/result.ts";
+import type { SkipCounts, SkipReason } from "../../../api/mesh/operation-api.ts";
+import { mapWords, popCount } from "../../../coordination/primitives/bitmap.ts";
+import { FRAME_CREATED_F64 } from "../../../mailbox/frame.ts";
+import {
+  OperationFlag,
+  REPORT_CLUSTERS,
+  REPORT_FIRST,
+  REPORT_FLAGS,
+  REPORT_MAP_WORDS,
+  REPORT_MAPS,
+  REPORT_PLANNED_F64,
+  REPORT_ROWS,
+  REPORT_TAKEN_F64,
+  REPORT_TERM,
+  ReportFlag,
+  rowFloats,
+} from "../../../mailbox/operation-frame.ts";
+import type { FrameMemory } from "../../../mailbox/ring.ts";
+import type { OperationFacts } from "../../messaging/shared-payloads.ts";
+import type { SectorOperation } from "../sector/sector-operation.ts";
+import { PROGRESS_MAPS, ProgressMap } from "../sector/sector-progress.ts";
+import type { AgentValues } from "./agent-values.ts";
+import type { DatedTime } from "./operation-times.ts";
+
+/** Conflict details, and refusal messages, that an operation keeps. Further ones are only counted. */
+const MAX_CONFLICTS = 10_000;
+
+/** The parameters of an operation, as its frames carry them. Times are ms of the mesh clock. */
+export interface GatherPlan {
+  readonly payload: unknown;
+  readonly facts: OperationFacts;
+  /** For a retry: the number of the first attempt. */
+  readonly root: number | undefined;
+  readonly createdMs: number;
+  /** T; 0 means as soon as possible. */
+  readonly arrivalMs: number;
+  readonly closeMs: number;
+  readonly deadlineMs: number;
+  /** Set if T follows the wall clock. */
+  readonly dated?: DatedTime;
+  readonly readyBy: number;
+  readonly priority: number;
+  /** `OperationFlag`s. */
+  readonly flags: number;
+  /** Sectors that must confirm before any agent gets the message; 0 for none. */
+  readonly threshold: number;
+  readonly requiresLow: number;
+  readonly requiresHigh: number;
+  /** Agents that were selected and are in no share, because the routes exclude them; absent when there are none. */
+  readonly leftOut?: SkipCounts;
+  /** Another node began the operation and counts the total; this gather covers only this node's sectors. */
+  readonly isPart?: boolean;
+  /** What `all` or `every` calls, for the dashboard and for spans. */
+  readonly call?: { readonly kind: string; readonly action: string } | undefined;
+}
+
+/** One sector's share of an operation, as its coordinator last reported it. */
+export class SectorShare {
+  readonly sector: number;
+  /** Agents of the sector. */
+  readonly agents: number;
+  /** A bit for each agent addressed. */
+  readonly map: Int32Array;
+  /** Number of agents addressed. */
+  selected = 0;
+  /** Concatenated bitmaps: done, conflict, failed, skipped, acted. */
+  readonly maps: Int32Array;
+  /** Timing rows (`ROW_…`) of the addressed agents, in index order. */
+  rows: Float32Array | undefined;
+  clusters = 0;
+  /** When its leads had their parts, ms of the mesh clock; 0 while unknown. */
+  plannedMs = 0;
+  /** When its coordinator received it; 0 while unknown. */
+  takenMs = 0;
+  /** When its final report was sent, and when main received it; 0 until then. */
+  reportedMs = 0;
+  arrivedMs = 0;
+  final = false;
+  /** Its frame is on the sector's lane, or another node has it. */
+  sent = false;
+  /** The sector has earlier progress, so `maps` is sent along with its frame. */
+  carried = false;
+  /** Agents that were READY and missed T, because their sector had no host or its thread hung. */
+  readonly late: number[] = [];
+  /** Why all of its agents were skipped, if the sector was not asked. */
+  skipReason: SkipReason | undefined;
+  /** The highest term of a coordinator that has reported. */
+  #term = 0;
+  /** Rows received so far. */
+  #received = 0;
+
+  constructor(sector: number, agents: number) {
+    this.sector = sector;
+    this.agents = agents;
+    this.map = new Int32Array(mapWords(agents));
+    this.maps = new Int32Array(PROGRESS_MAPS * this.map.length);
+  }
+
+  /** Addresses all agents of the sector. */
+  addAll(agents: number): void {
+    this.map.fill(-1);
+    if ((agents & 31) !== 0) this.map[this.map.length - 1] = (1 << (agents & 31)) - 1;
+    this.selected = agents;
+  }
+
+  /** Addresses agent `bit` of the sector. Idempotent. */
+  add(bit: number): void {
+    const mask = 1 << (bit & 31);
+    if ((this.map[bit >>> 5] & mask) !== 0) return;
+    this.map[bit >>> 5] |= mask;
+    this.selected++;
+  }
+
+  /** Skips all its agents, so that no frame is sent to the sector. */
+  skipAll(reason: SkipReason): void {
+    this.skipReason = reason;
+    this.maps.set(this.map, ProgressMap.SKIPPED * this.map.length);
+    this.final = true;
+  }
+
+  /** Restores the addressed agents and their progress from another process's share. */
+  adopt(map: readonly number[], maps: readonly number[]): void {
+    this.map.set(map.slice(0, this.map.length));
+    this.maps.set(maps.slice(0, this.maps.length));
+    this.selected = 0;
+    for (const word of this.map) this.selected += popCount(word);
+  }
+
+  addresses(bit: number): boolean {
+    return (this.map[bit >>> 5] & (1 << (bit & 31))) !== 0;
+  }
+
+  /** Sets an agent's bit in one of the progress bitmaps. */
+  note(map: number, bit: number): void {
+    this.maps[map * this.map.length + (bit >>> 5)] |= 1 << (bit & 31);
+  }
+
+  /** Merges progress bitmaps from another source. */
+  learn(maps: Int32Array): void {
+    for (let i = 0; i < this.maps.length; i++) this.maps[i] |= maps[i] ?? 0;
+  }
+
+  /** Prepares the share to be resent to a new coordinator, with the progress so far. */
+  beginElsewhere(): void {
+    this.carried = true;
+    this.sent = false;
+    this.#term = 0;
+    this.rows = undefined;
+    this.#received = 0;
+  }
+
+  has(map: number, bit: number): boolean {
+    return (this.maps[map * this.map.length + (bit >>> 5)] & (1 << (bit & 31))) !== 0;
+  }
+
+  /** An agent's outcome; a failed agent is TRANSIT. */
+  stateOf(bit: number): Trinary {
+    if (this.has(ProgressMap.CONFLICT, bit)) return -1;
+    return this.has(ProgressMap.DONE, bit) && !this.has(ProgressMap.FAILED, bit) ? 1 : 0;
+  }
+
+  count(map: number): number {
+    let bits = 0;
+    const from = map * this.map.length;
+    for (let i = from; i < from + this.map.length; i++) bits += popCount(this.maps[i]);
+    return bits;
+  }
+
+  /** Records that agent `bit` was READY and missed its `act`. */
+  leaveOut(bit: number): void {
+    this.maps[ProgressMap.DONE * this.map.length + (bit >>> 5)] &= ~(1 << (bit & 31));
+    this.late.push(bit);
+  }
+
+  /** Reads the progress directly from custody, for a sector that has not sent its final report. */
+  hedge(part: SectorOperation): void {
+    for (let map = 0; map < PROGRESS_MAPS; map++) {
+      for (let i = 0; i < this.map.length; i++)
+        this.maps[map * this.map.length + i] = part.reportedWord(map, i);
+    }
+  }
+
+  /** Applies a report frame; `timed` if the operation has a T. Ignores reports of a replaced coordinator. */
+  read({ words, doubles }: FrameMemory, word: number, timed: boolean, nowMs: number): void {
+    if (words[word + REPORT_TERM] < this.#term) return;
+    this.#term = words[word + REPORT_TERM];
+    const first = words[word + REPORT_FIRST];
+    const count = words[word + REPORT_MAP_WORDS];
+    if (first < 0 || count < 0 || first + count > this.map.length) return;
+    for (let map = 0; map < PROGRESS_MAPS; map++) {
+      const from = word + REPORT_MAPS + map * count;
+      const to = map * this.map.length + first;
+      for (let i = 0; i < count; i++) this.maps[to + i] = words[from + i];
+    }
+    this.clusters = words[word + REPORT_CLUSTERS];
+    const rows = words[word + REPORT_ROWS];
+    if (rows > 0) {
+      const from = word + REPORT_MAPS + PROGRESS_MAPS * count;
+      this.#readRows(words, from, first, rows, rowFloats(timed));
+    }
+    this.plannedMs = doubles[(word >>> 1) + REPORT_PLANNED_F64];
+    this.takenMs = doubles[(word >>> 1) + REPORT_TAKEN_F64];
+    const flags = words[word + REPORT_FLAGS];
+    if ((flags & ReportFlag.LAST) === 0 || (flags & ReportFlag.FINAL) === 0) return;
+    this.final = true;
+    this.reportedMs = doubles[(word >>> 1) + FRAME_CREATED_F64];
+    this.arrivedMs = nowMs;
+  }
+
+  #readRows(
+    words: Int32Array,
+    from: number,
+    firstWord: number,
+    rows: number,
+    stride: number,
+  ): void {
+    if (firstWord === 0) this.#received = 0;
+    if (this.#received + rows > this.selected) return;
+    this.rows ??= new Float32Array(this.selected * stride);
+    const source = new Float32Array(words.buffer, words.byteOffset + from * 4, rows * stride);
+    this.rows.set(source, this.#received * stride);
+    this.#received += rows;
+  }
+
+  /** Bit positions of the addressed agents, ascending. */
+  bits(): Iterable<number> {
+    return bitsOf(this.map);
+  }
+}
+
+/** The positions of the set bits, ascending. */
+export function* bitsOf(map: Int32Array): Iterable<number> {
+  for (let word = 0; word < map.length; word++) {
+    for (let left = map[word]; left !== 0; left &= left - 1)
+      yield word * 32 + 31 - Math.clz32(left & -left);
+  }
+}
+
+/** Counts over all agents selected. */
+export interface GatherCounts {
+  ready: number;
+  conflict: number;
+  failed: number;
+  skipped: number;
+  acted: number;
+}
+
+/** Why a gather has ended. */
+export type GatherEnd = "reported" | "timeout" | "gate-failed" | "aborted" | "mesh-stopped";
+
+/** The orchestrator's state of a running operation: what its sectors have reported. */
+export class Gather {
+  readonly operation: number;
+  /** Replaced when T moves. */
+  plan: GatherPlan;
+  readonly shares: ReadonlyMap<number, SectorShare>;
+  /** Agents in its shares. */
+  readonly selected: number;
+  /** Agents that were selected too and are in no share: the sum of `plan.leftOut`. */
+  readonly leftOut: number;
+  readonly digest: Int32Array;
+  /** Slot of the payload in main's custody. */
+  readonly payload: number;
+  readonly gate: number;
+  readonly counts: GatherCounts = { ready: 0, conflict: 0, failed: 0, skipped: 0, acted: 0 };
+  readonly conflicts: { readonly agent: number; readonly detail: ConflictDetail }[] = [];
+  /** By agent. */
+  readonly refusals: Map<number, RefusalReason> = new Map();
+  /** Undefined unless answers are gathered. */
+  readonly values: AgentValues | undefined;
+  /** Sectors whose final report is in. */
+  finals = 0;
+  timer = 0;
+  /** The reason, if the caller or the mesh has aborted the operation. */
+  cancelled: unknown;
+
+  constructor(
+    operation: number,
+    plan: GatherPlan,
+    shares: ReadonlyMap<number, SectorShare>,
+    held: { readonly slot: number; readonly digest: Int32Array },
+    gate: number,
+    values: AgentValues | undefined,
+  ) {
+    this.operation = operation;
+    this.plan = plan;
+    this.shares = shares;
+    this.payload = held.slot;
+    this.digest = held.digest;
+    this.gate = gate;
+    this.values = values;
+    let selected = 0;
+    for (const share of shares.values()) {
+      selected += share.selected;
+      this.#count(share, 1);
+      if (share.final) this.finals++;
+    }
+    this.selected = selected;
+    this.leftOut = Object.values(plan.leftOut ?? {}).reduce((sum, count) => sum + count, 0);
+  }
+
+  /** All sectors have sent their final report. */
+  get complete(): boolean {
+    return this.finals === this.shares.size;
+  }
+
+  /** Agents that it was sent to. */
+  get addressed(): number {
+    return this.selected - this.counts.skipped;
+  }
+
+  /** Whether the agent's answer is still awaited. Valid only if answers are gathered. */
+  isPending(agent: number, agentsPerSector: number): boolean {
+    const share = this.shares.get(Math.floor(agent / agentsPerSector));
+    const bit = agent % agentsPerSector;
+    if (share === undefined || share.final || !share.addresses(bit)) return false;
+    if (this.values?.has(agent) === true || this.refusals.has(agent)) return false;
+    const { SKIPPED, FAILED, CONFLICT, ACTED } = ProgressMap;
+    return ![SKIPPED, FAILED, CONFLICT, ACTED].some((map) => share.has(map, bit));
+  }
+
+  /** Applies a frame of a sector's report, received at `nowMs`. False if the sector has no share. */
+  report(sector: number, ring: FrameMemory, word: number, nowMs: number): boolean {
+    const share = this.shares.get(sector);
+    if (share === undefined) return false;
+    const { final } = share;
+    this.#count(share, -1);
+    share.read(ring, word, this.plan.arrivalMs > 0, nowMs);
+    this.#count(share, 1);
+    if (share.final && !final) this.finals++;
+    return true;
+  }
+
+  /** Merges another node's progress on a part that was already running when this node took over the operation. */
+  mergeProgress(sector: number, maps: Int32Array, final: boolean): void {
+    const share = this.shares.get(sector);
+    if (share === undefined || share.final) return;
+    this.#count(share, -1);
+    share.learn(maps);
+    share.final = final;
+    this.#count(share, 1);
+    if (final) this.finals++;
+  }
+
+  /** Counts the progress in custody of a sector whose final report will not arrive in time. */
+  hedge(part: SectorOperation): void {
+    const share = this.shares.get(part.sector);
+    if (share === undefined || share.final) return;
+    this.#count(share, -1);
+    share.hedge(part);
+    this.#count(share, 1);
+  }
+
+  /** At the timeout, marks as late each agent that was READY, `has` an action, and is not known to have acted. */
+  giveUpHeld(has: (agent: number) => boolean): void {
+    if ((this.plan.flags & OperationFlag.HOLD) === 0) return;
+    for (const share of this.shares.values()) {
+      if (share.final) continue;
+      const from = share.sector * share.agents;
+      this.#count(share, -1);
+      for (const bit of share.bits())
+        if (share.stateOf(bit) === 1 && !share.has(ProgressMap.ACTED, bit) && has(from + bit))
+          share.leaveOut(bit);
+      this.#count(share, 1);
+    }
+  }
+
+  #count(share: SectorShare, sign: number): void {
+    const { counts } = this;
+    const conflict = share.count(ProgressMap.CONFLICT);
+    const failed = share.count(ProgressMap.FAILED);
+    counts.conflict += sign * conflict;
+    counts.failed += sign * failed;
+    counts.ready += sign * (share.count(ProgressMap.DONE) - conflict - failed);
+    counts.skipped += sign * share.count(ProgressMap.SKIPPED);
+    counts.acted += sign * share.count(ProgressMap.ACTED);
+  }
+
+  /** Records one agent's answer; `trinary` 0 is a refusal. */
+  respond(agent: number, trinary: number, value: unknown): void {
+    if (trinary === 1) this.values?.set(agent, value);
+    else if (trinary === 0) {
+      const { code, message } = value as RefusalReason;
+      this.refusals.set(agent, {
+        code,
+        message: this.refusals.size < MAX_CONFLICTS ? message : "",
+      });
+    } else if (this.conflicts.length < MAX_CONFLICTS)
+      this.conflicts.push({ agent, detail: value as ConflictDetail });
+  }
+}

@@ -1,0 +1,157 @@
+import type { RecoveryScope } from "../../../coordination/kpis/kpi.ts";
+import type { KpiChanges } from "../../../coordination/kpis/kpi-shares.ts";
+import { type ArrivalErrorCounts, KpiStats, type Kpis } from "../../../coordination/kpis/kpis.ts";
+import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
+import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import type { Ended } from "./ended.ts";
+import { punctualityOf } from "./gather-outcome.ts";
+
+/** Samples of the count of conflicts: one a minute, for the last hour. */
+const SAMPLE_MS = 60_000;
+const SAMPLES = 60;
+/** An arrival within this time of T counts as accurate, ms. */
+const CLOSE_MS = 50;
+
+/** Counts of the agents' answers; the rest is TRANSIT. */
+export interface Answered {
+  readonly addressed: number;
+  readonly ready: number;
+  readonly conflict: number;
+  /** Selected and not addressed. Default 0. */
+  readonly skipped?: number;
+}
+
+/** Records a finished operation that has neither a T nor a quorum. */
+export type ScoreAnswers = (
+  kind: "broadcast" | "ask" | "delegate",
+  answers: Answered,
+  elapsedMs: number,
+) => void;
+
+/**
+ * Records a mesh's KPIs: operation outcomes, availability and recovery times.
+ *
+ * An arrival is a hit when the agent was READY by T or within the window, and accurate within 50 ms of T; for an agent
+ * that holds, the time of acting counts. A cascade's latency lasts until its quorum was READY and T had come. The
+ * conflict rate covers operations, broadcasts, samples and delegations, but not single asks.
+ */
+export class KpiRecorder {
+  readonly #stats = new KpiStats();
+  /** Conflicts since the start, as of each of the last minutes; the oldest first. */
+  readonly #conflicts: number[] = [0];
+  #sampledMs: number;
+  #cascadeMs: number | undefined;
+
+  constructor(nowMs: number) {
+    this.#sampledMs = nowMs;
+  }
+
+  /**
+   * Records a finished multi-agent operation, made of one or more consecutive attempts. `othersSkipped` agents were
+   * selected and are in none of them.
+   */
+  operation(kind: OperationKind, attempts: readonly Ended[], othersSkipped = 0): void {
+    const sum = {
+      skipped: othersSkipped,
+      addressed: 0,
+      ready: 0,
+      conflict: 0,
+      transit: 0,
+      timed: 0,
+      hits: 0,
+      within50: 0,
+    };
+    const errors: number[] = [];
+    let elapsedMs = 0;
+    let quorumMs: number | undefined = 0;
+    let endedMs = 0;
+    for (const { outcome, gather, facts, ...attempt } of attempts) {
+      for (const key of ["addressed", "ready", "conflict", "transit", "skipped"] as const)
+        sum[key] += outcome[key];
+      if (outcome.arrivalMs !== undefined) sum.timed += outcome.addressed;
+      const { ready, arrival } = punctualityOf(gather);
+      for (const error of ready) {
+        if (error <= facts.windowMs) sum.hits++;
+        errors.push(error);
+      }
+      for (const error of arrival) if (Math.abs(error) <= CLOSE_MS) sum.within50++;
+      elapsedMs += outcome.elapsedMs;
+      if (quorumMs !== undefined)
+        quorumMs = outcome.quorumMs === undefined ? undefined : quorumMs + outcome.quorumMs;
+      endedMs = Math.max(endedMs, attempt.endedMs);
+    }
+    const achieved = attempts.every(({ outcome }) => outcome.quorum.achieved);
+    const times = { elapsedMs, quorumMs, plannedWaitMs: plannedWaitMs(attempts) };
+    this.#stats.addOperation({ endedMs, kind, achieved, ...sum, ...times }, errors);
+    if (kind === "cascade") this.#cascadeMs = endedMs;
+  }
+
+  /** Records a broadcast, sample or delegation, which has neither a T nor a quorum. */
+  answers(
+    kind: "broadcast" | "ask" | "delegate",
+    { addressed, ready, conflict, skipped = 0 }: Answered,
+    endedMs: number,
+    elapsedMs: number,
+  ): void {
+    this.#stats.addOperation({
+      endedMs,
+      kind,
+      achieved: ready === addressed,
+      addressed,
+      ready,
+      conflict,
+      transit: addressed - ready - conflict,
+      skipped,
+      timed: 0,
+      hits: 0,
+      within50: 0,
+      elapsedMs,
+    });
+  }
+
+  /** Records that a worker with its sectors, or another `scope`, recovered after `ms`. */
+  recovered(endedMs: number, ms: number, scope: RecoveryScope = "worker"): void {
+    this.#stats.addRecovery(endedMs, { scope, ms });
+  }
+
+  /** Samples availability and the conflict count; called about once a second. */
+  tick(nowMs: number, activeShare: number, conflicts: number): void {
+    this.#stats.sampleAvailability(nowMs, activeShare);
+    if (nowMs - this.#sampledMs < SAMPLE_MS) return;
+    this.#sampledMs = nowMs;
+    this.#conflicts.push(conflicts);
+    if (this.#conflicts.length > SAMPLES) this.#conflicts.shift();
+  }
+
+  /** Conflicts in the last hour, given the total since the start. */
+  conflictsLastHour(conflicts: number): number {
+    return conflicts - this.#conflicts[0];
+  }
+
+  /** How long ago the last cascade ended, ms; undefined when there was none. */
+  sinceCascadeMs(nowMs: number): number | undefined {
+    return this.#cascadeMs === undefined ? undefined : nowMs - this.#cascadeMs;
+  }
+
+  arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts {
+    return this.#stats.arrivalErrorsBelow(boundsMs);
+  }
+
+  /** See {@link KpiStats.changes}. */
+  changes(since: number, nowMs: number, most?: number): KpiChanges {
+    return this.#stats.changes(since, nowMs, most);
+  }
+
+  kpis(nowMs: number): Kpis {
+    return this.#stats.kpis(nowMs);
+  }
+}
+
+/** How long the attempts of an operation waited for a T that the caller chose, ms. One that reached no agent did not wait. */
+function plannedWaitMs(attempts: readonly Ended[]): number {
+  let waitMs = 0;
+  for (const { gather, nobody } of attempts)
+    if (nobody === undefined && (gather.plan.flags & OperationFlag.EARLIEST) === 0)
+      waitMs += Math.max(0, gather.plan.arrivalMs - gather.plan.createdMs);
+  return waitMs;
+}

@@ -1,0 +1,86 @@
+import { InvalidOptionError } from "../../../api/actor/errors.ts";
+import type { AvoidedRoute, Routes } from "../../../api/mesh/operation-api.ts";
+import type { CapabilityTable } from "../../../coordination/registry/capability.ts";
+import type { RouteTable } from "../../../coordination/routing/routes.ts";
+
+/** Implements `mesh.route` over the route table, translating capability names to bits. */
+export class MeshRoutes implements Routes {
+  readonly #table: RouteTable;
+  readonly #capabilities: CapabilityTable;
+  readonly #nowMs: () => number;
+
+  constructor(table: RouteTable, capabilities: CapabilityTable, nowMs: () => number) {
+    this.#table = table;
+    this.#capabilities = capabilities;
+    this.#nowMs = nowMs;
+  }
+
+  avoid(
+    target: string,
+    options: { readonly capability?: string; readonly reason?: string } = {},
+  ): void {
+    const { capability, reason } = options;
+    const capabilityBit = this.#bitOf(capability);
+    try {
+      this.#table.avoid(target, this.#nowMs(), {
+        ...(capabilityBit !== undefined && { capabilityBit }),
+        ...(reason !== undefined && { reason }),
+      });
+    } catch (error) {
+      const expected = /expected (.+), got /s.exec((error as Error).message)?.[1];
+      if (!(error instanceof RangeError) || expected === undefined) throw error;
+      throw new InvalidOptionError("target", target, expected);
+    }
+  }
+
+  allow(target: string, options: { readonly capability?: string } = {}): boolean {
+    return this.#table.allow(target, this.#bitOf(options.capability));
+  }
+
+  /** Routes around the source of a conflict until {@link release}, regardless of `avoid` and `allow`. */
+  hold(source: string, conflictId: string): void {
+    this.#table.hold(source, conflictId, this.#nowMs(), `HASH_MISMATCH, ${conflictId}`);
+  }
+
+  /** Ends a conflict's hold on its source; true if there was one. */
+  release(source: string, conflictId: string): boolean {
+    return this.#table.release(source, conflictId);
+  }
+
+  list(): readonly AvoidedRoute[] {
+    return this.#table.list().map(({ target, capabilityBit, reason, sinceMs, conflictId }) => ({
+      target,
+      sinceMs,
+      ...(capabilityBit !== undefined && { capability: this.#capabilities.names[capabilityBit] }),
+      ...(reason !== undefined && { reason }),
+      ...(conflictId !== undefined && { conflictId }),
+    }));
+  }
+
+  revoked(): readonly string[] {
+    return this.#table.revoked();
+  }
+
+  /**
+   * Restores another mesh's avoided routes, except for capabilities that this mesh lacks. Holds for conflicts are
+   * skipped: the conflict log restores them.
+   */
+  adopt(routes: readonly AvoidedRoute[]): void {
+    for (const { target, capability, reason, conflictId } of routes) {
+      if (conflictId !== undefined) continue;
+      if (capability !== undefined && this.#capabilities.bitOf(capability) < 0) continue;
+      this.avoid(target, {
+        ...(capability !== undefined && { capability }),
+        ...(reason !== undefined && { reason }),
+      });
+    }
+  }
+
+  #bitOf(capability: string | undefined): number | undefined {
+    if (capability === undefined) return undefined;
+    const bit = this.#capabilities.bitOf(capability);
+    if (bit >= 0) return bit;
+    const known = this.#capabilities.names.join(", ") || "none";
+    throw new InvalidOptionError("capability", capability, `one of ${known}`);
+  }
+}

@@ -1,0 +1,222 @@
+import { MeshError } from "../../../api/actor/errors.ts";
+import type { RoutingStrategy } from "../../../api/actor/message.ts";
+import type { CutClasses } from "../../../api/mesh/cut.ts";
+import type { BroadcastOptions } from "../../../api/mesh/mesh-api.ts";
+import type { ResumeOptions } from "../../../api/mesh/operation-api.ts";
+import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
+import type { ArrivalTime } from "../../../coordination/planning/arrival-time.ts";
+import { ProgressMap } from "../sector/sector-progress.ts";
+import type { Gather, GatherPlan } from "./gather.ts";
+import type { JournaledOperation } from "./operation-journal.ts";
+import {
+  type GatherSettings,
+  type OperationPlan,
+  planGather,
+  planOperation,
+} from "./operation-plan.ts";
+import { pickAgents, type Selector } from "./selection.ts";
+
+/** One attempt of an operation. */
+export interface Attempt {
+  readonly plan: OperationPlan;
+  readonly settings: GatherSettings;
+  readonly agents: Int32Array;
+  /** Selected agents that the routes exclude, for example behind open breakers. */
+  readonly shut: Int32Array;
+  /** Those of `agents` that were READY earlier, and have yet to act. */
+  readonly ready?: readonly number[];
+  readonly strategy: RoutingStrategy;
+  readonly kind: OperationKind;
+  readonly isWave: boolean;
+  /** For a priority-first cascade: the classes after this one. */
+  readonly next?: CutClasses;
+  /** For a priority-first cascade: the conditions at the start of this phase. */
+  readonly turn?: ClassTurn;
+  /** For a retry: the identity of the first attempt. */
+  readonly root?: { readonly operation: number; readonly messageId: string };
+}
+
+/** The conditions of one phase of a priority-first cascade. */
+export interface ClassTurn {
+  /** When the whole cascade expires, ms of the mesh clock. */
+  readonly expiresMs: number;
+  /** Why all agents of the class are skipped. */
+  readonly refusal?: MeshError;
+  /** Call once the phase is journaled: from then on it replaces the previous phase. */
+  readonly begun?: () => void;
+}
+
+/** The attempt that resumes a journaled operation of the previous process, with its remaining time. */
+export function attemptOf(
+  journaled: JournaledOperation,
+  nowMs: number,
+  wallOffsetMs: number,
+): Attempt {
+  const { operation, messageId, kind, agents, plan, arrivalMs, deadlineMs, windowMs } = journaled;
+  const { next, isDate } = journaled;
+  const leftMs = Math.max(0, deadlineMs - nowMs);
+  // If T has passed, agents still run until the deadline, and act immediately.
+  const at: OperationPlan["at"] =
+    arrivalMs > nowMs
+      ? { kind: "time", atMs: arrivalMs, ...(isDate && { wallOffsetMs }) }
+      : { kind: "now" };
+  return {
+    // The deadline of a date moves with it, unless it came from a limit.
+    plan: {
+      ...plan,
+      at,
+      ttlMs:
+        isDate && at.kind === "time" && deadlineMs >= arrivalMs + windowMs
+          ? Number.POSITIVE_INFINITY
+          : leftMs,
+    },
+    settings: planGather({ windowMs }, 0.95, leftMs),
+    agents,
+    shut: new Int32Array(0),
+    strategy: kind === "cascade" ? "broadcast" : "scatter-gather",
+    kind,
+    isWave: false,
+    ...(next !== undefined && { next }),
+    root: { operation, messageId },
+  };
+}
+
+/** The attempt that sends a message to all selected agents as soon as possible. */
+export function broadcastAttempt(
+  message: unknown,
+  options: BroadcastOptions,
+  nowMs: number,
+  selector: Pick<Selector, "split">,
+): Attempt {
+  const { priority, ttlMs, select, timeoutMs, requiresCapabilities = [] } = options;
+  const plan = planOperation(
+    {
+      payload: message,
+      at: "now",
+      requiresCapabilities,
+      ...(priority !== undefined && { priority }),
+      ...(ttlMs !== undefined && { ttlMs }),
+    },
+    nowMs,
+  );
+  return {
+    plan,
+    settings: planGather({ ...(timeoutMs !== undefined && { timeoutMs }) }, 0.95),
+    ...selector.split(select, requiresCapabilities),
+    strategy: "broadcast",
+    kind: "broadcast",
+    isWave: false,
+  };
+}
+
+/** The journal record of an attempt; `operation` is the number of the first attempt. */
+export function journaledOf(
+  { agents, kind, plan: { at: _, ...plan }, settings, next }: Attempt,
+  operation: number,
+  { facts, arrivalMs, deadlineMs, dated }: GatherPlan,
+): JournaledOperation {
+  const { windowMs } = settings;
+  return {
+    operation,
+    messageId: facts.messageId,
+    kind: kind === "cascade" ? "cascade" : "scatter-gather",
+    plan,
+    windowMs,
+    arrivalMs,
+    deadlineMs,
+    ...(dated !== undefined && { isDate: true }),
+    agents,
+    ...(next !== undefined && { next }),
+  };
+}
+
+/** The error for an attempt that could reach no agent in time. It says how long the quorum would need. */
+export function noAgentInTime(
+  { agents }: Attempt,
+  { arrivalMs, closeMs, deadlineMs, createdMs }: GatherPlan,
+  needMs: number,
+): MeshError {
+  const limit = closeMs < arrivalMs ? "timeoutMs" : "ttlMs";
+  const leadMs = Math.ceil(arrivalMs - createdMs);
+  const why =
+    deadlineMs < arrivalMs
+      ? `${limit}: it would end before T, which is ${leadMs} ms from its start`
+      : `at: none of ${agents.length} agents can be READY by then`;
+  const need = `the quorum needs ${Math.ceil(needMs)} ms from now`;
+  return new MeshError("MESH_NOBODY_IN_TIME", `${why}; ${need}`);
+}
+
+/** The admission request of a retry or a later phase. The operating mode decides whether and when it may begin. */
+export interface AttemptRequest {
+  readonly operation: "resume" | "cascade";
+  readonly agents: () => number;
+  readonly priority: number;
+  readonly scatters: boolean;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** The agents of an attempt that were neither READY nor in CONFLICT, the skipped ones included. */
+export function unfinishedAgents({ shut }: Attempt, gather: Gather): Int32Array {
+  const undone: number[] = [];
+  for (const share of gather.shares.values()) {
+    for (const bit of share.bits()) {
+      const isDone = share.has(ProgressMap.DONE, bit) && !share.has(ProgressMap.FAILED, bit);
+      if (!isDone) undone.push(share.sector * share.agents + bit);
+    }
+  }
+  return Int32Array.from([...undone, ...shut]);
+}
+
+/**
+ * The retry for agents that were neither READY nor in CONFLICT, under the id of the first attempt. Agents that were
+ * READY and missed T only act. MeshError (MESH_NOTHING_LEFT) if no such agent is routable.
+ */
+export function attemptAfter(
+  attempt: Attempt,
+  gather: Gather,
+  options: ResumeOptions,
+  mesh: {
+    readonly nowMs: number;
+    readonly wallOffsetMs: number;
+    readonly agentsPerSector: number;
+    readonly isRoutable: (agent: number) => boolean;
+  },
+): Attempt {
+  const late: number[] = [];
+  for (const share of gather.shares.values())
+    for (const bit of share.late) late.push(share.sector * mesh.agentsPerSector + bit);
+  // Use the current routes: a breaker may have opened or closed meanwhile.
+  const left = unfinishedAgents(attempt, gather);
+  const agents = pickAgents(left, mesh.isRoutable);
+  const shut = pickAgents(left, (agent) => !mesh.isRoutable(agent));
+  if (agents.length === 0) {
+    const why =
+      shut.length === 0
+        ? "every agent was READY or in CONFLICT"
+        : `traffic is blocked to all ${shut.length} remaining agents`;
+    throw new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
+  }
+  const { next: _, turn: __, ...rest } = attempt;
+  const { settings, plan } = attempt;
+  const at: ArrivalTime = options.at ?? "now";
+  const replanned = planOperation({ payload: plan.payload, at }, mesh.nowMs, mesh.wallOffsetMs);
+  const root = attempt.root ?? {
+    operation: gather.operation,
+    messageId: gather.plan.facts.messageId,
+  };
+  return {
+    ...rest,
+    plan: { ...plan, at: replanned.at },
+    settings: {
+      ...settings,
+      timeoutMs: options.timeoutMs ?? settings.timeoutMs,
+      signal: options.signal,
+      isTimeoutChosen: options.timeoutMs !== undefined,
+    },
+    agents,
+    shut,
+    ready: late.filter(mesh.isRoutable),
+    isWave: false,
+    root,
+  };
+}

@@ -1,0 +1,177 @@
+import { PayloadTooLargeError } from "../../../api/actor/errors.ts";
+import type { CutClasses } from "../../../api/mesh/cut.ts";
+import { HELD } from "../../../mailbox/journal-entry.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { wallOffsetMs } from "../../../platform/clock.ts";
+import type { Hooks, JournalHooks } from "../../hooks.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { OperationPlan } from "./operation-plan.ts";
+import { laterClasses } from "./operation-times.ts";
+
+/** The journal record of an operation: what is needed to resume it after a crash of the process. */
+export interface JournaledOperation {
+  /** Number of its first attempt. */
+  readonly operation: number;
+  readonly messageId: string;
+  readonly kind: "scatter-gather" | "cascade";
+  readonly plan: Omit<OperationPlan, "at">;
+  readonly windowMs: number;
+  /** T, ms of the mesh clock; 0 means as soon as possible. */
+  readonly arrivalMs: number;
+  /** No turn begins after it, ms of the mesh clock. */
+  readonly deadlineMs: number;
+  /** T follows the wall clock. */
+  readonly isDate?: true;
+  /** For a priority-first cascade: the classes after this one. */
+  readonly next?: CutClasses;
+  /** The target agents. */
+  readonly agents: Int32Array;
+}
+
+/** An operation that the previous process began and did not finish. */
+export interface UnfinishedOperation extends JournaledOperation {
+  /** Agents that were READY and whose state was restored, so they only have to act. */
+  readonly ready: readonly number[];
+}
+
+/** What {@link OperationJournal} needs from the mesh's journal. */
+export interface OperationRecovery {
+  /** Resolves when everything journaled so far is on disk. */
+  flushed(): Promise<void>;
+  /** Whether the agent has an `act` hook. */
+  acts(agent: number): boolean;
+  /** Returns the recovered operations by number and the recovered states by agent, once. */
+  takeUnfinished(): {
+    readonly operations: ReadonlyMap<number, RecoveredOperation>;
+    readonly states: ReadonlyMap<number, unknown>;
+  };
+  /** Records the number of resumed operations. */
+  resumed(operations: number): void;
+}
+
+interface RecoveredOperation {
+  readonly opened: { readonly value?: unknown };
+  /** By agent, the last outcome. */
+  readonly outcomes: ReadonlyMap<number, number>;
+}
+
+/** The stored form, with the agents as a bitmap. Its times are dates, because the next process has another mesh clock. */
+type Encoded = Omit<JournaledOperation, "agents"> & { readonly map: Uint8Array };
+
+/**
+ * Journals operations with side effects. An operation is recorded before any agent receives it, closed when all its
+ * agents' effects are on disk, and resumed if the process died in between.
+ */
+export class OperationJournal {
+  readonly #thread: ThreadContext;
+  readonly #hooks: Pick<Hooks, "journal">;
+  readonly #mesh: OperationRecovery;
+  readonly #codec = PayloadCodec.forwarding();
+
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "journal">, mesh: OperationRecovery) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#mesh = mesh;
+  }
+
+  /**
+   * Records an operation in the current cycle; false if there is no space. Throws if the disk cannot be written or the
+   * payload is too large.
+   */
+  open(operation: JournaledOperation): boolean {
+    const { fault } = this.#journal;
+    if (fault !== undefined) throw fault;
+    const { agents, ...rest } = shifted(operation, wallOffsetMs(this.#thread.ports.clock));
+    const map = new Uint8Array(Math.ceil(this.#thread.view.topology.agents / 8));
+    for (const agent of agents) map[agent >>> 3] |= 1 << (agent & 7);
+    // Store the payload as its agents get it, whichever value mode the next process has.
+    const { codec } = this.#thread;
+    const payload = codec.decodeOwn(codec.encodeKeyed(rest.plan.payload, "payload"));
+    const plan = { ...rest.plan, payload };
+    const length = this.#codec.encode({ ...rest, plan, map } satisfies Encoded);
+    if (this.#journal.opened(operation.operation, this.#codec.bytes.subarray(0, length)))
+      return true;
+    // An oversized payload may never fit, so fail instead of letting the caller retry.
+    const { maxPayloadBytes } = this.#thread.plan;
+    const bytes = this.#codec.encode(payload);
+    if (bytes > maxPayloadBytes) throw new PayloadTooLargeError(bytes, maxPayloadBytes);
+    return false;
+  }
+
+  /** Closes an operation without a flush: it did not begin, or is no longer needed. */
+  forget(operation: number): void {
+    this.#journal.closed(operation);
+    this.#thread.nudge();
+  }
+
+  /** Resolves when all outcomes of operations so far are on disk; rejects if the write fails. */
+  flushed(): Promise<void> {
+    return this.#mesh.flushed();
+  }
+
+  /** Waits for {@link flushed}, then closes the operation. */
+  async close(operation: number): Promise<void> {
+    await this.flushed();
+    this.forget(operation);
+  }
+
+  /**
+   * Resumes the previous process's unfinished operations. One that has expired or has no agents left is closed, unless
+   * further phases remain.
+   */
+  resumePending(nowMs: number, run: (operation: UnfinishedOperation) => Promise<unknown>): void {
+    const { log } = this.#thread.ports;
+    const unfinished = this.#unfinished(nowMs);
+    this.#mesh.resumed(unfinished.length);
+    for (const operation of unfinished) {
+      const { messageId, agents, kind } = operation;
+      log.info({ operation: messageId, kind, agents: agents.length }, "operation resumed");
+      run(operation).catch((error) =>
+        log.warn({ operation: messageId, error: String(error) }, "operation could not be resumed"),
+      );
+    }
+  }
+
+  #unfinished(nowMs: number): readonly UnfinishedOperation[] {
+    const left: UnfinishedOperation[] = [];
+    const { operations, states } = this.#mesh.takeUnfinished();
+    for (const [operation, { opened, outcomes }] of operations) {
+      const stored = this.#decode(opened.value as Uint8Array);
+      const { map, ...rest } = shifted(stored, -wallOffsetMs(this.#thread.ports.clock));
+      const agents: number[] = [];
+      const ready: number[] = [];
+      const end = rest.deadlineMs > nowMs ? map.length * 8 : 0;
+      for (let agent = 0; agent < end; agent++) {
+        if ((map[agent >>> 3] & (1 << (agent & 7))) === 0) continue;
+        const outcome = outcomes.get(agent);
+        const isHeld = outcome === HELD && this.#mesh.acts(agent);
+        if (outcome === undefined || isHeld) agents.push(agent);
+        if (isHeld && states.has(agent)) ready.push(agent);
+      }
+      if (agents.length > 0 || rest.next !== undefined)
+        left.push({ ...rest, agents: Int32Array.from(agents), ready });
+      else this.forget(operation);
+    }
+    return left;
+  }
+
+  #decode(bytes: Uint8Array): Encoded {
+    this.#codec.adopt(bytes, bytes.length);
+    return this.#codec.decodeOwn(bytes.length) as Encoded;
+  }
+
+  /** Main's own part of the journal. */
+  get #journal(): JournalHooks {
+    return this.#hooks.journal as JournalHooks;
+  }
+}
+
+function shifted<T extends Omit<JournaledOperation, "agents">>(operation: T, byMs: number): T {
+  const { arrivalMs, deadlineMs, next } = operation;
+  return {
+    ...operation,
+    arrivalMs: arrivalMs === 0 ? 0 : arrivalMs + byMs,
+    deadlineMs: deadlineMs + byMs,
+    ...(next !== undefined && { next: laterClasses(next, byMs) }),
+  };
+}

@@ -1,0 +1,220 @@
+import { InvalidOptionError } from "../../../api/actor/errors.ts";
+import { type RoutingStrategy, VERBS, type Verb } from "../../../api/actor/message.ts";
+import type { GatherOptions, Operation } from "../../../api/mesh/operation-api.ts";
+import {
+  type Arrival,
+  type ArrivalTime,
+  readArrivalTime,
+} from "../../../coordination/planning/arrival-time.ts";
+import { QUORUM_BASES } from "../../../coordination/planning/quorum.ts";
+import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import { checkSendOptions } from "../../messaging/send-options.ts";
+import type { OperationFacts } from "../../messaging/shared-payloads.ts";
+import type { Gather } from "./gather.ts";
+import type { Selection } from "./selection.ts";
+import type { Skip } from "./skips.ts";
+
+/** Read-only verbs: they are safe to repeat, and change nothing that would have to be saved. */
+const LOOKING: ReadonlySet<Verb> = new Set(["observe", "orient"]);
+
+/** An operation with every default filled in. */
+export interface OperationPlan {
+  readonly payload: unknown;
+  readonly verb: Verb;
+  readonly at: Arrival;
+  readonly readyBy: number;
+  readonly hold: boolean;
+  readonly idempotent: boolean;
+  readonly priority: 0 | 1 | 2 | 3;
+  readonly ttlMs: number;
+  readonly weight: number;
+  readonly requiresCapabilities: readonly string[];
+  readonly correlationId: string | undefined;
+  readonly causationId: string | undefined;
+  readonly trinaryExpectation: 1 | 0 | -1;
+}
+
+/** The options of a scatter-gather that the runtime starts itself. */
+export interface ScatterOptions extends Omit<GatherOptions, "select"> {
+  readonly select?: Selection;
+  /** Called when it is sent, with `Gather.isPending`. Requires `answers`. */
+  readonly onScatter?: (isPending: (agent: number) => boolean) => void;
+  readonly call?: Gather["plan"]["call"];
+  /** Called before the result is returned, with what it is built from. */
+  readonly onGathered?: (gather: Gather, skips: readonly Skip[]) => void;
+}
+
+/** How an operation is gathered, with every default filled in. */
+export interface GatherSettings {
+  readonly select: Selection;
+  readonly windowMs: number;
+  /** The caller set the window, so it is not extended for the reports of devices. */
+  readonly isWindowChosen: boolean;
+  readonly timeoutMs: number;
+  /** The caller set the timeout, so it also ends an operation with a T. */
+  readonly isTimeoutChosen: boolean;
+  readonly thresholds: {
+    readonly requiredReadyRate: number;
+    readonly maxConflictRate: number;
+    readonly maxTransitRate: number;
+    readonly quorumOf?: "selected";
+  };
+  /** The required READY rate, if the caller set it. It also applies to each class of a priority-first cascade. */
+  readonly quorum: number | undefined;
+  readonly signal: AbortSignal | undefined;
+  readonly answers: boolean;
+  /** Answers are compared, and an agent that contradicts the majority is treated as faulty. */
+  readonly oneTruth: boolean;
+  readonly onProgress: GatherOptions["onProgress"];
+  readonly onScatter?: ScatterOptions["onScatter"];
+  readonly call?: ScatterOptions["call"];
+  readonly onGathered?: ScatterOptions["onGathered"];
+}
+
+/**
+ * Validates an operation and fills in defaults. InvalidOptionError names the field, its value and what is valid.
+ * `wallOffsetMs` is the wall clock minus `nowMs`.
+ */
+export function planOperation(
+  operation: Operation,
+  nowMs: number,
+  wallOffsetMs = 0,
+): OperationPlan {
+  if (typeof operation !== "object" || operation === null)
+    throw new InvalidOptionError("operation", operation, "an object with at least `payload`");
+  if (!("payload" in operation))
+    throw new InvalidOptionError("payload", undefined, "a value, which may be undefined");
+  checkSendOptions(operation);
+  const verb = operation.verb ?? "sync";
+  if (!VERBS.includes(verb))
+    throw new InvalidOptionError("verb", verb, `one of ${VERBS.join(", ")}`);
+  const { trinaryExpectation = 1 } = operation;
+  if (trinaryExpectation !== 1 && trinaryExpectation !== 0 && trinaryExpectation !== -1)
+    throw new InvalidOptionError("trinaryExpectation", trinaryExpectation, "1, 0 or -1");
+  const at = readAt(operation.at ?? "earliest-quorum", nowMs, wallOffsetMs);
+  return {
+    payload: operation.payload,
+    verb,
+    at,
+    readyBy: within("readyBy", operation.readyBy ?? 0.95, 0.5, 0.999),
+    hold: operation.hold ?? at.kind !== "now",
+    idempotent: operation.idempotent ?? LOOKING.has(verb),
+    priority: operation.priority ?? 1,
+    ttlMs: operation.ttlMs ?? Number.POSITIVE_INFINITY,
+    weight: within("payloadWeight", operation.payloadWeight ?? 1, 0, 1e6),
+    requiresCapabilities: capabilities(operation.requiresCapabilities),
+    correlationId: operation.correlationId,
+    causationId: operation.causationId,
+    trinaryExpectation,
+  };
+}
+
+/** Default timeout, ms. */
+const USUAL_MS = 5_000;
+
+/** Validates gather options like {@link planOperation}. `usualMs` is the default timeout without a T. */
+export function planGather(
+  options: ScatterOptions,
+  quorum: number,
+  usualMs: number = USUAL_MS,
+): GatherSettings {
+  checkSendOptions(options as { readonly timeoutMs?: number });
+  const { quorumOf = "addressed" } = options;
+  if (!QUORUM_BASES.includes(quorumOf))
+    throw new InvalidOptionError("quorumOf", quorumOf, '"addressed" or "selected"');
+  return {
+    select: options.select,
+    windowMs: within("windowMs", options.windowMs ?? 500, 0, 86_400_000),
+    isWindowChosen: options.windowMs !== undefined,
+    timeoutMs: within("timeoutMs", options.timeoutMs ?? usualMs, 0, 366 * 86_400_000),
+    isTimeoutChosen: options.timeoutMs !== undefined,
+    thresholds: {
+      requiredReadyRate: within("quorum", options.quorum ?? quorum, 0, 1),
+      maxConflictRate: within("maxConflictRate", options.maxConflictRate ?? 0.05, 0, 1),
+      maxTransitRate: within("maxTransitRate", options.maxTransitRate ?? 0.1, 0, 1),
+      ...(quorumOf === "selected" && { quorumOf }),
+    },
+    quorum: options.quorum,
+    signal: options.signal,
+    answers: (options.answers ?? false) || options.oneTruth === true,
+    oneTruth: options.oneTruth ?? false,
+    onProgress: options.onProgress,
+    onScatter: options.onScatter,
+    call: options.call,
+    onGathered: options.onGathered,
+  };
+}
+
+/** Whether the operation has side effects, which must be saved and happen once. */
+export function changes(plan: OperationPlan): boolean {
+  return !LOOKING.has(plan.verb);
+}
+
+/** Whether no agent can act at `arrivalMs` (0: no T), because `deadlineMs` is before T or has passed. */
+export function isInVain(arrivalMs: number, deadlineMs: number, nowMs: number): boolean {
+  return arrivalMs !== 0 && (deadlineMs < arrivalMs || deadlineMs <= nowMs);
+}
+
+/** From this many agents on, their acts keep a worker busy for milliseconds. */
+const LARGE_AGENTS = 2000;
+
+/** The `OperationFlag` bits for the frames of an operation on `agents` agents. */
+export function flagsOf(
+  plan: OperationPlan,
+  settings: GatherSettings,
+  isWave: boolean,
+  agents: number,
+): number {
+  return (
+    OperationFlag.ROWS |
+    (plan.hold ? OperationFlag.HOLD : 0) |
+    (plan.hold && agents >= LARGE_AGENTS ? OperationFlag.LARGE : 0) |
+    (plan.at.kind === "earliest-quorum" ? OperationFlag.EARLIEST : 0) |
+    (isWave ? OperationFlag.WAVE : 0) |
+    (settings.answers ? OperationFlag.ANSWERS : 0) |
+    (plan.idempotent ? OperationFlag.HEDGE : 0) |
+    (LOOKING.has(plan.verb) ? OperationFlag.LOOKS : 0)
+  );
+}
+
+/** The metadata that is sent with the payload. */
+export function factsOf(
+  plan: OperationPlan,
+  messageId: string,
+  strategy: RoutingStrategy,
+  ttlMs: number,
+  context: Uint8Array | undefined,
+): OperationFacts {
+  return {
+    messageId,
+    correlationId: plan.correlationId ?? messageId,
+    causationId: plan.causationId ?? messageId,
+    strategy,
+    verb: plan.verb,
+    ttlMs,
+    payloadWeight: plan.weight,
+    requiresCapabilities: plan.requiresCapabilities,
+    trinaryExpectation: plan.trinaryExpectation,
+    ...(context !== undefined && { context }),
+  };
+}
+
+function readAt(at: ArrivalTime, nowMs: number, wallOffsetMs: number): Arrival {
+  try {
+    return readArrivalTime(at, nowMs, wallOffsetMs);
+  } catch (error) {
+    const message = /^at: expected (.+), got /s.exec((error as Error).message);
+    throw new InvalidOptionError("at", at, message?.[1] ?? "a time");
+  }
+}
+
+function capabilities(names: readonly string[] | undefined): readonly string[] {
+  if (names === undefined) return [];
+  if (Array.isArray(names) && names.every((name) => typeof name === "string")) return names;
+  throw new InvalidOptionError("requiresCapabilities", names, "a list of names");
+}
+
+function within(field: string, value: number, min: number, max: number): number {
+  if (typeof value === "number" && value >= min && value <= max) return value;
+  throw new InvalidOptionError(field, value, `a number from ${min} to ${max}`);
+}

@@ -1,0 +1,617 @@
+import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
+import type { Random } from "../../../api/actor/ports.ts";
+import type { CutClasses, CutGather } from "../../../api/mesh/cut.ts";
+import type { BroadcastOptions, BroadcastResult } from "../../../api/mesh/mesh-api.ts";
+import type {
+  CascadeOptions,
+  CascadePhase,
+  CascadeResult,
+  CascadeStrategy,
+  Forecast,
+  ForecastOptions,
+  GatherResult,
+  Operation,
+  ResumeOptions,
+  SkipCounts,
+} from "../../../api/mesh/operation-api.ts";
+import { addSkipCounts, describeSkips } from "../../../api/mesh/skip-counts.ts";
+import { writeMeaning } from "../../../coordination/conflicts/written-value.ts";
+import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
+import { deviceTrafficMs } from "../../../coordination/planning/device-traffic.ts";
+import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
+import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import { wallOffsetMs } from "../../../platform/clock.ts";
+import type { Spans } from "../../messaging/spans.ts";
+import { cascadeOutcome } from "./cascade-outcome.ts";
+import { conclude, type Ended } from "./ended.ts";
+import { type Forecasts, questionOf } from "./forecasts.ts";
+import type { Gather, GatherEnd, GatherPlan, SectorShare } from "./gather.ts";
+import { gatherOutcome, type OutcomeFacts, progressOf, refusalsOf } from "./gather-outcome.ts";
+import type { ScoreAnswers } from "./kpi-recorder.ts";
+import {
+  type Attempt,
+  type AttemptRequest,
+  attemptAfter,
+  attemptOf,
+  broadcastAttempt,
+  journaledOf,
+  noAgentInTime,
+  unfinishedAgents,
+} from "./operation-attempt.ts";
+import type { UnfinishedOperation } from "./operation-journal.ts";
+import {
+  changes,
+  factsOf,
+  flagsOf,
+  type GatherSettings,
+  isInVain,
+  planGather,
+  planOperation,
+  type ScatterOptions,
+} from "./operation-plan.ts";
+import { laterClasses, type TimeLimits, timesAt } from "./operation-times.ts";
+import {
+  afterOthers,
+  askPeople,
+  cascadeByClass,
+  peopleOf,
+  wholeAfter,
+} from "./priority-cascade.ts";
+import { PriorityPhases, type TurnPorts } from "./priority-phases.ts";
+import { readCarried } from "./resumed-operation.ts";
+import type { GatherAbout } from "./scatter-gather.ts";
+import { limitSectorTier } from "./sector-tier.ts";
+import { SkipStreaks } from "./skip-streaks.ts";
+import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts";
+
+/** Share of the sectors that must confirm before a wave proceeds. */
+const SECTOR_THRESHOLD = 0.98;
+/** Delay before retrying an operation for which the journal had no space, ms. */
+const RETRY_MS = 1;
+/** Number of the operating mode that restricts nothing. */
+const FULL = 0;
+/** Default quorum of a parallel cascade. */
+const PARALLEL_QUORUM = 0.9;
+
+/** Dependencies of {@link Orchestrator}. */
+export interface OrchestratorPorts extends TurnPorts {
+  readonly spans: Spans;
+  readonly forecasts: Forecasts;
+  readonly random: Random;
+  /** Bits of these capabilities, low and high word. */
+  readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
+  readonly isRunning: () => boolean;
+  /** Called with everything gathered when an operation has ended. */
+  readonly ended: (gather: Gather) => void;
+  /** Reports agents that contradict their peers on a question with one right answer. */
+  readonly contradicted: (liars: readonly (readonly [agent: number, answer: string])[]) => void;
+  /** Records a finished operation, made of these attempts, in the KPIs. */
+  readonly score: (kind: OperationKind, attempts: readonly Ended[], othersSkipped: number) => void;
+  /** Records a finished broadcast in the KPIs. */
+  readonly scoreAnswers: ScoreAnswers;
+}
+
+/** Runs multi-agent operations: chooses T, selects the agents, orders the phases and decides the quorum. */
+export class Orchestrator {
+  readonly #ports: OrchestratorPorts;
+  readonly #tag: string;
+  readonly #skips = new WeakMap<Attempt, readonly Skip[]>();
+  readonly #streaks: SkipStreaks;
+  readonly #attempted = (attempt: Attempt): Promise<Ended> => this.#run(attempt);
+
+  constructor(ports: OrchestratorPorts) {
+    this.#ports = ports;
+    this.#streaks = new SkipStreaks(ports.thread);
+    this.#tag = Math.floor(ports.random.next() * 2 ** 32).toString(36);
+  }
+
+  async forecast(
+    operation: Operation,
+    options: ScatterOptions & Pick<ForecastOptions, "limit"> = {},
+  ): Promise<Forecast> {
+    const listed = this.#ports.selector.refresh(options.select);
+    if (listed !== undefined) await listed;
+    const nowMs = this.#now();
+    const offsetMs = this.#wallOffsetMs();
+    const plan = planOperation(operation, nowMs, offsetMs);
+    const settings = planGather(options, 0.95);
+    const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
+    const question = questionOf(plan, settings, agents, nowMs);
+    const arrivalMs = plan.at.kind === "time" ? plan.at.atMs : undefined;
+    const forecast = this.#ports.forecasts.forecast(
+      question,
+      arrivalMs,
+      options.limit ?? 100,
+      shut,
+    );
+    // As dates, so that they can be given as `at`.
+    return {
+      ...forecast,
+      arrivalMs: forecast.arrivalMs + offsetMs,
+      earliestQuorumMs: forecast.earliestQuorumMs + offsetMs,
+    };
+  }
+
+  /** Sends to every selected agent as soon as possible, and counts the outcomes. */
+  broadcast(message: unknown, options: BroadcastOptions = {}): Promise<BroadcastResult> {
+    const { gathers, thread, selector } = this.#ports;
+    return new Promise((resolve, reject) => {
+      const nowMs = this.#now();
+      options.signal?.throwIfAborted();
+      const attempt = broadcastAttempt(message, options, nowMs, selector);
+      const abort = (): void => gathers.end(gather, "aborted");
+      const onEnd = (ended: Gather, end: GatherEnd): void => {
+        options.signal?.removeEventListener("abort", abort);
+        if (end === "aborted") {
+          reject(options.signal?.reason);
+          return;
+        }
+        const { ready, conflict } = ended.counts;
+        const { addressed } = ended;
+        const skipped = ended.leftOut + ended.counts.skipped;
+        const elapsedMs = thread.ports.clock.nowMs() - nowMs;
+        const transit = addressed - ready - conflict;
+        if (end !== "mesh-stopped") {
+          this.#ports.ended(ended);
+          this.#ports.scoreAnswers("broadcast", { addressed, ready, conflict, skipped }, elapsedMs);
+        }
+        const selected = addressed + skipped;
+        const skippedBy = skippedByOf(ended, skippedBySectors(thread.view, ended));
+        const refusals = refusalsOf([ended], thread.view);
+        const counts = { selected, addressed, ready, conflict, transit, skipped, skippedBy };
+        resolve({ ...counts, refused: refusals.length, refusals, elapsedMs });
+      };
+      const operation = gathers.nextOperation();
+      const shares = gathers.sharesOf(attempt.agents);
+      const plan = { ...this.#planGather(attempt, operation, nowMs, shares.size), flags: 0 };
+      const about = aboutOf(attempt, plan);
+      const gather = gathers.scatter(operation, plan, shares, { about, onEnd });
+      options.signal?.addEventListener("abort", abort, { once: true });
+    });
+  }
+
+  /** `usualMs` is the default timeout of an operation without a T. */
+  async scatterGather(
+    operation: Operation,
+    options: ScatterOptions = {},
+    usualMs?: number,
+  ): Promise<GatherResult> {
+    const settings = planGather(options, 0.95, usualMs);
+    const attempt = this.#attempt(operation, settings, "scatter-gather", false);
+    return (await this.#runAlone(attempt)).outcome;
+  }
+
+  /** `usualMs` is the default timeout of each phase without a T. */
+  async cascade(
+    operation: Operation,
+    options: CascadeOptions = {},
+    usualMs?: number,
+  ): Promise<CascadeResult> {
+    const { strategy = "wave" } = options;
+    switch (strategy) {
+      case "wave":
+      case "parallel": {
+        const quorum = strategy === "parallel" ? PARALLEL_QUORUM : 0.95;
+        const settings = planGather(options, quorum, usualMs);
+        const attempt = this.#attempt(operation, settings, "cascade", strategy === "wave");
+        const ended = await this.#runAlone(attempt);
+        return this.#cascadeOf(strategy, [ended], []);
+      }
+      case "priority-first":
+        return this.#cascadeByPriority(
+          this.#attempt(operation, planGather(options, 0.95, usualMs), "cascade", false),
+          options.peopleTimeoutMs,
+        );
+      default:
+        throw new MeshError(
+          "MESH_INVALID_OPTION",
+          `strategy: expected wave, parallel or priority-first, got ${strategy}`,
+        );
+    }
+  }
+
+  async #cascadeByPriority(asked: Attempt, peopleMs: number | undefined): Promise<CascadeResult> {
+    const { registry, routes } = this.#ports.thread.view;
+    const whole = { ...asked, turn: { expiresMs: this.#now() + asked.plan.ttlMs } };
+    const people = askPeople(whole, peopleMs, registry, this.#attempted);
+    const turns = new PriorityPhases(this.#ports, this.#attempted, whole, routes.mode);
+    const { ended, phases } = await turns.all((take) => cascadeByClass(whole, registry, take));
+    const unphased = peopleOf(whole, registry);
+    // People who are asked separately are counted with their own operation.
+    conclude(ended, people !== undefined, people === undefined ? unphased.length : 0);
+    return this.#cascadeOf("priority-first", ended, phases, people, unphased);
+  }
+
+  /** Runs the phases in `next`, which follow the finished phase `last`. Without `next`, concludes the operation. */
+  async #runRemainingPhases(
+    attempt: Attempt,
+    next: CutClasses | undefined,
+    last: number,
+    ended: readonly Ended[],
+  ): Promise<void> {
+    if (next === undefined) {
+      conclude(ended);
+      return;
+    }
+    const { selector, thread } = this.#ports;
+    const { registry } = thread.view;
+    const whole = wholeAfter(attempt, next, selector);
+    const turns = new PriorityPhases(this.#ports, this.#attempted, whole, FULL, last);
+    const all = await turns.all((take) => cascadeByClass(whole, registry, take, next.from, ended));
+    conclude(all.ended);
+  }
+
+  #cascadeOf(
+    strategy: CascadeStrategy,
+    ended: readonly Ended[],
+    phases: readonly CascadePhase[],
+    people?: Promise<GatherResult>,
+    unphased?: readonly Skip[],
+  ): CascadeResult {
+    return cascadeOutcome(
+      strategy,
+      ended,
+      phases,
+      people,
+      this.#ports.thread.view.topology,
+      unphased,
+    );
+  }
+
+  #now(): number {
+    const { thread, isRunning } = this.#ports;
+    if (!isRunning()) throw new MeshStoppedError();
+    const nowMs = thread.refreshClock();
+    return nowMs;
+  }
+
+  #wallOffsetMs(): number {
+    return wallOffsetMs(this.#ports.thread.ports.clock);
+  }
+
+  #attempt(
+    operation: Operation,
+    settings: GatherSettings,
+    kind: OperationKind,
+    isWave: boolean,
+  ): Attempt {
+    const plan = planOperation(operation, this.#now(), this.#wallOffsetMs());
+    settings.signal?.throwIfAborted();
+    const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
+    const strategy = kind === "cascade" ? "broadcast" : "scatter-gather";
+    return { plan, settings, agents, shut, kind, isWave, strategy };
+  }
+
+  /** Resumes a journaled operation of the previous process in its remaining time. No caller waits for the result. */
+  async resumePending(journaled: UnfinishedOperation): Promise<void> {
+    const attempt = {
+      ...attemptOf(journaled, this.#now(), this.#wallOffsetMs()),
+      ready: journaled.ready,
+    };
+    // The process may have ended between two phases.
+    const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
+    await this.#runRemainingPhases(attempt, attempt.next, journaled.operation, ended);
+  }
+
+  /**
+   * Resumes an operation from a cut, with T and all other times shifted by `shiftMs`. No caller waits for the result;
+   * it appears in `mesh.live`, the KPIs and the log.
+   */
+  async resumeOperation(
+    carried: CutGather,
+    shares: ReadonlyMap<number, SectorShare>,
+    shiftMs: number,
+  ): Promise<GatherResult> {
+    this.#now();
+    const { thread, capabilityBits, journal } = this.#ports;
+    const { attempt, plan } = readCarried(carried, shares, {
+      codec: thread.codec,
+      agentsPerSector: thread.view.topology.agentsPerSector,
+      capabilityBits,
+      shiftMs,
+    });
+    const { operation, kind } = carried;
+    const root = plan.root ?? operation;
+    // If the journal has no space right now, the operation runs without surviving another crash.
+    const isPromised = kind !== "broadcast" && changes(attempt.plan);
+    const isKept = isPromised && journal?.open(journaledOf(attempt, root, plan)) === true;
+    const flags = plan.flags | (isKept ? OperationFlag.JOURNALED : 0);
+    const ended = await this.#gather(attempt, operation, { ...plan, flags }, shares);
+    const next = attempt.next && laterClasses(attempt.next, shiftMs);
+    if (isKept) await (next === undefined ? journal.close(root) : journal.flushed());
+    await this.#runRemainingPhases(attempt, next, root, [ended]);
+    return ended.outcome;
+  }
+
+  /** Runs an operation of a single attempt; rejects if no agent could be READY in time. */
+  async #runAlone(attempt: Attempt): Promise<Ended> {
+    const [ended] = conclude([await this.#run(attempt)]);
+    return ended;
+  }
+
+  async #run(attempt: Attempt): Promise<Ended> {
+    const { gathers, journal, later } = this.#ports;
+    const { signal } = attempt.settings;
+    signal?.throwIfAborted();
+    const operation = gathers.nextOperation();
+    const shares = gathers.sharesOf(attempt.agents, attempt.ready);
+    const nowMs = this.#now();
+    const plan = this.#planGather(attempt, operation, nowMs, shares.size);
+    const { refusal, begun } = attempt.turn ?? {};
+    if (refusal !== undefined || isInVain(plan.arrivalMs, plan.deadlineMs, nowMs))
+      for (const share of shares.values()) share.skipAll(vainReason(refusal));
+    if (journal === undefined || !changes(attempt.plan)) {
+      begun?.();
+      return this.#gather(attempt, operation, plan, shares);
+    }
+    const root = plan.root ?? operation;
+    while (!journal.open(journaledOf(attempt, root, plan))) {
+      await new Promise<void>((resolve) => later(RETRY_MS, resolve));
+      this.#now();
+      signal?.throwIfAborted();
+    }
+    begun?.();
+    let ended: Ended;
+    try {
+      const flags = plan.flags | OperationFlag.JOURNALED;
+      ended = await this.#gather(attempt, operation, { ...plan, flags }, shares);
+    } catch (error) {
+      // An operation that a stop cuts off stays in the journal, and resumes at the next start.
+      if (!(error instanceof MeshStoppedError)) journal.forget(root);
+      throw error;
+    }
+    // A phase that others follow is closed when the next one is journaled.
+    await (attempt.next === undefined ? journal.close(root) : journal.flushed());
+    return ended;
+  }
+
+  #gather(
+    attempt: Attempt,
+    operation: number,
+    gatherPlan: GatherPlan,
+    shares: ReadonlyMap<number, SectorShare>,
+  ): Promise<Ended> {
+    const { gathers, thread, later } = this.#ports;
+    const { settings } = attempt;
+    const startedMs = gatherPlan.createdMs;
+    const { view } = thread;
+    const leftOut = this.#leftOut(attempt);
+    return new Promise<Ended>((resolve, reject) => {
+      let quorumMs: number | undefined;
+      let fault: { readonly error: unknown } | undefined;
+      let gather: Gather;
+      let cancelTier: (() => void) | undefined;
+      const abort = (): void => {
+        gather.cancelled = settings.signal?.reason;
+        gathers.end(gather, "aborted");
+      };
+      const look = (): void => {
+        quorumMs ??= this.#quorumSince(gather, settings, startedMs);
+        try {
+          settings.onProgress?.(progressOf(gather));
+        } catch (error) {
+          // Agents are already working, so continue; the caller gets the error at the end.
+          fault ??= { error };
+        }
+      };
+      const onEnd = (ended: Gather, end: GatherEnd): void => {
+        cancelTier?.();
+        settings.signal?.removeEventListener("abort", abort);
+        const failure = this.#failureOf(ended, end);
+        if (failure !== undefined) {
+          reject(failure);
+          return;
+        }
+        look();
+        const isNobody = end !== "gate-failed" && ended.addressed === 0;
+        if (end !== "gate-failed" && !isNobody) this.#onGatherEnded(attempt, ended);
+        const endedMs = thread.ports.clock.nowMs();
+        const { confirmed, openedMs } = gathers.gateOf(ended);
+        const resume: Ended["resume"] = (options, isLater) =>
+          this.#resume(attempt, ended, options, isLater);
+        const skips = skippedBySectors(view, ended);
+        const allSkips = [...leftOut, ...skips];
+        this.#streaks.record(ended, allSkips);
+        settings.onGathered?.(ended, allSkips);
+        const facts: OutcomeFacts = {
+          topology: view.topology,
+          names: view.names,
+          windowMs: settings.windowMs,
+          thresholds: settings.thresholds,
+          leftOut,
+          skips,
+          skippedBy: skippedByOf(ended, skips),
+          wallOffsetMs: ended.plan.dated?.wallOffsetMs ?? this.#wallOffsetMs(),
+          elapsedMs: endedMs - startedMs,
+          quorumMs,
+          resume: async (options) => conclude([await resume(options, false)])[0].outcome,
+        };
+        const outcome = gatherOutcome([ended], facts);
+        const sectors = { confirmed, openedMs };
+        const nobody = isNobody
+          ? this.#noRecipientsError(attempt, ended, facts.skippedBy)
+          : undefined;
+        const times = { startedMs, endedMs };
+        const score: Ended["score"] = (attempts, others) =>
+          this.#ports.score(attempt.kind, attempts, others);
+        const unreachable = (): Skip[] => unroutable(view, unfinishedAgents(attempt, ended));
+        const report = { gather: ended, end, ...times, sectors, facts, outcome, nobody, fault };
+        resolve({ ...report, resume, unreachable, score });
+      };
+      const about = aboutOf(attempt, gatherPlan);
+      gather = gathers.scatter(operation, gatherPlan, shares, { about, onReport: look, onEnd });
+      settings.onScatter?.((agent) => gather.isPending(agent, view.topology.agentsPerSector));
+      settings.signal?.addEventListener("abort", abort, { once: true });
+      // An event loop timer is enough here, rather than the wheel: the timeout concerns only this thread.
+      const fail = (): unknown => gathers.failGate(gather);
+      if (attempt.isWave) cancelTier = limitSectorTier(thread.plan, later, fail);
+    });
+  }
+
+  #onGatherEnded({ settings }: Attempt, gather: Gather): void {
+    this.#ports.ended(gather);
+    if (!settings.oneTruth || gather.values === undefined) return;
+    const answers = Array.from(
+      gather.values,
+      ([agent, value]) => [agent, writeMeaning(value)] as const,
+    );
+    const said = new Map(answers);
+    const liars = contradicting(answers);
+    if (liars.length > 0)
+      this.#ports.contradicted(liars.map((agent) => [agent, said.get(agent) ?? ""]));
+  }
+
+  /** Why there is no result; undefined when there is one. */
+  #failureOf(gather: Gather, end: GatherEnd): unknown {
+    if (end === "aborted") return gather.cancelled;
+    return end === "mesh-stopped" ? new MeshStoppedError() : undefined;
+  }
+
+  /** If the quorum is READY: the time from the start until now, or until T if that is later. */
+  #quorumSince(gather: Gather, settings: GatherSettings, startedMs: number): number | undefined {
+    const { ready, conflict } = gather.counts;
+    const { addressed, plan } = gather;
+    const nowMs = this.#ports.thread.nowMs;
+    const { requiredReadyRate, maxConflictRate, quorumOf } = settings.thresholds;
+    const base = quorumOf === "selected" ? gather.selected + gather.leftOut : addressed;
+    const lastsUntilT = (plan.flags & OperationFlag.HOLD) !== 0;
+    if ((nowMs < plan.arrivalMs && !lastsUntilT) || addressed === 0) return undefined;
+    if (ready < requiredReadyRate * base || conflict > maxConflictRate * addressed)
+      return undefined;
+    return Math.max(nowMs, plan.arrivalMs) - startedMs;
+  }
+
+  #planGather(attempt: Attempt, operation: number, nowMs: number, sectors: number): GatherPlan {
+    const { plan, settings } = attempt;
+    const offsetMs = this.#wallOffsetMs();
+    const arrivalMs = this.#arrivalMs(attempt, nowMs, offsetMs);
+    const reportsMs = settings.isWindowChosen
+      ? 0
+      : deviceTrafficMs(this.#ports.thread.view, attempt.agents);
+    const hasTimeout = arrivalMs === 0 || settings.isTimeoutChosen;
+    const limits: TimeLimits = {
+      afterMs: settings.windowMs + reportsMs,
+      closeByMs: hasTimeout ? nowMs + settings.timeoutMs : Number.POSITIVE_INFINITY,
+      expiresMs: attempt.turn?.expiresMs ?? nowMs + plan.ttlMs,
+    };
+    const { closeMs, deadlineMs } = timesAt(arrivalMs, limits);
+    const isDate = plan.at.kind === "time" && plan.at.wallOffsetMs !== undefined;
+    const messageId =
+      attempt.root?.messageId ?? `${Math.floor(nowMs).toString(36)}-${this.#tag}-${operation}`;
+    const ttlMs = deadlineMs - nowMs;
+    const context = this.#ports.spans.telemetry?.activeBytes();
+    const [requiresLow, requiresHigh] = this.#ports.capabilityBits(plan.requiresCapabilities);
+    return {
+      payload: plan.payload,
+      facts: factsOf(plan, messageId, attempt.strategy, ttlMs, context),
+      root: attempt.root?.operation,
+      createdMs: nowMs,
+      arrivalMs,
+      closeMs,
+      deadlineMs,
+      ...(isDate && { dated: { ...limits, wallOffsetMs: offsetMs } }),
+      readyBy: plan.readyBy,
+      priority: plan.priority,
+      flags: flagsOf(plan, settings, attempt.isWave, attempt.agents.length),
+      // A share of the sectors that have agents in the operation.
+      threshold: attempt.isWave ? Math.ceil(SECTOR_THRESHOLD * sectors) : 0,
+      requiresLow,
+      requiresHigh,
+      ...(settings.call && { call: settings.call }),
+      ...(attempt.shut.length > 0 && { leftOut: countSkips(this.#leftOut(attempt)) }),
+    };
+  }
+
+  /** The reasons are read once: routes may change while an attempt waits for the journal. */
+  #leftOut(attempt: Attempt): readonly Skip[] {
+    const skips = this.#skips.get(attempt) ?? unroutable(this.#ports.thread.view, attempt.shut);
+    this.#skips.set(attempt, skips);
+    return skips;
+  }
+
+  #arrivalMs(attempt: Attempt, nowMs: number, offsetMs: number): number {
+    const { plan } = attempt;
+    switch (plan.at.kind) {
+      case "now":
+        return 0;
+      case "time": {
+        // The wall clock may have stepped since the date was read, as during an earlier phase.
+        const atMs = plan.at.atMs + ((plan.at.wallOffsetMs ?? offsetMs) - offsetMs);
+        // 0 would mean that there is no T.
+        return Math.max(atMs, plan.at.orLater === true ? this.#earliestMs(attempt, nowMs) : 1);
+      }
+      case "earliest-quorum":
+        return this.#earliestMs(attempt, nowMs);
+    }
+  }
+
+  #earliestMs({ plan, settings, agents }: Attempt, nowMs: number): number {
+    return this.#ports.forecasts.earliestQuorumMs(questionOf(plan, settings, agents, nowMs));
+  }
+
+  /** The error for an attempt that was sent to no agent. */
+  #noRecipientsError(attempt: Attempt, { plan }: Gather, skippedBy: SkipCounts): MeshError {
+    const nowMs = this.#ports.thread.ports.clock.nowMs();
+    const { refusal } = attempt.turn ?? {};
+    if (refusal !== undefined) return refusal;
+    const isTooLate = (skippedBy.insufficient_lead_time ?? skippedBy.expired) !== undefined;
+    if (isTooLate || (plan.arrivalMs > 0 && skippedBy.unavailable !== undefined))
+      return noAgentInTime(attempt, plan, this.#earliestMs(attempt, nowMs) - nowMs);
+    const why = `every agent was skipped: ${describeSkips(skippedBy)}`;
+    return attempt.root === undefined
+      ? Object.assign(new MeshError("MESH_NOBODY", `select: ${why}`), { skippedBy })
+      : new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
+  }
+
+  /** Retries the agents that were neither READY nor in CONFLICT, under the id of the first attempt. */
+  async #resume(
+    attempt: Attempt,
+    gather: Gather,
+    options: ResumeOptions = {},
+    isLater = false,
+  ): Promise<Ended> {
+    const { thread, spans, selector, admit } = this.#ports;
+    const { view } = thread;
+    const { settings, plan } = attempt;
+    const bits = selector.bitsFor(settings.select, plan.requiresCapabilities);
+    const isRoutable = (agent: number): boolean => selector.isRoutable(agent, bits);
+    const { agentsPerSector } = view.topology;
+    const rest = (): Attempt =>
+      attemptAfter(attempt, gather, options, {
+        nowMs: this.#now(),
+        wallOffsetMs: this.#wallOffsetMs(),
+        agentsPerSector,
+        isRoutable,
+      });
+    const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
+    const request: AttemptRequest = {
+      operation: "resume",
+      agents: () => rest().agents.length,
+      priority: plan.priority,
+      scatters: true,
+      signal: options.signal,
+    };
+    return spans.run({ name: "mesh resume" }, () => admit(request, spans.bound(again)));
+  }
+}
+
+/** What another process needs besides the plan to finish an operation. */
+function aboutOf({ kind, next, settings }: Attempt, { leftOut }: GatherPlan): GatherAbout {
+  const { windowMs, thresholds } = settings;
+  return {
+    kind,
+    windowMs,
+    thresholds,
+    ...(next !== undefined && { next }),
+    ...(leftOut !== undefined && { leftOut }),
+  };
+}
+
+function skippedByOf({ plan }: Gather, bySectors: readonly Skip[]): SkipCounts {
+  return addSkipCounts([plan.leftOut, countSkips(bySectors)]);
+}
+
+/** Why an attempt is sent to no sector: it has expired, or the operating mode refused it. */
+function vainReason(refusal: MeshError | undefined): "expired" | "refused" {
+  return refusal === undefined || refusal.code === "MESH_NOBODY_IN_TIME" ? "expired" : "refused";
+}

@@ -1,0 +1,132 @@
+import type { CutGather } from "../../../api/mesh/cut.ts";
+import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import type { PayloadCodec } from "../../../mailbox/payload.ts";
+import type { OperationFacts } from "../../messaging/shared-payloads.ts";
+import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
+import type { Attempt } from "./operation-attempt.ts";
+import { planGather } from "./operation-plan.ts";
+import type { GatherAbout } from "./scatter-gather.ts";
+
+/** Serializes a running operation for a cut. `payload` is the encoded bytes that its sectors read. */
+export function carriedGather(
+  gather: Gather,
+  about: GatherAbout,
+  isOpen: boolean,
+  payload: Uint8Array,
+): CutGather {
+  const { plan, operation } = gather;
+  const { createdMs, arrivalMs, closeMs, deadlineMs, readyBy, priority, root } = plan;
+  return {
+    ...about,
+    operation,
+    ...(root !== undefined && { root }),
+    createdMs,
+    arrivalMs,
+    closeMs,
+    deadlineMs,
+    readyBy,
+    priority,
+    // The process that resumes it has a different journal, or none.
+    flags: plan.flags & ~OperationFlag.JOURNALED,
+    threshold: isOpen ? 0 : plan.threshold,
+    payload,
+    shares: [...gather.shares.values()].map(({ sector, map, maps, final, sent }) => ({
+      sector,
+      map: [...map],
+      maps: [...maps],
+      final,
+      sent,
+    })),
+  };
+}
+
+/** Dependencies for reading an operation that another process started. */
+export interface CarriedPorts {
+  readonly codec: PayloadCodec;
+  readonly agentsPerSector: number;
+  /** Bits of these capabilities, low and high word. */
+  readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
+  /** Added to all of the operation's times, ms. */
+  readonly shiftMs: number;
+}
+
+/** Rebuilds the plan and the attempt of an operation that another process started. */
+export function readCarried(
+  carried: CutGather,
+  shares: ReadonlyMap<number, SectorShare>,
+  { codec, agentsPerSector, capabilityBits, shiftMs }: CarriedPorts,
+): { readonly attempt: Attempt; readonly plan: GatherPlan } {
+  codec.adopt(carried.payload, carried.payload.length);
+  const held = codec.decodeOwn(carried.payload.length) as [unknown, OperationFacts];
+  const [payload, facts] = held;
+  const bits = capabilityBits(facts.requiresCapabilities);
+  const plan = planOfCarried(carried, payload, facts, bits, shiftMs);
+  const agents: number[] = [];
+  for (const share of shares.values())
+    for (const bit of share.bits()) agents.push(share.sector * agentsPerSector + bit);
+  return { attempt: attemptOfCarried(carried, plan, Int32Array.from(agents)), plan };
+}
+
+/** The plan for resuming in this process, with all times shifted by `shiftMs`. */
+function planOfCarried(
+  carried: CutGather,
+  payload: unknown,
+  facts: OperationFacts,
+  bits: readonly [low: number, high: number],
+  shiftMs: number,
+): GatherPlan {
+  const { root, readyBy, priority, flags, threshold } = carried;
+  const later = (ms: number): number => (ms === 0 ? 0 : ms + shiftMs);
+  return {
+    payload,
+    facts,
+    root,
+    createdMs: later(carried.createdMs),
+    arrivalMs: later(carried.arrivalMs),
+    closeMs: later(carried.closeMs),
+    deadlineMs: later(carried.deadlineMs),
+    readyBy,
+    priority,
+    flags,
+    threshold,
+    requiresLow: bits[0],
+    requiresHigh: bits[1],
+    ...(carried.leftOut !== undefined && { leftOut: carried.leftOut }),
+  };
+}
+
+/** The attempt for such a plan: the settings that judge its result, and what `resume` retries. */
+function attemptOfCarried(
+  { kind, windowMs, thresholds, next }: CutGather,
+  plan: GatherPlan,
+  agents: Int32Array,
+): Attempt {
+  const { facts, root, createdMs, deadlineMs, flags, readyBy, priority } = plan;
+  const timeoutMs = Math.max(0, deadlineMs - createdMs);
+  const answers = (flags & OperationFlag.ANSWERS) !== 0;
+  return {
+    plan: {
+      payload: plan.payload,
+      verb: facts.verb,
+      at: plan.arrivalMs === 0 ? { kind: "now" } : { kind: "time", atMs: plan.arrivalMs },
+      readyBy,
+      hold: (flags & OperationFlag.HOLD) !== 0,
+      idempotent: (flags & OperationFlag.HEDGE) !== 0,
+      priority: priority as 0 | 1 | 2 | 3,
+      ttlMs: facts.ttlMs,
+      weight: facts.payloadWeight,
+      requiresCapabilities: facts.requiresCapabilities,
+      correlationId: facts.correlationId,
+      causationId: facts.causationId,
+      trinaryExpectation: facts.trinaryExpectation,
+    },
+    settings: { ...planGather({ windowMs, answers }, 1, timeoutMs), thresholds },
+    agents,
+    shut: new Int32Array(0),
+    strategy: facts.strategy,
+    kind,
+    isWave: plan.threshold > 0,
+    ...(next !== undefined && { next }),
+    ...(root !== undefined && { root: { operation: root, messageId: facts.messageId } }),
+  };
+}

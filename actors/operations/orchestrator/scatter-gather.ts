@@ -1,0 +1,475 @@
+import { MeshError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
+import type { CutGather } from "../../../api/mesh/cut.ts";
+import { coordinatorOf } from "../../../coordination/topology/topology.ts";
+import {
+  FRAME_BYTES,
+  FRAME_DATA,
+  FRAME_HASH,
+  FRAME_OPERATION_F64,
+  FRAME_PAYLOAD,
+  FRAME_SOURCE,
+  FrameFlag,
+  FrameKind,
+} from "../../../mailbox/frame.ts";
+import { writeHeader } from "../../../mailbox/header.ts";
+import { Count, SLOT_AUX, SLOT_FRAME, SlotState } from "../../../mailbox/layout.ts";
+import {
+  OPERATION_CLOSE_F64,
+  OPERATION_DIGEST,
+  OPERATION_FLAGS,
+  OPERATION_GATE,
+  OPERATION_MAP,
+  OPERATION_READY_BY_F64,
+  OPERATION_REQUIRES_HIGH,
+  OPERATION_REQUIRES_LOW,
+  OPERATION_ROOT_F64,
+  OPERATION_WEIGHT_F64,
+  OperationFlag,
+} from "../../../mailbox/operation-frame.ts";
+import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
+import type { CellTable } from "../../cell-table.ts";
+import type { Outbox } from "../../messaging/outbox.ts";
+import { digestOf } from "../../messaging/shared-payloads.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import { GateState, type OperationTimes } from "../../thread/wave-gate.ts";
+import { CustodyReader } from "../sector/custody-reader.ts";
+import { PendingActs } from "../sector/pending-acts.ts";
+import { operationBytes } from "../sector/sector-operation.ts";
+import { ProgressMap } from "../sector/sector-progress.ts";
+import { AgentValues } from "./agent-values.ts";
+import { Gather, type GatherEnd, type GatherPlan, SectorShare } from "./gather.ts";
+import { carriedGather } from "./resumed-operation.ts";
+
+/** Time after the deadline for the sectors' reports to arrive, ms. */
+const REPORT_GRACE_MS = 250;
+
+/** Delay before retrying frames whose lane was full, ms. */
+const RETRY_MS = 1;
+
+/** Receives the progress of one operation. */
+export interface GatherListener {
+  /** What another process needs, besides the plan, to resume the operation. Without it, it is not resumed. */
+  readonly about?: GatherAbout;
+  /** A sector has reported. */
+  onReport?(gather: Gather): void;
+  onEnd(gather: Gather, end: GatherEnd): void;
+  /** Raw report frames and (`onValue`) agents' answers, for listeners that forward them. */
+  onFrame?(sector: number, ring: FrameMemory, word: number): void;
+  onValue?(agent: number, trinary: number, value: unknown): void;
+}
+
+/** Relays operations to sectors on other nodes. */
+export interface GatherRelay {
+  /** An operation begins; `about` is undefined if no other node should take it over. */
+  began(gather: Gather, about: GatherAbout | undefined): void;
+  /** Sends a sector its part; false if the sector's host is unknown. */
+  send(gather: Gather, share: SectorShare): boolean;
+  /** The operation's T has moved. */
+  timesMoved(gather: Gather): void;
+  ended(gather: Gather, end: GatherEnd): void;
+}
+
+/** The settings by which an operation's result is judged. */
+export type GatherAbout = Pick<CutGather, "kind" | "windowMs" | "thresholds" | "next" | "leftOut">;
+
+/** Observes the start and end of all operations. */
+export interface GatherWatcher {
+  began(gather: Gather): void;
+  /** Called while the operation's gate can still be read. */
+  ended(gather: Gather, end: GatherEnd): void;
+}
+
+/** One sector's part of an operation, waiting to be sent. */
+interface SectorFrame {
+  readonly gather: Gather;
+  readonly share: SectorShare;
+}
+
+/**
+ * The orchestrator's side of scatter-gather. The payload is encoded and hashed once, and held in main's custody. Each
+ * sector gets one frame with a bitmap of its addressed agents, and answers with reports.
+ */
+export class ScatterGather {
+  readonly #thread: ThreadContext;
+  readonly #outbox: Outbox;
+  readonly #gathers = new Map<number, { gather: Gather; listener: GatherListener }>();
+  /** Finished cascade phases whose next phase has not begun, by the number of their first attempt. */
+  readonly #before = new Map<number, { gather: Gather; about: GatherAbout }>();
+  /** Frames that wait for space in their lanes, oldest first. */
+  #waiting: SectorFrame[] = [];
+  #retryTimer = 0;
+  #operation = 0;
+  /** Returns undefined on a mesh of one node. */
+  readonly #relay: () => GatherRelay | undefined;
+  readonly #watchers: GatherWatcher[] = [];
+  readonly #heldActs: PendingActs;
+
+  constructor(
+    thread: ThreadContext,
+    cells: CellTable,
+    outbox: Outbox,
+    relay: () => GatherRelay | undefined = () => undefined,
+  ) {
+    this.#relay = relay;
+    this.#thread = thread;
+    this.#outbox = outbox;
+    this.#heldActs = new PendingActs(thread, cells);
+  }
+
+  /** Reports all later operations to `watcher`. */
+  watch(watcher: GatherWatcher): void {
+    this.#watchers.push(watcher);
+  }
+
+  /** When the oldest running operation began, ms of the mesh clock; Infinity if none is running. */
+  get oldestMs(): number {
+    let oldestMs = Infinity;
+    for (const { gather } of this.#gathers.values())
+      oldestMs = Math.min(oldestMs, gather.plan.createdMs);
+    return oldestMs;
+  }
+
+  get size(): number {
+    return this.#gathers.size;
+  }
+
+  /** The running operations. */
+  get all(): Gather[] {
+    return [...this.#gathers.values()].map(({ gather }) => gather);
+  }
+
+  /** The number of the next operation, unique in the mesh. */
+  nextOperation(): number {
+    return this.#thread.epoch * 2 ** 40 + ++this.#operation;
+  }
+
+  /** Groups agents (distinct indices) by sector. Those in `ready` were READY earlier, and have yet to act. */
+  sharesOf(agents: Int32Array, ready: readonly number[] = []): Map<number, SectorShare> {
+    const shares = this.#addressing(agents);
+    const { agentsPerSector } = this.#thread.view.topology;
+    for (const agent of ready) {
+      const share = shares.get(Math.floor(agent / agentsPerSector));
+      share?.note(ProgressMap.DONE, agent % agentsPerSector);
+      if (share !== undefined) share.carried = true;
+    }
+    return shares;
+  }
+
+  #addressing(agents: Int32Array): Map<number, SectorShare> {
+    const { agentsPerSector, sectors, agents: all } = this.#thread.view.topology;
+    const shares = new Map<number, SectorShare>();
+    if (agents.length === all) {
+      for (let sector = 0; sector < sectors; sector++) {
+        const share = new SectorShare(sector, agentsPerSector);
+        share.addAll(agentsPerSector);
+        shares.set(sector, share);
+      }
+      return shares;
+    }
+    let share: SectorShare | undefined;
+    for (let i = 0; i < agents.length; i++) {
+      const agent = agents[i];
+      const sector = Math.floor(agent / agentsPerSector);
+      if (share?.sector !== sector) share = shares.get(sector);
+      if (share === undefined) {
+        share = new SectorShare(sector, agentsPerSector);
+        shares.set(sector, share);
+      }
+      share.add(agent - sector * agentsPerSector);
+    }
+    return shares;
+  }
+
+  /**
+   * Sends an operation down the tree under the number `operation`. The listener is called for each report, and once at
+   * the end. Throws PayloadTooLargeError, or MeshError if too many operations are running.
+   */
+  scatter(
+    operation: number,
+    plan: GatherPlan,
+    shares: ReadonlyMap<number, SectorShare>,
+    listener: GatherListener,
+  ): Gather {
+    const { wheel, view } = this.#thread;
+    const held = this.#hold([plan.payload, plan.facts], operation);
+    const gate = view.gates.take(operation, plan.threshold);
+    if (gate < 0) {
+      this.#thread.giveBack(held.slot);
+      throw new MeshError("MESH_TOO_MANY_OPERATIONS", "too many operations are running at once");
+    }
+    const wantsValues = (plan.flags & OperationFlag.ANSWERS) !== 0;
+    const values = wantsValues ? new AgentValues(view.topology.agentsPerSector) : undefined;
+    const gather = new Gather(operation, plan, shares, held, gate, values);
+    this.#gathers.set(operation, { gather, listener });
+    this.#setTimeout(gather, 0);
+    for (const share of shares.values())
+      if (!share.final && !share.sent) this.#waiting.push({ gather, share });
+    for (const watcher of this.#watchers) watcher.began(gather);
+    this.#relay()?.began(gather, listener.about);
+    this.#sendWaiting();
+    this.#thread.nudge();
+    // All agents were skipped or had reported earlier. End in a later tick: the caller has no `gather` yet.
+    if (gather.complete)
+      wheel.schedule(this.#thread.nowMs, { onTimer: () => this.#reportedAll(gather) }, 0);
+    return gather;
+  }
+
+  /** `leastMs` is the earliest time at which the sectors can close. */
+  #setTimeout(gather: Gather, leastMs: number): void {
+    const { closeMs, deadlineMs } = gather.plan;
+    const endMs = Math.max(closeMs, deadlineMs, leastMs) + REPORT_GRACE_MS;
+    const timeout = { onTimer: () => this.end(gather, "timeout") };
+    gather.timer = this.#thread.wheel.schedule(endMs, timeout, 0);
+  }
+
+  /** Gives a running operation new times, on all threads and nodes. Sectors whose T has come keep theirs. */
+  move(gather: Gather, times: OperationTimes): void {
+    if (!this.#gathers.has(gather.operation)) return;
+    const { wheel, view, nowMs } = this.#thread;
+    gather.plan = { ...gather.plan, ...times };
+    wheel.cancel(gather.timer);
+    this.#setTimeout(gather, nowMs);
+    view.gates.setTimes(gather.gate, times);
+    view.lanes.wakeAll();
+    this.#relay()?.timesMoved(gather);
+  }
+
+  /** The running operation with this number. */
+  gatherOf(operation: number): Gather | undefined {
+    return this.#gathers.get(operation)?.gather;
+  }
+
+  /** Forgets a finished phase, because the next one has begun or none remains. */
+  leave(root: number): void {
+    this.#before.delete(root);
+  }
+
+  /** For a cut: running operations that may still reach agents, and finished phases that others will follow. */
+  snapshot(): CutGather[] {
+    const { view, codec } = this.#thread;
+    const { words, bytes } = view.custody;
+    const before = Array.from(this.#before.values(), ({ gather, about }) => {
+      const length = codec.encode([gather.plan.payload, gather.plan.facts]);
+      return carriedGather(gather, about, true, codec.bytes.slice(0, length));
+    });
+    const out = [...this.#gathers.values()].flatMap(({ gather, listener: { about } }) => {
+      const state = view.gates.state(gather.gate, gather.operation);
+      const isAlive = state === GateState.OPEN || state === GateState.WAITING;
+      if (about === undefined || !isAlive) return [];
+      const at = gather.payload + SLOT_FRAME;
+      const from = (at + FRAME_DATA) * 4;
+      const payload = bytes.slice(from, from + words[at + FRAME_PAYLOAD]);
+      return [carriedGather(gather, about, state === GateState.OPEN, payload)];
+    });
+    return [...before, ...out];
+  }
+
+  /** Encodes the payload into main's custody, once for all, with its hash. */
+  #hold(
+    message: readonly [payload: unknown, facts: unknown],
+    operation: number,
+  ): { slot: number; digest: Int32Array } {
+    const { codec, view, plan } = this.#thread;
+    const { custody } = view;
+    codec.check(message[0], "payload");
+    const length = codec.encode(message);
+    if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
+    const slot = custody.allocate(FRAME_BYTES + length, true);
+    if (slot === FULL)
+      throw new MeshError("MESH_CUSTODY_FULL", "too many operations hold their payloads at once");
+    const digest = digestOf(codec.bytes.subarray(0, length));
+    codec.copyTo(custody, slot + SLOT_FRAME + FRAME_DATA, length);
+    custody.describe(slot, view.topology.orchestrator, -1, 0);
+    custody.words[slot + SLOT_AUX] = 1;
+    custody.words[slot + SLOT_FRAME + FRAME_PAYLOAD] = length;
+    // Mix in the operation: a later one may reuse the slot with the same bytes.
+    custody.words[slot + SLOT_FRAME + FRAME_HASH] = digest[0] ^ operation;
+    custody.stamp(slot, SlotState.PAYLOAD, 0);
+    return { slot, digest };
+  }
+
+  /** Sends waiting frames, in order for each lane. A frame whose lane is full keeps waiting until its deadline. */
+  #sendWaiting(): void {
+    const { view, wheel, nowMs } = this.#thread;
+    const full = new Set<number>();
+    const kept: SectorFrame[] = [];
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const frame of waiting) {
+      const { gather, share } = frame;
+      if (!this.#gathers.has(gather.operation)) continue;
+      // Its agents are TRANSIT, as they would be if the sector did not answer.
+      if (gather.plan.deadlineMs <= nowMs) continue;
+      const thread = view.placement[coordinatorOf(view.topology, share.sector)];
+      if (thread === 0) {
+        if (this.#relay()?.send(gather, share) !== true) kept.push(frame);
+        continue;
+      }
+      if (!full.has(thread) && this.#send(gather, share, thread)) continue;
+      full.add(thread);
+      kept.push(frame);
+    }
+    this.#waiting = kept;
+    if (kept.length === 0 || this.#retryTimer !== 0) return;
+    const retry = (): void => {
+      this.#retryTimer = 0;
+      this.#sendWaiting();
+    };
+    this.#retryTimer = wheel.schedule(nowMs + RETRY_MS, { onTimer: retry }, 0);
+  }
+
+  /** Resends a sector's part to its current host, with the progress reported so far. */
+  resend(gather: Gather, share: SectorShare): void {
+    if (!this.#gathers.has(gather.operation) || share.final) return;
+    share.beginElsewhere();
+    this.#waiting.push({ gather, share });
+    this.#sendWaiting();
+    this.#thread.nudge();
+  }
+
+  /** False if the lane is full. */
+  #send(gather: Gather, share: SectorShare, thread: number): boolean {
+    const { view, counters } = this.#thread;
+    const { topology, custody } = view;
+    const { plan } = gather;
+    const plain = operationBytes(topology.agentsPerSector);
+    const bytes = share.carried ? plain + share.maps.byteLength : plain;
+    const lanes = plan.priority === 3 ? view.lanes.urgentTo : view.lanes.bulkTo;
+    const lane = lanes[thread];
+    const word = lane?.tryClaim(bytes) ?? FULL;
+    if (lane === undefined || word === FULL) return false;
+    const { words, doubles } = lane.draft;
+    writeHeader(words, doubles, word, bytes, {
+      kind: FrameKind.OPERATION,
+      priority: plan.priority,
+      flags: FrameFlag.REFERENCE | (plan.facts.context === undefined ? 0 : FrameFlag.TRACED),
+      target: coordinatorOf(topology, share.sector),
+      source: topology.orchestrator,
+      operation: gather.operation,
+      sequence: this.#outbox.nextSequence(),
+      createdMs: plan.createdMs,
+      deadlineMs: plan.deadlineMs,
+      release: plan.arrivalMs,
+      payload: gather.payload,
+      hash: custody.words[gather.payload + SLOT_FRAME + FRAME_HASH],
+    });
+    const at = word >>> 1;
+    doubles[at + OPERATION_CLOSE_F64] = plan.closeMs;
+    doubles[at + OPERATION_READY_BY_F64] = plan.readyBy;
+    doubles[at + OPERATION_WEIGHT_F64] = plan.facts.payloadWeight;
+    doubles[at + OPERATION_ROOT_F64] = plan.root ?? gather.operation;
+    words[word + OPERATION_FLAGS] = plan.flags | (share.carried ? OperationFlag.CARRIED : 0);
+    words[word + OPERATION_GATE] = gather.gate;
+    words[word + OPERATION_REQUIRES_LOW] = plan.requiresLow;
+    words[word + OPERATION_REQUIRES_HIGH] = plan.requiresHigh;
+    words.set(gather.digest, word + OPERATION_DIGEST);
+    words.set(share.map, word + OPERATION_MAP);
+    if (share.carried) words.set(share.maps, word + (plain >>> 2));
+    share.sent = true;
+    counters.counts[Count.SENT]++;
+    this.#thread.dirty = true;
+    return true;
+  }
+
+  /** Handles an ACK frame: one sector's progress report. */
+  onReport(ring: FrameMemory, word: number): void {
+    const entry = this.#gathers.get(ring.doubles[(word >>> 1) + FRAME_OPERATION_F64]);
+    if (entry === undefined) return;
+    const { view } = this.#thread;
+    const { topology } = view;
+    const sector = ring.words[word + FRAME_SOURCE] - coordinatorOf(topology, 0);
+    const { gather, listener } = entry;
+    listener.onFrame?.(sector, ring, word);
+    if (!gather.report(sector, ring, word, this.#thread.refreshClock())) return;
+    listener.onReport?.(gather);
+    if (gather.complete) this.#reportedAll(gather);
+  }
+
+  /** Handles the progress of a remote part that was already running when this node took over the operation. */
+  onRemoteProgress(operation: number, sector: number, maps: Int32Array, final: boolean): void {
+    const entry = this.#gathers.get(operation);
+    if (entry === undefined) return;
+    const { gather, listener } = entry;
+    gather.mergeProgress(sector, maps, final);
+    listener.onReport?.(gather);
+    if (gather.complete) this.#reportedAll(gather);
+  }
+
+  #reportedAll(gather: Gather): void {
+    const { gates } = this.#thread.view;
+    const failed = gates.state(gather.gate, gather.operation) === GateState.FAILED;
+    this.end(gather, failed ? "gate-failed" : "reported");
+  }
+
+  /** Handles a RESPONSE frame: one agent's answer. */
+  onResponse(agent: number, operation: number, trinary: number, value: unknown): void {
+    const entry = this.#gathers.get(operation);
+    entry?.listener.onValue?.(agent, trinary, value);
+    entry?.gather.respond(agent, trinary, value);
+  }
+
+  /** Gives up waiting for sectors to confirm; false when enough have. */
+  failGate(gather: Gather): boolean {
+    const { gates, lanes } = this.#thread.view;
+    if (!this.#gathers.has(gather.operation) || !gates.fail(gather.gate)) return false;
+    lanes.wakeAll();
+    return true;
+  }
+
+  /** When enough sectors had confirmed, ms of the mesh clock, and how many have confirmed. */
+  gateOf(gather: Gather): { readonly openedMs: number; readonly confirmed: number } {
+    const { gates } = this.#thread.view;
+    return { openedMs: gates.openedMs(gather.gate), confirmed: gates.confirmed(gather.gate) };
+  }
+
+  /** Ends an operation with its current results; unsent messages are not sent. Idempotent. */
+  end(gather: Gather, end: GatherEnd): void {
+    const entry = this.#gathers.get(gather.operation);
+    if (entry === undefined) return;
+    this.#gathers.delete(gather.operation);
+    const { wheel, view } = this.#thread;
+    wheel.cancel(gather.timer);
+    if (end !== "reported") {
+      view.gates.cancel(gather.gate);
+      view.lanes.wakeAll();
+    }
+    if (end === "timeout") this.#hedge(gather);
+    for (const watcher of this.#watchers) watcher.ended(gather, end);
+    this.#relay()?.ended(gather, end);
+    const { about } = entry.listener;
+    const isFollowed = about?.next !== undefined && end !== "aborted" && end !== "mesh-stopped";
+    if (isFollowed) this.#before.set(gather.plan.root ?? gather.operation, { gather, about });
+    entry.listener.onEnd(gather, end);
+    view.gates.release(gather.gate);
+    this.#thread.giveBack(gather.payload);
+  }
+
+  /** Reads progress from custody for sectors that have not reported because their threads hang or are down. */
+  #hedge(gather: Gather): void {
+    const { view, plan } = this.#thread;
+    const silent = new Set<number>();
+    for (const share of gather.shares.values())
+      if (!share.final) silent.add(view.placement[coordinatorOf(view.topology, share.sector)]);
+    for (const thread of silent) {
+      for (const part of new CustodyReader(plan, view.topology, thread).parts())
+        if (part.operation === gather.operation) gather.hedge(part);
+    }
+    gather.giveUpHeld((agent) => this.#heldActs.has(agent));
+  }
+
+  /** Cancels operations whose T has not come; their callers get `reason`. */
+  cancelScheduled(reason: Error): void {
+    const nowMs = this.#thread.refreshClock();
+    for (const { gather } of [...this.#gathers.values()]) {
+      // A part of another node's operation ends when that operation does.
+      if (gather.plan.arrivalMs <= nowMs || gather.plan.isPart === true) continue;
+      gather.cancelled = reason;
+      this.end(gather, "aborted");
+    }
+  }
+
+  /** Ends all operations with their current results, because the mesh is stopping. */
+  abandon(): void {
+    for (const { gather } of [...this.#gathers.values()]) this.end(gather, "mesh-stopped");
+  }
+}

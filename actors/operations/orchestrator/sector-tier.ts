@@ -1,0 +1,41 @@
+import { controlOf } from "../../../mailbox/lanes.ts";
+import { CONTROL_EPOCH, CONTROL_STATE, ThreadState } from "../../../mailbox/layout.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { MeshPlan } from "../../thread/memory.ts";
+
+/** How long the sectors of a wave may take to confirm, ms. */
+const TIER_MS = 200;
+/** How often to check whether a replacement worker is up, ms. */
+const LOOK_MS = 10;
+
+/**
+ * Fails a wave if its sectors do not confirm in time. If a worker is lost meanwhile or just before, the timeout
+ * restarts once its replacement is up, so that callers need not retry because a thread died. Returns a cancel function.
+ */
+export function limitSectorTier(plan: MeshPlan, later: Scheduler, fail: () => void): () => void {
+  let seen = workersOf(plan);
+  const look = (): void => {
+    const { epochs, isComplete } = workersOf(plan);
+    if (isComplete && seen.isComplete && seen.epochs === epochs) {
+      fail();
+      return;
+    }
+    seen = { epochs, isComplete };
+    cancel = later(isComplete ? TIER_MS : LOOK_MS, look);
+  };
+  let cancel = later(TIER_MS, look);
+  return () => cancel();
+}
+
+/** The total number of worker starts, and whether no worker is being replaced. */
+function workersOf({ memory, threads }: MeshPlan): { epochs: number; isComplete: boolean } {
+  let epochs = 0;
+  let isComplete = true;
+  for (let thread = 1; thread < threads; thread++) {
+    const control = controlOf(memory.control, thread);
+    const state = Atomics.load(control, CONTROL_STATE);
+    if (state === ThreadState.LOST || state === ThreadState.STARTING) isComplete = false;
+    epochs += Atomics.load(control, CONTROL_EPOCH);
+  }
+  return { epochs, isComplete };
+}

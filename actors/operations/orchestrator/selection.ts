@@ -1,0 +1,298 @@
+import { InvalidOptionError, MeshError, UnknownActorError } from "../../../api/actor/errors.ts";
+import { describeSkips } from "../../../api/mesh/skip-counts.ts";
+import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
+import {
+  bitsOf,
+  type CapabilityTable,
+  hasCapability,
+} from "../../../coordination/registry/capability.ts";
+import { CapableAgents } from "../../../coordination/registry/capable-agents.ts";
+import type { Registry } from "../../../coordination/registry/registry.ts";
+import type { RouteMarks } from "../../../coordination/routing/routes.ts";
+import { indexOfAddress } from "../../../coordination/topology/address.ts";
+import { IMPEDANCE_CLASSES } from "../../../coordination/topology/impedance-class.ts";
+import {
+  clusterOf,
+  isNamedRow,
+  kindOf,
+  sectorOf,
+  type Topology,
+} from "../../../coordination/topology/topology.ts";
+import { countSkips, unroutable } from "./skips.ts";
+
+/** Indices [from, to) of agents. */
+export interface AgentRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Exactly these agents, which the runtime has chosen itself. It prints as `label`. */
+export class RowSelection {
+  /** Distinct and ascending. */
+  readonly rows: Int32Array;
+  readonly #label: string;
+
+  constructor(label: string, rows: Int32Array) {
+    this.#label = label;
+    this.rows = rows;
+  }
+
+  toString(): string {
+    return this.#label;
+  }
+}
+
+/** A user's selection, or the runtime's own; undefined for all agents. */
+export type Selection = string | RowSelection | undefined;
+
+const NOBODY = new Int32Array(0);
+
+/** Filters agents, keeping their order. A typed array's `filter` takes ten times as long: 5 ms for 30,000. */
+export function pickAgents(agents: Int32Array, isMeant: (agent: number) => boolean): Int32Array {
+  const picked = new Int32Array(agents.length);
+  let count = 0;
+  for (let i = 0; i < agents.length; i++) if (isMeant(agents[i])) picked[count++] = agents[i];
+  return picked.subarray(0, count);
+}
+
+/** Resolves the selections of named agents, `kind:*` and `kind:key`, which include only active ones. */
+export interface NamedSelections {
+  /** Undefined for any other selection. Other nodes' agents are as of the last `refresh`, or with `isLocal` left out. */
+  rowsOf(selection: string, isLocal: boolean): Int32Array | undefined;
+  /** The devices whose kinds name this impedance class; none for any other selection. */
+  rowsOfClass(selection: string, isLocal: boolean): number[];
+  /** Asks the other nodes for their agents of a selection; undefined if there is nothing to ask. */
+  refresh(selection: string): Promise<void> | undefined;
+}
+
+/** Resolves selections to agents. */
+export class Selector {
+  readonly #topology: Topology;
+  readonly #registry: Registry;
+  readonly #capabilities: CapabilityTable;
+  readonly #routes: RouteMarks;
+  readonly #capable: CapableAgents;
+  #allAgents: Int32Array | undefined;
+  readonly #kinds: () => NamedSelections | undefined;
+
+  constructor(
+    topology: Topology,
+    registry: Registry,
+    capabilities: CapabilityTable,
+    routes: RouteMarks,
+    kinds: () => NamedSelections | undefined,
+  ) {
+    this.#kinds = kinds;
+    this.#routes = routes;
+    this.#capable = new CapableAgents(registry, topology);
+    this.#topology = topology;
+    this.#registry = registry;
+    this.#capabilities = capabilities;
+  }
+
+  /** The agents that a selection names, without vacant places; see {@link selectAgents} and {@link NamedSelections}. */
+  named(selection: string | undefined, isLocal = true): Iterable<number> {
+    const rows = this.#namedRows(selection, isLocal);
+    if (rows !== undefined) return rows;
+    const named = selectAgents(this.#topology, this.#registry, this.#capabilities, selection);
+    const devices =
+      selection === undefined ? undefined : this.#kinds()?.rowsOfClass(selection, isLocal);
+    if (!devices?.length) return this.#occupied(named);
+    return Int32Array.from([...this.#occupied(named), ...devices]).sort();
+  }
+
+  /** Await it before an operation: see {@link NamedSelections.refresh}. */
+  refresh(selection: unknown): Promise<void> | undefined {
+    return typeof selection === "string" ? this.#kinds()?.refresh(selection) : undefined;
+  }
+
+  #namedRows(selection: string | undefined, isLocal: boolean): Int32Array | undefined {
+    // A capability may contain a colon.
+    if (typeof selection !== "string" || this.#capabilities.bitOf(selection) >= 0) return undefined;
+    return this.#kinds()?.rowsOf(selection, isLocal);
+  }
+
+  /** Invalidates the cached list of all agents, after agents were added or removed. */
+  invalidateAllAgents(): void {
+    this.#allAgents = undefined;
+  }
+
+  *#occupied(agents: Iterable<number>): Iterable<number> {
+    const { state } = this.#registry;
+    for (const agent of agents)
+      if (state[agent] !== VACANT_SLOT && !isNamedRow(this.#topology, agent)) yield agent;
+  }
+
+  /**
+   * Splits the agents of a selection that have all of these capabilities into those that traffic may go to and the
+   * rest (`shut`). MeshError MESH_NOBODY when traffic may go to none.
+   */
+  split(
+    selection: Selection,
+    names: readonly string[],
+  ): { readonly agents: Int32Array; readonly shut: Int32Array } {
+    const able = this.withCapabilities(selection, names);
+    const bits = this.bitsFor(selection, names);
+    const isRoutable = (agent: number): boolean => this.isRoutable(agent, bits);
+    const agents = this.#routes.isClear ? able : pickAgents(able, isRoutable);
+    const shut =
+      agents.length === able.length ? NOBODY : pickAgents(able, (agent) => !isRoutable(agent));
+    if (agents.length > 0) return { agents, shut };
+    const what = names.length === 0 ? "" : ` that can ${names.join(", ")}`;
+    throw new MeshError(
+      "MESH_NOBODY",
+      `select: expected at least one agent${what}, ${selection ?? "the mesh"} has none${this.#describeUnroutable(shut)}`,
+    );
+  }
+
+  /** The `agents` of {@link split}. */
+  routable(selection: Selection, names: readonly string[]): Int32Array {
+    return this.split(selection, names).agents;
+  }
+
+  #describeUnroutable(shut: Int32Array): string {
+    if (shut.length === 0) return "";
+    const view = { topology: this.#topology, registry: this.#registry, routes: this.#routes };
+    const { circuit_open: open, revoked, ...others } = countSkips(unroutable(view, shut));
+    const reasons = [
+      open === undefined ? "" : `${open} are behind open circuits`,
+      revoked === undefined ? "" : `the keys of ${revoked} are revoked`,
+      describeSkips(others),
+    ];
+    return `: ${reasons.filter((reason) => reason !== "").join(", ")}`;
+  }
+
+  /** The selected agents that have all of these capabilities, whether or not they are routable. */
+  withCapabilities(selection: Selection, names: readonly string[]): Int32Array {
+    const [low, high] = this.#bitsOf(names);
+    const { capabilitiesLow, capabilitiesHigh } = this.#registry;
+    const agents = this.#agentsOf(selection);
+    if ((low | high) === 0) return agents;
+    return pickAgents(
+      agents,
+      (agent) => (low & ~capabilitiesLow[agent]) === 0 && (high & ~capabilitiesHigh[agent]) === 0,
+    );
+  }
+
+  /** Whether the agent is routable for all capabilities in `bits`. */
+  isRoutable(agent: number, bits: readonly number[]): boolean {
+    if (!this.#routes.isRoutable(agent)) return false;
+    for (const bit of bits) if (!this.#routes.isRoutable(agent, bit)) return false;
+    return true;
+  }
+
+  /** Bits of capabilities that a selection and a list of names ask for. */
+  bitsFor(selection: Selection, names: readonly string[]): readonly number[] {
+    const named = typeof selection === "string" ? this.#capabilities.bitOf(selection) : -1;
+    const bits = names.map((name) => this.#capabilities.bitOf(name));
+    return named < 0 ? bits : [...bits, named];
+  }
+
+  /** Do not mutate the result: the list of all agents, the most common selection, is cached. */
+  #agentsOf(selection: Selection): Int32Array {
+    if (selection instanceof RowSelection) return selection.rows;
+    if (selection !== undefined && selection !== "all") {
+      const rows = this.#namedRows(selection, false);
+      if (rows !== undefined) return rows;
+      const bit = this.#capabilities.bitOf(selection);
+      // An address and a class come first, as in `selectAgents`: no capability may hide them.
+      if (bit < 0 || isPlace(this.#topology, selection))
+        return Int32Array.from(this.named(selection, false));
+      this.#capable.refresh();
+      // Exclude spawned children, which are in no sector's bitmap.
+      return pickAgents(this.#capable.having(bit), (agent) => agent < this.#topology.agents);
+    }
+    this.#allAgents ??= Int32Array.from(this.named(undefined));
+    return this.#allAgents;
+  }
+
+  #bitsOf(names: readonly string[]): readonly [low: number, high: number] {
+    try {
+      return bitsOf(this.#capabilities, names);
+    } catch (error) {
+      const expected = `capabilities of this mesh (${this.#capabilities.names.join(", ") || "nothing"})`;
+      if (error instanceof RangeError)
+        throw new InvalidOptionError("requiresCapabilities", names.join(", "), expected);
+      throw error;
+    }
+  }
+}
+
+/**
+ * Indices of the agents that a selection names: everything (undefined or `all`), an address of an agent,
+ * cluster or sector, an impedance class, or a capability. InvalidOptionError when it is none of these.
+ */
+export function selectAgents(
+  topology: Topology,
+  registry: Registry,
+  capabilities: CapabilityTable,
+  selection: string | undefined,
+): Iterable<number> {
+  if (selection === undefined || selection === "all") return range(0, topology.agents);
+  const index = indexOfAddress(topology, selection);
+  if (index >= 0) {
+    const [{ from, to }] = rangeOf(topology, index);
+    return range(from, to);
+  }
+  const classIndex = IMPEDANCE_CLASSES.findIndex((profile) => profile.name === selection);
+  // A device gives its row the class of its kind.
+  const classOf = (agent: number): number =>
+    (isNamedRow(topology, agent) ? registry.class : topology.classOf)[agent];
+  if (classIndex >= 0) return filtered(topology.agents, (agent) => classOf(agent) === classIndex);
+  const bit = capabilities.bitOf(selection);
+  if (bit >= 0) return filtered(topology.agents, (agent) => hasCapability(registry, agent, bit));
+  throw new InvalidOptionError(
+    "selection",
+    selection,
+    "`all`, an address (sector-1, sector-1/cluster-1, …/agent-1), an impedance class or a capability",
+  );
+}
+
+/** Whether a selection is an address or an impedance class. */
+function isPlace(topology: Topology, selection: string): boolean {
+  return (
+    indexOfAddress(topology, selection) >= 0 ||
+    IMPEDANCE_CLASSES.some(({ name }) => name === selection)
+  );
+}
+
+/** The agents below an address, as one range for each sector, because a sector lives on one thread. */
+export function selectRange(topology: Topology, address: string): readonly AgentRange[] {
+  const index = indexOfAddress(topology, address);
+  if (index < 0)
+    throw new UnknownActorError(
+      address,
+      "an address of an agent, a cluster, a sector or the orchestrator",
+    );
+  return rangeOf(topology, index);
+}
+
+function rangeOf(topology: Topology, index: number): readonly AgentRange[] {
+  const { agentsPerCluster, agentsPerSector } = topology;
+  switch (kindOf(topology, index)) {
+    case "agent":
+    case "spawned":
+      return [{ from: index, to: index + 1 }];
+    case "lead": {
+      const from = clusterOf(topology, index) * agentsPerCluster;
+      return [{ from, to: from + agentsPerCluster }];
+    }
+    case "coordinator": {
+      const from = sectorOf(topology, index) * agentsPerSector;
+      return [{ from, to: from + agentsPerSector }];
+    }
+    case "orchestrator":
+      return Array.from({ length: topology.sectors }, (_, sector) => ({
+        from: sector * agentsPerSector,
+        to: (sector + 1) * agentsPerSector,
+      }));
+  }
+}
+
+function* range(from: number, to: number): Iterable<number> {
+  for (let index = from; index < to; index++) yield index;
+}
+
+function* filtered(agents: number, keep: (agent: number) => boolean): Iterable<number> {
+  for (let agent = 0; agent < agents; agent++) if (keep(agent)) yield agent;
+}

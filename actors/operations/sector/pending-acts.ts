@@ -1,0 +1,94 @@
+import { FLAG_ACTS } from "../../../coordination/registry/registry.ts";
+import { wallOffsetMs } from "../../../platform/clock.ts";
+import type { CellTable } from "../../cell-table.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { SectorOperation } from "./sector-operation.ts";
+
+/** Minimum time after T in which agents that were READY by the deadline may begin to act, ms. */
+const LEEWAY_MS = 100;
+
+/**
+ * The pending `act` turns of READY agents. They get a minimum time however short the window is. An agent that cannot
+ * begin by then, because its thread hangs or is frozen, never acts and counts as TRANSIT.
+ */
+export class PendingActs {
+  readonly #thread: ThreadContext;
+  readonly #cells: CellTable;
+
+  constructor(thread: ThreadContext, cells: CellTable) {
+    this.#thread = thread;
+    this.#cells = cells;
+  }
+
+  /** Whether an agent, on any thread, has an `act`. */
+  has(agent: number): boolean {
+    const { view } = this.#thread;
+    const cell = this.#cells.cellOf(agent);
+    if (cell !== undefined) return cell.behavior.act !== undefined;
+    return (view.registry.flags[agent] & FLAG_ACTS) !== 0;
+  }
+
+  /** What the agent's open turn gave to `ctx.remote.actedAt`, ms: NaN for no report, undefined without a call. */
+  reportOf(agent: number): number | undefined {
+    return this.#cells.cellOf(agent)?.extras?.actedMs;
+  }
+
+  /** Whether the holding agent `bit` may still begin to act. */
+  mayBegin(part: SectorOperation, bit: number): boolean {
+    return !part.closed && !part.isLeftOut(bit) && this.#thread.nowMs < this.endMs(part);
+  }
+
+  /**
+   * If T is a date: how far the wall clock has jumped forward since T was last set, ms. After T that moves no timer, but
+   * the time to begin acting is over so much sooner.
+   */
+  lostMs({ wallOffsetMs: knownMs }: SectorOperation): number {
+    if (knownMs === undefined) return 0;
+    return Math.max(0, wallOffsetMs(this.#thread.ports.clock) - knownMs);
+  }
+
+  /** Whether such a jump has ended the time to begin acting. */
+  hasLapsed(part: SectorOperation): boolean {
+    const lostMs = this.lostMs(part);
+    return lostMs > 0 && this.#thread.nowMs + lostMs >= this.endMs(part);
+  }
+
+  /** The latest time to begin acting, ms of the mesh clock. */
+  endMs({ arrivalMs, deadlineMs }: SectorOperation): number {
+    return Math.max(deadlineMs, arrivalMs + LEEWAY_MS);
+  }
+
+  /** Whether any agent has yet to begin acting, and still may. */
+  areDue(part: SectorOperation): boolean {
+    return part.holding > 0 && this.#thread.nowMs < this.endMs(part) && this.#waiting(part) > 0;
+  }
+
+  /**
+   * Leaves out agents that have not begun to act, or still wait for their remote system's report. For another thread's
+   * part, leaves out all that have not acted.
+   */
+  giveUp(part: SectorOperation): void {
+    if (!part.holds) return;
+    for (let bit = 0; bit < part.agents; bit++) {
+      if (!this.#isPending(part, bit)) continue;
+      const agent = part.firstAgent + bit;
+      if (!this.#isRunning(part, agent) || Number.isNaN(this.reportOf(agent))) part.leaveOut(bit);
+    }
+  }
+
+  /** Counts the holding agents whose `act` is not running. */
+  #waiting(part: SectorOperation): number {
+    let count = 0;
+    for (let bit = 0; bit < part.agents; bit++)
+      if (this.#isPending(part, bit) && !this.#isRunning(part, part.firstAgent + bit)) count++;
+    return count;
+  }
+
+  #isPending(part: SectorOperation, bit: number): boolean {
+    return part.addresses(bit) && part.isYetToAct(bit) && this.has(part.firstAgent + bit);
+  }
+
+  #isRunning(part: SectorOperation, agent: number): boolean {
+    return this.#cells.cellOf(agent)?.slot === part.slot;
+  }
+}

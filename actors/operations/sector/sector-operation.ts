@@ -1,0 +1,320 @@
+import { mapWords } from "../../../coordination/primitives/bitmap.ts";
+import type { Registry } from "../../../coordination/registry/registry.ts";
+import { coordinatorOf, sectorOf } from "../../../coordination/topology/topology.ts";
+import {
+  FRAME_BYTES,
+  FRAME_CREATED_F64,
+  FRAME_DEADLINE_F64,
+  FRAME_OPERATION_F64,
+  FRAME_RELEASE_F64,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  framePriority,
+} from "../../../mailbox/frame.ts";
+import { SLOT_AUX, SLOT_FRAME } from "../../../mailbox/layout.ts";
+import {
+  OPERATION_CLOSE_F64,
+  OPERATION_FLAGS,
+  OPERATION_GATE,
+  OPERATION_MAP,
+  OPERATION_READY_BY_F64,
+  OPERATION_REQUIRES_HIGH,
+  OPERATION_REQUIRES_LOW,
+  OPERATION_ROOT_F64,
+  OPERATION_WEIGHT_F64,
+  OperationFlag,
+  ROW_LEAD,
+  ROW_READY_ERROR,
+  ROW_RELEASE_ERROR,
+  rowFloats,
+} from "../../../mailbox/operation-frame.ts";
+import type { ThreadView } from "../../thread/memory.ts";
+import { NO_TIMER, type TimerId } from "../../thread/timer-wheel.ts";
+import type { OperationTimes } from "../../thread/wave-gate.ts";
+import type { PriorOutcomes } from "./attempts.ts";
+import { SectorProgress } from "./sector-progress.ts";
+import type { TimedAction } from "./timed-action.ts";
+
+/** An agent that makes a hedged attempt on behalf of a straggler. */
+export interface Hedge {
+  readonly straggler: number;
+  /** It was READY, and acts for the straggler too. */
+  acts: boolean;
+}
+
+/** One sector's part of an operation while this thread works on it, read from its frame in custody. */
+export class SectorOperation {
+  readonly slot: number;
+  readonly operation: number;
+  /** Number of the first attempt. */
+  readonly root: number;
+  readonly sector: number;
+  readonly coordinator: number;
+  readonly firstAgent: number;
+  readonly agents: number;
+  readonly priority: number;
+  readonly createdMs: number;
+  /** T; 0 means as soon as possible. Only {@link moveTo} changes these three times. */
+  arrivalMs: number;
+  deadlineMs: number;
+  /** When the sector sends its final report; 0 if there is no limit. */
+  closeMs: number;
+  /** If T is a date: this thread's offset of the wall clock when T was last set, ms. */
+  wallOffsetMs: number | undefined;
+  readonly readyBy: number;
+  readonly weight: number;
+  readonly flags: number;
+  readonly gate: number;
+  readonly requiresLow: number;
+  readonly requiresHigh: number;
+  readonly progress: SectorProgress;
+  /** Timing rows by agent (`operation-frame.ts`); undefined if they were not requested. */
+  readonly rows: Float32Array | undefined;
+  /** Floats per row. */
+  readonly stride: number;
+  /** Work outstanding at each agent when the message was sent to it. */
+  readonly loads: Float32Array | undefined;
+  /** Entries of this operation in mailboxes, running turns of it included. */
+  standing = 0;
+  /** Agents whose send time is still to come. */
+  scheduled = 0;
+  /** Agents whose outcome is pending. */
+  open = 0;
+  /** Agents that are READY and have not acted. */
+  holding = 0;
+  /** READY agents whose devices act by themselves, so that their `act` turns only wait for a report. */
+  devices = 0;
+  /** The payload's weight, cached by behavior. */
+  readonly weights: Map<object, number> = new Map();
+  /** The action that the payload calls at named agents; null if there is none, undefined until it is read. */
+  action: TimedAction | null | undefined;
+  /** The outcomes of all attempts; undefined while there is only one. */
+  known: PriorOutcomes | undefined;
+  /** Hedged attempts, by the bit of the agent that makes them. */
+  readonly hedges: Map<number, Hedge> = new Map();
+  /** Stragglers that have or had a hedged attempt. */
+  readonly helped: Set<number> = new Set();
+  /** The final report has been sent. */
+  closed = false;
+  /** The part was handed off or aborted, so this thread sends no final report. */
+  hasLeft = false;
+  /** Something has changed since the final report. */
+  late = false;
+  /** When this thread received it, ms of the mesh clock. */
+  takenMs = 0;
+  /** When its leads had their parts, ms of the mesh clock; 0 until then. */
+  plannedMs = 0;
+  closeTimer: TimerId = NO_TIMER;
+  arrivalTimer: TimerId = NO_TIMER;
+  reportTimer: TimerId = NO_TIMER;
+  /** Timers of its scheduled sends, including those that have fired. */
+  readonly releases: TimerId[] = [];
+  /** The agent of each of these timers. */
+  readonly releaseBits: number[] = [];
+  /** Devices that are offline and may still return, by bit: whether their sends were due already. */
+  absent: Map<number, boolean> | undefined;
+  /** T has come, or there is none, so READY agents act. */
+  arrived: boolean;
+  hedgeTimer: TimerId = NO_TIMER;
+  /** The first agent that has not been read ahead (`named/turns/row-prefetch.ts`). */
+  prefetchedBit = 0;
+  /** The close time has passed; the part waits only for agents that were READY by then to act. */
+  isOverdue = false;
+  readonly #words: Int32Array;
+  readonly #doubles: Float64Array;
+  readonly #waited: Int32Array;
+  /** Bitmap of agents that are done but are not reported as done. */
+  #leftOut: Int32Array | undefined;
+  /** Agents that no longer hold, although their remote systems have not reported that they acted. */
+  #unreported: Set<number> | undefined;
+  /** By bit: what `receive` gave to `ctx.remote.actedAt`, ms; NaN for no report. These agents have no `act` turn. */
+  actReports: Map<number, number> | undefined;
+
+  /**
+   * Reads the frame in `slot` of the view's custody. For another thread's custody pass `committed`: the part is then a
+   * copy of the progress as of that cycle, without rows, which are not kept in custody.
+   */
+  constructor(view: Pick<ThreadView, "topology" | "custody">, slot: number, committed?: number) {
+    const { topology, custody } = view;
+    const { words, doubles } = custody;
+    const at = slot + SLOT_FRAME;
+    const double = (field: number): number => doubles[(at >>> 1) + field];
+    this.#words = words;
+    this.#doubles = doubles;
+    this.slot = slot;
+    this.operation = double(FRAME_OPERATION_F64);
+    this.root = double(OPERATION_ROOT_F64);
+    this.sector = sectorOf(topology, words[at + FRAME_TARGET]);
+    this.coordinator = coordinatorOf(topology, this.sector);
+    this.agents = topology.agentsPerSector;
+    this.firstAgent = this.sector * this.agents;
+    this.#waited = new Int32Array(mapWords(this.agents));
+    this.priority = framePriority(words[at + FRAME_TYPE]);
+    this.createdMs = double(FRAME_CREATED_F64);
+    this.arrivalMs = double(FRAME_RELEASE_F64);
+    this.deadlineMs = double(FRAME_DEADLINE_F64);
+    this.closeMs = double(OPERATION_CLOSE_F64);
+    this.readyBy = double(OPERATION_READY_BY_F64);
+    this.weight = double(OPERATION_WEIGHT_F64);
+    this.arrived = this.arrivalMs === 0;
+    this.flags = words[at + OPERATION_FLAGS];
+    this.gate = words[at + OPERATION_GATE];
+    this.requiresLow = words[at + OPERATION_REQUIRES_LOW];
+    this.requiresHigh = words[at + OPERATION_REQUIRES_HIGH];
+    const progressAt = slot + words[slot + SLOT_AUX];
+    const progress = new SectorProgress(words, doubles, progressAt, this.agents);
+    this.progress = committed === undefined ? progress : progress.asOf(committed);
+    this.stride = rowFloats(this.arrivalMs > 0);
+    if (this.has(OperationFlag.ROWS) && committed === undefined) {
+      this.rows = new Float32Array(this.agents * this.stride).fill(Number.NaN);
+      if (this.arrivalMs > 0) this.loads = new Float32Array(this.agents);
+    }
+  }
+
+  /** Changes the times, also in the frame, from which turns and a replacement thread read them. */
+  moveTo({ arrivalMs, closeMs, deadlineMs }: OperationTimes): void {
+    const byMs = arrivalMs - this.arrivalMs;
+    const at = (this.slot + SLOT_FRAME) >>> 1;
+    this.#doubles[at + FRAME_RELEASE_F64] = this.arrivalMs = arrivalMs;
+    this.#doubles[at + OPERATION_CLOSE_F64] = this.closeMs = closeMs;
+    this.#doubles[at + FRAME_DEADLINE_F64] = this.deadlineMs = deadlineMs;
+    // Rows count from T, and what has happened stays where it was.
+    for (let bit = 0; bit < this.agents; bit++) {
+      if (Number.isNaN(this.at(bit, ROW_RELEASE_ERROR))) continue;
+      this.row(bit, ROW_LEAD, this.at(bit, ROW_LEAD) + byMs);
+      this.row(bit, ROW_READY_ERROR, this.at(bit, ROW_READY_ERROR) - byMs);
+    }
+  }
+
+  has(flag: number): boolean {
+    return (this.flags & flag) !== 0;
+  }
+
+  /** Whether agent `bit` of the sector is addressed. */
+  addresses(bit: number): boolean {
+    return (this.mapWord(bit >>> 5) & (1 << (bit & 31))) !== 0;
+  }
+
+  /** The first addressed agent from `bit` on; at least `agents` if there is none. Named agents fill few of their rows. */
+  nextBit(bit: number): number {
+    let from = bit;
+    while (from < this.agents) {
+      const rest = this.mapWord(from >>> 5) >>> (from & 31);
+      if (rest !== 0) return from + 31 - Math.clz32(rest & -rest);
+      from = (from | 31) + 1;
+    }
+    return from;
+  }
+
+  /** Word `index` of the map of agents addressed. */
+  mapWord(index: number): number {
+    return this.#words[this.slot + SLOT_FRAME + OPERATION_MAP + index];
+  }
+
+  /** Rechecks the required capabilities at the recipient: they may have changed since the orchestrator's check. */
+  hasRequiredCapabilities({ capabilitiesLow, capabilitiesHigh }: Registry, agent: number): boolean {
+    return (
+      (this.requiresLow & ~capabilitiesLow[agent]) === 0 &&
+      (this.requiresHigh & ~capabilitiesHigh[agent]) === 0
+    );
+  }
+
+  /** Whether agent `bit` is READY and has yet to act. */
+  isHolding(bit: number): boolean {
+    return this.holding > 0 && this.isYetToAct(bit);
+  }
+
+  /** {@link isHolding} by the progress alone, which is all that is known of another thread's part. */
+  isYetToAct(bit: number): boolean {
+    return this.progress.isHolding(bit) && this.#unreported?.has(bit) !== true;
+  }
+
+  /** Agent `bit` stays READY without having acted. */
+  noteUnreported(bit: number): void {
+    this.#unreported ??= new Set();
+    this.#unreported.add(bit);
+  }
+
+  /** Whether the agent's turn is, or would be, an `act`: its own or a straggler's. */
+  isActing(bit: number): boolean {
+    return this.hedgeOf(bit)?.acts ?? this.isHolding(bit);
+  }
+
+  /** The hedged attempt that agent `bit` is making, if any. */
+  hedgeOf(bit: number): Hedge | undefined {
+    return this.hedges.size === 0 ? undefined : this.hedges.get(bit);
+  }
+
+  /** Whether the outcome of agent `bit` is pending. */
+  waitsFor(bit: number): boolean {
+    return (this.#waited[bit >>> 5] & (1 << (bit & 31))) !== 0;
+  }
+
+  waitFor(bit: number): void {
+    this.#waited[bit >>> 5] |= 1 << (bit & 31);
+    this.open++;
+  }
+
+  /** Stops waiting for agent `bit`: its outcome has arrived, or never will. */
+  stopWaitingFor(bit: number): void {
+    this.#waited[bit >>> 5] &= ~(1 << (bit & 31));
+    this.open--;
+  }
+
+  /** Reports agent `bit` as not done: it finished too late, or was READY and never acts. */
+  leaveOut(bit: number): void {
+    this.#leftOut ??= new Int32Array(this.#waited.length);
+    this.#leftOut[bit >>> 5] |= 1 << (bit & 31);
+  }
+
+  get leavesOut(): boolean {
+    return this.#leftOut !== undefined;
+  }
+
+  isLeftOut(bit: number): boolean {
+    return ((this.#leftOut?.[bit >>> 5] ?? 0) & (1 << (bit & 31))) !== 0;
+  }
+
+  /** Word `index` of a progress bitmap as it is reported, without the agents that are left out. */
+  reportedWord(map: number, index: number): number {
+    return this.progress.word(map, index) & ~(this.#leftOut?.[index] ?? 0);
+  }
+
+  /** Whether READY agents act: at T, or immediately if T has passed. */
+  get holds(): boolean {
+    return this.has(OperationFlag.HOLD);
+  }
+
+  /**
+   * Whether each agent simply takes one turn as soon as it can: this is a first attempt without a T, and therefore
+   * without hedging, that wants no `act`.
+   */
+  get isImmediate(): boolean {
+    return this.arrivalMs === 0 && this.known === undefined && !this.holds;
+  }
+
+  /** True when nothing is left: no mailbox entry, no scheduled send and no holding agent. */
+  get over(): boolean {
+    return this.standing === 0 && this.scheduled === 0 && this.holding === 0;
+  }
+
+  /** Sets a column of an agent's row, if the part has rows. */
+  row(bit: number, column: number, value: number): void {
+    const { rows, stride } = this;
+    if (rows === undefined) return;
+    if (stride > 1) rows[bit * stride + column] = value;
+    else if (column === ROW_READY_ERROR) rows[bit] = value;
+  }
+
+  /** A column of an agent's row; NaN for an operation without a T. */
+  at(bit: number, column: number): number {
+    return this.rows === undefined || this.stride === 1
+      ? Number.NaN
+      : this.rows[bit * this.stride + column];
+  }
+}
+
+/** Bytes of an OPERATION frame for sectors of `agents` agents. */
+export function operationBytes(agents: number): number {
+  return FRAME_BYTES + (OPERATION_MAP - FRAME_BYTES / 4 + mapWords(agents)) * 4;
+}

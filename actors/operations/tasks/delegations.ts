@@ -1,0 +1,509 @@
+import { setMaxListeners } from "node:events";
+import type { AskOptions } from "../../../api/actor/context.ts";
+import { InvalidOptionError, MeshStoppedError } from "../../../api/actor/errors.ts";
+import type { Random } from "../../../api/actor/ports.ts";
+import type { ActorRef, Target } from "../../../api/actor/ref.ts";
+import { isRefusal } from "../../../api/actor/refusal.ts";
+import type { Answer } from "../../../api/actor/result.ts";
+import type {
+  AskGroups,
+  AskSelection,
+  DelegateOptions,
+  DelegationResult,
+  PipelineOptions,
+  PipelineResult,
+} from "../../../api/mesh/operation-api.ts";
+import { writeMeaning } from "../../../coordination/conflicts/written-value.ts";
+import { tagOf } from "../../../coordination/registry/child-ref.ts";
+import {
+  countCapable,
+  earliestToFinish,
+  NoCapableAgentError,
+} from "../../../coordination/routing/routing.ts";
+import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
+import { addressOf } from "../../../coordination/topology/address.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { AskSender } from "../../messaging/ask-sender.ts";
+import type { PendingAsks } from "../../messaging/pending-asks.ts";
+import { checkSendOptions } from "../../messaging/send-options.ts";
+import type { Spans } from "../../messaging/spans.ts";
+import { resolve } from "../../resolve.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { Forecasts } from "../orchestrator/forecasts.ts";
+import type { ScoreAnswers } from "../orchestrator/kpi-recorder.ts";
+import type { Selection, Selector } from "../orchestrator/selection.ts";
+import { Retrials } from "./retrials.ts";
+import { firstOf, heard, LacksCapability, type Won } from "./task-race.ts";
+import { type Attempt, type Entry, TaskTable } from "./task-table.ts";
+
+/** Default sample size. */
+export const SAMPLE = 100;
+/** Addresses listed per group of answers. */
+const NAMED = 10;
+/** Agents tried one after the other before a delegation gives up. */
+const MAX_TRIED = 3;
+/** An idempotent task is hedged when the first attempt exceeds this quantile of its predicted time. */
+const HEDGE_AT = 0.95;
+/** Default timeout of a delegation, ms. */
+export const DELEGATE_MS = 300_000;
+
+/** The options of a delegation, also of one that the runtime starts itself. */
+export interface TaskOptions extends Omit<DelegateOptions, "to"> {
+  readonly to?: Selection;
+}
+
+/** Dependencies of {@link Delegations}. */
+export interface DelegationPorts {
+  readonly thread: ThreadContext;
+  readonly spans: Spans;
+  readonly asks: PendingAsks;
+  readonly askSender: AskSender;
+  readonly forecasts: Forecasts;
+  readonly random: Random;
+  readonly later: Scheduler;
+  readonly isRunning: () => boolean;
+  readonly selector: Selector;
+  /** Reports agents that contradict their peers on a question with one right answer. */
+  readonly contradicted: (liars: readonly (readonly [agent: number, answer: string])[]) => void;
+  /** Records a finished delegation or sample in the KPIs. */
+  readonly scoreAnswers: ScoreAnswers;
+}
+
+/** Agents that may get a task, earliest predicted finish first. Each is taken once. */
+interface Candidates {
+  /** Required capabilities, by bit. */
+  readonly needs: readonly number[];
+  /** The best remaining agent that `suits` accepts; −1 if there is none. */
+  take(suits?: (agent: number) => boolean): number;
+  /** The error that explains why no agent is left. */
+  error(): NoCapableAgentError;
+}
+
+/** Implements asks from outside the mesh, samples, delegation to the fastest agent, and pipelines. */
+export class Delegations {
+  readonly #ports: DelegationPorts;
+  /** Open tasks per agent: its registry row does not include those still in transit. */
+  readonly #openTaskCounts: Int32Array;
+  readonly #retrials: Retrials;
+  /** Open tasks, and statistics of finished ones. */
+  readonly taskTable: TaskTable = new TaskTable();
+
+  constructor(ports: DelegationPorts) {
+    this.#ports = ports;
+    this.#openTaskCounts = new Int32Array(ports.thread.view.topology.rows);
+    this.#retrials = new Retrials(ports.thread, ports.forecasts);
+  }
+
+  /** Number of open tasks at an agent. */
+  openTasksOf(agent: number): number {
+    return this.#openTaskCounts[agent];
+  }
+
+  /** Asks one agent, from outside. */
+  ask<A>(target: Target<unknown, A>, message: unknown, options?: AskOptions): Promise<Answer<A>> {
+    const { thread, spans, askSender } = this.#ports;
+    try {
+      this.#now();
+      const index = resolve(thread, target as ActorRef | string);
+      const { orchestrator } = thread.view.topology;
+      const tag = tagOf(thread.view.topology, target);
+      const answer =
+        spans.telemetry === undefined
+          ? askSender.open(orchestrator, index, message, options, undefined, tag)
+          : this.#askInSpan(index, message, options, tag);
+      return answer as Promise<Answer<A>>;
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  #askInSpan(agent: number, message: unknown, options?: AskOptions, tag?: number): Promise<Answer> {
+    const { thread, spans, askSender } = this.#ports;
+    const { orchestrator } = thread.view.topology;
+    return spans.asking(agent, () =>
+      askSender.open(orchestrator, agent, message, options, undefined, tag),
+    );
+  }
+
+  /** Asks a sample of a selection, and groups the answers by value, the largest group first. */
+  async askMany<V>(
+    selection: AskSelection,
+    message: unknown,
+    options: AskOptions = {},
+  ): Promise<AskGroups<V>> {
+    const { sample = SAMPLE, capability, select } = selection;
+    if (!Number.isSafeInteger(sample) || sample < 1)
+      throw new InvalidOptionError("sample", sample, "a whole number from 1 up");
+    const able = this.#ports.selector.routable(
+      select,
+      capability === undefined ? [] : [capability],
+    );
+    const asked = this.#draw(able, sample);
+    const { clock } = this.#ports.thread.ports;
+    const startedMs = clock.nowMs();
+    const { signal, forget } = shared(options.signal, asked.length);
+    const each: AskOptions = { ...options, ...(signal !== undefined && { signal }) };
+    const groups = new Map<
+      string,
+      { outcome: Answer<V> | { error: string }; agents: string[]; count: number }
+    >();
+    let responses = 0;
+    const answers: (readonly [agent: number, answer: string | undefined])[] = [];
+    await Promise.all(
+      asked.map(async (agent) => {
+        const outcome = await this.ask<V>(agent as ActorRef<unknown, V>, message, each).catch(
+          (error: Error) => {
+            if (options.signal?.aborted === true) throw error;
+            return { error: error.message, ...(isRefusal(error) && { code: error.code }) };
+          },
+        );
+        if ("state" in outcome && outcome.state !== 0) responses++;
+        if ("state" in outcome && outcome.state === 1)
+          answers.push([agent, writeMeaning(outcome.value)]);
+        // An answer that cannot be compared forms its own group.
+        const key = keyOf(outcome) ?? `agent ${agent}`;
+        const group = groups.get(key) ?? { outcome, agents: [], count: 0 };
+        groups.set(key, group);
+        group.count++;
+        if (group.agents.length < NAMED) group.agents.push(this.#address(agent));
+      }),
+    );
+    forget();
+    const ready = answers.length;
+    const counts = { addressed: asked.length, ready, conflict: responses - ready };
+    this.#ports.scoreAnswers("ask", counts, clock.nowMs() - startedMs);
+    if (selection.oneTruth === true) {
+      const liars = new Set(contradicting(answers));
+      this.#ports.contradicted(
+        answers.flatMap(([agent, said = ""]) => (liars.has(agent) ? [[agent, said] as const] : [])),
+      );
+    }
+    return {
+      asked: asked.length,
+      responses,
+      groups: [...groups.values()].sort((a, b) => b.count - a.count),
+    };
+  }
+
+  /** A random sample without replacement. */
+  #draw(agents: Int32Array, count: number): readonly number[] {
+    const left = Int32Array.from(agents);
+    const drawn: number[] = [];
+    for (let size = left.length; size > 0 && drawn.length < count; size--) {
+      const place = Math.floor(this.#ports.random.next() * size);
+      drawn.push(left[place]);
+      left[place] = left[size - 1];
+    }
+    return drawn;
+  }
+
+  /**
+   * Sends a task to the agent that is predicted to finish it first. If that agent cannot take it or answers
+   * CAPABILITY_MISMATCH, the next best is tried. With `idempotent`, a slow attempt is hedged.
+   */
+  async delegate<V>(task: unknown, options: TaskOptions = {}): Promise<DelegationResult<V>> {
+    checkSendOptions(options);
+    const candidates = this.#candidates(task, options);
+    const entry = this.taskTable.open(candidates.needs);
+    let result: DelegationResult<V> | undefined;
+    try {
+      result = await this.#delegate<V>(task, options, candidates, entry);
+      return result;
+    } finally {
+      entry.settle(result);
+    }
+  }
+
+  async #delegate<V>(
+    task: unknown,
+    options: TaskOptions,
+    candidates: Candidates,
+    entry: Entry,
+  ): Promise<DelegationResult<V>> {
+    const startedMs = this.#now();
+    const { timeoutMs = DELEGATE_MS } = options;
+    const tried: string[] = [];
+    let hedged = false;
+    let failure: unknown;
+    let mismatched: Won<never> | undefined;
+    let moved = -1;
+    for (let attempt = 0; attempt < MAX_TRIED; attempt++) {
+      const leftMs = Math.max(0, startedMs + timeoutMs - this.#now());
+      const agent = moved >= 0 ? moved : candidates.take();
+      moved = -1;
+      if (agent < 0) {
+        failure ??= candidates.error();
+        break;
+      }
+      tried.push(this.#address(agent));
+      const race = new AbortController();
+      const at = this.#at(agent, task, () => {
+        moved = candidates.take();
+        if (moved >= 0) race.abort(new Error("given to another agent"));
+        return moved;
+      });
+      entry.at = at;
+      const first = this.#attempt<V>(agent, task, options, leftMs, race.signal, at);
+      const rival =
+        options.idempotent === true && attempt + 1 < MAX_TRIED && at.expectedMs < leftMs
+          ? this.#hedge<V>(at, first, candidates, task, options, leftMs, race.signal)
+          : undefined;
+      try {
+        const won = await (rival === undefined ? first : firstOf(first, rival.answer)).finally(
+          () => {
+            if (rival?.agent.current === undefined) return;
+            hedged = true;
+            attempt++;
+            tried.push(this.#address(rival.agent.current));
+          },
+        );
+        race.abort(new Error("another agent answered first"));
+        this.#finished(entry, won);
+        const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
+        this.#score(won.answer, elapsedMs);
+        return { agent: this.#address(won.agent), answer: won.answer, elapsedMs, tried, hedged };
+      } catch (error) {
+        race.abort(error);
+        options.signal?.throwIfAborted();
+        // A refusal is an answer, like CONFLICT: the task is not offered to other agents.
+        if (isRefusal(error)) throw error;
+        if (error instanceof LacksCapability) mismatched = error.won;
+        // A reassignment is not the agent's failure, so it does not count as a try.
+        else if (moved >= 0) attempt--;
+        else failure = error;
+      }
+      entry.at = undefined;
+    }
+    const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
+    this.#score(mismatched?.answer, elapsedMs);
+    if (mismatched === undefined) throw failure;
+    // Every candidate lacks the capability, so the mismatch is the answer.
+    const { agent, answer } = mismatched;
+    return { agent: this.#address(agent), answer, elapsedMs, tried, hedged };
+  }
+
+  /** Records a delegation in the KPIs; `answer` is undefined if all attempts failed. */
+  #score(answer: Answer | undefined, elapsedMs: number): void {
+    const ready = answer?.state === 1 ? 1 : 0;
+    const conflict = answer?.state === -1 ? 1 : 0;
+    this.#ports.scoreAnswers("delegate", { addressed: 1, ready, conflict }, elapsedMs);
+  }
+
+  #at(agent: number, task: unknown, move: () => number): Attempt {
+    const { forecasts, thread } = this.#ports;
+    const { nowMs } = thread;
+    const weight = forecasts.weightFor(agent, task);
+    const expectedMs = forecasts.leadMs(agent, HEDGE_AT, weight, nowMs, this.openTasksOf(agent));
+    return { agent, startedMs: nowMs, expectedMs, ask: 0, move };
+  }
+
+  #finished({ needs, at }: Entry, { agent, answer }: Won<unknown>): void {
+    const { ports, view } = this.#ports.thread;
+    if (at === undefined || answer.state !== 1) return;
+    this.taskTable.finished(needs, view.registry.class[agent], ports.clock.nowMs() - at.startedMs);
+  }
+
+  /** Passes a message through the stages; each stage gets the previous one's answer. */
+  async pipeline<V>(
+    message: unknown,
+    stages: readonly string[],
+    options: PipelineOptions = {},
+  ): Promise<PipelineResult<V>> {
+    if (!Array.isArray(stages) || stages.length === 0)
+      throw new InvalidOptionError("stages", stages, "at least one address, class or capability");
+    checkSendOptions(options as { readonly timeoutMs?: number });
+    const startedMs = this.#now();
+    const { timeoutMs = 5000, signal } = options;
+    const passed: PipelineResult["stages"][number][] = [];
+    let answer: Answer = { state: 1, value: message };
+    for (const to of stages) {
+      if (answer.state !== 1) break;
+      const waitedMs = this.#now() - startedMs;
+      if (waitedMs >= timeoutMs) {
+        answer = { state: 0, waitedMs };
+        break;
+      }
+      const done: DelegationResult = await this.delegate(answer.value, {
+        to,
+        timeoutMs: timeoutMs - waitedMs,
+        ...(signal !== undefined && { signal }),
+      });
+      answer = done.answer;
+      passed.push({ agent: done.agent, state: answer.state, elapsedMs: done.elapsedMs });
+    }
+    const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
+    return { answer: answer as Answer<V>, stages: passed, elapsedMs };
+  }
+
+  #now(): number {
+    const { thread, isRunning } = this.#ports;
+    if (!isRunning()) throw new MeshStoppedError();
+    thread.refreshClock();
+    return thread.nowMs;
+  }
+
+  #candidates(
+    task: unknown,
+    { to = "best_available", requiresCapabilities = [] }: TaskOptions,
+  ): Candidates {
+    const { selector, thread } = this.#ports;
+    const selection = to === "best_available" ? undefined : to;
+    const able = selector.withCapabilities(selection, requiresCapabilities);
+    const bits = selector.bitsFor(selection, requiresCapabilities);
+    const tried = new Set<number>();
+    const isFree = (agent: number): boolean =>
+      !tried.has(agent) && selector.isRoutable(agent, bits);
+    const { registry } = thread.view;
+    const isIdle = (agent: number): boolean => this.openTasksOf(agent) === 0 && isFree(agent);
+    return {
+      needs: bits,
+      take: (suits = () => true) => {
+        let agent = earliestToFinish(registry, able, {
+          isRoutable: (row) => isFree(row) && suits(row),
+          predictMs: (row) => this.#finishMs(row, task) * this.#retrials.factor(row),
+        });
+        if (agent >= 0 && tried.size === 0) agent = this.#retrials.choose(agent, able, isIdle);
+        if (agent >= 0) tried.add(agent);
+        return agent;
+      },
+      error: () =>
+        new NoCapableAgentError(
+          requiresCapabilities.join(", ") || String(to),
+          "the mesh",
+          countCapable(registry, able, isFree),
+        ),
+    };
+  }
+
+  #finishMs(agent: number, task: unknown): number {
+    const { forecasts, thread } = this.#ports;
+    const weight = forecasts.weightFor(agent, task);
+    return forecasts.leadMs(agent, 0.5, weight, thread.nowMs, this.openTasksOf(agent));
+  }
+
+  /** Asks one agent; rejects with LacksCapability when it answers that it cannot do it. */
+  async #attempt<V>(
+    agent: number,
+    task: unknown,
+    options: TaskOptions,
+    timeoutMs: number,
+    race: AbortSignal,
+    at?: Attempt,
+  ): Promise<Won<V>> {
+    // A derived signal, so that many delegations can share one without a max-listeners warning.
+    const signal = options.signal && AbortSignal.any([options.signal]);
+    const { priority, ttlMs, requiresCapabilities } = options;
+    const { thread, asks, askSender } = this.#ports;
+    const { orchestrator } = thread.view.topology;
+    const asked: AskOptions = {
+      timeoutMs,
+      ...(signal !== undefined && { signal }),
+      ...(priority !== undefined && { priority }),
+      ...(ttlMs !== undefined && { ttlMs }),
+      // The receiver checks them again: its capabilities may change while the message is in transit.
+      ...(requiresCapabilities?.length && { requiresCapabilities }),
+    };
+    const onOpen = (ask: number): void => {
+      if (at !== undefined) at.ask = ask;
+      // Only the caller's abort reaches the agent: the loser of a race runs on, so that its time is learned.
+      asks.abortWith(ask, race);
+    };
+    const predictedMs = this.#finishMs(agent, task);
+    const startedMs = thread.nowMs;
+    let tookMs = Number.POSITIVE_INFINITY;
+    this.#openTaskCounts[agent]++;
+    try {
+      this.#now();
+      const answer = (await askSender.open(
+        orchestrator,
+        agent,
+        task,
+        asked,
+        undefined,
+        undefined,
+        onOpen,
+      )) as Answer<V>;
+      if (isMismatch(answer)) throw new LacksCapability({ agent, answer });
+      if (answer.state === 1) tookMs = thread.ports.clock.nowMs() - startedMs;
+      return { agent, answer };
+    } finally {
+      this.#openTaskCounts[agent]--;
+      this.#retrials.finished(agent, tookMs, predictedMs);
+    }
+  }
+
+  /**
+   * Starts a hedged attempt once the first is later than expected and another agent has fewer tasks; `agent` is set
+   * from then on. No hedge starts after the first has failed or expired, so that the next try is not delayed.
+   */
+  #hedge<V>(
+    first: Attempt,
+    answerOfFirst: Promise<Won<V>>,
+    candidates: Candidates,
+    task: unknown,
+    options: TaskOptions,
+    leftMs: number,
+    race: AbortSignal,
+  ): {
+    readonly agent: { current: number | undefined };
+    readonly answer: Promise<Won<V>>;
+  } {
+    const { later, isRunning } = this.#ports;
+    const agent: { current: number | undefined } = { current: undefined };
+    const answer = new Promise<Won<V>>((settle, reject) => {
+      let cancel = (): void => {};
+      const start = (rival: number): void => {
+        agent.current = rival;
+        const restMs = Math.max(0, first.startedMs + leftMs - this.#now());
+        this.#attempt<V>(rival, task, options, restMs, race).then(settle, reject);
+      };
+      const lookAfter = (waitMs: number): void => {
+        cancel = later(waitMs, () => {
+          // A stopping mesh lets the first attempt finish, and starts nothing new.
+          if (!isRunning()) return;
+          this.#now();
+          const rival = candidates.take(
+            (other) => this.openTasksOf(other) < this.openTasksOf(first.agent),
+          );
+          if (rival < 0) lookAfter(2 * waitMs + 1);
+          else start(rival);
+        });
+      };
+      lookAfter(first.expectedMs);
+      race.addEventListener("abort", () => cancel(), { once: true });
+      heard(answerOfFirst).catch((error) => {
+        if (agent.current !== undefined) return;
+        cancel();
+        reject(error);
+      });
+    });
+    return { agent, answer };
+  }
+
+  #address(agent: number): string {
+    return addressOf(this.#ports.thread.view.topology, agent);
+  }
+}
+
+/** Derives a signal that allows this many listeners without a leak warning. */
+function shared(
+  signal: AbortSignal | undefined,
+  listeners: number,
+): { readonly signal: AbortSignal | undefined; readonly forget: () => void } {
+  if (signal === undefined) return { signal, forget: () => {} };
+  const own = new AbortController();
+  setMaxListeners(listeners + 1, own.signal);
+  const abort = (): void => own.abort(signal.reason);
+  if (signal.aborted) abort();
+  else signal.addEventListener("abort", abort, { once: true });
+  return { signal: own.signal, forget: () => signal.removeEventListener("abort", abort) };
+}
+
+function isMismatch(answer: Answer): answer is Answer<never> {
+  return answer.state === -1 && answer.conflict.type === "CAPABILITY_MISMATCH";
+}
+
+/** A grouping key that is equal for equivalent answers; undefined for an answer that cannot be compared. */
+function keyOf(outcome: Answer | { readonly error: string }): string | undefined {
+  return "waitedMs" in outcome ? "no answer" : writeMeaning(outcome);
+}

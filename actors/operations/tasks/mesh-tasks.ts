@@ -1,0 +1,257 @@
+import { InvalidOptionError, UnknownActorError } from "../../../api/actor/errors.ts";
+import type { Peers } from "../../../api/mesh/peers.ts";
+import type {
+  ClassRecord,
+  Misassignment,
+  OpenTask,
+  Reassignment,
+  ReassignResult,
+  Tasks,
+  ToldTasks,
+} from "../../../api/mesh/task-api.ts";
+import { ACTIVE } from "../../../coordination/registry/agent-state.ts";
+import { type CapabilityTable, hasCapability } from "../../../coordination/registry/capability.ts";
+import { reportedState } from "../../../coordination/registry/presence.ts";
+import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
+import {
+  IMPEDANCE_CLASSES,
+  impedanceClassName,
+} from "../../../coordination/topology/impedance-class.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { ControlSender } from "../../messaging/control-sender.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { TaskForecaster } from "./task-forecaster.ts";
+import type { Attempt, Entry, TaskTable } from "./task-table.ts";
+
+/** A task is overdue after this multiple of its predicted p95 time. */
+const OVERDUE = 2;
+/** Timeouts, ms: for a worker to withdraw tasks from its agent, and for reassigned tasks to end. */
+const WITHDRAW_MS = 2_000;
+const TASK_MS = 60_000;
+
+/** Dependencies of {@link MeshTasks}. */
+export interface TaskPorts {
+  readonly thread: ThreadContext;
+  readonly taskTable: TaskTable;
+  readonly outlook: TaskForecaster;
+  readonly capabilities: CapabilityTable;
+  readonly requests: ControlSender;
+  readonly later: Scheduler;
+  readonly peers: Peers;
+}
+
+/** A task with its current attempt. */
+interface Placed {
+  readonly entry: Entry;
+  readonly at: Attempt;
+}
+
+/** Implements `mesh.tasks`: lists open delegations, finds misassigned ones, and reassigns them. */
+export class MeshTasks implements Tasks {
+  readonly #ports: TaskPorts;
+
+  constructor(ports: TaskPorts) {
+    this.#ports = ports;
+  }
+
+  forecast(select?: string): ReturnType<Tasks["forecast"]> {
+    return this.#ports.outlook.of(select, this.#nowMs());
+  }
+
+  /** Includes other nodes' tasks. */
+  list(): readonly OpenTask[] {
+    const others = this.#ports.peers.tasks().flatMap(({ open }) => open);
+    return [...this.own().open, ...others].sort((a, b) => b.sinceMs - a.sinceMs);
+  }
+
+  /** The tasks delegated through this node. */
+  own(): ToldTasks {
+    const { capabilities, thread, taskTable } = this.#ports;
+    const nowMs = this.#nowMs();
+    const open = this.#placed().map(({ entry, at }) => ({
+      agent: this.#address(at.agent),
+      agentClass: impedanceClassName(thread.view.registry.class[at.agent]),
+      requires: entry.needs.map((bit) => capabilities.names[bit]),
+      sinceMs: nowMs - at.startedMs,
+      overdue: this.#isOverdue(at, nowMs),
+    }));
+    return { open, finished: taskTable.done };
+  }
+
+  misassigned(): readonly Misassignment[] {
+    const late = this.list().filter(({ overdue }) => overdue);
+    const names = new Set(late.flatMap(({ requires }) => requires));
+    return [...names].flatMap((name) => {
+      const concerned = late.filter(({ requires }) => requires.includes(name));
+      const { records, free } = this.#records(name, concerned);
+      return records.flatMap((record, index) => {
+        const agents = concerned.filter(({ agentClass }) => agentClass === record.agentClass);
+        const suited = suitedAmong(records, index, free);
+        // A class that finishes some tasks is slow, not unable. Without a better class, nothing is misassigned.
+        if (agents.length === 0 || record.finished > 0 || suited === undefined) return [];
+        return [this.#misassignment(name, record, agents, suited, records)];
+      });
+    });
+  }
+
+  #misassignment(
+    capability: string,
+    record: ClassRecord,
+    tasks: readonly OpenTask[],
+    suited: ClassRecord,
+    records: readonly ClassRecord[],
+  ): Misassignment {
+    const profile = IMPEDANCE_CLASSES.find(({ name }) => name === record.agentClass);
+    return {
+      capability,
+      agentClass: record.agentClass,
+      description: profile?.description ?? record.agentClass,
+      agents: [...new Set(tasks.map(({ agent }) => agent))],
+      suited: suited.agentClass,
+      records: records.filter(
+        ({ agents: able, finished, overdue }) => able + finished + overdue > 0,
+      ),
+    };
+  }
+
+  async reassign(
+    agents: readonly string[],
+    { timeoutMs = TASK_MS }: { readonly timeoutMs?: number } = {},
+  ): Promise<ReassignResult> {
+    if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > 86_400_000)
+      throw new InvalidOptionError("timeoutMs", timeoutMs, "a whole number from 1 to 86400000");
+    const beganMs = this.#nowMs();
+    const from = agents.map((address) => this.#indexOf(address));
+    const taken = this.#placed()
+      .filter(({ at }) => from.includes(at.agent))
+      .map(({ entry, at }) => ({ entry, at, to: at.move() }));
+    const moved = taken.filter(({ to }) => to >= 0);
+    const released = await Promise.all(
+      from.map((agent) =>
+        this.#withdraw(
+          agent,
+          moved.filter(({ at }) => at.agent === agent),
+        ),
+      ),
+    );
+    const tasks = await Promise.all(
+      taken.map(async ({ entry, at, to }): Promise<Reassignment> => {
+        const old = this.#address(at.agent);
+        if (to < 0) return { from: old, elapsedMs: 0 };
+        const result = await this.#within(entry.ended, timeoutMs - (this.#nowMs() - beganMs));
+        const elapsedMs = this.#nowMs() - beganMs;
+        if (result === undefined) return { from: old, to: this.#address(to), elapsedMs };
+        return { from: old, to: result.agent, state: result.answer.state, elapsedMs };
+      }),
+    );
+    return { tasks, released: agents.filter((_, i) => released[i]) };
+  }
+
+  /** The promise's value, or undefined if it takes longer than `ms`. */
+  async #within<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
+    let cancel = (): void => {};
+    const late = new Promise<undefined>((resolve) => {
+      cancel = this.#ports.later(Math.max(0, ms), () => resolve(undefined));
+    });
+    try {
+      return await Promise.race([promise, late]);
+    } finally {
+      cancel();
+    }
+  }
+
+  /** Withdraws these tasks from an agent on any node; true if that ended a turn. */
+  async #withdraw(agent: number, placed: readonly Placed[]): Promise<boolean> {
+    if (placed.length === 0) return false;
+    const asks = placed.map(({ at }) => at.ask);
+    const remote = this.#ports.peers.withdrawTasks(this.#address(agent), asks);
+    return remote ?? this.withdraw(this.#address(agent), asks);
+  }
+
+  /** Withdraws tasks, by ask number, from an agent on this node; true if that ended a turn. */
+  async withdraw(address: string, asks: readonly number[]): Promise<boolean> {
+    const reply = await this.#ports.requests
+      .ask(this.#indexOf(address), { verb: "withdraw", asks }, WITHDRAW_MS)
+      .catch(() => undefined);
+    return (reply as { readonly released?: boolean } | undefined)?.released === true;
+  }
+
+  /**
+   * For each class, by index: its record for a capability, and whether any of its agents is routable for it. `late` are
+   * the overdue tasks that require the capability.
+   */
+  #records(
+    capability: string,
+    late: readonly OpenTask[],
+  ): { readonly records: readonly ClassRecord[]; readonly free: readonly boolean[] } {
+    const { thread, taskTable, capabilities } = this.#ports;
+    const { registry, topology, routes } = thread.view;
+    const bit = capabilities.bitOf(capability);
+    const done = [taskTable.done, ...this.#ports.peers.tasks().map(({ finished }) => finished)]
+      .flat()
+      .filter((one) => one.bit === bit);
+    const able = IMPEDANCE_CLASSES.map(() => 0);
+    const free = IMPEDANCE_CLASSES.map(() => false);
+    for (let agent = 0; agent < topology.agents; agent++) {
+      if (reportedState(registry, agent) !== ACTIVE || !hasCapability(registry, agent, bit))
+        continue;
+      able[registry.class[agent]]++;
+      if (routes.isRoutable(agent, bit)) free[registry.class[agent]] = true;
+    }
+    const records = IMPEDANCE_CLASSES.map(({ name }, index) => {
+      const ofClass = done.filter(({ agentClass }) => agentClass === index);
+      const finished = ofClass.reduce((sum, one) => sum + one.finished, 0);
+      const meanMs = ofClass.reduce((sum, one) => sum + one.sumMs, 0) / Math.max(1, finished);
+      return {
+        agentClass: name,
+        agents: able[index],
+        finished,
+        ...(finished > 0 && { meanMs }),
+        overdue: late.filter(({ agentClass }) => agentClass === name).length,
+      };
+    });
+    return { records, free };
+  }
+
+  #placed(): readonly Placed[] {
+    const placed: Placed[] = [];
+    for (const entry of this.#ports.taskTable.out)
+      if (entry.at !== undefined) placed.push({ entry, at: entry.at });
+    return placed;
+  }
+
+  #isOverdue({ startedMs, expectedMs }: Attempt, nowMs: number): boolean {
+    return nowMs - startedMs > OVERDUE * expectedMs;
+  }
+
+  #indexOf(address: string): number {
+    const { topology } = this.#ports.thread.view;
+    const index = indexOfAddress(topology, address);
+    if (index >= 0 && (index < topology.agents || index >= topology.spawnBase)) return index;
+    throw new UnknownActorError(address, "the address of an agent");
+  }
+
+  #address(agent: number): string {
+    return addressOf(this.#ports.thread.view.topology, agent);
+  }
+
+  #nowMs(): number {
+    return this.#ports.thread.ports.clock.nowMs();
+  }
+}
+
+/**
+ * The best routable (`free`) class other than the one at index `not`: the one that finished the most tasks, else the
+ * one with the most capable agents among those with no overdue task. Undefined if there is none.
+ */
+function suitedAmong(
+  records: readonly ClassRecord[],
+  not: number,
+  free: readonly boolean[],
+): ClassRecord | undefined {
+  const others = records.filter(
+    ({ finished, overdue }, index) =>
+      index !== not && free[index] && (finished > 0 || overdue === 0),
+  );
+  return others.sort((a, b) => b.finished - a.finished || b.agents - a.agents)[0];
+}

@@ -1,0 +1,80 @@
+import type { DelegationResult } from "../../../api/mesh/operation-api.ts";
+import type { FinishedTasks } from "../../../api/mesh/task-api.ts";
+
+/** An open delegation. */
+export interface Entry {
+  /** Capabilities that it requires, by bit. */
+  readonly needs: readonly number[];
+  /** Settles when the delegation has ended; undefined when it has failed. */
+  readonly ended: Promise<DelegationResult | undefined>;
+  /** The current attempt; undefined between two tries. */
+  at: Attempt | undefined;
+}
+
+/** One try, at one agent. */
+export interface Attempt {
+  readonly agent: number;
+  readonly startedMs: number;
+  /** Its predicted p95 duration, ms. */
+  readonly expectedMs: number;
+  /** Number of the ask, by which the agent's worker knows it; 0 until it is sent. */
+  ask: number;
+  /** Reassigns the task to the next best agent and returns that agent; −1 if there is none. */
+  readonly move: () => number;
+}
+
+interface Done {
+  finished: number;
+  sumMs: number;
+}
+
+/** Multiplier that packs a capability bit and a class into one key. */
+const CLASSES = 16;
+
+/** Tracks open delegations, and totals of finished tasks by class and capability. */
+export class TaskTable {
+  readonly #running = new Set<Entry>();
+  /** By capability and class; at most 64 times 6. */
+  readonly #done = new Map<number, Done>();
+
+  /** Open delegations, oldest first. */
+  get out(): Iterable<Entry> {
+    return this.#running;
+  }
+
+  open(needs: readonly number[]): Entry & { settle(result: DelegationResult | undefined): void } {
+    let settle = (_result: DelegationResult | undefined): void => {};
+    const ended = new Promise<DelegationResult | undefined>((resolve) => {
+      settle = resolve;
+    });
+    const entry = {
+      needs,
+      ended,
+      at: undefined,
+      settle: (result: DelegationResult | undefined) => {
+        this.#running.delete(entry);
+        settle(result);
+      },
+    };
+    this.#running.add(entry);
+    return entry;
+  }
+
+  /** An agent of this class has finished a task. */
+  finished(needs: readonly number[], agentClass: number, elapsedMs: number): void {
+    for (const bit of needs) {
+      const key = bit * CLASSES + agentClass;
+      const done = this.#done.get(key) ?? { finished: 0, sumMs: 0 };
+      this.#done.set(key, done);
+      done.finished++;
+      done.sumMs += elapsedMs;
+    }
+  }
+
+  /** All totals, for reporting to other nodes. */
+  get done(): readonly FinishedTasks[] {
+    return Array.from(this.#done, ([key, { finished, sumMs }]) => {
+      return { bit: Math.floor(key / CLASSES), agentClass: key % CLASSES, finished, sumMs };
+    });
+  }
+}

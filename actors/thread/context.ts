@@ -1,0 +1,182 @@
+import type { Clock, Log, Random } from "../../api/actor/ports.ts";
+import { copyWords } from "../../mailbox/copy.ts";
+import { CycleCounters } from "../../mailbox/cycle-counters.ts";
+import { ringDoorbell } from "../../mailbox/doorbell.ts";
+import { FRAME_LENGTH, FRAME_TARGET } from "../../mailbox/frame.ts";
+import {
+  CONTROL_EPOCH,
+  CONTROL_LAMPORT_F64,
+  CONTROL_PARKED,
+  SLOT_FRAME,
+} from "../../mailbox/layout.ts";
+import { Mailboxes } from "../../mailbox/mailboxes.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import { RunQueue } from "../../mailbox/run-queue.ts";
+import { ThreadTrust } from "../../platform/trust/lanes/thread-trust.ts";
+import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
+import type { MainSink } from "./main-sink.ts";
+import type { MeshPlan, ThreadView } from "./memory.ts";
+import { RemoteSystems } from "./remote-systems.ts";
+import { StallLog } from "./stalls.ts";
+import { TimerWheel } from "./timer-wheel.ts";
+import { valuePolicy } from "./value-policy.ts";
+
+/** Distance between the first sequence numbers of a thread's incarnations, so that no number repeats. */
+export const SEQUENCES_AN_EPOCH: number = 2 ** 36;
+
+/** Resolution of the wheel of releases. */
+const RELEASE_TICKS_PER_MS = 4;
+
+/**
+ * Points at which a thread's death leaves shared memory in a distinct state: after a frame is taken into custody, after
+ * a handler returns but before its commit, and at each step of a commit.
+ */
+export type Failpoint =
+  | "frame-taken"
+  | "turn-returned"
+  | "commit-begun"
+  | "commit-prepared"
+  | "commit-done"
+  | "commit-published";
+
+/** A thread's dependencies: clock, randomness, log, and on main the sink. */
+export interface ThreadPorts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly sink?: MainSink;
+  /** The signing session, if signing is on. */
+  readonly session?: Session | undefined;
+  /** Calls the main thread; absent on main, and where there is no such channel. */
+  readonly call?: (request: unknown) => Promise<unknown>;
+  /** Called with each message that an agent receives; absent unless requested. */
+  readonly overhear?: ((actor: string, message: unknown) => void) | undefined;
+  /** Gets the warning about this thread's first lossy conversion of a value. */
+  readonly warn?: ((text: string) => void) | undefined;
+  /** Calls `then` when no promise can continue without the event loop. Without it, the next cycle counts as that. */
+  readonly afterMicrotasks?: ((then: () => void) => void) | undefined;
+  /** Called at each failpoint; a throw ends the cycle at that point. Only the simulator sets it. */
+  readonly failpoint?: (point: Failpoint) => void;
+}
+
+/** What all parts of one thread share: its memory, clock and timers, and the state of the open cycle. */
+export class ThreadContext {
+  readonly plan: MeshPlan;
+  readonly view: ThreadView;
+  readonly ports: ThreadPorts;
+  readonly epoch: number;
+  readonly codec: PayloadCodec;
+  readonly wheel: TimerWheel;
+  /** Timers of timed operations, which need quarter-millisecond resolution. */
+  readonly releases: TimerWheel;
+  readonly counters: CycleCounters;
+  readonly mailboxes: Mailboxes;
+  readonly runQueue: RunQueue;
+  readonly remotes: RemoteSystems;
+  /** Undefined when signing is off. */
+  readonly trust: ThreadTrust | undefined;
+  /** Logs when this worker falls behind. Undefined on main, whose pauses the watchdog logs. */
+  readonly stalls: StallLog | undefined;
+  /** This thread's Lamport clock, advanced by turns, sends and incoming frames. */
+  lamport: number;
+  /** The mesh clock as of the current turn or cycle, ms. Set by {@link refreshClock}. */
+  nowMs: number;
+  /** True where time may have passed since {@link nowMs} was read. */
+  clockStale = true;
+  /** True in a run of brief turns or a burst of sends, where tells without options are stamped with {@link nowMs} as it is. */
+  isClockShared = false;
+  /** The number of this thread's latest message; unique over all its incarnations. */
+  sequence: number;
+  /** Something was claimed on a lane that the cycle must publish. */
+  dirty = false;
+  #touched = false;
+  /** Slots whose use ended in the open cycle; freed after its commit. */
+  readonly #done: number[] = [];
+  #doneCount = 0;
+
+  constructor(plan: MeshPlan, view: ThreadView, ports: ThreadPorts) {
+    const { thread, lanes, topology, registry, control, controlDoubles } = view;
+    this.plan = plan;
+    this.view = view;
+    this.ports = ports;
+    this.codec = new PayloadCodec(view.shapes, valuePolicy(plan.values, ports.warn));
+    this.epoch = control[CONTROL_EPOCH];
+    this.sequence = this.epoch * SEQUENCES_AN_EPOCH;
+    this.nowMs = ports.clock.nowMs();
+    this.wheel = new TimerWheel(this.nowMs);
+    this.releases = new TimerWheel(this.nowMs, RELEASE_TICKS_PER_MS);
+    this.counters = new CycleCounters(controlDoubles);
+    this.mailboxes = new Mailboxes(topology.rows, registry.queueDepth, registry.queueBytes);
+    this.runQueue = new RunQueue(topology.rows, this.mailboxes);
+    this.remotes = new RemoteSystems(registry);
+    this.stalls = thread === 0 ? undefined : new StallLog(controlDoubles);
+    this.lamport = controlDoubles[CONTROL_LAMPORT_F64];
+    const at = { thread, threads: plan.threads, topology, lanes, children: plan.children };
+    this.trust = ThreadTrust.of(plan.trust, ports.session, at);
+  }
+
+  /** Whether anything has changed since the last commit. */
+  get needsCommit(): boolean {
+    return this.#touched || this.dirty;
+  }
+
+  /** Closes the cycle that has just been committed, and frees the slots that it gave back. */
+  onCommitted(): void {
+    this.dirty = false;
+    this.#touched = false;
+    this.isClockShared = false;
+    const { custody } = this.view;
+    for (let i = 0; i < this.#doneCount; i++) custody.recycle(this.#done[i]);
+    this.#doneCount = 0;
+    this.view.overflow.onCommitted();
+  }
+
+  /** Marks the cycle as needing a commit. */
+  touch(): void {
+    this.#touched = true;
+  }
+
+  /** Makes sure that a cycle follows soon, from code that runs outside of one. */
+  nudge(): void {
+    const { control } = this.view;
+    // Only this thread sets the word, so it needs no atomic read to see that it is awake.
+    if (control[CONTROL_PARKED] === 1) ringDoorbell(control);
+  }
+
+  /**
+   * Refreshes {@link nowMs} if it may be stale: for sends outside a cycle or in the middle of a turn. Between turns and
+   * just after a cycle it is current, and reading the clock costs 50 ns.
+   */
+  readClock(): void {
+    if (this.clockStale) this.refreshClock();
+  }
+
+  /** Reads the clock and updates {@link nowMs}, which it returns. */
+  refreshClock(): number {
+    this.nowMs = this.ports.clock.nowMs();
+    return this.nowMs;
+  }
+
+  /** Frees a slot after the commit; its stamp stays until then. */
+  giveBack(slot: number): void {
+    this.#done[this.#doneCount++] = slot;
+    this.#touched = true;
+  }
+
+  /** Copies a frame into a free custody slot, which it returns; FULL is passed through. */
+  takeIntoCustody(
+    slot: number,
+    source: Int32Array,
+    word: number,
+    lane: number,
+    end: number,
+  ): number {
+    if (slot === FULL) return FULL;
+    const length = source[word + FRAME_LENGTH];
+    const { custody } = this.view;
+    copyWords(source, word, custody.words, slot + SLOT_FRAME, (length + 3) >>> 2);
+    custody.describe(slot, source[word + FRAME_TARGET], lane, end);
+    return slot;
+  }
+}

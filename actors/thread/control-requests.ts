@@ -1,0 +1,152 @@
+/** The control requests that threads send each other, and their replies. */
+
+import type { FailureClass } from "../../api/mesh/failure-api.ts";
+import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
+
+/** An ask whose caller has aborted it. Sender, number and time identify a message on every node (`origin-id.ts`). */
+export interface AbortRequest {
+  readonly verb: "abort";
+  readonly sequence: number;
+  readonly createdMs: number;
+}
+
+/** Restart the agents [from, to). Copies of the stored states that it deletes or replaces are kept under `resetId`. */
+export type RestartRequest = {
+  readonly from: number;
+  readonly to: number;
+  readonly resetId: string;
+  // Separate verbs: a node of an older release must reject these, not ignore an option and reset.
+} & (
+  | { readonly verb: "restart" | "restart-keeping-state" }
+  | { readonly verb: "undo-restart"; readonly restore: string }
+);
+
+/** A context copied from a healthy agent for agents that have lost theirs. */
+export interface SharedContext {
+  readonly context: unknown;
+  /** Hash of the context as a receiver decodes it. */
+  readonly hash: number;
+}
+
+/** Main's request to heal the agents [from, to) of one cluster that belong to one behavior module. */
+export interface HealRequest {
+  readonly from: number;
+  readonly to: number;
+  readonly module: number;
+  readonly shared?: SharedContext;
+}
+
+/** A call of one of a behavior's read-only hooks. */
+export type Look =
+  | { readonly hook: "branch"; readonly context: unknown; readonly message: unknown }
+  | { readonly hook: "resend"; readonly messageId: string }
+  | { readonly hook: "provenance"; readonly value: unknown };
+
+/** The snapshot of an agent. */
+export type SavedState = readonly [agent: number, snapshot: unknown];
+
+/** Moves agents to or from this node. */
+export interface MoveRequest {
+  readonly verb: "move-in" | "move-out";
+  readonly from: number;
+  readonly to: number;
+  /** The states they start with: this thread's earlier ones, those of a cut, those handed off to it, or none. */
+  readonly states: "own" | "cut" | "given" | "none";
+}
+
+/** Reads agents' current states. With `isLast`, another node continues from them, so the agents are halted first. */
+interface StatesRequest {
+  readonly verb: "states";
+  readonly from: number;
+  readonly to: number;
+  readonly isLast: boolean;
+}
+
+/** Lists a sector's active agents of a kind, from the row `from` on. */
+export interface ListNamedRequest {
+  readonly verb: "list-named";
+  readonly kind: string;
+  readonly sector: number;
+  readonly from: number;
+  /** Keeps the worker's agents of the kind loaded for `ms`. 0 ends the lease, and lists nothing. */
+  readonly lease?: { readonly id: string; readonly ms: number };
+}
+
+/** Has a sector's worker store the changed index fields of a kind. It waits up to `waitMs` for a build to end. */
+export interface SyncIndexRequest {
+  readonly verb: "sync-index";
+  readonly kind: string;
+  readonly sector: number;
+  readonly waitMs: number;
+}
+
+/** The reply to it. */
+export interface IndexProgress {
+  readonly isComplete: boolean;
+  /** Stored agents that the build has passed. */
+  readonly checked: number;
+  /** The store's error. */
+  readonly error?: string;
+}
+
+/** Gives rows to devices of one sector that are offline, as far as it can spare them. */
+export interface LoadDevicesRequest {
+  readonly verb: "load-devices";
+  readonly sector: number;
+  readonly names: readonly string[];
+}
+
+/** Lists a sector's devices that may act on an operation although it was aborted, from the row `from` on. */
+export interface ListUnreachedRequest {
+  readonly verb: "list-unreached";
+  readonly operationId: string;
+  readonly sector: number;
+  readonly from: number;
+}
+
+/** A control request from main to a shard, or from one thread to another. */
+export type Request =
+  | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
+  | { readonly verb: "inspect" }
+  | { readonly verb: "flush-named"; readonly isFinal: boolean }
+  | ListNamedRequest
+  | SyncIndexRequest
+  | { readonly verb: "inspect-named"; readonly name: string }
+  | { readonly verb: "count-calls" }
+  | LoadDevicesRequest
+  | ListUnreachedRequest
+  | RestartRequest
+  | AbortRequest
+  | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
+  | MoveRequest
+  | StatesRequest
+  | {
+      readonly verb: "adopt";
+      readonly from: number;
+      readonly to: number;
+      readonly states: readonly SavedState[];
+    }
+  | { readonly verb: "withdraw"; readonly asks: readonly number[] }
+  | { readonly verb: "kill" | "share-context" }
+  | { readonly verb: "pause" | "resume"; readonly from: number; readonly to: number }
+  | { readonly verb: "look"; readonly look: Look }
+  | { readonly verb: "clock" }
+  | { readonly verb: "disable"; readonly low: number; readonly high: number }
+  | { readonly verb: "quarantine"; readonly reason: string; readonly failure: FailureClass }
+  | { readonly verb: "give-up" }
+  | ({ readonly verb: "heal" } & HealRequest)
+  | { readonly verb: "renew" | "deputise"; readonly thread: number };
+
+/** A shard's description of one of its agents, as text. */
+export interface InspectReply {
+  readonly state: string;
+  readonly children: readonly string[];
+  /** The message of the current turn. */
+  readonly message?: string;
+  readonly waitsFor?: string;
+  /** What the last turn was waiting for when it timed out. */
+  readonly waitedFor?: string;
+  readonly clock?: RemoteClockReading;
+  /** The next message in its mailbox. */
+  readonly head?: string;
+}

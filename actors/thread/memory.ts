@@ -1,0 +1,303 @@
+import type { RestartType, Supervision } from "../../api/mesh/supervision.ts";
+import { type WaitGraphSize, waitGraphBytes } from "../../coordination/deadlocks/wait-edges.ts";
+import { WaitGraph } from "../../coordination/deadlocks/wait-graph.ts";
+import {
+  createEstimateMemory,
+  type EstimateMemory,
+} from "../../coordination/prediction/estimates.ts";
+import { type PredictorKind, predictorBytes } from "../../coordination/prediction/prediction.ts";
+import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
+import {
+  createRegistry,
+  type Registry,
+  registryBytes,
+} from "../../coordination/registry/registry.ts";
+import {
+  type ClusterSummaries,
+  clusterSummariesBytes,
+  createClusterSummaries,
+  createSectorSummaries,
+  type SectorSummaries,
+  sectorSummariesBytes,
+} from "../../coordination/registry/summary-columns.ts";
+import { RouteMarks, routesBytes } from "../../coordination/routing/routes.ts";
+import {
+  createReportCounts,
+  type ReportCounts,
+  reportCountsBytes,
+} from "../../coordination/safeguards/report-counts.ts";
+import {
+  type PlacedChild,
+  placeIndices,
+  sectorsOfShard,
+} from "../../coordination/topology/placement.ts";
+import {
+  createTopology,
+  isOccupiedAtStart,
+  type Topology,
+  type TopologyOptions,
+} from "../../coordination/topology/topology.ts";
+import { Custody, custodyBytes, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
+import { FRAME_BYTES } from "../../mailbox/frame.ts";
+import {
+  controlDoublesOf,
+  controlOf,
+  type LaneSizes,
+  Lanes,
+  laneSizes,
+  lanesBytes,
+} from "../../mailbox/lanes.ts";
+import { CONTROL_WORDS } from "../../mailbox/layout.ts";
+import { MessageTrace, TRACE_BYTES } from "../../mailbox/message-trace.ts";
+import type { MailboxBounds } from "../../mailbox/overflow.ts";
+import {
+  createOverflowMemory,
+  OverflowGauge,
+  type OverflowMemory,
+  type OverflowOptions,
+} from "../../mailbox/overflow-memory.ts";
+import { OverflowStore } from "../../mailbox/overflow-store.ts";
+import { ShapeTable, shapesBytes } from "../../mailbox/shapes.ts";
+import type { ValueMode } from "../../mailbox/value-modes.ts";
+import { scratchFile } from "../../platform/scratch-file.ts";
+import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
+import { NameTable } from "./name-table.ts";
+import { RoleTable, roleTableBytes } from "./role-table.ts";
+import { gatesBytes, WaveGates } from "./wave-gate.ts";
+
+/** The journal settings that every thread receives; cloneable. */
+export interface JournalPlan {
+  /** Identifies this run of the mesh; unique across runs and journals. */
+  readonly run: number;
+  /** Bytes of the ring from each thread to the writer. */
+  readonly ringBytes: number;
+  /** True if the mesh's initial state is already in the journal. */
+  readonly restored: boolean;
+  /** Interval at which changed states that nothing waits for are passed to the writer, ms. */
+  readonly checkpointMs: number;
+  /** By worker: the descriptor of its overflow file. A simulated journal has none. */
+  readonly overflowFiles?: readonly number[];
+  readonly memory: SharedArrayBuffer;
+}
+
+/** The configuration that every thread receives at its start; cloneable. */
+export interface MeshPlan {
+  readonly topology: TopologyOptions;
+  /** Threads, main included. */
+  readonly threads: number;
+  /** The cores that they share. Absent in virtual time. */
+  readonly cores?: number;
+  readonly lanes: LaneSizes;
+  readonly bounds: MailboxBounds;
+  readonly maxPayloadBytes: number;
+  readonly maxDeliveries: number;
+  readonly heartbeatMs: number;
+  readonly supervision: Supervision;
+  /** Whether agents that stop are restarted. */
+  readonly restart: RestartType;
+  /** Distinct behavior modules, as URLs. */
+  readonly modules: readonly string[];
+  /** Module of each agent: an index into `modules`; all 0 when absent. */
+  readonly moduleOf?: Uint16Array;
+  /** By module: its options, and the memory that its agents share across threads. */
+  readonly moduleOptions: readonly unknown[];
+  readonly moduleMemory: readonly SharedArrayBuffer[];
+  readonly capabilities: readonly string[];
+  /** Spawned children present at the start, each listed after its parent. */
+  readonly children?: readonly PlacedChild[];
+  readonly seed: number;
+  /** How messages, answers and snapshots are copied; `convert` when absent. */
+  readonly values?: ValueMode;
+  /** True if the agents are spread over several nodes. */
+  readonly hasNodes?: boolean;
+  /** How arrivals are predicted. */
+  readonly predictor: PredictorKind;
+  readonly memory: MeshMemory;
+  /** Absent without a data directory. */
+  readonly journal?: JournalPlan;
+  /** Absent when signing is off. */
+  readonly trust?: TrustPlan;
+}
+
+/** All shared memory of a mesh. Main allocates it once, and it outlives every worker. */
+export interface MeshMemory {
+  readonly control: SharedArrayBuffer;
+  readonly lanes: SharedArrayBuffer;
+  /** By thread. */
+  readonly custody: readonly SharedArrayBuffer[];
+  readonly overflow: OverflowMemory;
+  readonly registry: SharedArrayBuffer;
+  readonly clusters: SharedArrayBuffer;
+  readonly sectors: SharedArrayBuffer;
+  readonly waits: SharedArrayBuffer;
+  /** Shapes of messages: see `shapes.ts`. */
+  readonly shapes: SharedArrayBuffer;
+  /** Thread of every index (Uint8). */
+  readonly placement: SharedArrayBuffer;
+  /** The gates of operations in flight: see `wave-gate.ts`. */
+  readonly gates: SharedArrayBuffer;
+  /** The holder of each role: see `actors/thread/role-table.ts`. */
+  readonly roleTable: SharedArrayBuffer;
+  /** The targets that traffic is routed around: see `coordination/routing/routes.ts`. */
+  readonly routes: SharedArrayBuffer;
+  /** Agents' self-reported timing: see `coordination/safeguards/report-counts.ts`. */
+  readonly reports: SharedArrayBuffer;
+  /** By thread: the arrival predictor's state for its agents; empty for main. */
+  readonly arrivals: readonly SharedArrayBuffer[];
+  /** By thread: the evidence behind those predictions, and the predictions by action. */
+  readonly estimates: readonly EstimateMemory[];
+  /** By thread: recently sent messages and their causes. See `message-trace.ts`. */
+  readonly traces: readonly SharedArrayBuffer[];
+}
+
+/** Upper limit of the `maxPayloadBytes` option: a frame must fit in the largest slot. */
+export const MAX_PAYLOAD_BYTES: number = MAX_CUSTODY_FRAME_BYTES - FRAME_BYTES - 1024;
+
+/** Allocates the memory of a mesh; pages are touched only when used. */
+export function createMemory(
+  topology: Topology,
+  threads: number,
+  lanes: LaneSizes,
+  custodyCapacityBytes: number,
+  predictor: PredictorKind,
+  children?: readonly PlacedChild[],
+  overflow?: OverflowOptions,
+): MeshMemory {
+  const placement = new SharedArrayBuffer(topology.rows);
+  const threadOf = placeIndices(topology, threads - 1, children);
+  new Uint8Array(placement).set(threadOf);
+  const registry = new SharedArrayBuffer(registryBytes(topology.rows));
+  const { state, waitsOn, unused } = createRegistry(registry, topology.rows);
+  waitsOn.fill(-1, 0, topology.spawnBase);
+  unused[0] = topology.spawnCapacity;
+  // Mark the growth reserve and the named rows as vacant before any worker starts its agents.
+  for (let agent = 0; topology.growth + topology.named > 0 && agent < topology.agents; agent++)
+    if (!isOccupiedAtStart(topology, agent)) state[agent] = VACANT_SLOT;
+  const roleTable = new SharedArrayBuffer(roleTableBytes(topology));
+  new RoleTable(roleTable, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
+  return {
+    control: new SharedArrayBuffer(threads * CONTROL_WORDS * 4),
+    lanes: new SharedArrayBuffer(lanesBytes(threads, lanes)),
+    custody: Array.from(
+      { length: threads },
+      () => new SharedArrayBuffer(custodyBytes(custodyCapacityBytes)),
+    ),
+    overflow: createOverflowMemory(threads, topology.rows, overflow),
+    registry,
+    clusters: new SharedArrayBuffer(clusterSummariesBytes(topology)),
+    sectors: new SharedArrayBuffer(sectorSummariesBytes(topology)),
+    waits: new SharedArrayBuffer(waitGraphBytes(waitGraphSize(topology, threads))),
+    shapes: new SharedArrayBuffer(shapesBytes(threads)),
+    placement,
+    gates: new SharedArrayBuffer(gatesBytes(topology.sectors)),
+    roleTable,
+    routes: new SharedArrayBuffer(routesBytes(topology)),
+    reports: new SharedArrayBuffer(reportCountsBytes(topology)),
+    arrivals: Array.from({ length: threads }, (_, thread) => {
+      const agents = thread === 0 ? 0 : agentsOfShard(topology, threads, thread);
+      return new SharedArrayBuffer(agents === 0 ? 0 : predictorBytes({ agents, kind: predictor }));
+    }),
+    estimates: Array.from({ length: threads }, (_, thread) => {
+      const agents = thread === 0 ? 0 : agentsOfShard(topology, threads, thread);
+      return createEstimateMemory(agents, topology.named > 0);
+    }),
+    traces: Array.from({ length: threads }, () => new SharedArrayBuffer(TRACE_BYTES)),
+  };
+}
+
+function agentsOfShard(topology: Topology, threads: number, thread: number): number {
+  const { from, to } = sectorsOfShard(topology.sectors, threads - 1, thread);
+  return (to - from) * topology.agentsPerSector;
+}
+
+/** Maximum concurrent asks per thread that deadlock detection tracks; further asks are not tracked. */
+const WATCHED_ASKS = 65_536;
+
+function waitGraphSize(topology: Topology, threads: number): WaitGraphSize {
+  return { rows: topology.rows, threads, edgesPerThread: WATCHED_ASKS };
+}
+
+/** Lane sizes that suit the plan's largest message. */
+export function planLanes(threads: number, maxPayloadBytes: number): LaneSizes {
+  return laneSizes(threads, maxPayloadBytes + 2 * FRAME_BYTES);
+}
+
+/** One thread's views of the shared memory. */
+export interface ThreadView {
+  readonly thread: number;
+  readonly topology: Topology;
+  readonly control: Int32Array;
+  readonly controlDoubles: Float64Array;
+  readonly lanes: Lanes;
+  readonly custody: Custody;
+  readonly overflow: OverflowStore;
+  readonly gauge: OverflowGauge;
+  /** Words and bytes of every thread's custody, to read payloads that another thread holds. */
+  readonly custodyWords: readonly Int32Array[];
+  readonly custodyBytes: readonly Uint8Array[];
+  readonly registry: Registry;
+  readonly clusters: ClusterSummaries;
+  readonly sectors: SectorSummaries;
+  readonly waits: WaitGraph;
+  readonly shapes: ShapeTable;
+  readonly placement: Uint8Array;
+  readonly gates: WaveGates;
+  readonly roleTable: RoleTable;
+  readonly routes: RouteMarks;
+  readonly reports: ReportCounts;
+  readonly traces: MessageTrace;
+  /** Undefined without named agents. Its memory is that of the last module. */
+  readonly names: NameTable | undefined;
+  /** Every thread's Float64 control block, which includes its Lamport clock. */
+  readonly threadDoubles: readonly Float64Array[];
+}
+
+/** Opens the two places where a thread's messages are stored. */
+export function openMessages(
+  { memory }: MeshPlan,
+  thread: number,
+  { orchestrator: outside }: Topology,
+): Pick<ThreadView, "custody" | "overflow"> {
+  const custody = new Custody(memory.custody[thread]);
+  const descriptor = memory.overflow.files?.[thread - 1];
+  const file = descriptor === undefined ? undefined : scratchFile(descriptor);
+  const gauge = new OverflowGauge(memory.overflow);
+  const parts = { memory: memory.overflow, thread, custody, gauge, file, outside };
+  return { custody, overflow: new OverflowStore(parts) };
+}
+
+/** Opens the memory as `thread` in its incarnation `epoch`. */
+export function viewMemory(plan: MeshPlan, thread: number, epoch: number): ThreadView {
+  const { memory } = plan;
+  const topology = createTopology(plan.topology);
+  const registry = createRegistry(memory.registry, topology.rows);
+  const { custody, overflow } = openMessages(plan, thread, topology);
+  const names = topology.named > 0 ? plan.moduleMemory.at(-1) : undefined;
+  return {
+    thread,
+    topology,
+    control: controlOf(memory.control, thread),
+    controlDoubles: controlDoublesOf(memory.control, thread),
+    lanes: new Lanes(memory.lanes, memory.control, thread, plan.threads, plan.lanes, epoch),
+    custody,
+    overflow,
+    gauge: new OverflowGauge(memory.overflow),
+    custodyWords: memory.custody.map((buffer) => new Int32Array(buffer)),
+    custodyBytes: memory.custody.map((buffer) => new Uint8Array(buffer)),
+    registry,
+    clusters: createClusterSummaries(memory.clusters, topology),
+    sectors: createSectorSummaries(memory.sectors, topology),
+    waits: new WaitGraph(memory.waits, waitGraphSize(topology, plan.threads), thread),
+    shapes: new ShapeTable(memory.shapes, thread),
+    placement: new Uint8Array(memory.placement),
+    gates: new WaveGates(memory.gates, topology.sectors),
+    roleTable: new RoleTable(memory.roleTable, topology),
+    routes: new RouteMarks(memory.routes, topology, registry.class),
+    reports: createReportCounts(memory.reports, topology),
+    traces: new MessageTrace(memory.traces, thread),
+    names: names?.byteLength ? new NameTable(names, topology) : undefined,
+    threadDoubles: Array.from({ length: plan.threads }, (_, each) =>
+      controlDoublesOf(memory.control, each),
+    ),
+  };
+}

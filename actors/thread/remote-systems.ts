@@ -1,0 +1,47 @@
+import { RemoteClocks } from "../../coordination/clocks/remote-clocks.ts";
+import { PRESENT, type PresenceCode } from "../../coordination/registry/presence.ts";
+import {
+  FLAG_LATENCY_REPORTED,
+  FLAG_PROCESSING_MEASURED,
+  type Registry,
+} from "../../coordination/registry/registry.ts";
+
+/** A larger reported queue depth is cut to this. */
+const MAX_QUEUE_DEPTH = 0xffff;
+
+/** What a thread knows of the remote systems behind its agents, by row. */
+export class RemoteSystems {
+  /** In the heap, so a replacement worker measures them again. */
+  readonly clocks: RemoteClocks = new RemoteClocks();
+  readonly #registry: Registry;
+
+  constructor(registry: Registry) {
+    this.#registry = registry;
+  }
+
+  /** See {@link RemoteClocks.observe}. */
+  exchanged(row: number, t0Ms: number, t1Ms: number, t2Ms: number, t3Ms: number): boolean {
+    return this.clocks.observe(row, t0Ms, t1Ms, t2Ms, t3Ms);
+  }
+
+  /** Makes the next reported latency and processing time replace the row's. */
+  resetTimes(row: number): void {
+    this.#registry.flags[row] &= ~(FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED);
+  }
+
+  setPresence(row: number, presence: PresenceCode): void {
+    this.#registry.presence[row] = presence;
+  }
+
+  /** Records the messages that wait at the remote system. NaN and negative values count as 0. */
+  setQueueDepth(row: number, depth: number): void {
+    this.#registry.remoteQueueDepth[row] = depth > 0 ? Math.min(depth, MAX_QUEUE_DEPTH) : 0;
+  }
+
+  /** Forgets all about a row's remote system. */
+  reset(row: number): void {
+    this.clocks.reset(row);
+    this.setPresence(row, PRESENT);
+    this.setQueueDepth(row, 0);
+  }
+}

@@ -1,0 +1,239 @@
+/** `audit`: lists, shows and verifies the audit log. */
+
+import type { ConflictLog } from "../../../api/mesh/conflict-log.ts";
+import type { AuditStore } from "../../../api/mesh/store-api.ts";
+import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
+import { authorizerOf } from "../../catalog/operators-command.ts";
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { chainHead, choice, flag, text, wholeNumber } from "../../command/values.ts";
+import type { NumberedEntry } from "../../operator/audit-entry.ts";
+import { type AuditSink, fits } from "../../operator/audit-sink.ts";
+import { ConsoleError, UsageError } from "../../terminal/exit.ts";
+import { formatNumber } from "../../terminal/format.ts";
+import type { Style } from "../../terminal/style.ts";
+import { type Column, table } from "../../terminal/table.ts";
+import { escapeControls, jsonText } from "../../terminal/text-width.ts";
+import { type AuditVerdict, checkAudit, readAudit } from "./audit-check.ts";
+import { type AuditPaths, auditPaths } from "./audit-file.ts";
+import { AuditLog } from "./audit-log.ts";
+
+const ACTIONS = ["list", "show", "verify"] as const;
+type Action = (typeof ACTIONS)[number];
+const OUTCOMES = ["begun", "done", "failed", "error", "refused"] as const;
+/** Number of newest entries searched in a shared store. */
+const SHARED = 10_000;
+/** Default number of entries listed. */
+const LISTED = 50;
+const MAX_CELL = 60;
+
+const COLUMNS: readonly Column[] = [
+  { heading: "N", align: "right" },
+  { heading: "WHEN" },
+  { heading: "WHO" },
+  { heading: "BY" },
+  { heading: "WHAT" },
+  { heading: "OUTCOME" },
+];
+const NODE: Column = { heading: "NODE" };
+
+type Outcome =
+  | { readonly action: "list" | "show"; readonly entries: readonly ListedEntry[] }
+  | ({ readonly action: "verify" } & AuditVerdict);
+
+/** A listed entry. In a shared store, `elsewhere` names its node if that is not this one. */
+interface ListedEntry extends NumberedEntry {
+  readonly elsewhere?: string;
+}
+
+interface Given {
+  readonly action?: Action | undefined;
+  readonly number?: number | undefined;
+  readonly who?: string | undefined;
+  readonly what?: string | undefined;
+  readonly outcome?: (typeof OUTCOMES)[number] | undefined;
+  readonly limit?: number | undefined;
+  readonly shared?: boolean | undefined;
+  readonly signer?: string | undefined;
+  readonly head?: ChainHead | undefined;
+}
+
+/** `audit [list|show N|verify]`. */
+export const auditCommand: MeshCommand = meshCommand({
+  name: "audit",
+  help: "List, show or verify the audit log: each command with its user, role, front end and outcome.",
+  details:
+    "The log is stored under audit/ in the data directory, hash-chained and signed at checkpoints. Beyond 256 MiB, " +
+    "the oldest segments are deleted. A command that changes the mesh is logged before it runs, and again with " +
+    "its outcome. Repeats of a read-only command within a minute are only counted. verify detects changed, " +
+    "truncated, removed and reordered entries. Save the head that it prints somewhere else, pass it back with " +
+    "--head, and pin the signer with --signer. With --store, the log is also copied to the store, and --shared " +
+    "lists the entries of all nodes. Works without a running mesh (--shared then needs MESH_STORE). Exit code 1 " +
+    "if verification fails or the entry to show does not exist.",
+  parameters: {
+    action: {
+      schema: choice(ACTIONS).optional(),
+      help: "list (default), show or verify",
+      place: "positional",
+      complete: ACTIONS,
+    },
+    number: {
+      schema: wholeNumber(1, 1e15).optional(),
+      help: "the number of the entry to show",
+      place: "positional",
+    },
+    who: { schema: text("a name").optional(), help: "filter by user", value: "name" },
+    what: {
+      schema: text("a command").optional(),
+      help: "filter by command or event",
+      value: "name",
+    },
+    outcome: {
+      schema: choice(OUTCOMES).optional(),
+      help: `filter by outcome: ${OUTCOMES.join(", ")}`,
+      value: "outcome",
+      complete: OUTCOMES,
+    },
+    limit: {
+      schema: wholeNumber(1, 100_000).optional(),
+      help: `number of newest entries to list (default: ${LISTED})`,
+      value: "N",
+    },
+    shared: {
+      schema: flag().optional(),
+      help: "list entries of all nodes that share the store, from among its newest 10,000",
+    },
+    signer: {
+      schema: text("the fingerprint of a key").optional(),
+      help: "verify: fingerprint of the expected signing key",
+      value: "fingerprint",
+    },
+    head: {
+      schema: chainHead().optional(),
+      help: "verify: a head saved earlier, as N:HASH",
+      value: "N:HASH",
+    },
+  },
+  examples: [
+    "audit",
+    "audit --outcome refused",
+    "audit --shared --who alice",
+    "audit show 17",
+    "audit verify --json",
+  ],
+  changes: false,
+  check: ({ action = "list", number, who, what, outcome, limit, shared, signer, head }) => {
+    if ((action === "show") !== (number !== undefined)) {
+      const wrong =
+        action === "show" ? "show needs the <number> of an entry" : `${action} takes no <number>`;
+      throw new UsageError(`audit: ${wrong}`, "audit", "number");
+    }
+    if (action !== "list" && (who ?? what ?? outcome ?? limit ?? shared) !== undefined)
+      throw new UsageError(
+        "audit: --who, --what, --outcome, --limit and --shared apply only to list",
+        "audit",
+      );
+    if (action !== "verify" && (signer ?? head) !== undefined)
+      throw new UsageError("audit: --signer and --head apply only to verify", "audit");
+  },
+  run: async (session, args): Promise<Outcome> => {
+    if (args.shared === true) return inStore(session.mesh.audits, args);
+    const { auditLog } = authorizerOf(session, "audit");
+    if (auditLog instanceof AuditLog) return report(auditLog.paths, args, auditLog.head);
+    return inMemory(auditLog, args);
+  },
+  withoutMesh: (dataDir, args, { env, readLog }) => {
+    if (args.shared !== true) return report(auditPaths(dataDir), args);
+    if (!env.MESH_STORE) return inStore(undefined, args);
+    const list = (log: ConflictLog) => (limit: number) => log.audits(limit);
+    return readLog((log) => inStore({ list: list(log) }, args));
+  },
+  render: renderOutcome,
+  failed: (outcome) =>
+    outcome.action === "verify"
+      ? !outcome.ok
+      : outcome.action === "show" && outcome.entries.length === 0,
+});
+
+async function report(
+  paths: AuditPaths,
+  { action = "list", number, who, what, outcome, limit = LISTED, signer, head }: Given,
+  live?: ChainHead,
+): Promise<Outcome> {
+  if (action === "verify") {
+    return { action, ...(await checkAudit(paths, { signer, head, live })) };
+  }
+  const entries = await readAudit(paths, { number, who, what, outcome, limit });
+  return { action, entries };
+}
+
+async function inStore(
+  store: Pick<AuditStore, "list"> | undefined,
+  { who, what, outcome, limit = LISTED }: Given,
+): Promise<Outcome> {
+  if (store === undefined)
+    throw new ConsoleError("CONSOLE_AUDIT", "audit: --shared requires a mesh started with --store");
+  const stored = await store.list(SHARED);
+  const entries = stored
+    .map(({ entry, elsewhere }) => ({
+      ...(entry as NumberedEntry),
+      ...(elsewhere && { elsewhere }),
+    }))
+    .filter((entry) => fits(entry.number, entry, { who, what, outcome, limit }));
+  return { action: "list", entries: entries.slice(0, limit).reverse() };
+}
+
+async function inMemory(
+  log: AuditSink,
+  { action = "list", number, who, what, outcome, limit = LISTED }: Given,
+): Promise<Outcome> {
+  if (action === "verify")
+    throw new ConsoleError(
+      "CONSOLE_AUDIT",
+      "audit: this mesh has no data directory: its log is in memory only",
+    );
+  return { action, entries: await log.read({ number, who, what, outcome, limit }) };
+}
+
+function renderOutcome(outcome: Outcome, style: Style): string {
+  if (outcome.action === "verify") return renderVerdict(outcome, style);
+  if (outcome.action === "show") {
+    const [entry] = outcome.entries;
+    return entry === undefined ? "there is no such entry, or it was pruned" : jsonText(entry, 2);
+  }
+  const isShared = outcome.entries.some(({ elsewhere }) => elsewhere !== undefined);
+  const rows = outcome.entries.map((entry) => [
+    String(entry.number),
+    new Date(entry.atMs).toISOString(),
+    entry.role === undefined ? entry.who : `${entry.who} (${entry.role})`,
+    entry.face ?? "",
+    cell(`${entry.what} ${argumentsOf(entry)}`),
+    cell(
+      [entry.outcome, entry.repeated && `× ${entry.repeated}`, entry.why].filter(Boolean).join(" "),
+    ),
+    ...(isShared ? [escapeControls(entry.elsewhere ?? "–")] : []),
+  ]);
+  return table(isShared ? [...COLUMNS, NODE] : COLUMNS, rows, "no audit entries", style);
+}
+
+function argumentsOf({ args = {} }: NumberedEntry): string {
+  return Object.entries(args)
+    .map(([name, value]) => `${name}=${typeof value === "string" ? value : JSON.stringify(value)}`)
+    .join(" ");
+}
+
+function cell(written: string): string {
+  const plain = escapeControls(written.trim());
+  return plain.length > MAX_CELL ? `${plain.slice(0, MAX_CELL - 1)}…` : plain;
+}
+
+function renderVerdict(verdict: AuditVerdict, style: Style): string {
+  const { ok, fault, entries, first, last, head, checkpoints, unsigned, signer, segments } =
+    verdict;
+  const lines = [
+    ok ? style.green("The audit log is intact") : `${style.red("NOT intact")}: ${fault}`,
+    `${formatNumber(entries)} entries in ${formatNumber(segments)} segments, ${first} to ${last}`,
+    `${formatNumber(checkpoints)} checkpoints signed by ${signer ?? "no key"}, ${formatNumber(unsigned)} entries since`,
+    `head ${last}:${head}`,
+  ];
+  return lines.join("\n");
+}

@@ -1,0 +1,138 @@
+/** The command table. Each operator command is defined once and shared by all front ends. */
+
+import { attachCommand } from "../attach.ts";
+import {
+  agentsCommand,
+  inspectCommand,
+  killCommand,
+  restartCommand,
+} from "../catalog/agent-commands.ts";
+import { askCommand } from "../catalog/ask-command.ts";
+import { benchCommand } from "../catalog/bench-command.ts";
+import { circuitsCommand } from "../catalog/circuits-command.ts";
+import { conflictsCommand } from "../catalog/conflicts-command.ts";
+import { deadLettersCommand } from "../catalog/dead-letter-commands.ts";
+import { devicesCommand } from "../catalog/devices-command.ts";
+import { findCommand } from "../catalog/find-command.ts";
+import { freezeCommand, thawCommand } from "../catalog/freeze-commands.ts";
+import { healCommand } from "../catalog/heal-command.ts";
+import { healthCommand } from "../catalog/health-command.ts";
+import { historyCommand } from "../catalog/history-command.ts";
+import { inboxCommand } from "../catalog/inbox-command.ts";
+import { incidentCommand } from "../catalog/incident-command.ts";
+import { initCommand } from "../catalog/init-command.ts";
+import { kpisCommand } from "../catalog/kpis-command.ts";
+import { logsCommand } from "../catalog/logs-command.ts";
+import { broadcastCommand, tellCommand } from "../catalog/message-commands.ts";
+import { modeCommand } from "../catalog/mode-command.ts";
+import { cascadeCommand, forecastCommand, scatterCommand } from "../catalog/operation-commands.ts";
+import { operatorsCommand } from "../catalog/operators-command.ts";
+import { quarantineCommand } from "../catalog/quarantine-command.ts";
+import { reassignCommand } from "../catalog/reassign-command.ts";
+import { reloadCommand } from "../catalog/reload-command.ts";
+import { routeCommand } from "../catalog/route-command.ts";
+import { sayCommand } from "../catalog/say-command.ts";
+import { scaleCommand } from "../catalog/scale-command.ts";
+import { sessionsCommand } from "../catalog/sessions-command.ts";
+import { statusCommand, topCommand, treeCommand } from "../catalog/status-commands.ts";
+import { stopCommand } from "../catalog/stop-command.ts";
+import { delegateCommand, pipelineCommand } from "../catalog/task-commands.ts";
+import { threatsCommand } from "../catalog/threats-command.ts";
+import { tokensCommand } from "../catalog/tokens-command.ts";
+import { traceCommand } from "../catalog/trace-command.ts";
+import { undoCommand } from "../catalog/undo-command.ts";
+import { watchCommand } from "../catalog/watch-command.ts";
+import { whyCommand } from "../catalog/why-command.ts";
+import type { Command } from "../command/command.ts";
+import { helpCommand, versionCommand } from "../command/help-commands.ts";
+import { mcpCommand } from "../mcp-command.ts";
+import { auditCommand } from "./audit/audit-command.ts";
+import { backupCommand, restoreCommand } from "./data/backup-commands.ts";
+import { certsCommand } from "./data/certs-command.ts";
+import { diffCommand } from "./data/diff-command.ts";
+import { keysCommand } from "./data/keys-command.ts";
+import { evidenceCommand, verifyCommand } from "./data/verify-command.ts";
+import { simulateCommand } from "./simulate/simulate-command.ts";
+import { whatIfCommand } from "./simulate/what-if-command.ts";
+import { doctorCommand } from "./start/doctor-command.ts";
+import { forkCommand } from "./start/fork-command.ts";
+import { startCommand } from "./start/start.ts";
+
+/** Commands grouped by task, in the order that `help` lists them. */
+const GROUPS: Readonly<Record<string, readonly Command[]>> = {
+  "Run a mesh": [startCommand, stopCommand, attachCommand, mcpCommand, doctorCommand, initCommand],
+  "See how it is doing": [
+    statusCommand,
+    healthCommand,
+    topCommand,
+    watchCommand,
+    agentsCommand,
+    findCommand,
+    treeCommand,
+    kpisCommand,
+    historyCommand,
+  ],
+  "Find the cause of a problem": [
+    logsCommand,
+    inspectCommand,
+    whyCommand,
+    traceCommand,
+    deadLettersCommand,
+    incidentCommand,
+  ],
+  "Send messages and work": [
+    tellCommand,
+    askCommand,
+    broadcastCommand,
+    delegateCommand,
+    pipelineCommand,
+  ],
+  "Act on many agents at one time": [
+    cascadeCommand,
+    scatterCommand,
+    forecastCommand,
+    whatIfCommand,
+  ],
+  "Contain and repair": [
+    routeCommand,
+    circuitsCommand,
+    modeCommand,
+    reassignCommand,
+    healCommand,
+    restartCommand,
+    killCommand,
+    freezeCommand,
+    thawCommand,
+    undoCommand,
+  ],
+  "Deploy, scale and back up": [
+    reloadCommand,
+    scaleCommand,
+    backupCommand,
+    restoreCommand,
+    diffCommand,
+    forkCommand,
+  ],
+  "Review conflicts and approvals": [conflictsCommand, quarantineCommand, inboxCommand],
+  "Manage access and security": [
+    operatorsCommand,
+    sessionsCommand,
+    auditCommand,
+    threatsCommand,
+    keysCommand,
+    devicesCommand,
+    tokensCommand,
+    certsCommand,
+    evidenceCommand,
+    verifyCommand,
+  ],
+  "Test and measure": [simulateCommand, benchCommand],
+  "Get help": [helpCommand, sayCommand, versionCommand],
+};
+
+/** All commands, each with its group. */
+export const COMMANDS: readonly Command[] = Object.freeze(
+  Object.entries(GROUPS).flatMap(([group, commands]) =>
+    commands.map((command) => Object.freeze({ ...command, group })),
+  ),
+);

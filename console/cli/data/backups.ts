@@ -1,0 +1,275 @@
+/**
+ * A backup is a directory with a mesh snapshot, the conflict log, and a manifest of file hashes.
+ *
+ *   2026-11-24T20-55-50.728Z/
+ *     state.mesh         the snapshot: states, messages, learned impedance and arrival times, routes
+ *     conflicts.sqlite   the conflict log and its quarantine; absent if there is none
+ *     conflicts.head     the length of that log
+ *     manifest.json
+ */
+
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import {
+  copyFile,
+  mkdir,
+  open,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  writeFile,
+} from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import type { Cut } from "../../../api/mesh/cut.ts";
+import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
+import { createTopology, isNamedRow } from "../../../coordination/topology/topology.ts";
+import { countNamed } from "../../../named/stores/cut-counts.ts";
+import { makeFolder } from "../../../platform/make-directory.ts";
+import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
+import { packageVersion } from "../../../platform/version.ts";
+import { frozenFile, readCut, writeCut } from "../../../storage/freeze/cut-file.ts";
+import { countStates } from "../../../storage/freeze/cut-states.ts";
+import { copyLog } from "../../../supervisors/conflicts/store/log-copier.ts";
+import { adoptLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
+import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";
+
+const STATE = "state.mesh";
+const MANIFEST = "manifest.json";
+const VERSION = 1;
+/** Maximum size of a manifest, bytes. */
+const MAX_MANIFEST_BYTES = 1024 * 1024;
+/** Maximum backups listed, newest first. */
+const MOST = 1_000;
+
+/** One file of a backup. */
+export interface BackupFile {
+  readonly name: string;
+  readonly bytes: number;
+  /** Hexadecimal. */
+  readonly sha256: string;
+}
+
+/** The metadata of a backup. */
+export interface Manifest {
+  readonly version: typeof VERSION;
+  /** When the snapshot was taken, ms since the epoch. */
+  readonly takenMs: number;
+  /** Version of the package that made it. */
+  readonly madeBy: string;
+  /** Agents of the fixed topology, and their saved states. */
+  readonly agents: number;
+  readonly snapshots: number;
+  /** The number of named agents by kind. Absent without kinds, and in the manifests of earlier releases. */
+  readonly named?: Readonly<Record<string, number>>;
+  readonly messages: number;
+  /** Entries in the conflict log; null if there was no log. */
+  readonly conflictEntries: number | null;
+  readonly files: readonly BackupFile[];
+}
+
+/** A backup and where it is. */
+export interface Backup extends Manifest {
+  readonly path: string;
+}
+
+/**
+ * Writes a backup under `folder`, named after the snapshot's time, plus a number if that name is taken (a frozen mesh
+ * backed up twice). It is written to a temporary directory, synced, verified and then renamed, so a backup under its
+ * final name is always complete.
+ *
+ * The journal is not copied, because the snapshot has everything that it would restore. The conflict log is copied
+ * while the mesh runs, so it may have entries from after the snapshot.
+ */
+export async function writeBackup(
+  folder: string,
+  { cut, dataDir }: { readonly cut: Cut; readonly dataDir: string | undefined },
+): Promise<Backup> {
+  const name = new Date(cut.takenMs).toISOString().replaceAll(":", "-");
+  await makeFolder(folder, 0o700);
+  const { path, part } = await newPlace(join(folder, name));
+  try {
+    await writeCut(join(part, STATE), cut);
+    const entries = dataDir === undefined ? undefined : await copyLog(dataDir, part);
+    const manifest: Manifest = {
+      version: VERSION,
+      takenMs: cut.takenMs,
+      madeBy: packageVersion(),
+      ...agentsIn(cut),
+      messages: cut.messages.length,
+      conflictEntries: entries ?? null,
+      files: await filesIn(part),
+    };
+    const sealed = { manifest, sha256: sealOf(manifest) };
+    await writeFile(join(part, MANIFEST), `${JSON.stringify(sealed, undefined, 2)}\n`, {
+      mode: 0o600,
+    });
+    for (const file of [...manifest.files.map((each) => each.name), MANIFEST, "."])
+      await toDisk(join(part, file));
+    await verifyBackup(part);
+    await rename(part, path);
+    await toDisk(folder);
+    return { ...manifest, path };
+  } catch (error) {
+    await rm(part, { recursive: true, force: true });
+    throw error;
+  }
+}
+
+/** Reads and verifies a whole backup. Rejects with CONSOLE_BACKUP if a file is missing or altered. */
+export async function verifyBackup(path: string): Promise<Backup> {
+  const manifest = await readManifest(path);
+  for (const { name, bytes, sha256 } of manifest.files) {
+    const found = await fileAt(join(path, name)).catch((error: unknown) => {
+      throw broken(path, `${name} cannot be read: ${errorMessageOf(error)}`);
+    });
+    if (found.sha256 !== sha256)
+      throw broken(path, `${name} is corrupt: ${bytes} bytes were written, ${found.bytes} found`);
+  }
+  const cut = await readCut(join(path, STATE));
+  return { ...manifest, ...(manifest.named === undefined && agentsIn(cut)), path };
+}
+
+/** Lists the backups in a directory from their manifests, newest first. Other entries are skipped. */
+export async function listBackups(folder: string): Promise<readonly Backup[]> {
+  const names = await readdir(folder).catch(() => []);
+  const found: Backup[] = [];
+  for (const name of names.sort().reverse()) {
+    if (found.length === MOST) break;
+    const path = join(folder, name);
+    const manifest = await readManifest(path).catch(() => undefined);
+    if (manifest !== undefined && !name.endsWith(".part")) found.push({ ...manifest, path });
+  }
+  return found;
+}
+
+/** A restored data directory. */
+export interface Restored {
+  readonly backup: Backup;
+  readonly data: string;
+  /** The file to start from. */
+  readonly state: string;
+}
+
+/**
+ * Verifies a backup and restores it into an empty or new data directory, through a temporary directory that is synced
+ * and renamed. Rejects with CONSOLE_DATA_USED if the directory is not empty. `dryRun` only reports the plan.
+ */
+export async function restoreBackup(
+  from: string,
+  data: string,
+  { dryRun, env }: { readonly dryRun: boolean; readonly env: KeyEnvironment },
+): Promise<Restored> {
+  const backup = await verifyBackup(from);
+  const inside = await readdir(data).catch(() => []);
+  if (inside.length > 0) {
+    const message = `restore: ${data} is in use (it has ${inside[0]}): expected an empty or a new directory (--data)`;
+    throw new ConsoleError("CONSOLE_DATA_USED", message);
+  }
+  const restored = { backup, data, state: frozenFile(data, backup.takenMs) };
+  if (dryRun) return restored;
+  const part = `${data}.${process.pid}.part`;
+  await makeFolder(dirname(data));
+  await mkdir(part, { mode: 0o700 });
+  try {
+    for (const { name } of backup.files) {
+      const place = name === STATE ? frozenFile(part, backup.takenMs) : join(part, name);
+      await makeFolder(dirname(place), 0o700);
+      await copyFile(join(from, name), place);
+      await toDisk(place);
+    }
+    adoptLog(part, env);
+    await toDisk(part);
+    // `rename` replaces an empty directory and fails on any other.
+    await rename(part, data);
+    await toDisk(dirname(data));
+  } catch (error) {
+    await rm(part, { recursive: true, force: true });
+    throw error;
+  }
+  return restored;
+}
+
+async function readManifest(path: string): Promise<Manifest> {
+  let sealed: { manifest?: Partial<Manifest>; sha256?: unknown };
+  try {
+    const file = join(path, MANIFEST);
+    const { size } = await stat(file);
+    if (size > MAX_MANIFEST_BYTES) throw new Error(`${size} bytes exceed the limit`);
+    sealed = JSON.parse(await readFile(file, "utf8"));
+  } catch (error) {
+    throw broken(path, `expected a ${MANIFEST}: ${errorMessageOf(error)}`);
+  }
+  const { manifest, sha256 } = sealed;
+  if (manifest === undefined || sealOf(manifest) !== sha256)
+    throw broken(path, `${MANIFEST} is corrupt`);
+  if (manifest.version !== VERSION)
+    throw broken(path, `expected version ${VERSION} of a backup, got ${manifest.version}`);
+  const files = manifest.files ?? [];
+  // Names become paths, so reject any that could escape the directory.
+  const foreign = files.find(({ name }) => basename(name) !== name || name === "..");
+  if (foreign !== undefined || !files.some(({ name }) => name === STATE))
+    throw broken(path, `${MANIFEST} does not list the files of a backup`);
+  return manifest as Manifest;
+}
+
+function sealOf(manifest: unknown): string {
+  return createHash("sha256").update(JSON.stringify(manifest)).digest("hex");
+}
+
+async function filesIn(folder: string): Promise<BackupFile[]> {
+  const names = (await readdir(folder)).sort();
+  return Promise.all(names.map(async (name) => ({ name, ...(await fileAt(join(folder, name))) })));
+}
+
+async function fileAt(path: string): Promise<Omit<BackupFile, "name">> {
+  const hash = createHash("sha256");
+  let bytes = 0;
+  for await (const piece of createReadStream(path)) {
+    hash.update(piece);
+    bytes += piece.length;
+  }
+  return { bytes, sha256: hash.digest("hex") };
+}
+
+async function toDisk(path: string): Promise<void> {
+  const file = await open(path, "r");
+  try {
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** Reserves an unused backup name by creating its temporary `.part` directory. */
+async function newPlace(wanted: string): Promise<{ readonly path: string; readonly part: string }> {
+  for (let number = 1; ; number++) {
+    const path = number === 1 ? wanted : `${wanted}-${number}`;
+    const part = `${path}.part`;
+    try {
+      await mkdir(part, { mode: 0o700 });
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "EEXIST") continue;
+      throw error;
+    }
+    // Only the holder of the `.part` directory can create the final path, so this check has no race.
+    const found = await stat(path).catch(() => undefined);
+    if (found === undefined) return { path, part };
+    await rm(part, { recursive: true });
+  }
+}
+
+function broken(path: string, message: string): ConsoleError {
+  return new ConsoleError("CONSOLE_BACKUP", `${path}: ${message}`);
+}
+
+/** Counts existing agents, without the vacant slots reserved for growth. */
+function agentsIn(cut: Cut): Pick<Manifest, "agents" | "snapshots" | "named"> {
+  const topology = createTopology(cut.topology);
+  const fixed = cut.registry.columns.state
+    .subarray(0, topology.agents)
+    .filter((state, row) => state !== VACANT_SLOT && !isNamedRow(topology, row));
+  const named = countNamed(cut);
+  return { agents: fixed.length, snapshots: countStates(cut).snapshots, ...(named && { named }) };
+}

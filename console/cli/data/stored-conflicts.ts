@@ -1,0 +1,43 @@
+/** Offline access to a stopped mesh's conflict log. */
+import { existsSync } from "node:fs";
+import { type ConflictLog, promised } from "../../../api/mesh/conflict-log.ts";
+import { logFiles } from "../../../platform/data-paths.ts";
+import { PostgresLog } from "../../../supervisors/conflicts/store/postgres-log.ts";
+import { SqliteLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
+import { readStore, type StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
+import { ConsoleError, EXIT } from "../../terminal/exit.ts";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Opens the conflict log read-only, from the store in MESH_STORE or else from the data directory. */
+export async function readLog<T>(
+  dataDir: string,
+  env: Environment,
+  read: (log: ConflictLog) => Promise<T>,
+): Promise<T> {
+  const store = storeOf(env);
+  if (store !== undefined) {
+    const log = await PostgresLog.openToRead({ store, dataDir });
+    try {
+      return await read(log);
+    } finally {
+      await log.close();
+    }
+  }
+  const { log } = logFiles(dataDir);
+  if (!existsSync(log)) {
+    const message = `no mesh is running in ${dataDir}, and there is no conflict log there`;
+    throw new ConsoleError("CONSOLE_NO_LOG", message, EXIT.unavailable);
+  }
+  const file = new SqliteLog(dataDir, { toRead: true });
+  try {
+    return await read(promised(file));
+  } finally {
+    file.close();
+  }
+}
+
+function storeOf(env: Environment): StorePlan | undefined {
+  const { MESH_STORE: url, MESH_STORE_NODE: node } = env;
+  return url ? readStore({ url, ...(node && { node }) }, env) : undefined;
+}

@@ -1,0 +1,45 @@
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { isLoopback } from "../command/listen-address.ts";
+import { randomToken } from "../http/http-token.ts";
+import { HttpServer } from "../http-server.ts";
+import { Authorizer } from "../operator/authorizer.ts";
+import { COMMANDS } from "./commands.ts";
+import type { MeshServer, ServeOptions } from "./serve-mesh.ts";
+
+const MIN_TOKEN = 32;
+
+/** See `serveMesh`. */
+export async function openEmbeddedServer(mesh: Mesh, options: ServeOptions): Promise<MeshServer> {
+  const { host = "127.0.0.1", port = 0 } = options;
+  if (!Number.isInteger(port) || port < 0 || port > 65_535)
+    throw new InvalidOptionError("port", port, "a port from 0 to 65535");
+  if (options.token !== undefined && !/^[\w.~+/=-]{32,}$/.test(options.token))
+    throw new InvalidOptionError(
+      "token",
+      `${String(options.token).length} characters`,
+      `${MIN_TOKEN} or more letters, digits and -._~+/=`,
+    );
+  const { tls } = options;
+  const isBeyond = !isLoopback(host);
+  if (isBeyond && tls === undefined)
+    throw new InvalidOptionError("host", host, "a loopback address, unless tls is set");
+  const token = options.token ?? randomToken();
+  const server = await HttpServer.open({
+    address: { host, port },
+    token,
+    // An embedding program manages its own logins.
+    commands: COMMANDS.filter(({ name }) => name !== "operators" && name !== "sessions"),
+    mesh: Promise.resolve(mesh),
+    // This gate keeps its audit log in memory only.
+    authorizer: new Authorizer({
+      tokenRole: options.tokenRole ?? (isBeyond ? "observe" : "admin"),
+    }),
+    ...(tls !== undefined && {
+      tls: { cert: Buffer.from(tls.cert), key: Buffer.from(tls.key), renewed: () => undefined },
+    }),
+  });
+  const close = (): Promise<void> => server.close();
+  const { origin, url } = server;
+  return { origin, url, token, close, [Symbol.asyncDispose]: close };
+}

@@ -1,0 +1,130 @@
+/** CLI entry point: `mesh-30k <command>`, the same as `node runtime <command>`. */
+import { fstatSync } from "node:fs";
+import type { Mesh, MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { isDiskFull } from "../../platform/disk-full.ts";
+import { readWords } from "../command/arguments.ts";
+import { dataFolder, type FrontEnd, printJson } from "../command/front-end.ts";
+import { commandNamed } from "../command/help-commands.ts";
+import type { MeshConnection } from "../command/mesh-connection.ts";
+import { perform, report } from "../command/perform.ts";
+import { ControlClient } from "../control/control-client.ts";
+import { EXIT, errorMessageOf, problemOf } from "../terminal/exit.ts";
+import { askModel } from "./ask-model.ts";
+import { COMMANDS } from "./commands.ts";
+import { runOffline } from "./offline.ts";
+
+/** Conventional flags that map to commands. */
+const ALIASES: Readonly<Record<string, string>> = {
+  "--help": "help",
+  "-h": "help",
+  "--version": "version",
+  "-v": "version",
+};
+
+/**
+ * Runs a command line (without `node` and the script) and returns its exit code. Tests use `surroundings` to replace
+ * parts of the process environment.
+ */
+export async function main(
+  argv: readonly string[],
+  surroundings: Partial<FrontEnd> = {},
+): Promise<number> {
+  const frontEnd: FrontEnd = { ...processFrontEnd(), ...surroundings };
+  const guards = surroundings.stdout === undefined ? guardProcess(frontEnd, argv[0]) : undefined;
+  try {
+    return await runLine(argv, frontEnd);
+  } catch (error) {
+    // Check `argv` directly, because the arguments may have failed to parse.
+    if (argv.includes("--json")) printJson(frontEnd, { error: problemOf(error) });
+    return report(frontEnd, error);
+  } finally {
+    guards?.();
+  }
+}
+
+async function runLine(argv: readonly string[], frontEnd: FrontEnd): Promise<number> {
+  const [first = "help", ...words] = argv;
+  const command = commandNamed(frontEnd.commands, ALIASES[first] ?? first);
+  const invocation = readWords(command, words);
+  const configured: FrontEnd = { ...frontEnd, json: invocation.json, data: invocation.data };
+  let line: MeshConnection | undefined;
+  const reach = async (): Promise<MeshConnection> => {
+    line = await ControlClient.connect(dataFolder(configured, configured.data), configured.env);
+    return line;
+  };
+  try {
+    const form = invocation.json ? "json" : "page";
+    return await perform(configured, {
+      command,
+      invocation,
+      words,
+      form,
+      reach,
+      offline: (command, noMesh) => runOffline(configured, command, invocation, noMesh),
+    });
+  } finally {
+    line?.close();
+  }
+}
+
+function processFrontEnd(): FrontEnd {
+  return {
+    stdin: process.stdin,
+    stdout: process.stdout,
+    stderr: process.stderr,
+    env: process.env,
+    cwd: process.cwd(),
+    commands: COMMANDS,
+    signals: process,
+    stdinEnds: stdinEnds(),
+    json: false,
+    data: undefined,
+    createMesh,
+    askModel,
+    exit: (code) => process.exit(code),
+  };
+}
+
+/** Imports the runtime lazily, because only `start` needs it. */
+async function createMesh(options: MeshOptions): Promise<Mesh> {
+  const { createMesh: create } = await import("../../runtime/create-mesh.ts");
+  return create(options);
+}
+
+/** Whether end of input means that the writer is done: true for a pipe or file, false for a terminal or /dev/null. */
+function stdinEnds(): boolean {
+  try {
+    const stdin = fstatSync(0);
+    return stdin.isFIFO() || stdin.isFile() || stdin.isSocket();
+  } catch {
+    // Stdin is closed, so there is no writer.
+    return false;
+  }
+}
+
+/**
+ * Reports uncaught errors without a stack trace, and exits normally when the reader closes the pipe. Output to a full
+ * disk is dropped, except the result of a command other than `start`, which then fails.
+ */
+function guardProcess(frontEnd: FrontEnd, command: string | undefined): () => void {
+  const onError = (error: unknown): void => {
+    report(frontEnd, new Error(`unexpected: ${errorMessageOf(error)}`, { cause: error }));
+    if (frontEnd.env.MESH_DEBUG === "1")
+      process.stderr.write(`${(error as Error)?.stack ?? error}\n`);
+    process.exit(EXIT.failure);
+  };
+  const onClosed = (error: NodeJS.ErrnoException): void => {
+    // `mesh-30k agents | head`: the reader has seen enough.
+    if (error.code === "EPIPE") process.exit(EXIT.ok);
+    else onError(error);
+  };
+  const unlessFull = (error: NodeJS.ErrnoException): void => {
+    if (!isDiskFull(error)) onClosed(error);
+  };
+  process.on("uncaughtException", onError);
+  process.stdout.on("error", command === "start" ? unlessFull : onClosed);
+  process.stderr.on("error", unlessFull);
+  return () => {
+    process.off("uncaughtException", onError);
+  };
+}

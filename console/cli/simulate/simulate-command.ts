@@ -1,0 +1,370 @@
+/** `simulate`: runs the real runtime code in virtual time with injected faults, for one seed or many. */
+
+import type { MeshStatus } from "../../../api/mesh/mesh-api.ts";
+import type { TraceMix } from "../../../testing/demo/traces.ts";
+import { FAULT_PROFILES } from "../../../testing/simulator/faults.ts";
+import { MAX_SIMULATED_AGENTS } from "../../../testing/simulator/shape.ts";
+import { kpiTable, missedTargets } from "../../catalog/kpis-command.ts";
+import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
+import type { FrontEnd } from "../../command/front-end.ts";
+import { choice, duration, seedRange, text, wholeNumber } from "../../command/values.ts";
+import { EXIT, UsageError } from "../../terminal/exit.ts";
+import { formatDuration, formatNumber } from "../../terminal/format.ts";
+import type { Style } from "../../terminal/style.ts";
+import { facts } from "../../terminal/table.ts";
+import { escapeControls } from "../../terminal/text-width.ts";
+import { loadScenario, type ScenarioDocument } from "./simulate-scenario.ts";
+import { SimulationProgress } from "./simulation-progress.ts";
+import { type SeedRange, type SeedRun, type Sweep, sweep } from "./sweep.ts";
+
+const HOUR_MS = 3_600_000;
+/** Default durations in ms: of each run in a sweep, and of a `--scale` run. */
+const SWEEP_MS = 20_000;
+const SCALE_MS = 10_000;
+const SWEEP_AGENTS = 60;
+const AGENTS = 30_000;
+/** Exit code when all invariants held but a KPI target was missed. */
+const TARGET_MISSED = 3;
+
+const PROFILE_NAMES = FAULT_PROFILES.map(({ name }) => name);
+
+/** Parameters of a run or a sweep. */
+export interface SimulationRequest {
+  readonly agents: number;
+  readonly forMs: number;
+  readonly faults: string;
+  readonly workers: number | undefined;
+}
+
+/** One run, as it is printed. */
+export interface RunDocument extends SeedRun {
+  readonly agents: number;
+  readonly faults: string;
+  readonly forMs: number;
+  readonly kpis: Readonly<Record<string, unknown>>;
+  readonly missed: readonly string[];
+  readonly operations: number;
+  readonly messages: MeshStatus["messages"];
+  readonly restarts: Readonly<Record<string, number>>;
+  readonly steps: number;
+  readonly events: number;
+  readonly digest: string;
+}
+
+type Outcome = { readonly run: RunDocument | ScenarioDocument } | { readonly sweep: Sweep };
+
+/** `simulate [--agents N] [--hours H] [--faults NAME] [--seed N | --seeds A..B]`. */
+export const simulateCommand: FrontEndCommand = frontEndCommand({
+  name: "simulate",
+  help: "Run a mesh in virtual time with injected faults, and check its invariants.",
+  details:
+    "Runs the real runtime code on one thread with a virtual clock. All randomness comes from the seed, so the " +
+    "same seed gives the same run, byte for byte, as its digest shows. Prints the key performance indicators " +
+    "against their targets, and the faults that occurred. --seeds searches for a broken invariant with many " +
+    `short runs of a small mesh (${SWEEP_AGENTS} agents, ${SWEEP_MS / 1000} s, faults storm) on all cores, and ` +
+    "prints the smallest failing seed with the command that replays it. Exit code 1 if an invariant broke, or 3 " +
+    "if none did but a single run missed a target. With --scenario, your own agents run instead of the built-in " +
+    "load, and a run also fails if the scenario throws. Its faults are none, crashes (the default) or storm.",
+  parameters: {
+    kinds: {
+      schema: text("the path of a module").optional(),
+      help: "module whose exports are the kinds that the scenario uses",
+      value: "kinds.js",
+    },
+    scenario: {
+      schema: text("the path of a module").optional(),
+      help: "module whose default export, async (mesh, { random }), uses the mesh and throws if a result is wrong",
+      value: "scenario.js",
+    },
+    agents: {
+      schema: wholeNumber(2, MAX_SIMULATED_AGENTS).optional(),
+      help: `number of agents (default: ${formatNumber(AGENTS)})`,
+      value: "N",
+    },
+    scale: {
+      schema: wholeNumber(2, MAX_SIMULATED_AGENTS).optional(),
+      help:
+        `like --agents, up to ${formatNumber(MAX_SIMULATED_AGENTS)}, but the run lasts ${SCALE_MS / 1000} s by ` +
+        "default",
+      value: "N",
+    },
+    hours: {
+      schema: wholeNumber(1, 24 * 31).optional(),
+      help: "hours of virtual time (default: 1)",
+      value: "N",
+    },
+    for: {
+      schema: duration(1, 31 * 24 * HOUR_MS).optional(),
+      help: "duration in virtual time, instead of --hours; for a scenario, its limit (default: 31 days)",
+      value: "duration",
+    },
+    faults: {
+      schema: choice(PROFILE_NAMES).optional(),
+      help: `fault profile: ${PROFILE_NAMES.join(", ")} (default: default)`,
+      value: "name",
+      complete: PROFILE_NAMES,
+    },
+    workers: {
+      schema: wholeNumber(1, 254).optional(),
+      help: "number of simulated worker threads (default: 4; 3 in a small mesh, 2 for a scenario)",
+      value: "N",
+    },
+    seed: {
+      schema: wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(),
+      help: "random seed (default: 1)",
+      value: "N",
+    },
+    seeds: {
+      schema: seedRange().optional(),
+      help: "run each of these seeds, such as 1..1000",
+      value: "A..B",
+    },
+    jobs: {
+      schema: wholeNumber(1, 256).optional(),
+      help: "number of processes that share the seeds (default: one per core)",
+      value: "N",
+    },
+  },
+  examples: [
+    "simulate",
+    "simulate --agents 30000 --hours 1 --faults default --seed 7 --json",
+    "simulate --seeds 1..1000",
+    "simulate --agents 60 --for 20s --faults storm --seed 42",
+    "simulate --scale 1000000",
+    "simulate --kinds kinds.js --scenario scenario.js --seeds 1..1000",
+  ],
+  check: (args) => {
+    const given = Object.entries(args).filter(([, value]) => value !== undefined);
+    const names = new Set(given.map(([name]) => name));
+    for (const [one, other] of [
+      ["agents", "scale"],
+      ["hours", "for"],
+      ["seed", "seeds"],
+      ["scenario", "agents"],
+      ["scenario", "scale"],
+    ]) {
+      if (names.has(one) && names.has(other))
+        throw new UsageError(`simulate: --${one} and --${other} cannot be combined`, "simulate");
+    }
+    if (names.has("kinds") && !names.has("scenario"))
+      throw new UsageError(
+        "simulate: --kinds needs --scenario, which calls the agents",
+        "simulate",
+      );
+    if (names.has("jobs") && !names.has("seeds"))
+      throw new UsageError("simulate: --jobs needs --seeds", "simulate");
+  },
+  run: (frontEnd, args): Promise<Outcome> => start(frontEnd, args),
+  render: (outcome, style) => {
+    if ("sweep" in outcome) return sweepPage(outcome.sweep, style);
+    const { run } = outcome;
+    return "scenario" in run ? scenarioPage(run, style) : runPage(run, style);
+  },
+  toJson: (outcome) => ("run" in outcome ? outcome.run : outcome.sweep),
+  exitCode: (outcome) => exitCodeOf(outcome),
+});
+
+interface Given {
+  readonly kinds: string | undefined;
+  readonly scenario: string | undefined;
+  readonly agents: number | undefined;
+  readonly scale: number | undefined;
+  readonly hours: number | undefined;
+  readonly for: number | undefined;
+  readonly faults: string | undefined;
+  readonly workers: number | undefined;
+  readonly seed: number | undefined;
+  readonly seeds: SeedRange | undefined;
+  readonly jobs: number | undefined;
+}
+
+async function start(frontEnd: FrontEnd, given: Given): Promise<Outcome> {
+  const { seeds, scale, scenario, seed = 1 } = given;
+  const hoursMs = given.hours === undefined ? undefined : given.hours * HOUR_MS;
+  const usualMs = seeds !== undefined ? SWEEP_MS : scale !== undefined ? SCALE_MS : HOUR_MS;
+  const request: SimulationRequest = {
+    agents: given.agents ?? scale ?? (seeds === undefined ? AGENTS : SWEEP_AGENTS),
+    forMs: given.for ?? hoursMs ?? usualMs,
+    faults: given.faults ?? (seeds === undefined ? "default" : "storm"),
+    workers: given.workers,
+  };
+  const progress = new SimulationProgress(frontEnd.stderr);
+  try {
+    const isSweep = seeds !== undefined;
+    const simulation =
+      scenario === undefined
+        ? {
+            words: wordsOf(request),
+            run: (each: number) => runOne(request, each, isSweep ? undefined : progress),
+          }
+        : await loadScenario(
+            { ...given, scenario, forMs: given.for ?? hoursMs },
+            frontEnd.cwd,
+            isSweep,
+          );
+    if (!isSweep) return { run: await simulation.run(seed) };
+    return { sweep: await sweep(frontEnd, simulation, seeds, given.jobs, progress) };
+  } finally {
+    progress.done();
+  }
+}
+
+/** Runs one seed in this process. */
+async function runOne(
+  request: SimulationRequest,
+  seed: number,
+  progress?: SimulationProgress,
+): Promise<RunDocument> {
+  // Imported lazily, because the simulator loads the whole runtime.
+  const [{ simulate }, { loadWithin, shapeOf }, { loadTraceMix }] = await Promise.all([
+    import("../../../testing/simulator/simulation.ts"),
+    import("../../../testing/simulator/shape.ts"),
+    import("../../../testing/demo/traces.ts"),
+  ]);
+  const { agents, forMs } = request;
+  const shape = readShape(() => shapeOf(agents), request);
+  const faults = FAULT_PROFILES.find(({ name }) => name === request.faults) ?? FAULT_PROFILES[0];
+  const outcome = await simulate({
+    ...shape,
+    load: loadWithin(shape.load, forMs),
+    seed,
+    forMs,
+    faults,
+    traces: await tracesOf(loadTraceMix),
+    onProgress: (elapsedMs) => progress?.time(elapsedMs, forMs),
+  });
+  const { hourly, daily, operations: _, ...indicators } = outcome.kpis;
+  return {
+    seed,
+    agents,
+    faults: faults.name,
+    forMs,
+    kpis: { ...indicators, hourly, daily },
+    missed: missedTargets({ ...indicators }),
+    happened: outcome.faults,
+    operations: outcome.operations,
+    messages: { ...outcome.status.messages },
+    restarts: { ...outcome.status.restarts },
+    steps: outcome.steps,
+    events: outcome.events,
+    digest: outcome.digest,
+    violation: outcome.violation ?? null,
+    replay: `mesh-30k simulate ${wordsOf(request).join(" ")} --seed ${seed}`,
+  };
+}
+
+let traces: Promise<TraceMix> | undefined;
+
+/** Loads the traces once for all seeds of a sweep. */
+function tracesOf(load: () => Promise<TraceMix>): Promise<TraceMix> {
+  traces ??= load();
+  return traces;
+}
+
+function readShape<S extends { readonly workers: number; readonly topology: { sectors?: number } }>(
+  read: () => S,
+  { workers }: SimulationRequest,
+): S {
+  let shape: S;
+  try {
+    shape = read();
+  } catch (error) {
+    if (error instanceof RangeError) throw new UsageError(`simulate: ${error.message}`, "simulate");
+    throw error;
+  }
+  if (workers === undefined) return shape;
+  const { sectors = 1 } = shape.topology;
+  if (workers > sectors)
+    throw new UsageError(
+      `simulate: workers: expected at most ${sectors} (one per sector), got ${workers}`,
+      "simulate",
+    );
+  return { ...shape, workers };
+}
+
+/** The arguments that describe a run, except its seed. */
+function wordsOf({ agents, forMs, faults, workers }: SimulationRequest): readonly string[] {
+  const words = ["--agents", `${agents}`, "--for", `${forMs}ms`, "--faults", faults];
+  return workers === undefined ? words : [...words, "--workers", `${workers}`];
+}
+
+function exitCodeOf(outcome: Outcome): number {
+  if ("sweep" in outcome) return outcome.sweep.smallest === null ? EXIT.ok : EXIT.failure;
+  if (outcome.run.violation !== null) return EXIT.failure;
+  return "missed" in outcome.run && outcome.run.missed.length > 0 ? TARGET_MISSED : EXIT.ok;
+}
+
+function runPage(run: RunDocument, style: Style): string {
+  const { accepted, handled, expired, deadLettered, redelivered } = run.messages;
+  const lines = facts(
+    [
+      [
+        "Simulated",
+        `${formatNumber(run.agents)} agents for ${formatDuration(run.forMs)}, seed ${run.seed}`,
+      ],
+      ["Faults", `${run.faults}: ${faultsOf(run.happened)}`],
+      ["Operations", formatNumber(run.operations)],
+      [
+        "Messages",
+        `${formatNumber(accepted)} accepted = ${formatNumber(handled)} handled + ${formatNumber(expired)} expired` +
+          ` + ${formatNumber(deadLettered)} dead-lettered; ${formatNumber(redelivered)} redelivered`,
+      ],
+      ["Events", `${formatNumber(run.events)}, SHA-256 ${run.digest}`],
+      [
+        "Invariants",
+        run.violation === null ? style.green("all held") : style.red(violationOf(run)),
+      ],
+    ],
+    style,
+  );
+  return `${kpiTable(run.kpis, style)}\n\n${lines}`;
+}
+
+function scenarioPage(run: ScenarioDocument, style: Style): string {
+  return facts(
+    [
+      ["Simulated", `${run.scenario} for ${formatDuration(run.elapsedMs)}, seed ${run.seed}`],
+      ["Faults", `${run.faults}: ${faultsOf(run.happened)}`],
+      ["Steps", `${formatNumber(run.steps)}, SHA-256 ${run.digest}`],
+      [
+        "Invariants",
+        run.violation === null ? style.green("all held") : style.red(violationOf(run)),
+      ],
+    ],
+    style,
+  );
+}
+
+function faultsOf(happened: SeedRun["happened"]): string {
+  const counts = Object.entries(happened).filter(([, count]) => count > 0);
+  return (
+    counts.map(([name, count]) => `${formatNumber(count)} ${name}`).join(", ") || "none happened"
+  );
+}
+
+function violationOf({ violation, replay }: SeedRun): string {
+  if (!violation) return "";
+  const { invariant, sentence: message, detail, atMs, step, seed } = violation;
+  return [
+    `${invariant} broken: ${message}`,
+    ...detail.split("\n").map(escapeControls),
+    `seed ${seed}, virtual time ${(atMs / 1000).toFixed(6)} s, step ${formatNumber(step)}`,
+    `replay: ${replay}`,
+  ].join("\n");
+}
+
+function sweepPage({ seeds, run, smallest, happened }: Sweep, style: Style): string {
+  return facts(
+    [
+      ["Seeds", `${formatNumber(run)} of ${seeds.from}..${seeds.to} run`],
+      ["Faults", faultsOf(happened)],
+      [
+        "Invariants",
+        smallest === null
+          ? style.green("all held")
+          : style.red(`smallest failing seed ${smallest.seed}\n${violationOf(smallest)}`),
+      ],
+    ],
+    style,
+  );
+}

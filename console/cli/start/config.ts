@@ -1,0 +1,352 @@
+/**
+ * Loads the settings. Precedence: flag, MESH_* variable, `--config` file, default. All problems are reported together,
+ * each with its key, value, expected form and source.
+ */
+
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import type { Document, LineCounter, ParsedNode } from "yaml";
+import { didYouMean } from "../../../coordination/nearest.ts";
+import { MAX_AGENTS, shapeFor } from "../../../coordination/topology/shape.ts";
+import { namedTopology } from "../../../runtime/config/named-topology.ts";
+import { TRACE_PATTERNS, traceFilesAmong } from "../../../testing/demo/trace-names.ts";
+import { briefly, rejectedValue } from "../../command/command.ts";
+import {
+  flagOf,
+  NOT_SHARED,
+  SETTINGS,
+  type Setting,
+  type Settings,
+  variableOf,
+} from "../../command/settings.ts";
+import type { Variables } from "../../command/start-variables.ts";
+import { ConfigError, errorMessageOf } from "../../terminal/exit.ts";
+import { formatNumber } from "../../terminal/format.ts";
+
+/** The inputs to {@link readConfig}. */
+export interface ConfigSources {
+  /** Raw flag values by setting. Flags that were not given are absent or undefined. */
+  readonly flags: Readonly<Record<string, unknown>>;
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly cwd: string;
+  /** `--config`. */
+  readonly file?: string | undefined;
+  /** Another running mesh uses the same variables and file, so `NOT_SHARED` settings are read from flags only. */
+  readonly beside?: boolean;
+}
+
+/** The settings and the source of each: `--sectors`, `MESH_SECTORS`, `mesh.yaml:3` or `default`. */
+export interface Config {
+  readonly settings: Settings;
+  readonly sources: Readonly<Record<keyof Settings, string>>;
+  /** Every explicit setting as an environment variable, for passing to another process. */
+  readonly variables: Variables;
+}
+
+interface Written {
+  readonly value: unknown;
+  readonly source: string;
+  /** Directory against which a relative path is resolved. */
+  readonly base: string;
+}
+
+const KEYS = Object.keys(SETTINGS) as (keyof Settings)[];
+const OF_TOPOLOGY = ["total", "sectors", "clusters", "agents", "classes", "growth", "traces"];
+
+/** Reads and checks all settings; ConfigError lists everything that is wrong. */
+export function readConfig(from: ConfigSources): Config {
+  const problems: string[] = [];
+  // A set but empty variable is how shells say "not set".
+  const path = from.file ?? (from.env.MESH_CONFIG || undefined);
+  const file = path === undefined ? undefined : readFile(resolve(from.cwd, path), path, problems);
+  const settings: Record<string, unknown> = {};
+  const sources: Record<string, string> = {};
+  // The variables include the file's settings, so a child process must not read the file again.
+  const variables: Record<string, string> = path === undefined ? {} : { MESH_CONFIG: "" };
+  for (const key of KEYS) {
+    const written = writtenAs(key, from, file);
+    sources[key] = written?.source ?? "default";
+    settings[key] = written === undefined ? SETTINGS[key].fallback : check(key, written, problems);
+    if (written === undefined) continue;
+    // Pass paths in resolved form, and other values as written so that durations keep their unit.
+    const { path } = SETTINGS[key];
+    variables[variableOf(key)] = asText(path === undefined ? written.value : settings[key]);
+  }
+  if (settings.agent === undefined) checkTraces(settings.traces, sources.traces, problems);
+  settings.data = resolve(from.cwd, String(settings.data));
+  applyKinds(settings, sources, problems);
+  applyModel(settings, sources.llm, from.env, problems);
+  applyTotal(settings, sources, problems);
+  checkSize(settings, sources.workers, problems);
+  if (problems.length > 0) throw new ConfigError(problems);
+  return {
+    settings: settings as unknown as Settings,
+    sources: sources as Config["sources"],
+    variables,
+  };
+}
+
+/** Formats a value for an environment variable: a list with commas, an object as JSON. */
+function asText(value: unknown): string {
+  const isObject = typeof value === "object" && !Array.isArray(value);
+  return isObject ? JSON.stringify(value) : String(value);
+}
+
+/** The raw value from the source with the highest precedence, under the setting's name or alias. */
+function writtenAs(
+  key: keyof Settings,
+  from: ConfigSources,
+  file: ReadonlyMap<string, Written> | undefined,
+): Written | undefined {
+  const names = namesOf(key);
+  const isOfOther = from.beside === true && NOT_SHARED.includes(key);
+  const around = [fromVariable, (name: string) => file?.get(flagOf(name))];
+  for (const read of isOfOther ? [fromFlag] : [fromFlag, ...around])
+    for (const name of names) {
+      const written = read(name, from);
+      if (written !== undefined) return written;
+    }
+  return undefined;
+}
+
+function namesOf(key: keyof Settings): readonly string[] {
+  const { alias } = SETTINGS[key];
+  return alias === undefined ? [key] : [key, alias];
+}
+
+function fromFlag(key: string, from: ConfigSources): Written | undefined {
+  const value = from.flags[key];
+  if (value === undefined) return undefined;
+  return { value, source: `--${flagOf(key)}`, base: from.cwd };
+}
+
+function fromVariable(key: string, from: ConfigSources): Written | undefined {
+  const name = variableOf(key);
+  const value = from.env[name];
+  if (value === undefined || value === "") return undefined;
+  return { value, source: name, base: from.cwd };
+}
+
+function check(key: keyof Settings, written: Written, problems: string[]): unknown {
+  const { schema, path, isSecret } = SETTINGS[key];
+  // Turn YAML numbers back into text, so that a duration without a unit is rejected.
+  const { value } = written;
+  const read = schema.safeParse(typeof value === "number" ? String(value) : value);
+  if (!read.success) {
+    const shown = isSecret ? { ...written, value: "***" } : written;
+    problems.push(problem(key, read.error.issues[0].message, shown));
+    return undefined;
+  }
+  if (path === undefined) return read.data;
+  if (path === "agent") return checkAgent(read.data, written, problems);
+  return checkPath(key, path, String(read.data), written, problems);
+}
+
+/** Checks and resolves the paths in the `agent` setting: a kind's `module`, or the entry of each class. */
+function checkAgent(source: unknown, written: Written, problems: string[]): unknown {
+  if (typeof source === "string") {
+    const place = { ...written, value: source };
+    return checkPath("agent", "file", source, place, problems);
+  }
+  if (typeof source !== "object" || source === null) return source;
+  const isKind = !Object.keys(source).some((name) => name === "default" || /^CLASS_/.test(name));
+  return Object.fromEntries(
+    Object.entries(source).map(([name, value]) => {
+      const isPath = isKind ? name === "module" : true;
+      return [name, isPath ? checkAgent(value, written, problems) : value];
+    }),
+  );
+}
+
+function checkPath(
+  key: keyof Settings,
+  kind: Exclude<NonNullable<Setting["path"]>, "agent">,
+  path: string,
+  written: Written,
+  problems: string[],
+): string {
+  const isUrl = kind === "file" && path.startsWith("file:") && URL.canParse(path);
+  const full = isUrl ? fileURLToPath(path) : resolve(written.base, path);
+  if (kind === "new") return full;
+  const found = existsSync(full) ? statSync(full) : undefined;
+  const fits = kind === "file" ? found?.isFile() : found?.isDirectory();
+  if (!fits) {
+    const why = found === undefined ? `${full} does not exist` : `${full} is not a ${kind}`;
+    problems.push(problem(key, `expected an existing ${kind}`, written, `; ${why}`));
+  }
+  return full;
+}
+
+/** The default trace agents need trace files. Custom agents interpret the directory themselves. */
+function checkTraces(folder: unknown, source: string, problems: string[]): void {
+  if (typeof folder !== "string" || !existsSync(folder) || !statSync(folder).isDirectory()) return;
+  if (traceFilesAmong(readdirSync(folder)).length > 0) return;
+  problems.push(
+    `traces: expected a directory of traces (${TRACE_PATTERNS}), got ${briefly(folder)} (${source}); it has none`,
+  );
+}
+
+function problem(key: string, expected: string, written: Written, more = ""): string {
+  return `${flagOf(key)}: ${expected}, got ${rejectedValue(written.value)} (${written.source})${more}`;
+}
+
+/** A mesh of kinds alone gets its shape from `maxActive`, so the settings of a fixed topology would have no effect. */
+function applyKinds(
+  settings: Record<string, unknown>,
+  sources: Record<string, string>,
+  problems: string[],
+): void {
+  const isGiven = (key: string): boolean => sources[key] !== "default";
+  const hasKinds = isGiven("kinds") || isGiven("remoteKinds");
+  if (isGiven("maxActive") && !hasKinds)
+    problems.push(`max-active: requires --kinds, got none (${sources.maxActive})`);
+  if (!hasKinds || isGiven("agent")) return;
+  for (const key of OF_TOPOLOGY.filter(isGiven))
+    problems.push(
+      `${key}: requires --agent; the size of a mesh of kinds is set by --max-active (${sources[key]})`,
+    );
+  const { sectors, agentsPerCluster } = namedTopology(settings.maxActive as number | undefined);
+  Object.assign(settings, { total: undefined, sectors, clusters: 0, agents: agentsPerCluster });
+}
+
+/** Completes `llm` from the console's model. Its key goes to no other endpoint. */
+function applyModel(
+  settings: Record<string, unknown>,
+  source: string,
+  env: ConfigSources["env"],
+  problems: string[],
+): void {
+  const { kinds, llm, llmUrl, llmModel = "default" } = settings as unknown as Settings;
+  if (kinds === undefined && llm !== undefined)
+    problems.push(`llm: requires --kinds, got none (${source})`);
+  if (kinds === undefined || llmUrl === undefined || llm?.url !== undefined) return;
+  const key = env.MESH_LLM_KEY ? { apiKey: { env: "MESH_LLM_KEY" } } : {};
+  settings.llm = { url: llmUrl.href, model: llmModel, ...key, ...llm };
+}
+
+/** Replaces the defaults of the three factors with a shape of `total` agents. */
+function applyTotal(
+  settings: Record<string, unknown>,
+  sources: Record<string, string>,
+  problems: string[],
+): void {
+  if (typeof settings.total !== "number") return;
+  const given = (key: string): number | undefined =>
+    sources[key] === "default" ? undefined : (settings[key] as number | undefined);
+  const fixed = {
+    sectors: given("sectors"),
+    clustersPerSector: given("clusters"),
+    agentsPerCluster: given("agents"),
+  };
+  try {
+    const {
+      sectors,
+      clustersPerSector: clusters,
+      agentsPerCluster: agents,
+    } = shapeFor(settings.total, fixed);
+    Object.assign(settings, { sectors, clusters, agents });
+  } catch (error) {
+    problems.push(
+      `${errorMessageOf(error).replaceAll(/Per(Sector|Cluster)/g, "")} (${sources.total})`,
+    );
+  }
+  for (const key of ["sectors", "clusters", "agents"])
+    if (sources[key] === "default") sources[key] = sources.total;
+}
+
+function checkSize(settings: Record<string, unknown>, source: string, problems: string[]): void {
+  const { sectors, clusters, agents, workers } = settings;
+  const product = Number(sectors) * Number(clusters) * Number(agents);
+  if (product > MAX_AGENTS) {
+    problems.push(
+      `sectors × clusters × agents: expected at most ${formatNumber(MAX_AGENTS)} agents, ` +
+        `got ${sectors} × ${clusters} × ${agents} = ${formatNumber(product)}`,
+    );
+  }
+  // Sectors are never split, so extra workers would be idle.
+  if (Number(workers) > Number(sectors)) {
+    problems.push(
+      `workers: expected at most ${sectors} (one per sector), got ${workers} (${source})`,
+    );
+  }
+}
+
+function readFile(full: string, path: string, problems: string[]): Map<string, Written> {
+  const entries = new Map<string, Written>();
+  let source: string;
+  try {
+    source = readFileSync(full, "utf8");
+  } catch (error) {
+    const code = (error as NodeJS.ErrnoException).code;
+    const why = code === "ENOENT" ? "it does not exist" : errorMessageOf(error);
+    problems.push(`config: expected a readable YAML file, got ${briefly(path)}: ${why}`);
+    return entries;
+  }
+  // YAML counts a lone CR as a line end, and the library does not.
+  source = source.replace(/\r(?!\n)/g, "\n");
+  const pasted = source
+    .split("\n")
+    .findIndex((line) => /^ *(?:[\w-]+: *|- *)?[\u00a0\u202f]/.test(line));
+  if (pasted >= 0) {
+    problems.push(
+      `config: expected a plain space, got a no-break space (${path}:${pasted + 1}); retype it`,
+    );
+    return entries;
+  }
+  // Loaded lazily: the import takes as long as a whole short command.
+  const yaml = createRequire(import.meta.url)("yaml") as typeof import("yaml");
+  const { isMap, isScalar } = yaml;
+  const lines = new yaml.LineCounter();
+  const document = yaml.parseDocument(source, { lineCounter: lines });
+  for (const error of document.errors) {
+    // The library appends a source excerpt on further lines.
+    const [message] = error.message.split("\n");
+    problems.push(`config: expected YAML, got ${briefly(path)}: ${message.replace(/:$/, "")}`);
+  }
+  if (document.errors.length > 0 || document.contents === null) return entries;
+  if (!isMap(document.contents)) {
+    problems.push(
+      `config: expected keys and values, got ${briefly(path)}: it is not a YAML mapping`,
+    );
+    return entries;
+  }
+  const known = KEYS.flatMap(namesOf).map(flagOf);
+  for (const pair of document.contents.items) {
+    const name = isScalar(pair.key) ? String(pair.key.value) : String(pair.key);
+    // Its value is that of createMesh's option, so it may have that name too.
+    const key = name === "remoteKinds" ? flagOf(name) : name;
+    const place = `${path}:${lineOf(pair.key as ParsedNode, lines)}`;
+    const value = toValue(pair.value, document, problems, key, place);
+    if (!known.includes(key)) {
+      const all = `expected one of ${known.join(", ")}`;
+      const hint = didYouMean(key, known) || `; ${all}`;
+      problems.push(`${key}: unknown key, got ${key}: ${briefly(value)} (${place})${hint}`);
+    } else if (value !== null) {
+      // A key without a value, such as `workers:`, is ignored.
+      entries.set(key, { value, source: place, base: dirname(full) });
+    }
+  }
+  return entries;
+}
+
+function toValue(
+  node: unknown,
+  document: Document,
+  problems: string[],
+  key: string,
+  place: string,
+): unknown {
+  try {
+    return (node as ParsedNode | null)?.toJS(document) ?? null;
+  } catch (error) {
+    // An alias bomb or an undefined alias.
+    problems.push(`${key}: expected a value, got ${errorMessageOf(error)} (${place})`);
+    return null;
+  }
+}
+
+function lineOf(node: ParsedNode | null, lines: LineCounter): number {
+  return node === null ? 1 : lines.linePos(node.range[0]).line;
+}

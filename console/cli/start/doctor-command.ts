@@ -1,0 +1,239 @@
+/** `doctor`: checks whether this machine can run a mesh. No running mesh is needed. */
+
+import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
+import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
+import type { FrontEnd } from "../../command/front-end.ts";
+import { dataFolder } from "../../command/front-end.ts";
+import { text, wholeNumber } from "../../command/values.ts";
+import { type CheckLine, renderLines } from "../../terminal/check-line.ts";
+import { EXIT } from "../../terminal/exit.ts";
+import { formatBytes, formatCount, formatNumber } from "../../terminal/format.ts";
+import type { Style } from "../../terminal/style.ts";
+import { readConfig } from "./config.ts";
+import { DEFAULT_PORT, inspectMachine, type Machine } from "./machine.ts";
+import { nodeOptions } from "./mesh-options.ts";
+
+/** Grade of a check: `warn` costs speed or convenience, `fail` breaks a guarantee. */
+export type MachineGrade = "ok" | "warn" | "fail";
+
+/** What `doctor --json` prints. */
+export interface Diagnosis {
+  /** The worst of its lines. */
+  readonly verdict: MachineGrade;
+  readonly checks: readonly CheckLine<MachineGrade>[];
+}
+
+const GIB = 1024 ** 3;
+/** The mesh size that the memory advice assumes. */
+const DEFAULT_AGENTS = 30_000;
+/** Below this, a mesh of 30,000 agents needs reduced settings, bytes. */
+const TIGHT_MEMORY = 2 * GIB;
+/** Below this, no useful mesh fits, bytes. */
+const MIN_MEMORY = GIB / 4;
+const MIN_NODE = "20.19";
+const FEW_FILES = 1_024;
+const MIN_FILES = 256;
+const LITTLE_DISK = 2 * GIB;
+const MIN_DISK = GIB / 8;
+/** Coarsest acceptable clock step, ms. Arrivals are planned to the millisecond. */
+const COARSE_CLOCK_MS = 0.1;
+
+/** `doctor [--port N] [--data DIR]`. */
+export const doctorCommand: FrontEndCommand = frontEndCommand({
+  name: "doctor",
+  help: "Check this machine: cores, memory, Node, limits, clock, native modules, data directory, port, socket.",
+  details:
+    "Needs no running mesh. Each check is ok, warn or fail, with a fix for any problem. A port in use is only a " +
+    "warning, since this data directory's mesh may hold it. With a store or a NATS server, it also checks " +
+    "that they keep what they acknowledge. Exit code 1 if a check fails.",
+  parameters: {
+    port: {
+      schema: wholeNumber(1, 65_535).optional(),
+      help: `port that should be free (default: ${DEFAULT_PORT})`,
+      value: "N",
+    },
+    data: {
+      schema: text("the path of a directory").optional(),
+      help: "data directory (default: MESH_DATA, or .mesh-30k here)",
+      value: "dir",
+    },
+    store: {
+      schema: text("a URL").optional(),
+      help: "PostgreSQL database to check (default: MESH_STORE)",
+      value: "url",
+    },
+    join: {
+      schema: text("a URL").optional(),
+      help: "NATS server to check, with the login of the MESH_JOIN_* variables (default: MESH_JOIN)",
+      value: "url",
+    },
+    natsMonitor: {
+      schema: text("a URL").optional(),
+      help: "its monitoring port, which shows how JetStream syncs",
+      value: "url",
+    },
+  },
+  examples: ["doctor", "doctor --json", "doctor --data /srv/mesh --port 8080"],
+  inRepl: true,
+  run: async (
+    frontEnd,
+    { port = DEFAULT_PORT, data, store, join, natsMonitor },
+  ): Promise<Diagnosis> =>
+    diagnose(
+      await inspectMachine(frontEnd, dataFolder(frontEnd, data ?? frontEnd.data), port),
+      await servers(frontEnd, store, join, natsMonitor),
+    ),
+  render: renderDiagnosis,
+  exitCode: ({ verdict }) => (verdict === "fail" ? EXIT.failure : EXIT.ok),
+});
+
+/** Grades the facts about a machine. */
+export function diagnose(machine: Machine, ofServers: Diagnosis["checks"] = []): Diagnosis {
+  const checks = [
+    cores(machine),
+    memory(machine),
+    node(machine),
+    files(machine),
+    clock(machine),
+    sharing(machine),
+    codec(machine),
+    sqlite(machine),
+    folder(machine),
+    disk(machine),
+    port(machine),
+    socket(machine),
+    ...ofServers,
+  ];
+  const worst = (["fail", "warn"] as const).find((grade) =>
+    checks.some((check) => check.grade === grade),
+  );
+  return { verdict: worst ?? "ok", checks };
+}
+
+type Check = CheckLine<MachineGrade>;
+
+function line(name: string, grade: MachineGrade, found: string, fix?: string): Check {
+  return { name, grade, found, ...(fix !== undefined && grade !== "ok" && { cure: fix }) };
+}
+
+async function servers(
+  { env, cwd }: FrontEnd,
+  url = env.MESH_STORE,
+  join = env.MESH_JOIN,
+  monitor?: string,
+): Promise<Check[]> {
+  if (!url && !join) return [];
+  const { checkNats, checkPostgres } = await import("./server-checks.ts");
+  const { settings } = readConfig({ flags: join ? { join } : {}, env, cwd, file: undefined });
+  const plan = url ? readStore(url, env) : undefined;
+  const checks = {
+    postgres: plan && (await checkPostgres(plan)),
+    nats: join && (await checkNats(nodeOptions(settings, join), plan !== undefined, monitor)),
+  };
+  return Object.entries(checks).flatMap(([name, check]) =>
+    check ? line(name, check.grade, check.found, check.fix) : [],
+  );
+}
+
+function cores({ cores: count }: Machine): Check {
+  const grade = count >= 2 ? "ok" : "warn";
+  const found = formatCount(count, "core");
+  return line("cores", grade, found, "agents and the runtime share one core: use at least two");
+}
+
+function memory({ memoryBytes, freeBytes }: Machine): Check {
+  const grade = memoryBytes < MIN_MEMORY ? "fail" : memoryBytes < TIGHT_MEMORY ? "warn" : "ok";
+  const found = `${formatBytes(memoryBytes)}, of which ${formatBytes(freeBytes)} are free now`;
+  const fix = `${formatNumber(DEFAULT_AGENTS)} agents need 2 GiB: start with fewer --sectors, or less --custody`;
+  return line("memory", grade, found, fix);
+}
+
+function node({ node: version }: Machine): Check {
+  const grade = version.localeCompare(MIN_NODE, "en", { numeric: true }) >= 0 ? "ok" : "fail";
+  return line("node", grade, version, `install Node ${MIN_NODE} or later`);
+}
+
+function files({ openFiles }: Machine): Check {
+  if (openFiles === undefined)
+    return line("open files", "warn", "unknown", "check it with: ulimit -n");
+  const grade = openFiles < MIN_FILES ? "fail" : openFiles < FEW_FILES ? "warn" : "ok";
+  const found = Number.isFinite(openFiles) ? formatNumber(openFiles) : "unlimited";
+  return line("open files", grade, found, "raise it before starting: ulimit -n 4096");
+}
+
+function clock({ clockStepMs }: Machine): Check {
+  const grade = clockStepMs <= COARSE_CLOCK_MS ? "ok" : "warn";
+  const found = Number.isFinite(clockStepMs)
+    ? `steps of ${(clockStepMs * 1_000).toFixed(2)} µs`
+    : "does not advance";
+  return line(
+    "clock",
+    grade,
+    found,
+    "arrival times are only as precise as the clock: use another clock source",
+  );
+}
+
+function sharing({ sharedMemory, waitAsync }: Machine): Check {
+  const missing = [
+    ...(sharedMemory ? [] : ["SharedArrayBuffer"]),
+    ...(waitAsync ? [] : ["Atomics.waitAsync"]),
+  ];
+  if (missing.length === 0) return line("threads", "ok", "shared memory and Atomics.waitAsync");
+  const fix = `run Node ${MIN_NODE} or later without flags that disable them`;
+  return line("threads", "fail", `without ${missing.join(" and ")}`, fix);
+}
+
+function codec({ nativeCodec }: Machine): Check {
+  if (nativeCodec) return line("codec", "ok", "msgpackr with its native part");
+  const fix = "strings are decoded more slowly: npm rebuild msgpackr-extract";
+  return line("codec", "warn", "msgpackr without its native part", fix);
+}
+
+function sqlite({ sqlite: driver }: Machine): Check {
+  if (driver !== undefined) return line("sqlite", "ok", driver);
+  const fix =
+    "a mesh with a data directory needs it: npm install libsql, or run Node 22.13 or later";
+  return line("sqlite", "fail", "neither node:sqlite nor libsql", fix);
+}
+
+function folder({ data }: Machine): Check {
+  const { path, exists, trouble } = data;
+  const found = trouble ?? `${path} ${exists ? "is writable" : "can be created"}`;
+  const fix = "choose a writable directory: --data DIR or MESH_DATA";
+  return line("data folder", trouble === undefined ? "ok" : "fail", found, fix);
+}
+
+function disk({ data: { freeBytes } }: Machine): Check {
+  if (freeBytes === undefined)
+    return line("disk", "warn", "free space unknown", "check it with: df");
+  const grade = freeBytes < MIN_DISK ? "fail" : freeBytes < LITTLE_DISK ? "warn" : "ok";
+  const fix = "free some space, or choose a directory on another disk: --data DIR";
+  return line("disk", grade, `${formatBytes(freeBytes)} free for the data directory`, fix);
+}
+
+function port({ port: { number, trouble } }: Machine): Check {
+  if (trouble === undefined) return line("port", "ok", `${number} is free`);
+  const fix = "a running mesh may be using it (check with status); otherwise choose another port";
+  return line("port", "warn", `${number} is in use: ${trouble}`, fix);
+}
+
+function socket({ socket: found }: Machine): Check {
+  if ("path" in found)
+    return line("socket", "ok", `${found.path} (${Buffer.byteLength(found.path)} bytes)`);
+  return line(
+    "socket",
+    "fail",
+    found.trouble,
+    "choose a directory with a shorter path: --data DIR",
+  );
+}
+
+function renderDiagnosis({ verdict, checks }: Diagnosis, style: Style): string {
+  const message = {
+    ok: "This machine can run a mesh.",
+    warn: "This machine can run a mesh; the warnings affect speed or convenience.",
+    fail: "This machine cannot run a mesh yet: fix the failed checks.",
+  }[verdict];
+  return `${renderLines(checks, style)}\n${style.bold(message)}`;
+}

@@ -1,0 +1,25 @@
+/** What `start` says about joining. */
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import { joinTokenFile } from "../../../runtime/join-tokens.ts";
+import type { Settings } from "../../command/settings.ts";
+
+/** One line for each remote kind, with its address and generated token. A token that the user gave is not shown. */
+export function joinLines(
+  { devices }: Mesh,
+  { remoteKinds, data }: Pick<Settings, "remoteKinds" | "data">,
+  httpUrl: string | undefined,
+): string[] {
+  const url = httpUrl && `${new URL(httpUrl).origin.replace(/^http/, "ws")}/join`;
+  const where =
+    url === undefined
+      ? "cannot join by WebSocket, because HTTP is off; they join"
+      : `join at ${url}`;
+  return Array.from(devices?.kinds.values() ?? [], ({ name, joinToken, mqtt }) => {
+    if (mqtt) return `devices of ${name} join through the MQTT broker ${new URL(mqtt.url).host}`;
+    const token =
+      remoteKinds?.[name]?.joinToken === undefined
+        ? `the join token ${joinToken} (kept in ${joinTokenFile(data, name)})`
+        : "the configured join token";
+    return `devices of ${name} ${where} with ${token}`;
+  });
+}

@@ -1,0 +1,182 @@
+/** Collects the raw facts about the machine that `doctor` grades. */
+import { execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import {
+  accessSync,
+  constants,
+  existsSync,
+  statfsSync,
+  statSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { createRequire } from "node:module";
+import { createServer } from "node:net";
+import { availableParallelism, freemem } from "node:os";
+import { dirname, join } from "node:path";
+import { promisify } from "node:util";
+import { systemClock } from "../../../platform/clock.ts";
+import { memoryLimitBytes } from "../../../platform/heap.ts";
+import type { FrontEnd } from "../../command/front-end.ts";
+import { socketPath } from "../../command/socket-path.ts";
+import { errorMessageOf } from "../../terminal/exit.ts";
+
+/** The properties of a machine that matter to a mesh. */
+export interface Machine {
+  readonly cores: number;
+  /** Bytes of memory available to this process: the machine's total, or its container's limit. */
+  readonly memoryBytes: number;
+  readonly freeBytes: number;
+  /** `20.20.2` */
+  readonly node: string;
+  /** The open file limit; undefined if there is no shell to query it. */
+  readonly openFiles: number | undefined;
+  /** Smallest observed step of the mesh clock, ms. */
+  readonly clockStepMs: number;
+  readonly sharedMemory: boolean;
+  readonly waitAsync: boolean;
+  /** Whether the codec's native addon was found. */
+  readonly nativeCodec: boolean;
+  /** `node:sqlite`, `libsql`, or undefined when there is neither. */
+  readonly sqlite: string | undefined;
+  readonly data: DataFolder;
+  readonly port: { readonly number: number; readonly trouble: string | undefined };
+  /** Path of the control socket, or why there can be none. */
+  readonly socket: { readonly path: string } | { readonly trouble: string };
+}
+
+/** The state of the data directory. */
+export interface DataFolder {
+  readonly path: string;
+  readonly exists: boolean;
+  /** Why the directory (or its nearest existing parent) is not writable; undefined if it is. */
+  readonly trouble: string | undefined;
+  /** Free bytes on its disk; undefined if unknown. */
+  readonly freeBytes: number | undefined;
+}
+
+/** The dashboard's default port. */
+export const DEFAULT_PORT = 7_300;
+
+/** Probes the machine. Changes nothing, except for briefly creating a file in the data directory. */
+export async function inspectMachine(
+  frontEnd: FrontEnd,
+  data: string,
+  port: number,
+): Promise<Machine> {
+  return {
+    cores: availableParallelism(),
+    memoryBytes: memoryLimitBytes(),
+    freeBytes: freemem(),
+    node: process.versions.node,
+    openFiles: await openFiles(),
+    clockStepMs: clockStepMs(),
+    sharedMemory: typeof SharedArrayBuffer === "function",
+    waitAsync: typeof (Atomics as { waitAsync?: unknown }).waitAsync === "function",
+    nativeCodec: hasNativeCodec(),
+    sqlite: sqliteDriver(),
+    data: dataFolderAt(data),
+    port: { number: port, trouble: await portError(port) },
+    socket: socketOf(data, frontEnd.env),
+  };
+}
+
+async function openFiles(): Promise<number | undefined> {
+  try {
+    const { stdout } = await promisify(execFile)("/bin/sh", ["-c", "ulimit -n"], {
+      timeout: 5_000,
+    });
+    const said = stdout.trim();
+    return said === "unlimited" ? Number.POSITIVE_INFINITY : Number.parseInt(said, 10) || undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Measures the clock's resolution by reading it until it has advanced several times. */
+function clockStepMs(): number {
+  let step = Number.POSITIVE_INFINITY;
+  let last = systemClock.nowMs();
+  for (let moves = 0, reads = 0; moves < 50 && reads < 1_000_000; reads++) {
+    const nowMs = systemClock.nowMs();
+    if (nowMs === last) continue;
+    step = Math.min(step, Math.abs(nowMs - last));
+    last = nowMs;
+    moves++;
+  }
+  return step;
+}
+
+/** The codec silently falls back to JavaScript without its native addon, so probe for the addon directly. */
+function hasNativeCodec(): boolean {
+  try {
+    const load = createRequire(import.meta.url);
+    const codec = createRequire(load.resolve("msgpackr"));
+    codec("msgpackr-extract");
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function sqliteDriver(): string | undefined {
+  const [major, minor] = process.versions.node.split(".").map(Number);
+  // Node 22.13 is the first version whose SQLite needs no flag.
+  if (major > 22 || (major === 22 && minor >= 13)) return "node:sqlite";
+  try {
+    createRequire(import.meta.url)("libsql");
+    return "libsql";
+  } catch {
+    return undefined;
+  }
+}
+
+function dataFolderAt(path: string): DataFolder {
+  const exists = existsSync(path);
+  // A missing directory would be created in its nearest existing parent.
+  let folder = path;
+  while (!existsSync(folder) && dirname(folder) !== folder) folder = dirname(folder);
+  return { path, exists, trouble: writeError(folder, exists), freeBytes: freeBytes(folder) };
+}
+
+function writeError(folder: string, isData: boolean): string | undefined {
+  try {
+    if (!statSync(folder).isDirectory()) return `${folder} is not a directory`;
+    if (!isData) {
+      accessSync(folder, constants.W_OK | constants.X_OK);
+      return undefined;
+    }
+    // Permissions do not reveal a full or read-only disk, but creating a file does.
+    const probe = join(folder, `.doctor-${process.pid}-${randomBytes(4).toString("hex")}`);
+    writeFileSync(probe, "", { flag: "wx", mode: 0o600 });
+    unlinkSync(probe);
+    return undefined;
+  } catch (error) {
+    return errorMessageOf(error);
+  }
+}
+
+function freeBytes(folder: string): number | undefined {
+  try {
+    const { bavail, bsize } = statfsSync(folder);
+    return bavail * bsize;
+  } catch {
+    return undefined;
+  }
+}
+
+async function portError(port: number): Promise<string | undefined> {
+  const server = createServer();
+  return new Promise((resolve) => {
+    server.once("error", (error) => resolve(errorMessageOf(error)));
+    server.listen(port, "127.0.0.1", () => server.close(() => resolve(undefined)));
+  });
+}
+
+function socketOf(data: string, env: FrontEnd["env"]): Machine["socket"] {
+  try {
+    return { path: socketPath(data, env) };
+  } catch (error) {
+    return { trouble: errorMessageOf(error) };
+  }
+}

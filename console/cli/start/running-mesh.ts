@@ -1,0 +1,429 @@
+/** The life cycle of a mesh under `start`, from boot to shutdown. */
+
+import { availableParallelism } from "node:os";
+import { basename, join } from "node:path";
+import type { Cut } from "../../../api/mesh/cut.ts";
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import { countNamed } from "../../../named/stores/cut-counts.ts";
+import { defaultDataWaitMs, notifyReady, whenFree } from "../../../platform/deploys.ts";
+import { rootSecretFault } from "../../../platform/trust/keys/root-proof.ts";
+import { countStates } from "../../../storage/freeze/cut-states.ts";
+import { renderReload } from "../../catalog/reload-command.ts";
+import { type FrontEnd, type LanguageModel, say } from "../../command/front-end.ts";
+import { localLine } from "../../command/line.ts";
+import { isLoopback } from "../../command/listen-address.ts";
+import { hasOnlyKinds, type Settings } from "../../command/settings.ts";
+import { keepVariables, type Variables } from "../../command/start-variables.ts";
+import { onStopRequest } from "../../command/stop-requests.ts";
+import { StopSignals } from "../../command/stop-signals.ts";
+import type { TypedLine } from "../../command/typed-line.ts";
+import { type Control, openControl } from "../../control/control.ts";
+import { languageModel } from "../../grammar/language-model.ts";
+import type { HttpFrontEnd, HttpPlan } from "../../http-front-end.ts";
+import { loadAllowlist } from "../../operator/authenticator-allowlist.ts";
+import { Authorizer } from "../../operator/authorizer.ts";
+import { ownerOf } from "../../operator/role.ts";
+import { Repl } from "../../repl.ts";
+import { kindsOf } from "../../reports/kind-counts.ts";
+import { type StatusDocument, statusDocument } from "../../reports/status.ts";
+import { Deferred } from "../../terminal/deferred.ts";
+import { ConsoleError, EXIT } from "../../terminal/exit.ts";
+import {
+  formatCount,
+  formatDuration,
+  formatMoment,
+  formatNamed,
+  formatNumber,
+} from "../../terminal/format.ts";
+import { Progress } from "../../terminal/progress.ts";
+import { createStyle } from "../../terminal/style.ts";
+import { escapeControls } from "../../terminal/text-width.ts";
+import { AuditLog } from "../audit/audit-log.ts";
+import type { ClientPlan, ClientServer } from "./client-server.ts";
+import { joinLines } from "./join-lines.ts";
+import { meshOptions } from "./mesh-options.ts";
+import { runLines } from "./run-lines.ts";
+import type { StartOutcome } from "./start.ts";
+
+/** Extra time after the drain deadline for the mesh to kill what is still running. */
+const STOP_GRACE_MS = 10_000;
+
+/** The entry points for commands, and the gate that authorizes them. */
+interface Endpoints {
+  readonly control: Control;
+  readonly http: HttpFrontEnd | undefined;
+  readonly clients: ClientServer | undefined;
+  readonly authorizer: Authorizer;
+}
+
+/** One run of `start`. */
+export class RunningMesh {
+  readonly #frontEnd: FrontEnd;
+  readonly #settings: Settings;
+  /** The settings as environment variables, for starting a copy of this mesh. */
+  readonly #variables: Variables;
+  /** The frozen mesh that this one starts from. */
+  readonly #from: Cut | undefined;
+  /** The `--run` commands. */
+  readonly #lines: readonly TypedLine[];
+  /** Undefined when HTTP is off. */
+  readonly #http: HttpPlan | undefined;
+  readonly #clients: ClientPlan | undefined;
+  /** Number of `--run` commands that failed. */
+  #failed = 0;
+  /** A stop request or a change ended the run, rather than the REPL, `--for` or the last command. */
+  #wasInterrupted = false;
+  /** The REPL is interactive, so leaving it stops the mesh. */
+  readonly #typed: boolean;
+  /** Handles sentences that the grammar does not understand. */
+  readonly #model: LanguageModel | undefined;
+  /** Whether to set the previous journal aside. */
+  readonly #fresh: boolean;
+
+  constructor(
+    frontEnd: FrontEnd,
+    settings: Settings,
+    lines: readonly TypedLine[],
+    begin: {
+      readonly fresh: boolean;
+      readonly http: HttpPlan | undefined;
+      readonly clients: ClientPlan | undefined;
+      readonly variables: Variables;
+      readonly from?: Cut;
+    },
+  ) {
+    this.#variables = begin.variables;
+    this.#fresh = begin.fresh;
+    this.#from = begin.from;
+    this.#http = begin.http;
+    this.#clients = begin.clients;
+    this.#frontEnd = frontEnd;
+    this.#settings = settings;
+    this.#model = languageModel(frontEnd.env, settings);
+    this.#lines = lines;
+    this.#typed = settings.repl && frontEnd.stdin.isTTY === true;
+  }
+
+  /** Boots the mesh, runs until it is stopped or `changed` aborts, then drains it. */
+  async run(changed?: AbortSignal): Promise<StartOutcome> {
+    using stops = new StopSignals(this.#frontEnd);
+    const ready = new Deferred<Mesh>();
+    // Consoles that connect during the boot await this promise. Avoid an unhandled rejection if none does.
+    ready.promise.catch(() => {});
+    const authorizer = this.#createAuthorizer();
+    const waitMs = this.#settings.dataWait ?? defaultDataWaitMs();
+    let attempts = 0;
+    const open = (): Promise<Control> => {
+      if (++attempts === 2)
+        say(this.#frontEnd, "waiting for the running mesh to release the data directory");
+      return this.#openControl(ready.promise, authorizer);
+    };
+    const control = await whenFree(open, "CONSOLE_RUNNING", waitMs, stops.signal);
+    let http: HttpFrontEnd | undefined;
+    let clients: ClientServer | undefined;
+    try {
+      // Only now does this process hold the lock on the data directory.
+      const audit = {
+        dataDir: this.#settings.data,
+        env: this.#frontEnd.env,
+        nowMs: authorizer.wallMs,
+      };
+      const openLog = (): void => authorizer.open(AuditLog.open(audit));
+      await whenFree(openLog, "MESH_DATA_IN_USE", waitMs, stops.signal);
+      http = await this.#openHttp(ready.promise, authorizer);
+      clients = await this.#openClients();
+      const mesh = await this.#boot(stops.signal);
+      clients?.attach(mesh);
+      keepVariables(mesh, this.#variables);
+      onStopRequest(mesh, () => stops.request());
+      ready.resolve(mesh);
+      authorizer.shareWith(mesh.audits);
+      const end = changed ? AbortSignal.any([stops.signal, changed]) : stops.signal;
+      const status = await this.#serve(mesh, { control, http, clients, authorizer }, end);
+      const restarts = this.#wasInterrupted && !stops.signal.aborted;
+      return { ...this.#outcome(this.#failed > 0 ? EXIT.failure : EXIT.ok, status), restarts };
+    } catch (error) {
+      ready.reject(error);
+      if (stops.signal.aborted && error === stops.signal.reason) {
+        say(this.#frontEnd, "stopped before the mesh was ready");
+        return this.#outcome(stops.code, undefined);
+      }
+      throw error;
+    } finally {
+      await clients?.close();
+      await http?.server.close();
+      await control.close();
+      authorizer.close();
+    }
+  }
+
+  /** Runs before the boot, so that a port in use fails fast. */
+  async #openHttp(mesh: Promise<Mesh>, authorizer: Authorizer): Promise<HttpFrontEnd | undefined> {
+    if (this.#http === undefined) return undefined;
+    // Load the HTTP code only when it is needed.
+    const { openHttpFrontEnd } = await import("../../http-front-end.ts");
+    return openHttpFrontEnd(this.#http, this.#frontEnd.commands, mesh, authorizer);
+  }
+
+  async #openClients(): Promise<ClientServer | undefined> {
+    if (this.#clients === undefined) return undefined;
+    const { openClientServer } = await import("./client-server.ts");
+    return openClientServer(this.#clients, this.#settings);
+  }
+
+  #outcome(exitCode: number, status: StatusDocument | undefined): StartOutcome {
+    return { exitCode, status, seen: this.#typed, ran: this.#lines.length > 0, restarts: false };
+  }
+
+  #createAuthorizer(): Authorizer {
+    const { data, requireLogin, tokenRole, socketRole, authenticators, authenticatorRoots } =
+      this.#settings;
+    const isBeyond = this.#http !== undefined && !isLoopback(this.#http.address.host);
+    return new Authorizer({
+      dataDir: data,
+      rootSecretFault,
+      requireLogin: requireLogin === true || isBeyond,
+      allowlist: loadAllowlist(authenticators, authenticatorRoots),
+      tokenRole,
+      socketRole,
+    });
+  }
+
+  #openControl(mesh: Promise<Mesh>, authorizer: Authorizer): Promise<Control> {
+    const { data, sectors, clusters, agents } = this.#settings;
+    const { env, commands } = this.#frontEnd;
+    const workers = Math.min(this.#settings.workers ?? availableParallelism(), sectors);
+    const size = { sectors, clustersPerSector: clusters, agentsPerCluster: agents, workers };
+    return openControl({ data, env, commands, size, mesh, authorizer });
+  }
+
+  async #boot(signal: AbortSignal): Promise<Mesh> {
+    const { sectors, clusters, agents } = this.#settings;
+    const [s, c, a, total] = [sectors, clusters, agents, sectors * clusters * agents].map((count) =>
+      formatNumber(count),
+    );
+    const { kinds, remoteKinds } = this.#settings;
+    const parts = [
+      ...(hasOnlyKinds(this.#settings)
+        ? []
+        : [`${s} sectors × ${c} clusters × ${a} agents = ${total} agents`]),
+      ...(kinds === undefined ? [] : [`the kinds of ${escapeControls(basename(kinds))}`]),
+      ...Object.keys(remoteKinds ?? {}).map((kind) => `the remote kind ${escapeControls(kind)}`),
+    ];
+    say(this.#frontEnd, `starting ${parts.join(", and ")}`);
+    const progress = new Progress(this.#frontEnd.stderr);
+    const abort = new AbortController();
+    const onStop = (): void => abort.abort(signal.reason);
+    signal.addEventListener("abort", onStop, { once: true });
+    const options = meshOptions(this.#settings, {
+      fresh: this.#fresh,
+      logFile: this.#logFile(),
+      from: this.#from,
+      signal: abort.signal,
+      onProgress: (made) => progress.show(made),
+    });
+    try {
+      const mesh = await this.#frontEnd.createMesh(options);
+      if (!signal.aborted) return mesh;
+      await mesh.stop({ deadlineMs: 0 });
+      throw signal.reason;
+    } catch (error) {
+      // After a stop signal, report the signal rather than the boot error it caused.
+      throw signal.aborted ? signal.reason : error;
+    } finally {
+      // From here on, the signal requests a drain instead of aborting the boot.
+      signal.removeEventListener("abort", onStop);
+      progress.done();
+    }
+  }
+
+  async #serve(
+    mesh: Mesh,
+    { control, http, clients, authorizer }: Endpoints,
+    stop: AbortSignal,
+  ): Promise<StatusDocument> {
+    const { agents, workers, uptimeMs } = mesh.status();
+    const fixed = hasOnlyKinds(this.#settings) ? [] : [`${formatNumber(agents.total)} agents`];
+    const names = mesh.named?.kinds.map(({ name }) => name);
+    const kinds =
+      names === undefined ? [] : [`${formatCount(names.length, "kind")} (${names.join(", ")})`];
+    say(
+      this.#frontEnd,
+      `mesh ready: ${[...fixed, ...kinds].join(" and ")} on ${formatNumber(workers.length)} workers ` +
+        `in ${formatDuration(uptimeMs)}; control socket ${control.path}`,
+    );
+    notifyReady().catch((error) =>
+      say(this.#frontEnd, escapeControls(`could not notify systemd: ${error.message}`)),
+    );
+    const restored = restoredLine(mesh);
+    if (restored !== undefined) say(this.#frontEnd, restored);
+    if (this.#from !== undefined) say(this.#frontEnd, thawMessage(this.#from));
+    if (http !== undefined) say(this.#frontEnd, http.sentence);
+    if (clients !== undefined) say(this.#frontEnd, escapeControls(clients.sentence));
+    for (const line of joinLines(mesh, this.#settings, http?.server.url)) say(this.#frontEnd, line);
+    const repl = this.#settings.repl
+      ? new Repl(
+          this.#frontEnd,
+          localLine(mesh, this.#frontEnd.commands, { authorizer, caller: ownerOf("repl") }),
+          this.#model,
+        )
+      : undefined;
+    const forget = this.#reportEvents(mesh, (message) => {
+      if (repl === undefined) say(this.#frontEnd, message);
+      else repl.notice(message);
+    });
+    const over = new AbortController();
+    const ran = this.#runLines(mesh, authorizer, over.signal);
+    let failed: unknown;
+    try {
+      await this.#untilEnd(mesh, repl, ran, stop);
+      this.#wasInterrupted = stop.aborted;
+    } catch (error) {
+      failed = error;
+    }
+    // Cancel the running commands, and wait for them to print their output.
+    over.abort(failed ?? stop.reason);
+    await ran;
+    repl?.close();
+    forget();
+    const status = statusDocument(mesh.status(), await kindsOf(mesh));
+    await this.#drain(mesh);
+    if (failed !== undefined) throw failed;
+    return status;
+  }
+
+  /**
+   * Resolves when the user, `--for`, a signal or the last command ends the run. Rejects if the mesh stops by itself.
+   */
+  async #untilEnd(
+    mesh: Mesh,
+    repl: Repl | undefined,
+    ran: Promise<void>,
+    stop: AbortSignal,
+  ): Promise<void> {
+    const { promise, resolve, reject } = new Deferred<void>();
+    const ends: (() => void)[] = [];
+    const onStop = (): void => resolve();
+    stop.addEventListener("abort", onStop);
+    ends.push(() => stop.removeEventListener("abort", onStop));
+    if (stop.aborted) resolve();
+    const gone = "the mesh has stopped because its supervisors gave up; see the log";
+    ends.push(
+      mesh.on("state", (state) => {
+        if (state === "stopped") reject(new ConsoleError("CONSOLE_MESH_GONE", gone));
+      }),
+    );
+    // Keeps the event loop alive when there is no REPL or timer.
+    const alive = setInterval(() => {}, 3_600_000);
+    ends.push(() => clearInterval(alive));
+    if (repl !== undefined) this.#converse(repl).then(resolve, reject);
+    // --for starts counting after the --run commands finish.
+    const lifeMs = this.#settings.for ?? (this.#lines.length > 0 ? 0 : undefined);
+    let ended = false;
+    ran.then(() => {
+      if (lifeMs === undefined || ended) return;
+      const timer = setTimeout(resolve, lifeMs);
+      ends.push(() => clearTimeout(timer));
+    }, reject);
+    try {
+      await promise;
+    } finally {
+      ended = true;
+      for (const end of ends) end();
+    }
+  }
+
+  async #runLines(mesh: Mesh, authorizer: Authorizer, signal: AbortSignal): Promise<void> {
+    if (this.#lines.length === 0) return;
+    const line = localLine(mesh, this.#frontEnd.commands, { authorizer, caller: ownerOf("run") });
+    this.#failed = await runLines(this.#frontEnd, line, this.#lines, signal);
+  }
+
+  /** Runs the REPL. Resolves only if the end of the REPL should stop the mesh. */
+  async #converse(repl: Repl): Promise<void> {
+    if (this.#typed) {
+      say(this.#frontEnd, "help lists commands; .exit or Ctrl-D stops this mesh");
+    }
+    await repl.run();
+    if (this.#typed) return;
+    // The end of piped input stops the mesh, unless --for is set. /dev/null does not count as piped input.
+    if (this.#settings.for === undefined && this.#frontEnd.stdinEnds) return;
+    await new Promise(() => {});
+  }
+
+  async #drain(mesh: Mesh): Promise<void> {
+    const { drain } = this.#settings;
+    const message = `stopping: up to ${formatDuration(drain)} for work in progress`;
+    say(this.#frontEnd, this.#typed ? `${message}; Ctrl-C stops at once` : message);
+    const { promise: late, reject } = new Deferred<never>();
+    const timer = setTimeout(() => {
+      const over = formatDuration(drain + STOP_GRACE_MS);
+      reject(new ConsoleError("CONSOLE_STOP", `the mesh has not stopped within ${over}`));
+    }, drain + STOP_GRACE_MS);
+    try {
+      await Promise.race([mesh.stop({ deadlineMs: drain }), late]);
+      say(this.#frontEnd, "stopped");
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /** Reports reloads, threats, and lost or recovered workers. Returns a function that unsubscribes. */
+  #reportEvents(mesh: Mesh, tell: (message: string) => void): () => void {
+    const forgets = [
+      mesh.on("reload", (result) => tell(renderReload(result, createStyle(false)))),
+      mesh.on("threat", ({ id, kind, subject, state, responses }) => {
+        const done = responses.at(-1);
+        const what = state === "open" ? (done ?? "found") : state;
+        tell(`${id}: ${kind} of ${escapeControls(subject)}: ${escapeControls(what)}`);
+      }),
+      mesh.on("workerLost", ({ worker, reason }) =>
+        tell(`${worker} lost: ${escapeControls(reason)}`),
+      ),
+      mesh.on("workerBack", ({ worker, afterMs, redelivered }) => {
+        tell(
+          `${worker} back after ${formatDuration(afterMs)}, ` +
+            `${formatNumber(redelivered)} messages redelivered`,
+        );
+      }),
+    ];
+    return () => {
+      for (const forget of forgets) forget();
+    };
+  }
+
+  /** An interactive session logs to a file, because log lines would garble the prompt. */
+  #logFile(): string | undefined {
+    const { logFile, data } = this.#settings;
+    return logFile ?? (this.#typed ? join(data, "mesh.log") : undefined);
+  }
+}
+
+/** Describes what was restored from the journal; undefined if nothing was. */
+function restoredLine({ journal }: Mesh): string | undefined {
+  const restored = journal?.status().restored;
+  if (restored === undefined) return undefined;
+  const { agents, messages, operations, elapsedMs } = restored;
+  if (agents + messages + operations === 0) return undefined;
+  return (
+    `restored ${formatNumber(agents)} agents, ${formatNumber(messages)} messages, ` +
+    `${formatNumber(operations)} operations in ${formatDuration(elapsedMs)}`
+  );
+}
+
+/** Describes what was and was not restored from a frozen mesh. */
+function thawMessage(cut: Cut): string {
+  const { takenMs, messages, operations } = cut;
+  const { snapshots, withoutSnapshot: stateless } = countStates(cut);
+  const named = countNamed(cut);
+  const parts = [
+    ...(named === undefined ? [] : [formatNamed(named)]),
+    ...(named === undefined || snapshots > 0 ? [`${formatNumber(snapshots)} states`] : []),
+    `${formatNumber(messages.length)} messages`,
+  ];
+  if (stateless > 0)
+    parts.push(`${formatNumber(stateless)} agents without a snapshot start from scratch`);
+  if (operations.length > 0)
+    parts.push(`${formatNumber(operations.length)} operation parts are not resumed`);
+  return `thawed as of ${formatMoment(takenMs)}: ${parts.join(", ")}`;
+}

@@ -1,0 +1,141 @@
+// Adapter for remote A2A agents. Sends each message with an idempotency key and polls its task until it ends.
+import { type Behavior, defineAgent } from "../../../api/actor/behavior.ts";
+import type { ActorContext } from "../../../api/actor/context.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import { conflict, type Result, ready } from "../../../api/actor/result.ts";
+import type { A2aAgentOptions, AgentHost } from "../../../api/mesh/agent-api.ts";
+import { requireA2a } from "../../../platform/a2a/a2a-sdk.ts";
+import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
+import { HttpPool } from "../../../platform/http/http-pool.ts";
+import { KindOptions } from "../../../platform/kind-options.ts";
+import { messageKey } from "../shared/message-key.ts";
+import { addressed, isTemplate } from "../shared/url-template.ts";
+import { A2aPeers } from "./a2a-peer.ts";
+
+const MEMBERS: readonly (keyof A2aAgentOptions)[] = [
+  "url",
+  "skill",
+  "headers",
+  "origins",
+  "timeoutMs",
+  "attempts",
+  "backoffMs",
+  "maxBackoffMs",
+  "maxResponseBytes",
+  "capabilities",
+];
+
+/** Maximum number of task polls for a message without a deadline. */
+const MAX_POLLS = 100_000;
+const HOUR_MS = 3_600_000;
+const CONNECTIONS = 64;
+/** Lower bound on the first poll interval when it comes from the agent's ETA, ms. */
+const LEAST_MS = 5;
+
+interface A2aSettings {
+  readonly url: string;
+  readonly skill: string | undefined;
+  readonly timeoutMs: number;
+  readonly attempts: number;
+  readonly backOff: BackOff;
+}
+
+/** Sends the current message and polls its task. Rejects at the deadline, which the caller sees as TRANSIT. */
+async function exchange(
+  { url: template, skill, timeoutMs, attempts, backOff }: A2aSettings,
+  peers: A2aPeers,
+  message: unknown,
+  ctx: ActorContext,
+): Promise<Result> {
+  const { deadlineMs, operation } = ctx.envelope;
+  const isBound = Number.isFinite(deadlineMs);
+  const url = addressed(template, ctx.address);
+  const startedMs = ctx.clock.nowMs();
+  const metadata = {
+    agent: ctx.address,
+    ...(skill !== undefined && { skill }),
+    // Also send a relative timeout, because the remote clock may differ from ours.
+    ...(isBound && { deadlineMs, timeoutMs: Math.max(1, Math.round(deadlineMs - startedMs)) }),
+    ...(operation !== undefined && { operation: { id: operation.id, verb: operation.verb } }),
+  };
+  const sent = { url, key: messageKey(ctx), message, metadata, timeoutMs, signal: ctx.signal };
+  let taskId: string | undefined;
+  let pace = backOff;
+  for (let failed = 0, polls = 0, wait = 1; ; wait++) {
+    const heard = await peers.exchange({ ...sent, taskId }, ctx.clock);
+    switch (heard.kind) {
+      case "done":
+        return ready(heard.value);
+      case "failed":
+      case "canceled":
+        return conflict({ type: "DATA_CONTRADICTION", received: { [heard.kind]: heard.why } });
+      case "rejected":
+        return conflict({ type: "CAPABILITY_MISMATCH", received: { rejected: heard.why } });
+      case "conflict":
+        return conflict(heard.conflict);
+      case "refused":
+        throw new MeshError("MESH_REMOTE_REFUSED", heard.why);
+      case "again":
+        failed++;
+        break;
+      case "crowded":
+        polls++;
+        break;
+      case "forgotten":
+        taskId = undefined;
+        failed++;
+        break;
+      case "working":
+        // Reset the backoff once the task is accepted, so that the first poll comes when it may be done.
+        if (taskId === undefined) {
+          wait = 1;
+          const soonMs = Math.max(LEAST_MS, peers.etaMs(url, skill) ?? backOff.firstMs);
+          pace = { ...backOff, firstMs: Math.min(backOff.firstMs, soonMs) };
+        }
+        taskId = heard.taskId;
+        failed = 0;
+        polls++;
+        break;
+      default:
+        heard satisfies never;
+    }
+    if (!isBound && (failed >= attempts || polls >= MAX_POLLS))
+      throw new MeshError("MESH_REMOTE_UNAVAILABLE", `remote task failed: ${heard.why}`);
+    ctx.waitsFor(heard.why);
+    const askedMs = "waitMs" in heard ? heard.waitMs : undefined;
+    await ctx.timers.sleep(askedMs ?? backOffMs(pace, wait, ctx.random.next()));
+  }
+}
+
+/** Creates the A2A behavior. Throws InvalidOptionError for a bad option, or MESH_NO_A2A if the SDK is missing. */
+export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavior {
+  const read = new KindOptions("agent.a2a", options, MEMBERS);
+  const settings: A2aSettings = {
+    url: read.required("url"),
+    skill: read.text("skill"),
+    timeoutMs: read.number("timeoutMs", 30_000, 1, HOUR_MS),
+    attempts: read.number("attempts", 10, 1, 1000),
+    backOff: {
+      firstMs: read.number("backoffMs", 100, 1, HOUR_MS),
+      mostMs: read.number("maxBackoffMs", 5_000, 1, HOUR_MS),
+    },
+  };
+  const pool = new HttpPool({
+    connections: CONNECTIONS,
+    maxResponseBytes: read.number("maxResponseBytes", 1_048_576, 1, 67_108_864),
+  });
+  const headers = read.headers("headers");
+  read.oneLogin("url", "authorization" in headers);
+  const peers = new A2aPeers(pool, headers, read.origins("origins"));
+  requireA2a();
+  const { url, skill, timeoutMs } = settings;
+  return defineAgent<null, unknown, unknown>({
+    capabilities: read.names("capabilities", ["a2a"]),
+    init: () => null,
+    receive: (_state, message, ctx) => exchange(settings, peers, message, ctx),
+    // No probe for URL templates: each heartbeat would fetch thousands of cards.
+    ...(!isTemplate(url) && {
+      probe: (_state, { clock }) => peers.probe({ url, timeoutMs }, skill, clock),
+    }),
+  }) as Behavior;
+}

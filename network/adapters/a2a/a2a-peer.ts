@@ -1,0 +1,303 @@
+/** A2A client: fetches agent cards, sends messages and interprets the responses. */
+import type { Probe } from "../../../api/actor/behavior.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import type { Clock } from "../../../api/actor/ports.ts";
+import type { ConflictDetail } from "../../../coordination/conflicts/conflict.ts";
+import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
+import { etaIn, outcomeIn, tellsImpedance } from "../../../platform/a2a/a2a-impedance.ts";
+import { partsOf, textIn, valueIn } from "../../../platform/a2a/a2a-parts.ts";
+import {
+  type A2aClientSdk,
+  type AgentCard,
+  loadA2aClient,
+  ROLE,
+  type SendMessageRequest,
+  TASK_STATE,
+} from "../../../platform/a2a/a2a-sdk.ts";
+import { retryAfterMs } from "../../../platform/back-off.ts";
+import { detailOf } from "../../../platform/http/http-answer.ts";
+import { splitLogin } from "../../../platform/http/http-headers.ts";
+import { type HttpPool, originOf } from "../../../platform/http/http-pool.ts";
+import { isRetryableError, isRetryableStatus } from "../../../platform/http/http-retry.ts";
+import { untilAborted } from "../../../platform/until-aborted.ts";
+
+type A2aClient = InstanceType<A2aClientSdk["Client"]>;
+type Sent = Awaited<ReturnType<A2aClient["sendMessage"]>>;
+
+/** The current status of a message sent to a remote agent. */
+export type A2aHeard =
+  | { readonly kind: "done"; readonly value: unknown }
+  | { readonly kind: "failed" | "rejected" | "canceled"; readonly why: string }
+  /** The remote agent belongs to another mesh and reported a conflict. */
+  | { readonly kind: "conflict"; readonly conflict: ConflictDetail }
+  /** Still running; poll by `taskId`. `why` is a human-readable status, such as the input it waits for. */
+  | { readonly kind: "working"; readonly taskId: string; readonly why: string }
+  /** A transient failure, or rate limiting (`crowded`). `waitMs` is the delay that the server requested. */
+  | {
+      readonly kind: "again" | "crowded";
+      readonly why: string;
+      readonly waitMs?: number | undefined;
+    }
+  /** The server no longer knows the task, so the message is resent. */
+  | { readonly kind: "forgotten"; readonly why: string }
+  | { readonly kind: "refused"; readonly why: string };
+
+/** The endpoint of a remote agent. */
+export interface A2aPlace {
+  readonly url: string;
+  /** Timeout of one request, ms. */
+  readonly timeoutMs: number;
+}
+
+/** A message to send, or a task to poll. */
+export interface A2aRequest extends A2aPlace {
+  /** Idempotency key of the message, the same on every attempt. */
+  readonly key: string;
+  readonly message: unknown;
+  readonly metadata: Readonly<Record<string, unknown>>;
+  /** The task to poll; undefined until the server has created one. */
+  readonly taskId: string | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** Details of a transient request failure. `waitMs` is the delay that the server requested. */
+interface Trouble {
+  why?: string;
+  isCrowd?: boolean;
+  waitMs?: number | undefined;
+}
+
+interface KnownCard {
+  readonly card: Promise<AgentCard>;
+  /** Why the fetch failed, if the failure is transient. */
+  readonly trouble: Trouble;
+  readonly atMs: number;
+  /** The card; undefined until it has been fetched. */
+  fetched: AgentCard | undefined;
+  /** The card reports current load, so it goes stale quickly. */
+  isLive: boolean;
+  /** Time taken to fetch the card, ms. */
+  rttMs: number;
+}
+
+/** How long a card is cached, ms. */
+const CARD_MS = 300_000;
+/** How long probes reuse a card that reports current load, ms. */
+const LIVE_MS = 1000;
+/** How long a heartbeat probe waits for a card, ms. */
+const PROBE_MS = 2000;
+/** Maximum number of cached cards; the oldest is evicted first. */
+const MAX_CARDS = 1000;
+const MAX_WHY = 200;
+const TOO_MANY = 429;
+/** The JSON-RPC code for an internal server error. */
+const INTERNAL = -32_603;
+
+/** A2A client shared by the agents of one module on one thread. */
+export class A2aPeers {
+  readonly #pool: HttpPool;
+  readonly #headers: Readonly<Record<string, string>>;
+  readonly #origins: readonly string[];
+  readonly #cards = new Map<string, KnownCard>();
+
+  /** `origins` lists where a card may direct messages, `headers` and the login, in addition to the card's own origin. */
+  constructor(
+    pool: HttpPool,
+    headers: Readonly<Record<string, string>>,
+    origins: readonly string[],
+  ) {
+    this.#pool = pool;
+    this.#headers = headers;
+    this.#origins = origins;
+  }
+
+  /**
+   * The completion time of a task sent now, from the card's figure for the agent or for `skill`. Undefined if the card
+   * has no such figure or cannot be fetched.
+   */
+  async probe(
+    place: A2aPlace,
+    skill: string | undefined,
+    clock: Clock,
+  ): Promise<Probe | undefined> {
+    const known = this.#cardOf(await loadA2aClient(), place, clock, LIVE_MS);
+    const late = AbortSignal.timeout(PROBE_MS);
+    const card = await untilAborted(known.card, [late]).catch(() => undefined);
+    const processingMs = card && etaIn(card, skill);
+    return processingMs === undefined ? undefined : { rttMs: known.rttMs, processingMs };
+  }
+
+  /** The completion time from the last fetched card, ms; undefined if it had none. */
+  etaMs(url: string, skill: string | undefined): number | undefined {
+    const card = this.#cards.get(url)?.fetched;
+    return card && etaIn(card, skill);
+  }
+
+  /** Makes one request, first fetching the card if needed. Rejects only if `signal` aborts or the SDK is missing. */
+  async exchange(request: A2aRequest, clock: Clock): Promise<A2aHeard> {
+    const { url, taskId, signal } = request;
+    const trouble: Trouble = {};
+    try {
+      const client = await this.#clientOf(request, clock, trouble);
+      if (taskId !== undefined)
+        return heardOf(await client.getTask({ tenant: "", id: taskId, historyLength: 0 }));
+      return heardOf(await client.sendMessage(messageOf(request)));
+    } catch (error) {
+      signal.throwIfAborted();
+      if (error instanceof MeshError && error.code === "MESH_NO_A2A") throw error;
+      if (trouble.why !== undefined)
+        return {
+          kind: trouble.isCrowd ? "crowded" : "again",
+          why: `${originOf(url)}: ${trouble.why}`,
+          waitMs: trouble.waitMs,
+        };
+      const { message, envelopeCode } = error as { message?: string; envelopeCode?: unknown };
+      const why = `${originOf(url)}: ${String(message).slice(0, MAX_WHY)}`;
+      if (taskId !== undefined && /^TaskNotFound/.test(String((error as Error).name)))
+        return { kind: "forgotten", why };
+      return { kind: envelopeCode === INTERNAL ? "again" : "refused", why };
+    }
+  }
+
+  async #clientOf(request: A2aRequest, clock: Clock, trouble: Trouble): Promise<A2aClient> {
+    const sdk = await loadA2aClient();
+    const fetchImpl = this.#fetchOf(request, clock, trouble);
+    const options = { fetchImpl, legacyCompat: { enabled: true } };
+    const known = this.#cardOf(sdk, request, clock, CARD_MS);
+    let card: AgentCard;
+    try {
+      card = await untilAborted(known.card, [request.signal]);
+    } catch (error) {
+      Object.assign(trouble, known.trouble);
+      throw error;
+    }
+    const factory = new sdk.ClientFactory({
+      transports: [new sdk.JsonRpcTransportFactory(options), new sdk.RestTransportFactory(options)],
+    });
+    return factory.createFromAgentCard(card);
+  }
+
+  /** Agents with the same URL share one fetch, which no turn can abort. Failures are not cached. */
+  #cardOf(
+    sdk: A2aClientSdk,
+    { url, timeoutMs }: A2aPlace,
+    clock: Clock,
+    liveMs: number,
+  ): KnownCard {
+    const atMs = clock.nowMs();
+    const old = this.#cards.get(url);
+    if (old !== undefined && atMs - old.atMs <= (old.isLive ? liveMs : CARD_MS)) return old;
+    const trouble: Trouble = {};
+    const { signal } = new AbortController();
+    const fetchImpl = this.#fetchOf({ url, timeoutMs, signal }, clock, trouble);
+    const options = { fetchImpl, legacyCompat: { enabled: true } };
+    const card = new sdk.DefaultAgentCardResolver(options).resolve(folderOf(url));
+    const known: KnownCard = { card, trouble, atMs, fetched: undefined, isLive: false, rttMs: 0 };
+    setNewest(this.#cards, url, known, MAX_CARDS);
+    card.then(
+      (fetched) => {
+        known.rttMs = clock.nowMs() - atMs;
+        known.fetched = fetched;
+        known.isLive = tellsImpedance(fetched);
+      },
+      () => {
+        if (this.#cards.get(url) === known) this.#cards.delete(url);
+      },
+    );
+    return known;
+  }
+
+  /**
+   * The `fetch` given to the SDK client. Limits time and response size, and records transient failures in `trouble`.
+   */
+  #fetchOf(
+    { url: named, timeoutMs, signal }: Pick<A2aRequest, "url" | "timeoutMs" | "signal">,
+    clock: Clock,
+    trouble: Trouble,
+  ): typeof fetch {
+    const allowed = [originOf(named), ...this.#origins];
+    const own = { ...splitLogin(named).headers, ...this.#headers };
+    return async (input, init = {}) => {
+      const url = input instanceof Request ? input.url : String(input);
+      // The card is untrusted: it must not redirect our secrets elsewhere or make us call internal hosts.
+      if (!allowed.includes(originOf(url)))
+        throw new Error(`its card names ${originOf(url)}, which is not among \`origins\``);
+      const headers = { ...Object.fromEntries(new Headers(init.headers)), ...own };
+      const method = init.method === "POST" ? "POST" : "GET";
+      const body = typeof init.body === "string" ? { body: init.body } : {};
+      const asked = { method, url, headers, timeoutMs, signal, ...body } as const;
+      try {
+        const reply = await this.#pool.send(asked);
+        if (isRetryableStatus(reply.status)) {
+          trouble.why = `status ${reply.status}`;
+          trouble.isCrowd = reply.status === TOO_MANY;
+          trouble.waitMs = retryAfterMs(reply.retryAfter, clock.nowMs());
+        }
+        return new Response(reply.status === 204 ? null : reply.body, {
+          status: reply.status,
+          headers: { "content-type": "application/json" },
+        });
+      } catch (error) {
+        const { code, message } = error as NodeJS.ErrnoException;
+        if (isRetryableError(error)) trouble.why = message || String(code);
+        throw error;
+      }
+    };
+  }
+}
+
+/** Adds a trailing slash, so that the card's path resolves below the URL. Drops the login: the SDK quotes the URL. */
+function folderOf(url: string): string {
+  const folder = new URL(splitLogin(url).url);
+  if (!folder.pathname.endsWith("/")) folder.pathname += "/";
+  return folder.href;
+}
+
+function messageOf({ key, message, metadata }: A2aRequest): SendMessageRequest {
+  return {
+    tenant: "",
+    message: {
+      messageId: key,
+      contextId: "",
+      taskId: "",
+      role: ROLE.user,
+      parts: partsOf(message),
+      metadata,
+      extensions: [],
+      referenceTaskIds: [],
+    },
+    configuration: {
+      acceptedOutputModes: [],
+      taskPushNotificationConfig: undefined,
+      returnImmediately: true,
+    },
+    metadata: undefined,
+  };
+}
+
+function heardOf(sent: Sent): A2aHeard {
+  if (!("status" in sent)) return { kind: "done", value: valueIn(sent.parts) };
+  const { id, status, artifacts } = sent;
+  const why = textIn(status?.message?.parts).slice(0, MAX_WHY);
+  const outcome = outcomeIn(sent);
+  if (outcome?.state === -1) return { kind: "conflict", conflict: detailOf(outcome.conflict) };
+  if (outcome?.state === 0) return { kind: "again", why };
+  switch (status?.state) {
+    case TASK_STATE.completed: {
+      const parts = artifacts.flatMap((artifact) => artifact.parts);
+      return { kind: "done", value: valueIn(parts.length > 0 ? parts : status.message?.parts) };
+    }
+    case TASK_STATE.failed:
+      return { kind: "failed", why };
+    case TASK_STATE.rejected:
+      return { kind: "rejected", why };
+    case TASK_STATE.canceled:
+      return { kind: "canceled", why };
+    case TASK_STATE.inputRequired:
+      return { kind: "working", taskId: id, why: `needs input: ${why}` };
+    case TASK_STATE.authRequired:
+      return { kind: "working", taskId: id, why: `requires a login: ${why}` };
+    default:
+      return { kind: "working", taskId: id, why: why || "works" };
+  }
+}

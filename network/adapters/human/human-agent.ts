@@ -1,0 +1,227 @@
+// Adapter for human agents. Each question opens an inbox item and its message is stashed, so that many questions can
+// wait at once. After the decision the message is unstashed and answered. The item id derives from the message or is
+// given by the caller, so asking again after a worker or process crash finds the same item.
+import { type Behavior, defineAgent } from "../../../api/actor/behavior.ts";
+import type { ActorContext } from "../../../api/actor/context.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import { conflict, type Result, ready } from "../../../api/actor/result.ts";
+import type {
+  AdapterService,
+  AdapterServiceHost,
+  AgentHost,
+  HumanAgentOptions,
+} from "../../../api/mesh/agent-api.ts";
+import type { InboxItem } from "../../../api/mesh/conflict-api.ts";
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
+import { indexOfAddress } from "../../../coordination/topology/address.ts";
+import { seededRandom, systemClock, systemSeed } from "../../../platform/clock.ts";
+import { KindOptions } from "../../../platform/kind-options.ts";
+import { createSigner } from "../shared/request-signature.ts";
+import { decisionOf, type NamedQuestion, readQuestion } from "./human-question.ts";
+import { type NoticeTarget, WebhookNotices } from "./webhook-notices.ts";
+
+const MEMBERS: readonly (keyof HumanAgentOptions)[] = [
+  "withinMs",
+  "kind",
+  "remindEveryMs",
+  "notify",
+  "capabilities",
+];
+
+/** Maximum pending questions per person; below the limit of an agent's stash. */
+const MAX_WAITING = 512;
+/** One year, because human decisions can take long. */
+const LONGEST_MS = 366 * 86_400_000;
+/** The message that an agent sends itself to unstash its questions. */
+const WAKE = "mesh-30k: taken up again";
+/** Interval between checks for due reminders, ms. */
+const LOOK_MS = 1000;
+
+/** The state of a human agent. Each entry lasts only until its question is answered. */
+interface HumanState {
+  /** Ids of the undecided items. */
+  readonly waiting: Set<string>;
+  /** Decided items, or the errors from opening them. Each is answered when its message is unstashed. */
+  readonly settled: Map<string, InboxItem | MeshError>;
+}
+
+interface HumanSettings {
+  readonly withinMs: number | undefined;
+  readonly kind: string;
+  readonly remindEveryMs: number | undefined;
+  readonly notify: NoticeTarget | undefined;
+  readonly capabilities: readonly string[];
+}
+
+/** Creates the human behavior. Throws InvalidOptionError for a bad option. */
+export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavior {
+  const { withinMs, kind, capabilities } = readSettings(options);
+  return defineAgent<HumanState, unknown, unknown>({
+    capabilities,
+    init: () => ({ waiting: new Set(), settled: new Map() }),
+    receive(state, message, ctx) {
+      // The duration of a turn says nothing about the person's response time.
+      ctx.measured(Number.NaN, Number.NaN);
+      if (message === WAKE) {
+        ctx.unstashAll();
+        return ready();
+      }
+      const { question, replyTo } = readQuestion(message, kind, withinMs, ctx);
+      // Validate now, before a person spends effort on the decision.
+      if (replyTo !== undefined && indexOfAddress(host.topology, String(replyTo)) < 0)
+        throw new TypeError(`replyTo: expected the address of an agent, got ${replyTo}`);
+      const settled = state.settled.get(question.itemId);
+      if (settled !== undefined) {
+        state.settled.delete(question.itemId);
+        return answer(settled, replyTo, ctx);
+      }
+      // An operation's message cannot be stashed, so its turn waits for the decision.
+      if (ctx.envelope.operation !== undefined)
+        return (host.call(question) as Promise<InboxItem>).then((item) =>
+          answer(item, replyTo, ctx),
+        );
+      putAside(state, question, host, ctx);
+      return undefined;
+    },
+  }) as Behavior;
+}
+
+function putAside(
+  state: HumanState,
+  question: NamedQuestion,
+  host: AgentHost,
+  ctx: ActorContext,
+): void {
+  const { itemId } = question;
+  if (!state.waiting.has(itemId)) {
+    if (state.waiting.size >= MAX_WAITING)
+      throw new MeshError(
+        "MESH_INBOX_FULL",
+        `${MAX_WAITING} questions are already waiting for this person`,
+      );
+    state.waiting.add(itemId);
+    const settle = (outcome: InboxItem | MeshError): void => {
+      state.waiting.delete(itemId);
+      state.settled.set(itemId, outcome);
+      // The caller may have given up. The decision remains in the inbox log.
+      evictOldest(state.settled, MAX_WAITING);
+      wake(ctx);
+    };
+    (host.call(question) as Promise<InboxItem>).then(settle, settle);
+  }
+  const { deadlineMs } = ctx.envelope;
+  ctx.stash();
+  // Unstash at the deadline, so that the message is seen to have expired.
+  if (Number.isFinite(deadlineMs))
+    ctx.timers.once(Math.max(0, deadlineMs - ctx.clock.nowMs()) + 1, WAKE);
+}
+
+/** Does nothing if the incarnation has ended, because its successor asks again. */
+function wake(ctx: ActorContext): void {
+  try {
+    ctx.tell(ctx.self, WAKE, { volatile: true });
+  } catch (error) {
+    if ((error as MeshError).code !== "MESH_INCARNATION_ENDED") throw error;
+  }
+}
+
+function answer(
+  outcome: InboxItem | MeshError,
+  replyTo: string | undefined,
+  ctx: ActorContext,
+): Result {
+  if (outcome instanceof Error) throw outcome;
+  const decision = decisionOf(outcome);
+  ctx.measured(0, Math.max(0, decision.decidedMs - outcome.openedMs));
+  if (replyTo !== undefined) ctx.tell(replyTo, decision);
+  // A rejection is a normal answer to an ask, but must not count as READY in an operation.
+  if (decision.approved || ctx.envelope.operation === undefined) return ready(decision);
+  return conflict({ type: "DATA_CONTRADICTION", expected: "approved", received: decision });
+}
+
+/** The main-thread side: opens inbox items and sends webhook notifications about them. */
+export function attend(
+  mesh: Mesh,
+  options: HumanAgentOptions,
+  { log }: AdapterServiceHost,
+): AdapterService {
+  const { kind, notify, remindEveryMs } = readSettings(options);
+  const { inbox } = mesh;
+  const ports = { clock: systemClock, random: seededRandom(systemSeed()), log };
+  const notices = notify && new WebhookNotices(notify, ports);
+  const tell = (event: string, item: InboxItem, number = ""): void => {
+    if (item.kind === kind) notices?.send(`${item.itemId}.${event}${number}`, { event, item });
+  };
+  const ends = (["opened", "reminder", "overdue", "decided"] as const).map((event) =>
+    inbox.on(event, (item) => tell(event, item)),
+  );
+  const remind = async (periodMs: number, sinceMs: number, untilMs: number): Promise<void> => {
+    for (const item of await inbox.list({ here: true })) {
+      const number = Math.floor((untilMs - item.openedMs) / periodMs);
+      const before = Math.floor((sinceMs - item.openedMs) / periodMs);
+      if (number > Math.max(0, before)) tell("reminder", item, `-${number}`);
+    }
+  };
+  let lookedMs = systemClock.nowMs();
+  const look = (periodMs: number): void => {
+    const nowMs = systemClock.nowMs();
+    remind(periodMs, lookedMs, nowMs).catch((error: Error) =>
+      log.warn({ error: error.message }, "reminders"),
+    );
+    lookedMs = nowMs;
+  };
+  const timer =
+    notices === undefined || remindEveryMs === undefined
+      ? undefined
+      : setInterval(look, LOOK_MS, remindEveryMs).unref();
+  return {
+    async call(question) {
+      let asked = question as NamedQuestion;
+      for (;;) {
+        const item = await inbox.open(asked);
+        if (item.state !== "open") return item;
+        try {
+          return await inbox.decision(item.itemId);
+        } catch (error) {
+          if ((error as MeshError).code !== "MESH_NO_ITEM") throw error;
+        }
+        // The node that held the item is gone. Reopen it here with the remaining time.
+        const { deadlineMs } = item;
+        if (deadlineMs !== undefined)
+          asked = { ...asked, withinMs: Math.max(1, deadlineMs - systemClock.nowMs()) };
+      }
+    },
+    async close() {
+      clearInterval(timer);
+      for (const end of ends) end();
+      await notices?.close();
+    },
+  };
+}
+
+function readSettings(options: HumanAgentOptions): HumanSettings {
+  const read = new KindOptions("agent.human", options, MEMBERS);
+  const has = (name: string): boolean => read.raw(name) !== undefined;
+  return {
+    withinMs: has("withinMs") ? read.number("withinMs", 0, 1, LONGEST_MS) : undefined,
+    kind: read.text("kind") ?? "ask",
+    remindEveryMs: has("remindEveryMs")
+      ? read.number("remindEveryMs", 0, LOOK_MS, LONGEST_MS)
+      : undefined,
+    notify: readNotify(read.within("notify", ["url", "secret", "headers"])),
+    capabilities: read.names("capabilities", ["human"]),
+  };
+}
+
+function readNotify(read: KindOptions | undefined): NoticeTarget | undefined {
+  if (read === undefined) return undefined;
+  const secret = read.secret("secret");
+  const headers = read.headers("headers");
+  read.oneLogin("url", "authorization" in headers);
+  return {
+    url: read.required("url"),
+    headers,
+    sign: secret === undefined ? undefined : createSigner("agent.human.notify.secret", secret),
+  };
+}

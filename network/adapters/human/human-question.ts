@@ -1,0 +1,46 @@
+/** Questions to human agents, and their decisions. */
+import type { ActorContext } from "../../../api/actor/context.ts";
+import type { HumanDecision, HumanQuestion } from "../../../api/mesh/agent-api.ts";
+import { decidingComment, type InboxItem, type Question } from "../../../api/mesh/conflict-api.ts";
+import { messageKey } from "../shared/message-key.ts";
+
+/** A question with the id of its inbox item, by which it is found again after a restart. */
+export type NamedQuestion = Question & { readonly itemId: string };
+
+const MAX_ID = 200;
+
+/** Parses text or a {@link HumanQuestion}. Throws a TypeError that names the invalid field. */
+export function readQuestion(
+  message: unknown,
+  kind: string,
+  withinMs: number | undefined,
+  ctx: ActorContext,
+): { readonly question: NamedQuestion; readonly replyTo: string | undefined } {
+  const said = (typeof message === "string" ? { text: message } : Object(message)) as HumanQuestion;
+  const { text, id, about, replyTo } = said;
+  if (typeof text !== "string" || text === "")
+    throw new TypeError(`text: expected the question as a string, got ${typeof text}`);
+  if (id !== undefined && !(typeof id === "string" && id !== "" && id.length <= MAX_ID))
+    throw new TypeError(`id: expected text of at most ${MAX_ID} characters, got ${typeof id}`);
+  const leftMs = ctx.envelope.deadlineMs - ctx.clock.nowMs();
+  const timeMs = said.withinMs ?? withinMs ?? (Number.isFinite(leftMs) ? leftMs : undefined);
+  if (timeMs !== undefined && !(timeMs > 0))
+    throw new TypeError(`withinMs: expected a time above 0 ms, got ${timeMs}`);
+  return {
+    question: {
+      itemId: id ?? messageKey(ctx).replace("msg", "ask"),
+      kind,
+      text,
+      about: { agent: ctx.address, ...(about !== undefined && { about }) },
+      ...(timeMs !== undefined && { withinMs: timeMs }),
+    },
+    replyTo,
+  };
+}
+
+/** The decision recorded in an inbox item. */
+export function decisionOf(item: InboxItem): HumanDecision {
+  const { itemId, state, decidedBy = "", decidedMs = 0 } = item;
+  const comment = decidingComment(item);
+  return { itemId, approved: state === "approved", by: decidedBy, comment, decidedMs };
+}

@@ -1,0 +1,250 @@
+// Entry point of a process for untrusted agents. It has one pipe to its worker, which validates everything it receives.
+// The checks in this file only help well-behaved agents; they are not a security boundary.
+import { Socket } from "node:net";
+import type { Behavior, CleanupReason } from "../../../api/actor/behavior.ts";
+import type { ActorContext } from "../../../api/actor/context.ts";
+import { describeError, reviveError } from "../../../api/actor/error-details.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import { isRefusal, RefusalError, reasonOf } from "../../../api/actor/refusal.ts";
+import { asResult } from "../../../api/actor/result.ts";
+import { UnsupportedValueError } from "../../../api/actor/unsupported-value.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import type { ValueMode } from "../../../mailbox/value-modes.ts";
+import { seededRandom, systemClock } from "../../../platform/clock.ts";
+import { enableSourceMaps, loadErrorText } from "../../../platform/load-error.ts";
+import { exportsOf } from "../../../platform/module-exports.ts";
+import { PendingRequests } from "../../../platform/pending-requests.ts";
+import { catchStrayErrors, reportStrayError } from "../../../platform/stray-errors.ts";
+import { FrameReader, FrameWriter } from "./isolated-frames.ts";
+import type { ChildMessage, Order } from "./isolated-messages.ts";
+
+const pipe = new Socket({ fd: 3, readable: true, writable: true });
+const write = (bytes: Uint8Array): void => void pipe.write(bytes);
+/** Replaced, like the codec, once the value mode of the mesh is known. */
+let writer = new FrameWriter(write);
+const reader = new FrameReader();
+const say = (childMessage: ChildMessage): void => writer.send(childMessage);
+/** Encodes snapshots, which only this module's processes decode. */
+let codec = new PayloadCodec();
+const states = new Map<number, unknown>();
+const calls = new PendingRequests();
+/** The open turns, each with the controller of its `ctx.signal`. The worker accepts requests only in these. */
+const openTurns = new Map<number, AbortController>();
+/** By agent: lines logged since its last turn, which are sent in its next turn. */
+const lateLines = new Map<number, string[]>();
+/** Limit per agent; further lines are dropped. */
+const MAX_LATE_LINES = 50;
+let behavior: Behavior | undefined;
+
+// Exit when the worker is gone.
+pipe.on("close", () => process.exit(0));
+pipe.on("error", () => process.exit(0));
+let turns: Promise<void> | undefined;
+pipe.on("data", (piece: Buffer) => reader.take(piece, (order) => hear(order as never)));
+
+function hear(
+  order:
+    | Order
+    | { readonly module: string; readonly options: unknown; readonly values?: ValueMode },
+): void {
+  if ("module" in order) {
+    const { values: mode = "convert" } = order;
+    writer = new FrameWriter(write, mode);
+    codec = new PayloadCodec(undefined, {
+      mode,
+      errorOf: (path, problem) => new UnsupportedValueError(path, problem),
+    });
+    turns = load(order.module, order.options);
+    return;
+  }
+  if (order.kind === "answer" || order.kind === "refusal") {
+    const call = calls.take(order.call);
+    if (order.kind === "answer") call?.resolve(order.outcome);
+    else if (order.isByAgent) call?.reject(new RefusalError(order.code, order.text));
+    else {
+      const options = order.cause && { cause: reviveError(order.cause) };
+      call?.reject(new MeshError(order.code, order.text, options));
+    }
+    return;
+  }
+  if (order.kind === "abort") {
+    // Queued behind the command that opens the turn.
+    turns?.then(() => openTurns.get(order.turn)?.abort(reviveError(order.reason)));
+    return;
+  }
+  turns?.then(() => turn(order));
+}
+
+/** An agent module in this process: `createAgent` gets no host. */
+interface IsolatedModule {
+  readonly default?: Behavior;
+  configure?(options: unknown): unknown;
+  createAgent?(options: unknown): Behavior;
+}
+
+async function load(url: string, options: unknown): Promise<void> {
+  enableSourceMaps();
+  catchStrayErrors((error) => say({ kind: "stray", error: describeError(error) }));
+  try {
+    const module = exportsOf(await import(url)) as IsolatedModule;
+    await module.configure?.(options);
+    behavior = (module.createAgent?.(options) ?? module.default) as Behavior;
+    if (typeof behavior?.init !== "function" || typeof behavior.receive !== "function")
+      throw new TypeError("its default export is not a behavior (defineAgent({ init, receive }))");
+    say({
+      kind: "ready",
+      snapshots: behavior.snapshot !== undefined,
+      cleansUp: behavior.cleanup !== undefined,
+    });
+  } catch (error) {
+    say({ kind: "unloadable", text: loadErrorText(error) });
+    // The worker kills this process when it receives the error.
+    await new Promise(() => {});
+  }
+}
+
+type TurnOrder = Exclude<Order, { kind: "answer" | "refusal" | "abort" }>;
+
+async function turn(order: TurnOrder): Promise<void> {
+  const { who } = order;
+  const own = behavior as Behavior;
+  openTurns.set(order.turn, new AbortController());
+  for (const text of lateLines.get(who.self) ?? []) say({ kind: "log", turn: order.turn, text });
+  lateLines.delete(who.self);
+  try {
+    const ctx = contextOf(order);
+    if (order.kind === "cleanup") {
+      await cleanUp(
+        who.self,
+        { reason: order.reason, ...(order.error && { error: reviveError(order.error) }) },
+        ctx,
+      );
+      say({ kind: "done", turn: order.turn, state: 1, value: undefined, snapshot: undefined });
+      return;
+    }
+    // After a refusal that was thrown, the state is restored over the one that the turn has changed.
+    if (order.kind === "restore" && states.has(who.self))
+      await cleanUp(who.self, { reason: "rolled-back" }, ctx).catch(reportStrayError);
+    let value: unknown;
+    let state: 1 | 0 | -1 = 1;
+    if (order.kind === "init") states.set(who.self, await own.init(ctx));
+    else if (order.kind === "restore")
+      states.set(who.self, await own.restore?.(codec.decodeBytes(order.snapshot), ctx));
+    else {
+      const hook = order.kind === "act" ? own.act : own.receive;
+      const returned = await hook?.call(own, states.get(who.self), order.message, ctx);
+      if (isRefusal(returned)) {
+        state = 0;
+        value = reasonOf(returned);
+      } else {
+        const result = asResult(returned);
+        state = result.state;
+        value = result.state === 1 ? result.value : result.conflict;
+      }
+    }
+    codec.check(value, "answer");
+    const snapshot = own.snapshot && encoded(own.snapshot(states.get(who.self)));
+    say({ kind: "done", turn: order.turn, state, value, snapshot });
+  } catch (error) {
+    if ((isRefusal(error) || error instanceof UnsupportedValueError) && "message" in order)
+      say({
+        kind: "done",
+        turn: order.turn,
+        state: 0,
+        value: reasonOf(error),
+        snapshot: undefined,
+      });
+    else say({ kind: "failed", turn: order.turn, error: describeError(error) });
+  } finally {
+    openTurns.delete(order.turn);
+  }
+}
+
+async function cleanUp(agent: number, why: CleanupReason, ctx: ActorContext): Promise<void> {
+  if (!states.has(agent)) return;
+  const state = states.get(agent);
+  states.delete(agent);
+  await behavior?.cleanup?.(state, why, ctx);
+}
+
+function logLate(agent: number, text: string): void {
+  const lines = lateLines.get(agent) ?? [];
+  lateLines.set(agent, lines);
+  if (lines.length < MAX_LATE_LINES) lines.push(text);
+}
+
+function encoded(value: unknown): Uint8Array {
+  const length = codec.encode(value, "snapshot");
+  return codec.bytes.slice(0, length);
+}
+
+/** The subset of the actor context that is available in an isolated process. */
+function contextOf(order: TurnOrder): ActorContext {
+  const { who, turn: number } = order;
+  const log = (_: unknown, text = ""): void => {
+    if (openTurns.has(number)) say({ kind: "log", turn: number, text: String(text) });
+    else logLate(who.self, String(text));
+  };
+  /** Rejects calls made after the turn has ended, which could be attributed to another turn. */
+  const checkOpen = (name: string): void => {
+    if (!openTurns.has(number))
+      throw new MeshError("MESH_ISOLATED", `${name}: called after its turn ended`);
+  };
+  const missing = (name: string) => (): never => {
+    throw new MeshError("MESH_ISOLATED", `${name}: not available to isolated agents`);
+  };
+  const ask = (to: number | string, message: unknown, options?: object): Promise<unknown> =>
+    new Promise((resolve, reject) => {
+      checkOpen("ask");
+      const { signal, ...plain } = (options ?? {}) as { readonly signal?: AbortSignal };
+      signal?.throwIfAborted();
+      codec.check(message, "message");
+      const abort = (): void => {
+        calls.take(call)?.reject(signal?.reason);
+        if (openTurns.has(number)) say({ kind: "abort", turn: number, call });
+      };
+      const cleanUp = (): void => signal?.removeEventListener("abort", abort);
+      const call = calls.add({ resolve, reject, cleanUp }, (id) =>
+        say({ kind: "ask", turn: number, call: id, to, message, options: plain }),
+      );
+      signal?.addEventListener("abort", abort);
+    });
+  const context = {
+    self: who.self,
+    address: who.address,
+    impedanceClass: who.impedanceClass,
+    envelope: "envelope" in order ? order.envelope : undefined,
+    signal: openTurns.get(number)?.signal,
+    clock: systemClock,
+    random: seededRandom(who.seed),
+    log: { debug: log, info: log, warn: log, error: log },
+    get state() {
+      return states.get(who.self);
+    },
+    timers: {
+      once: missing("timers.once"),
+      every: missing("timers.every"),
+      sleep: (delayMs: number) => new Promise((resolve) => setTimeout(resolve, delayMs)),
+    },
+    tell(to: number | string, message: unknown, options?: object) {
+      checkOpen("tell");
+      codec.check(message, "message");
+      say({ kind: "tell", turn: number, to, message, options });
+      return { status: "accepted" };
+    },
+    ask,
+    waitsFor() {},
+    measured() {},
+    remote: {
+      exchanged: missing("remote.exchanged"),
+      toMeshMs: missing("remote.toMeshMs"),
+      resetTimes: missing("remote.resetTimes"),
+      setPresence: missing("remote.setPresence"),
+      setQueueDepth: missing("remote.setQueueDepth"),
+      actedAt: missing("remote.actedAt"),
+    },
+  };
+  const others = ["spawn", "stop", "watch", "unwatch", "stash", "unstashAll", "become", "passOn"];
+  const refused = Object.fromEntries(others.map((name) => [name, missing(name)]));
+  return { ...refused, ...context } as unknown as ActorContext;
+}

@@ -1,0 +1,251 @@
+// Adapter for NATS agents. Each message is a timed request on the agent's subject, retried with the same id until it is
+// answered. Any process that serves the subjects can be the responder. While the server or the responder is down, the
+// agents wait and do not fail.
+import { type Behavior, defineAgent } from "../../../api/actor/behavior.ts";
+import type { ActorContext } from "../../../api/actor/context.ts";
+import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
+import type { Result } from "../../../api/actor/result.ts";
+import type { AgentHost, NatsAgentOptions } from "../../../api/mesh/agent-api.ts";
+import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
+import { understand } from "../../../platform/http/http-answer.ts";
+import { KindOptions } from "../../../platform/kind-options.ts";
+import { withoutLogin } from "../../../platform/nats-login.ts";
+import { refuseWebSocket, requireNatsClient } from "../../../platform/nats-transport.ts";
+import { ActReports, type Answered } from "../shared/act-reports.ts";
+import { messageBody } from "../shared/message-body.ts";
+import { messageKey } from "../shared/message-key.ts";
+import { RemoteAgents } from "../shared/remote-agents.ts";
+import { NatsClient, type NatsReply } from "./nats-client.ts";
+import { NatsPresence } from "./nats-presence.ts";
+import { NatsProbes } from "./nats-probes.ts";
+
+const MEMBERS: readonly (keyof NatsAgentOptions)[] = [
+  "url",
+  "prefix",
+  "presenceMs",
+  "probe",
+  "timeoutMs",
+  "attempts",
+  "backoffMs",
+  "maxBackoffMs",
+  "maxResponseBytes",
+  "credentials",
+  "user",
+  "password",
+  "token",
+  "tls",
+  "capabilities",
+];
+
+/** Maximum polls of an accepted but unfinished message that has no deadline. */
+const MAX_POLLS = 1000;
+const HOUR_MS = 3_600_000;
+const SERVER = /^(?:nats|tls):\/\/[^\s,]+$/i;
+const PREFIX = /^[\w-]+(?:\.[\w-]+)*$/;
+
+/** The outcome of one attempt. */
+type Heard =
+  | ({ readonly kind: "result" } & Answered)
+  | { readonly kind: "refused" | "again" | "transit" | "away"; readonly why: string };
+
+interface NatsSettings {
+  readonly prefix: string;
+  readonly presenceMs: number | undefined;
+  readonly timeoutMs: number;
+  readonly attempts: number;
+  readonly backOff: BackOff;
+}
+
+/** The endpoint shared by a thread's agents. Any thread can take a message over. */
+class NatsEndpoint {
+  readonly #settings: NatsSettings;
+  readonly #line: NatsClient;
+  readonly #agents: RemoteAgents;
+  readonly #presence: NatsPresence | undefined;
+  readonly #acts: ActReports;
+
+  constructor(
+    settings: NatsSettings,
+    line: NatsClient,
+    agents: RemoteAgents,
+    presence: NatsPresence | undefined,
+  ) {
+    this.#settings = settings;
+    this.#line = line;
+    this.#agents = agents;
+    this.#presence = presence;
+    this.#acts = new ActReports(agents);
+  }
+
+  /** Registers an agent's new incarnation. */
+  add(ctx: ActorContext): null {
+    if (this.#presence === undefined) this.#agents.add(ctx, "present");
+    else this.#presence.add(ctx, placeOf(ctx.address));
+    this.#line.open();
+    return null;
+  }
+
+  async receive(message: unknown, ctx: ActorContext): Promise<Result> {
+    const key = messageKey(ctx);
+    const answer = await this.#send(
+      messageBody(key, message, ctx, this.#agents.arrivalMs(ctx)),
+      ctx,
+    );
+    this.#agents.answered(ctx, answer);
+    this.#acts.answered(ctx, key, answer);
+    return answer.result;
+  }
+
+  act(ctx: ActorContext): Promise<Result> {
+    return this.#acts.collect(ctx, messageKey(ctx), (_id, body) => this.#send(body, ctx));
+  }
+
+  /** Retries until the request is answered. Rejects at the deadline, which the caller sees as TRANSIT. */
+  async #send(body: string, ctx: ActorContext): Promise<Answered> {
+    const { attempts, backOff } = this.#settings;
+    const place = placeOf(ctx.address);
+    const isBound = Number.isFinite(ctx.envelope.deadlineMs);
+    for (let attempt = 1, failed = 0, polls = 0; ; attempt++) {
+      const heard = await this.#attempt(place, body, ctx);
+      if (heard.kind === "result")
+        return { ...heard, isRepeated: failed + polls > 0 || ctx.envelope.redelivered };
+      if (heard.kind === "refused") throw new MeshError("MESH_REMOTE_REFUSED", heard.why);
+      if (heard.kind === "again") failed++;
+      if (heard.kind === "transit") polls++;
+      if (!isBound && (failed >= attempts || polls >= MAX_POLLS)) {
+        const text = `failed after ${failed + polls} attempts: ${heard.why}`;
+        throw new MeshError("MESH_REMOTE_UNAVAILABLE", text);
+      }
+      ctx.waitsFor(heard.why);
+      // A sleep past the deadline ends the turn at the deadline, as TRANSIT.
+      await ctx.timers.sleep(backOffMs(backOff, attempt, ctx.random.next()));
+    }
+  }
+
+  async #attempt(place: string, body: string, ctx: ActorContext): Promise<Heard> {
+    const { prefix, presenceMs, timeoutMs } = this.#settings;
+    if (this.#presence?.isHere(ctx) === false) {
+      const silence = `no presence announcement on ${prefix}.here for ${presenceMs} ms`;
+      return { kind: "away", why: this.#line.trouble ?? silence };
+    }
+    const subject = `${prefix}.ask.${place}`;
+    const sentMs = ctx.clock.nowMs();
+    const reply = await this.#line.request({ subject, body, timeoutMs, signal: ctx.signal });
+    if (this.#presence === undefined) this.#notePresence(reply, ctx);
+    if (reply.kind === "silent") return { kind: "again", why: reply.why };
+    if (reply.kind !== "reply") return reply;
+    const understood = understand({ ...reply, retryAfter: undefined });
+    switch (understood.kind) {
+      case "result":
+        return { ...understood, sentMs, heardMs: ctx.clock.nowMs() };
+      case "refused":
+        return { kind: "refused", why: `${subject}: ${understood.why}` };
+      default:
+        return { kind: understood.kind, why: `${subject}: status ${reply.status}` };
+    }
+  }
+
+  /** Without announcements, requests show whether an agent is there. */
+  #notePresence({ kind }: NatsReply, ctx: ActorContext): void {
+    if (kind === "reply") this.#agents.reached(ctx);
+    else if (kind !== "refused" && this.#line.trouble === undefined) this.#agents.missed(ctx);
+  }
+}
+
+/** Creates the NATS behavior. Throws InvalidOptionError for a bad option, or MESH_NO_NATS if the client is missing. */
+export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavior {
+  const read = new KindOptions("agent.nats", options, MEMBERS);
+  const { clock } = host;
+  const prefix = prefixOf(read);
+  const presenceMs =
+    read.raw("presenceMs") === undefined ? undefined : read.number("presenceMs", 0, 10, HOUR_MS);
+  const settings: NatsSettings = {
+    prefix,
+    presenceMs,
+    timeoutMs: read.number("timeoutMs", 10_000, 1, HOUR_MS),
+    attempts: read.number("attempts", 10, 1, 1000),
+    backOff: {
+      firstMs: read.number("backoffMs", 100, 1, HOUR_MS),
+      mostMs: read.number("maxBackoffMs", 5_000, 1, HOUR_MS),
+    },
+  };
+  const tls = read.within("tls", ["ca", "cert", "key"]);
+  const agents = new RemoteAgents("unknown");
+  const presence =
+    presenceMs === undefined ? undefined : new NatsPresence(presenceMs, agents, clock);
+  const line = new NatsClient(
+    {
+      servers: serversOf(read),
+      access: {
+        credentials: read.text("credentials"),
+        user: read.text("user"),
+        password: read.secret("password"),
+        token: read.secret("token"),
+        tls: tls && { ca: tls.text("ca"), cert: tls.text("cert"), key: tls.text("key") },
+      },
+      maxResponseBytes: read.number("maxResponseBytes", 65_536, 1, 67_108_864),
+      presence: presence && {
+        subject: `${prefix}.here`,
+        heard: (place, body) => presence.heard(place, body),
+      },
+      onServer: (isUp) => {
+        if (presence !== undefined) return;
+        if (isUp) agents.changeAll("unconfirmed", "present");
+        else agents.changeAll("present", "unconfirmed");
+      },
+    },
+    host.log,
+  );
+  const isProbed = isTrue(read, "probe");
+  requireNatsClient("agent.nats", "@nats-io/transport-node");
+  const endpoint = new NatsEndpoint(settings, line, agents, presence);
+  const probes = new NatsProbes({
+    subject: `${prefix}.probe`,
+    timeoutMs: settings.timeoutMs,
+    showPresence: presence === undefined,
+    line,
+    agents,
+    clock,
+  });
+  return defineAgent<null, unknown, unknown>({
+    capabilities: read.names("capabilities", ["nats"]),
+    init: (ctx) => endpoint.add(ctx),
+    receive: (_state, message, ctx) => endpoint.receive(message, ctx),
+    act: (_state, _message, ctx) => endpoint.act(ctx),
+    ...(isProbed && { probe: (_state, ctx) => probes.probe(ctx, placeOf(ctx.address)) }),
+  }) as Behavior;
+}
+
+function serversOf(read: KindOptions): readonly string[] {
+  const value = read.raw("url");
+  const servers = typeof value === "string" ? value.split(",") : value;
+  if (Array.isArray(servers)) refuseWebSocket("agent.nats.url", servers.map(String));
+  if (
+    Array.isArray(servers) &&
+    servers.length > 0 &&
+    servers.every((server) => typeof server === "string" && SERVER.test(server))
+  )
+    return servers;
+  const expected = "URLs of NATS servers: nats://host:4222, or tls://…";
+  const shown = Array.isArray(servers) ? servers.map((url) => withoutLogin(String(url))) : value;
+  throw new InvalidOptionError("agent.nats.url", shown, expected);
+}
+
+function prefixOf(read: KindOptions): string {
+  const prefix = read.text("prefix") ?? "mesh.agents";
+  if (prefix.length <= 200 && PREFIX.test(prefix)) return prefix;
+  const expected =
+    "names of letters, digits, - and _ with dots between them, at most 200 characters";
+  throw new InvalidOptionError("agent.nats.prefix", prefix, expected);
+}
+
+function isTrue(read: KindOptions, name: string): boolean {
+  const value = read.raw(name) ?? false;
+  if (typeof value === "boolean") return value;
+  throw new InvalidOptionError(`agent.nats.${name}`, value, "true or false");
+}
+
+/** Converts `sector-1/cluster-2/agent-3` to the subject suffix `1.2.3`. */
+function placeOf(address: string): string {
+  return (address.match(/\d+/g) ?? []).join(".");
+}

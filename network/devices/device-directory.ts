@@ -1,0 +1,69 @@
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { Devices } from "../../api/named/device-access.ts";
+import type { DeviceHub } from "../../api/named/devices.ts";
+import { kindOfName } from "../../api/named/name.ts";
+import type { Enrolment } from "../../named/groups/kind-selections.ts";
+import { openFileLimit } from "../../platform/open-files.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import { JoinEndpoint } from "./endpoint.ts";
+import { Enrolments } from "./enrolments.ts";
+import type { LocalDevices } from "./hub/hub.ts";
+import type { KeyStore } from "./key-records.ts";
+import { KeyRegistry } from "./key-registry.ts";
+import { MqttBridge } from "./mqtt/bridge.ts";
+
+const MAX_CONNECTIONS = 100_000;
+/** Share of the process's file descriptors that devices may take. The journal and the console need the rest. */
+const SHARE_OF_FILES = 0.85;
+
+/** The dependencies of {@link DeviceDirectory}. */
+export interface DevicesPorts {
+  readonly store: KeyStore;
+  /** Other nodes use the same store. */
+  readonly isShared: boolean;
+  readonly clock: Clock;
+  readonly later: Scheduler;
+}
+
+/** The devices that exist, by their keys or their MQTT presence. Selections read it, so it is made before the hub. */
+export class DeviceDirectory {
+  readonly #ports: DevicesPorts;
+  readonly #keys: KeyRegistry;
+  readonly #enrolments: Enrolments;
+  /** By kind. */
+  readonly #bridges = new Map<string, MqttBridge>();
+
+  constructor(ports: DevicesPorts) {
+    this.#ports = ports;
+    this.#keys = new KeyRegistry(
+      ports.store,
+      ports.clock,
+      async (address) =>
+        this.#bridges.get(kindOfName(address))?.enrolment.valid.has(address) === true,
+    );
+    this.#enrolments = new Enrolments({ ...ports, keys: this.#keys });
+  }
+
+  /** The enrolled devices of a remote kind. Rejects with MESH_STORE. */
+  async enrolmentOf(kind: string): Promise<Enrolment> {
+    return this.#bridges.get(kind)?.enrolment ?? this.#enrolments.of(kind);
+  }
+
+  /** Adds the keys and a join endpoint to a hub. */
+  openDevices(hub: DeviceHub, log: Log): Devices {
+    const keys = this.#keys;
+    const maxConnections = Math.min(MAX_CONNECTIONS, Math.floor(openFileLimit() * SHARE_OF_FILES));
+    const endpoint = new JoinEndpoint({ ...this.#ports, hub, keys, maxConnections, log });
+    const listMqtt: Devices["listMqtt"] = async () =>
+      [...this.#bridges.values()].flatMap(({ enrolment }) => enrolment.listMqtt?.() ?? []);
+    return Object.assign(hub, { keys, tags: keys.tags, endpoint, listMqtt });
+  }
+
+  /** Connects the kinds that have `mqtt` to their brokers, until the hub stops. Rejects with MESH_MQTT. */
+  async openBridges(hub: LocalDevices): Promise<void> {
+    for (const kind of hub.kinds.values())
+      if (kind.mqtt)
+        this.#bridges.set(kind.name, new MqttBridge(hub, kind, kind.mqtt, this.#ports));
+    await Promise.all(Array.from(this.#bridges.values(), (bridge) => bridge.open()));
+  }
+}

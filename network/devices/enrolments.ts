@@ -1,0 +1,85 @@
+import type { Clock } from "../../api/actor/ports.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
+import type { Enrolment } from "../../named/groups/kind-selections.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { KeyRegistry } from "./key-registry.ts";
+
+/** Names that are read from the store at a time. */
+const PAGE = 5000;
+/** Age at which a list is read again, ms. Until then, a device that has enrolled on another node has a row there. */
+const MAX_AGE_MS = 5000;
+/** How long a selection waits for the store if it has an earlier list, ms. */
+const PATIENCE_MS = 100;
+/** Forgotten names that are remembered for each kind. */
+const MAX_FORGOTTEN = 10_000;
+
+/** A kind's devices, and the state of the registry from before they were read. */
+interface Listed extends Enrolment {
+  readonly revoked: ReadonlySet<string>;
+  readonly forgotten: ReadonlySet<string>;
+  readonly mark: string | undefined;
+  readonly enrolments: number;
+  readonly atMs: number;
+}
+
+/** The dependencies of {@link Enrolments}. */
+export interface EnrolmentsPorts {
+  readonly keys: KeyRegistry;
+  /** Whether other nodes enrol devices too. */
+  readonly isShared: boolean;
+  readonly clock: Clock;
+  readonly later: Scheduler;
+}
+
+/** The enrolled devices of each kind, for selections. They are cached, so that an operation reads only one record. */
+export class Enrolments {
+  readonly #ports: EnrolmentsPorts;
+  readonly #listed = new Map<string, Listed>();
+  readonly #reading = new Map<string, Promise<Listed>>();
+
+  constructor(ports: EnrolmentsPorts) {
+    this.#ports = ports;
+  }
+
+  /** Rejects with MESH_STORE, unless the kind has been read before: a slow or failed store then delays no operation. */
+  of(kind: string): Promise<Enrolment> {
+    const known = this.#listed.get(kind);
+    const reading =
+      this.#reading.get(kind) ?? this.#read(kind, known).finally(() => this.#reading.delete(kind));
+    this.#reading.set(kind, reading);
+    if (known === undefined) return reading;
+    return new Promise((resolve) => {
+      const cancel = this.#ports.later(PATIENCE_MS, () => resolve(known));
+      reading.then(resolve, () => resolve(known)).finally(cancel);
+    });
+  }
+
+  async #read(kind: string, known: Listed | undefined): Promise<Listed> {
+    const { keys, clock, isShared } = this.#ports;
+    const [enrolments, atMs] = [keys.enrolments, clock.nowMs()];
+    const mark = await keys.changeMark();
+    // Only an operator changes the state of a key, and that changes the mark.
+    const unchanged = known?.mark === mark ? known : undefined;
+    if (unchanged?.enrolments === enrolments && !(isShared && atMs - unchanged.atMs > MAX_AGE_MS))
+      return unchanged;
+    const [valid, revoked] = [new Set<string>(), new Set<string>()];
+    const add = async (name: string): Promise<void> => {
+      const isRevoked =
+        unchanged?.revoked.has(name) ??
+        (mark !== undefined && (await keys.get(name))?.state === "revoked");
+      (isRevoked ? revoked : valid).add(name);
+    };
+    let page: readonly string[] = [];
+    do {
+      page = await keys.addresses(kind, page.at(-1), PAGE);
+      await Promise.all(page.map(add));
+    } while (page.length === PAGE);
+    const forgotten = new Set<string>();
+    for (const name of known ? [...known.forgotten, ...known.revoked, ...known.valid] : [])
+      if (!valid.has(name) && !revoked.has(name)) evictOldest(forgotten.add(name), MAX_FORGOTTEN);
+    const removed = new Set([...revoked, ...forgotten]);
+    const listed = { valid, revoked, forgotten, removed, mark, enrolments, atMs };
+    this.#listed.set(kind, listed);
+    return listed;
+  }
+}

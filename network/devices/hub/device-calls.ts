@@ -1,0 +1,107 @@
+import { createHash } from "node:crypto";
+import { addressIn } from "../../../actors/thread/addresses.ts";
+import type { ThreadView } from "../../../actors/thread/memory.ts";
+import { AskCycleError } from "../../../api/actor/errors.ts";
+import type { CallOrigin, ClientPort } from "../../../api/named/client-port.ts";
+import type { DeviceLink, RemoteKind } from "../../../api/named/devices.ts";
+import { kindOfName } from "../../../api/named/name.ts";
+import type { NamedAgents } from "../../../api/named/named-agents.ts";
+import { streamNeedsReader } from "../../../named/calls/stream-reader.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import { checkCall } from "./grants.ts";
+
+/** The delays between searches for a cycle through an unanswered call, which double; ms. */
+const [FIRST_SEARCH_MS, LAST_SEARCH_MS] = [10, 500];
+const MAX_HOPS = 64;
+
+/** The named agents, as devices reach them. */
+export type Callees = Pick<NamedAgents, "kinds" | "rowOf"> & { readonly port: ClientPort };
+
+/** The dependencies of {@link DeviceCalls}. */
+export interface DeviceCallsPorts {
+  readonly kinds: ReadonlyMap<string, RemoteKind>;
+  readonly named: Callees;
+  readonly view: ThreadView;
+  readonly later: Scheduler;
+}
+
+interface HandlerWait {
+  readonly callee: string;
+  isWaiting(): boolean;
+}
+
+/** Calls named agents for devices, and refuses a handler's call whose agent waits for that handler. */
+export class DeviceCalls {
+  readonly #ports: DeviceCallsPorts;
+  /** By the device's row, its handler's latest call. Only a row's worker can add to the wait graph. */
+  readonly #waits = new Map<number, HandlerWait>();
+
+  constructor(ports: DeviceCallsPorts) {
+    this.#ports = ports;
+  }
+
+  /** See {@link DeviceLink.call}. */
+  async call(
+    address: string,
+    ...[kind, key, action, args, options = {}]: Parameters<DeviceLink["call"]>
+  ): Promise<unknown> {
+    const { kinds, named } = this.#ports;
+    const { timeoutMs, oneWay, ticket, isHandlerWaiting } = options;
+    checkCall(kinds.get(kindOfName(address)) as RemoteKind, kindOfName(kind), kinds);
+    const outline = named.kinds.find(({ name }) => name === kind)?.actions[action];
+    if (outline?.stream) throw streamNeedsReader(kind, action);
+    let origin: CallOrigin = { address };
+    if (ticket !== undefined) {
+      const hash = createHash("sha256").update(JSON.stringify([address, ticket.session]));
+      const session = hash.digest("base64url").slice(0, 22);
+      origin = { address, ticket: { session, number: ticket.number, settled: ticket.settled } };
+    }
+    if (oneWay) return named.port.call(kind, key, action, args, { oneWay }, origin);
+    const call = (signal?: AbortSignal): unknown => {
+      const settings = { ...(timeoutMs && { timeoutMs }), ...(signal && { signal }) };
+      return named.port.call(kind, key, action, args, settings, origin);
+    };
+    const row = isHandlerWaiting === undefined ? -1 : named.rowOf(address);
+    // A `read` action does not wait for the agent's turn.
+    if (isHandlerWaiting === undefined || row < 0 || outline?.reads) return call();
+    return this.#unlessCycle(row, { callee: `${kind}:${key}`, isWaiting: isHandlerWaiting }, call);
+  }
+
+  async #unlessCycle(
+    row: number,
+    wait: HandlerWait,
+    call: (signal: AbortSignal) => unknown,
+  ): Promise<unknown> {
+    const { later, view } = this.#ports;
+    const abort = new AbortController();
+    const searchAfter = (delayMs: number): (() => void) =>
+      later(delayMs, () => {
+        if (!wait.isWaiting()) return;
+        const cycle = this.#findCycle(row, wait.callee);
+        if (cycle === undefined) cancel = searchAfter(Math.min(2 * delayMs, LAST_SEARCH_MS));
+        else abort.abort(new AskCycleError(cycle.map((each) => addressIn(view, each))));
+      });
+    let cancel = searchAfter(FIRST_SEARCH_MS);
+    this.#waits.set(row, wait);
+    try {
+      return await call(abort.signal);
+    } finally {
+      cancel();
+      if (this.#waits.get(row) === wait) this.#waits.delete(row);
+    }
+  }
+
+  /** The rows from `device` back to it. The wait graph lacks other devices' calls, so the search also follows those. */
+  #findCycle(device: number, callee: string): number[] | undefined {
+    const { named, view } = this.#ports;
+    const path = [device];
+    for (let row = named.rowOf(callee); row >= 0 && path.length < MAX_HOPS; ) {
+      const rest = view.waits.findCycle(device, row);
+      if (rest !== undefined) return [...path, ...rest.slice(1), device];
+      path.push(row);
+      const wait = this.#waits.get(row);
+      row = wait?.isWaiting() ? named.rowOf(wait.callee) : view.registry.waitsOn[row];
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,318 @@
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import { NameTable } from "../../../actors/thread/name-table.ts";
+import { checkKey, hashOf, sectorOfHash } from "../../../actors/thread/names.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import type {
+  Delivery,
+  DeviceClock,
+  DeviceHub,
+  DeviceLink,
+  DeviceSession,
+  RemoteKind,
+} from "../../../api/named/devices.ts";
+import { bitsOf, type GrowingCapabilityTable } from "../../../coordination/registry/capability.ts";
+import { sectorsOfShard } from "../../../coordination/topology/placement.ts";
+import { coordinatorOf } from "../../../coordination/topology/topology.ts";
+import { restoreBuffers } from "../../../named/remote/buffers.ts";
+import { ConnectionTable } from "../../../named/remote/connection-table.ts";
+import { type DeviceRequest, OUTGOING_ITEMS } from "../../../named/remote/protocol.ts";
+import { backOffMs } from "../../../platform/back-off.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import { type Callees, DeviceCalls } from "./device-calls.ts";
+import { CapabilityGrants } from "./grants.ts";
+import { Link, type LinkOwner } from "./link.ts";
+import { Twins } from "./twins.ts";
+import { limitedWarnings, type Warn } from "./warnings.ts";
+import { WorkerChannel } from "./worker-channel.ts";
+
+/** Heartbeats that a device misses before it is offline, and how often in a period that is checked. */
+const MISSED_HEARTBEATS = 3;
+const CHECKS_PER_HEARTBEAT = 2;
+/** Attempts to get a row, and the delays between them. A full sector has to save an idle agent first. */
+const BIND_ATTEMPTS = 8;
+const BIND_BACK_OFF = { firstMs: 10, mostMs: 500 };
+
+/** The dependencies of {@link LocalDevices}. */
+export interface HubParts {
+  readonly thread: Pick<ThreadContext, "plan" | "view" | "ports">;
+  readonly kinds: ReadonlyMap<string, RemoteKind>;
+  /** The named rows' shared memory. */
+  readonly shared: SharedArrayBuffer;
+  /** Main's capability tables. */
+  readonly capabilities: readonly GrowingCapabilityTable[];
+  readonly named: Callees;
+  readonly later: Scheduler;
+  readonly soon: (act: () => void) => void;
+}
+
+/**
+ * Connects sessions to the rows of this node's sectors, on main. It decides who is online and passes everything else
+ * on: the workers keep the messages, and send them again when a device comes back.
+ */
+export class LocalDevices implements DeviceHub {
+  readonly kinds: ReadonlyMap<string, RemoteKind>;
+  readonly heartbeatMs: number;
+  readonly twins: Twins;
+  readonly warn: Warn;
+  readonly #calls: DeviceCalls;
+  readonly #parts: HubParts;
+  readonly #names: NameTable;
+  readonly #connections: ConnectionTable;
+  readonly #grants: CapabilityGrants;
+  /** By worker, from 0, and by sector. */
+  readonly #channels: WorkerChannel[] = [];
+  readonly #channelOfSector: WorkerChannel[] = [];
+  readonly #links = new Map<string, Link>();
+  readonly #linkOfRow: (Link | undefined)[];
+  readonly #stopListeners = new Set<() => void>();
+  readonly #owner: LinkOwner = {
+    revive: (link) => this.#revive(link),
+    renew: (link) => this.#goOnline(link, link.row),
+    detach: (link) => this.#detach(link),
+    call: (link, ...call) => this.call(link.isDetached ? undefined : link.name, ...call),
+  };
+  #lastConnection = 0;
+  #cancelCheck: (() => void) | undefined;
+  #state: "running" | "stopping" | "stopped" = "running";
+
+  constructor(parts: HubParts) {
+    const { thread, shared, later, soon } = parts;
+    const { threads, heartbeatMs, hasNodes } = thread.plan;
+    const { topology } = thread.view;
+    this.#parts = parts;
+    this.kinds = parts.kinds;
+    this.warn = limitedWarnings(thread.ports);
+    this.twins = new Twins(parts.named, this.warn);
+    this.#calls = new DeviceCalls({ ...parts, view: thread.view });
+    this.heartbeatMs = heartbeatMs;
+    this.#linkOfRow = new Array(topology.agents).fill(undefined);
+    this.#names = new NameTable(shared, topology);
+    this.#connections = new ConnectionTable(shared, topology, threads);
+    this.#grants = new CapabilityGrants(parts.capabilities, topology, hasNodes !== true);
+    const facts = () => ({
+      capabilities: this.#grants.table.names,
+      isStopping: this.#state !== "running",
+    });
+    for (let worker = 1; worker < threads; worker++) {
+      const channel = new WorkerChannel({ later, soon, facts });
+      const { from, to } = sectorsOfShard(topology.sectors, threads - 1, worker);
+      this.#channels.push(channel);
+      for (let sector = from; sector < to; sector++) this.#channelOfSector[sector] = channel;
+    }
+  }
+
+  get heartbeats(): number {
+    return this.#connections.heartbeats.reduce((sum, count) => sum + count, 0);
+  }
+
+  /** While the mesh stops: the messages that wait for offline devices until the next start. */
+  get deferredMessages(): number {
+    return this.#connections.deferred.reduce((sum, count) => sum + count, 0);
+  }
+
+  /** The kind, and the capabilities that a device of it gets. Throws as {@link attach} rejects. */
+  admit(kind: string, key: string, claimed: readonly string[]): [RemoteKind, string[]] {
+    const found = this.kinds.get(kind);
+    if (found === undefined) {
+      const text = `kind: expected a remote kind (${[...this.kinds.keys()].join(", ")}), got ${JSON.stringify(kind)}`;
+      throw new MeshError("MESH_UNKNOWN_KIND", text);
+    }
+    checkKey(key);
+    if (this.#state === "stopped") throw unavailable(`${kind}:${key}`, "the mesh has stopped");
+    return [found, this.#grants.grant(found, claimed, this.warn)];
+  }
+
+  async attach(
+    kindName: string,
+    key: string,
+    claimed: readonly string[],
+    session: DeviceSession,
+  ): Promise<DeviceLink> {
+    const [kind, capabilities] = this.admit(kindName, key, claimed);
+    const name = `${kindName}:${key}`;
+    const channel = this.#channelOfSector[this.#sectorOf(name)];
+    const facts = { name, kind, capabilities, session, channel };
+    const link = new Link(this.#owner, facts);
+    const previous = this.#links.get(name);
+    this.#links.set(name, link);
+    previous?.outbox.replace();
+    previous?.detach();
+    this.#scheduleCheck();
+    const problem = await this.#bind(link);
+    if (problem !== undefined) {
+      link.detach();
+      throw unavailable(name, problem);
+    }
+    this.#parts.soon(() => link.outbox.open());
+    return link;
+  }
+
+  /** Gives a link its agent's row and puts it online. Resolves to the reason if that fails. */
+  async #bind(link: Link): Promise<string | undefined> {
+    const { name, channel } = link;
+    link.isBinding = true;
+    try {
+      for (let attempt = 0; attempt < BIND_ATTEMPTS; attempt++) {
+        if (attempt > 1) await this.#pause(backOffMs(BIND_BACK_OFF, attempt - 1));
+        if (link.isDetached) break;
+        if (!this.isHere(name)) return "its sector does not run on this node now";
+        const row = this.#names.rowOf(name);
+        if (row < 0) channel.join(name);
+        else this.#goOnline(link, row);
+        if (!(await channel.applied())) return "its worker is frozen or does not answer";
+        if (this.#hasRow(link)) return void this.twins.online(link.kind, name);
+        this.#goOffline(link);
+      }
+      if (link.isDetached) return "it has joined again, or the mesh has stopped";
+      return "all rows of its sector are in use; raise maxActive";
+    } finally {
+      link.isBinding = false;
+    }
+  }
+
+  #revive(link: Link): void {
+    if (!link.isBinding && !link.isDetached) void this.#bind(link);
+  }
+
+  #goOnline(link: Link, row: number): void {
+    if (link.row !== row) this.#goOffline(link);
+    this.#lastConnection = (this.#lastConnection % 0x7fffffff) + 1;
+    link.connection = this.#lastConnection;
+    link.row = row;
+    link.silentChecks = 0;
+    this.#linkOfRow[row] = link;
+    this.#connections.set(row, link, bitsOf(this.#grants.table, link.capabilities));
+    link.channel.change(row);
+  }
+
+  #goOffline(link: Link): void {
+    if (link.row < 0) return;
+    if (this.#linkOfRow[link.row] === link) this.#linkOfRow[link.row] = undefined;
+    this.#connections.clear(link.row, link.connection);
+    link.channel.change(link.row);
+    link.row = -1;
+  }
+
+  #detach(link: Link): void {
+    if (link.isDetached) return;
+    link.isDetached = true;
+    link.outbox.close();
+    this.#goOffline(link);
+    // A device that has replaced its connection was never offline.
+    if (this.#links.get(link.name) !== link) return;
+    this.#links.delete(link.name);
+    this.twins.offline(link.name, !this.isHere(link.name));
+  }
+
+  /** A worker may unload an agent just before it learns that it is online, and a sector that returns starts empty. */
+  #hasRow({ row, hash }: Link): boolean {
+    return row >= 0 && this.#names.hashAt(row) === hash && this.#names.kindOf(row) >= 0;
+  }
+
+  #scheduleCheck(): void {
+    this.#cancelCheck ??= this.#parts.later(this.heartbeatMs / CHECKS_PER_HEARTBEAT, () => {
+      this.#cancelCheck = undefined;
+      for (const link of this.#links.values()) this.#check(link);
+      if (this.#links.size > 0) this.#scheduleCheck();
+    });
+  }
+
+  /** Checks are counted, not timed, so a pause of this thread is not taken for the devices' silence. */
+  #check(link: Link): void {
+    if (link.row < 0 || link.isBinding) return;
+    if (++link.silentChecks > MISSED_HEARTBEATS * CHECKS_PER_HEARTBEAT) {
+      this.#goOffline(link);
+      this.twins.offline(link.name, !this.isHere(link.name));
+    } else if (!this.#hasRow(link)) {
+      this.#goOffline(link);
+      this.#revive(link);
+    }
+  }
+
+  /** A call of a named agent by the device `caller`, which is undefined once the device is detached. */
+  async call(
+    caller: string | undefined,
+    ...call: Parameters<DeviceLink["call"]>
+  ): Promise<unknown> {
+    if (caller === undefined) throw unavailable("the caller", "it is no longer joined");
+    return this.#calls.call(caller, ...call);
+  }
+
+  /** Carries out a worker's request. */
+  async serve(request: DeviceRequest): Promise<unknown> {
+    if (request.devices === "poll") return this.#channels[request.thread - 1].poll(request.isFirst);
+    const { messages } = request;
+    restoreBuffers(request.buffers);
+    for (let at = 0; at < messages.length; at += OUTGOING_ITEMS) {
+      const link = this.#linkOfRow[messages[at] as number];
+      // Otherwise the worker is about to learn of the change, and sends the message again then.
+      if (link === undefined || link.connection !== messages[at + 1]) continue;
+      const [message, prepareAtMs] = [messages[at + 2], messages[at + 3] as number];
+      if (prepareAtMs === 0) link.outbox.send(message as Delivery | string);
+      else {
+        // A literal, because spreading an object from another thread is slow.
+        const { id, action, args, payload, act, atMs, untilMs, urgent, isShared } =
+          message as Delivery;
+        link.outbox.send({
+          id,
+          action,
+          args,
+          payload,
+          act,
+          atMs,
+          untilMs,
+          urgent,
+          isShared,
+          prepareAtMs,
+        });
+      }
+    }
+    return undefined;
+  }
+
+  /** The estimate of a device's clock, while it is attached. */
+  clockOf(name: string): DeviceClock | undefined {
+    const link = this.#links.get(name);
+    return link?.outbox.isOpen === true ? link.session.clock() : undefined;
+  }
+
+  onStop(listener: () => void): () => void {
+    this.#stopListeners.add(listener);
+    return () => this.#stopListeners.delete(listener);
+  }
+
+  /** The mesh is about to drain, and must not wait for devices that are offline. Call it while it accepts calls. */
+  beginStop(): void {
+    this.twins.close(this.#parts.thread.plan.hasNodes === true);
+    this.#state = "stopping";
+    for (const channel of this.#channels) channel.wake();
+  }
+
+  /** Detaches all devices. */
+  close(): void {
+    this.#state = "stopped";
+    for (const listener of this.#stopListeners) listener();
+    for (const link of this.#links.values()) link.detach();
+    for (const channel of this.#channels) channel.close();
+    this.#cancelCheck?.();
+  }
+
+  #sectorOf(name: string): number {
+    return sectorOfHash(hashOf(name), this.#parts.thread.view.topology.sectors);
+  }
+
+  /** Whether this node runs the agent's sector. */
+  isHere(name: string): boolean {
+    const { topology, placement } = this.#parts.thread.view;
+    return placement[coordinatorOf(topology, this.#sectorOf(name))] !== 0;
+  }
+
+  #pause(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.#parts.later(delayMs, resolve));
+  }
+}
+
+/** The error for an attach that may succeed later. */
+export function unavailable(name: string, why: string): MeshError {
+  return new MeshError("MESH_DEVICE_UNAVAILABLE", `${name} cannot be served: ${why}`);
+}

@@ -1,0 +1,70 @@
+// MQTT devices in virtual time.
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { seededRandom } from "../../../platform/clock.ts";
+import { systemLater } from "../../../platform/scheduler.ts";
+import { MqttDevice } from "./device.ts";
+import { isAnswer } from "./payloads.ts";
+import { TopicTemplate } from "./topic.ts";
+
+beforeEach(() => vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"], now: 0 }));
+afterEach(() => vi.useRealTimers());
+
+function plugOn(delayMs) {
+  const [switchedMs, results] = [[], []];
+  const device = new MqttDevice("a", {
+    options: { reply: "stat/{key}/RESULT" },
+    command: new TopicTemplate("cmnd/{key}/{action}"),
+    clock: { nowMs: () => Date.now() },
+    later: systemLater,
+    publish: (_, POWER) =>
+      systemLater(delayMs(), () => {
+        switchedMs.push(Date.now());
+        systemLater(delayMs(), () => device.onReply({ POWER }, undefined, false));
+      }),
+  });
+  const acted = (_id, _atMs, value) => results.push(value);
+  device.link = { ready() {}, heartbeat() {}, cancelled() {}, acted };
+  const call = (id, atMs) => device.deliver({ id, action: "POWER", args: ["ON"], act: true, atMs });
+  return { device, switchedMs, results, call };
+}
+
+test("after ten calls, plugs on links of 2 to 150 ms switch within 25 ms of each other", () => {
+  const random = seededRandom(Number(process.env.SEED ?? 1));
+  const plugs = [2, 10, 40, 90, 150].map((ms) => plugOn(() => ms + 10 * random.next()));
+  const spreadsMs = Array.from({ length: 30 }, (_, i) => {
+    for (const { call } of plugs) call(`${i}`, Date.now() + 1000);
+    vi.advanceTimersByTime(2000);
+    const times = plugs.map(({ switchedMs }) => switchedMs[i]);
+    return Math.max(...times) - Math.min(...times);
+  });
+  expect(spreadsMs[0]).toBeGreaterThan(130);
+  expect(Math.max(...spreadsMs.slice(10))).toBeLessThan(25);
+});
+
+test("a command is published once, not if it is cancelled, and no retained message answers it", () => {
+  const { device, call, switchedMs, results } = plugOn(() => 5);
+  for (const id of ["a", "a", "b"]) call(id, 100);
+  device.cancel("b");
+  vi.advanceTimersByTime(101);
+  call("a", 100);
+  device.onReply({ POWER: "ON", isOld: true }, undefined, true);
+  vi.advanceTimersByTime(100);
+  call("a", 100);
+  vi.advanceTimersByTime(100);
+  expect([switchedMs, results]).toEqual([[105], [{ POWER: "ON" }, { POWER: "ON" }]]);
+});
+
+test.each([
+  ["Power", "TOGGLE", { POWER1: "ON" }, true],
+  ["POWER1", "ON", { POWER11: "ON" }, false],
+  ["Dimmer", 50, { POWER: "ON" }, false],
+  ["Dimmer", 50, { POWER: "ON", Dimmer: 50 }, true],
+  ["get", { state: "" }, { state: "OFF" }, true],
+  ["set", { state: "TOGGLE" }, { state: "OFF" }, false],
+  ["set", { state: "TOGGLE" }, { state: "ON" }, true],
+  ["set", { brightness: 255 }, { brightness: 254 }, true],
+  ["set", '{"state":"OFF"}', { state: "OFF" }, true],
+])("%s(%o) is answered by %o: %s", (action, argument, reply, expected) => {
+  const previous = { state: "OFF", brightness: 254 };
+  expect(isAnswer(reply, { key: "a", action, argument }, previous)).toBe(expected);
+});

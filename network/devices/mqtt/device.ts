@@ -1,0 +1,193 @@
+import { thrownMessage } from "../../../api/actor/error-details.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import type { Clock } from "../../../api/actor/ports.ts";
+import type { Delivery, DeviceLink, DeviceSession } from "../../../api/named/devices.ts";
+import type { MqttCommand, MqttOptions } from "../../../api/named/mqtt.ts";
+import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import { encodePayload, isAnswer } from "./payloads.ts";
+import type { TopicTemplate } from "./topic.ts";
+
+const REPLY_TIMEOUT_MS = 10_000;
+/** The delay is learned from this many recent replies. */
+const SAMPLES = 9;
+/** Finished commands whose outcomes are kept, for when the mesh sends one again. */
+const REMEMBERED = 32;
+/** A longer wait for T is cut into parts, ms. */
+const MAX_TIMER_MS = 60_000;
+
+/** What the devices of a kind share. */
+export interface MqttPorts {
+  readonly options: MqttOptions;
+  readonly command: TopicTemplate | undefined;
+  readonly clock: Clock;
+  readonly later: Scheduler;
+  publish(topic: string, payload: string | Buffer): void;
+}
+
+interface Command extends MqttCommand {
+  readonly delivery: Delivery;
+  readonly topic: string;
+  readonly payload: string | Buffer;
+  /** Undefined until it is published. */
+  sentMs?: number;
+  /** The last message that was not taken for its reply. */
+  ignored?: unknown;
+  cancelTimer?: () => void;
+}
+
+type Report = (link: DeviceLink) => void;
+
+/** Does for an MQTT device what a client does for itself: handles each id once, waits for T, and reports. */
+export class MqttDevice implements DeviceSession {
+  readonly schedules = true;
+  readonly key: string;
+  /** Its presence topic says so. */
+  isOnline = false;
+  /** Set while this node serves it. */
+  link: DeviceLink | undefined;
+  /** Set while it is being attached. */
+  attaching: Promise<void> | undefined;
+  readonly #ports: MqttPorts;
+  readonly #open = new Map<string, Command>();
+  readonly #finished = new Map<string, Report>();
+  readonly #roundTripsMs: number[] = [];
+  /** One way, ms; 0 before its first reply. */
+  #delayMs = 0;
+  #previous: unknown;
+
+  constructor(key: string, ports: MqttPorts) {
+    this.key = key;
+    this.#ports = ports;
+  }
+
+  /** One way, ms; undefined unless this node serves it and has had a reply. */
+  get latencyMs(): number | undefined {
+    const isMeasured = this.#roundTripsMs.length > 0 && this.#ports.options.reply !== undefined;
+    return isMeasured && this.link !== undefined ? this.#delayMs : undefined;
+  }
+
+  deliver(delivery: Delivery): void {
+    const { key, link } = this;
+    const { id, act, payload } = delivery;
+    if (link === undefined) return;
+    if (this.#finished.has(id)) return void this.#finished.get(id)?.(link);
+    const [action, argument] =
+      delivery.action === undefined ? [payload].flat() : [delivery.action, delivery.args?.[0]];
+    // A cascade without a message asks only for the report.
+    if (act && (action ?? undefined) === undefined)
+      return void link.acted(id, delivery.atMs ?? this.#ports.clock.nowMs(), undefined);
+    if (this.#ports.command === undefined || typeof action !== "string")
+      throw new MeshError("MESH_UNKNOWN_ACTION", "it needs an action, and the option mqtt.command");
+    const topic = this.#ports.command.fill(key, action);
+    const command = { key, action, argument, delivery, topic, payload: encodePayload(argument) };
+    if (act) link.ready(id, undefined, 0);
+    if (this.#open.get(id)?.sentMs !== undefined) return;
+    this.#drop(id);
+    this.#open.set(id, command);
+    this.#publishInTime(command);
+  }
+
+  cancel(id: string): void {
+    const command = this.#open.get(id);
+    // It is too late for a timed command that has been published.
+    if (command?.sentMs !== undefined && command.delivery.atMs !== undefined) return;
+    // If its reply is lost, a command that stayed open would take that of each retry.
+    this.#drop(id);
+    this.link?.cancelled(id);
+  }
+
+  replaced(): void {
+    this.detach();
+  }
+
+  clock(): undefined {
+    return undefined;
+  }
+
+  heartbeat(): void {
+    this.link?.heartbeat(this.#delayMs, 0, 0);
+  }
+
+  /** This node no longer serves it. The mesh sends the unpublished commands again, to the node that does next. */
+  detach(): void {
+    for (const [id, { sentMs }] of this.#open) if (sentMs === undefined) this.#drop(id);
+    this.link?.detach();
+    this.link = undefined;
+  }
+
+  /** Detaches, and ends all timers. */
+  close(): void {
+    for (const id of this.#open.keys()) this.#drop(id);
+    this.detach();
+  }
+
+  /** A message on its reply topic, which may name an `action`. */
+  onReply(value: unknown, action: string | undefined, isRetained: boolean): void {
+    const previous = this.#previous;
+    this.#previous = value;
+    const published = [...this.#open.values()].filter(({ sentMs }) => sentMs !== undefined);
+    published.sort((a, b) => (a.sentMs as number) - (b.sentMs as number));
+    const { match = action === undefined ? undefined : "next" } = this.#ports.options;
+    for (const command of isRetained ? [] : published) {
+      if (action !== undefined && action.toLowerCase() !== command.action.toLowerCase()) continue;
+      try {
+        if (match === "next" || (match ?? isAnswer)(value, command, previous))
+          return void this.#answer(command, value);
+        command.ignored = value;
+      } catch (error) {
+        this.#fail(command, "MESH_MQTT", `mqtt.match threw: ${thrownMessage(error, 500)}`);
+      }
+    }
+  }
+
+  #publishInTime(command: Command): void {
+    const { clock, later, options, publish } = this.#ports;
+    const nowMs = clock.nowMs();
+    const { atMs = nowMs, untilMs = nowMs } = command.delivery;
+    const waitMs = Math.min(atMs - this.#delayMs - nowMs, MAX_TIMER_MS);
+    if (waitMs >= 1) command.cancelTimer = later(waitMs, () => this.#publishInTime(command));
+    else if (nowMs > untilMs) this.#fail(command, "MESH_EXPIRED", "the message has expired");
+    else {
+      const { reply, replyTimeoutMs = REPLY_TIMEOUT_MS } = options;
+      command.sentMs = nowMs;
+      publish(command.topic, command.payload);
+      if (reply === undefined) this.#answer(command, undefined);
+      else
+        command.cancelTimer = later(replyTimeoutMs, () => this.#timeOut(command, replyTimeoutMs));
+    }
+  }
+
+  #timeOut(command: Command, afterMs: number): void {
+    const ignored = JSON.stringify(command.ignored)?.slice(0, 200);
+    const hint = ignored === undefined ? "" : `. If ${ignored} was its reply, set mqtt.match`;
+    const text = `${command.topic} had no reply within ${afterMs} ms (replyTimeoutMs); it may have run${hint}`;
+    this.#fail(command, "MESH_TIMEOUT", text);
+  }
+
+  #answer({ delivery: { id, act }, sentMs = 0 }: Command, value: unknown): void {
+    const roundTripMs = this.#ports.clock.nowMs() - sentMs;
+    const samples = this.#roundTripsMs;
+    if (samples.push(roundTripMs) > SAMPLES) samples.shift();
+    // The lower quartile: a reply may wait in the broker or for this thread, which says nothing about a command.
+    this.#delayMs = samples.toSorted((a, b) => a - b)[samples.length >> 2] / 2;
+    const actedMs = sentMs + roundTripMs / 2;
+    this.#finish(id, (link) => (act ? link.acted(id, actedMs, value) : link.ready(id, value, 0)));
+    this.heartbeat();
+  }
+
+  #fail({ delivery: { id } }: Command, code: string, message: string): void {
+    this.#finish(id, (link) => link.failed(id, { code, message }));
+  }
+
+  #finish(id: string, report: Report): void {
+    this.#drop(id);
+    evictOldest(this.#finished.set(id, report), REMEMBERED);
+    if (this.link !== undefined) report(this.link);
+  }
+
+  #drop(id: string): void {
+    this.#open.get(id)?.cancelTimer?.();
+    this.#open.delete(id);
+  }
+}

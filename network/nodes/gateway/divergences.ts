@@ -1,0 +1,56 @@
+import { isDeepStrictEqual } from "node:util";
+import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/control-sender.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import type { SavedState } from "../../../actors/thread/control-requests.ts";
+import { clusterOf, isNamedRow, leadOf } from "../../../coordination/topology/topology.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { readHead } from "../../../named/state/record.ts";
+import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
+import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
+
+/**
+ * Compares the states of agents that ran on two nodes during a split brain. The node that lost the sector sends its
+ * state here, and a difference is recorded as a conflict. Neither state is overwritten.
+ */
+export class Divergences {
+  readonly #thread: ThreadContext;
+  readonly #conflictReporter: ConflictReporter;
+  readonly #requests: ControlSender;
+  readonly #codec = PayloadCodec.forwarding();
+
+  constructor(thread: ThreadContext, conflictReporter: ConflictReporter, requests: ControlSender) {
+    this.#thread = thread;
+    this.#conflictReporter = conflictReporter;
+    this.#requests = requests;
+  }
+
+  /** The message that reports an agent's local state to its current host. */
+  report(agent: number, state: unknown): NodeMessage {
+    const length = this.#codec.encode(state);
+    return [NodeKind.DIVERGED, agent, this.#codec.bytes.slice(0, length)];
+  }
+
+  /** Compares another node's encoded state of a local agent with the current one. */
+  async compare(agent: number, state: Uint8Array): Promise<void> {
+    const received = this.#codec.decodeBytes(state);
+    const { view, ports } = this.#thread;
+    if (isNamedRow(view.topology, agent)) {
+      // The row may have another agent here, so there is nothing to compare with.
+      const { name, revision } = readHead(received as Uint8Array);
+      const text = "a node changed this agent after losing its sector; that change is void";
+      ports.log.warn({ actor: name, revision }, text);
+      return;
+    }
+    const lead = leadOf(view.topology, clusterOf(view.topology, agent));
+    const request = { verb: "states", from: agent, to: agent + 1, isLast: false } as const;
+    const answer = await this.#requests.ask(lead, request, REQUEST_MS).catch(() => undefined);
+    const states = (answer as { states?: readonly SavedState[] } | undefined)?.states;
+    if (states === undefined) {
+      ports.log.warn({ agent }, "could not compare this agent's state with another node's");
+      return;
+    }
+    const expected = states[0]?.[1];
+    if (isDeepStrictEqual(expected, received)) return;
+    this.#conflictReporter.found(agent, { type: "CONTEXT_DIVERGENCE", expected, received });
+  }
+}

@@ -1,0 +1,122 @@
+import { beforeEach, expect, test } from "vitest";
+import { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
+import { Incidents } from "../../../actors/inspection/incidents.ts";
+import type { Incident } from "../../../api/mesh/incident-api.ts";
+import type { NodeCounts } from "../../../api/mesh/node-api.ts";
+import { KpiStats } from "../../../coordination/kpis/kpis.ts";
+import { createTopology } from "../../../coordination/topology/topology.ts";
+import { Gossip } from "./gossip.ts";
+import { RecentEvents } from "./recent-events.ts";
+
+const silent = { debug() {}, info() {}, warn() {}, error() {} };
+const COUNTS = { circuits: [], threatList: [] } as unknown as NodeCounts;
+
+interface Node {
+  readonly incidents: Incidents;
+  readonly desk: Gossip;
+  /** Events received from other nodes. */
+  readonly heard: readonly string[];
+}
+
+function open(name: string): Node {
+  const incidents = new Incidents(silent, () => {});
+  const letters = new DeadLetterStore({
+    topology: createTopology({ sectors: 1 }),
+    nowMs: () => 0,
+    resend: async () => true,
+    onLetter: () => {},
+    onWindow: () => {},
+  });
+  const book = new KpiStats();
+  const kpis = (since: number, max?: number) => book.changes(since, 0, max);
+  const sources = { name: () => name, origin: name, counts: () => COUNTS, incidents, letters };
+  const heard: string[] = [];
+  const desk = new Gossip({
+    ...sources,
+    kpis,
+    events: new RecentEvents(),
+    heard: (node, events) => heard.push(...events.map(([event]) => `${node} ${event}`)),
+  });
+  return { incidents, desk, heard };
+}
+
+function happened(node: Node, ...errors: readonly string[]): void {
+  for (const error of errors) {
+    const incident: Incident = {
+      atMs: 1_000,
+      subject: "x",
+      error,
+      decision: "restart",
+      delayMs: 0,
+    };
+    node.incidents.add(incident);
+  }
+}
+
+/** Delivers the gossip of `from` to `to`, which knows the sender as `key`. */
+function tell(from: Node, to: Node, key = "node.one 1", offsetMs = 0): void {
+  for (const [, gossip] of from.desk.write(["node.two 1"])) to.desk.read(key, gossip, offsetMs);
+}
+
+const errorsAt = ({ desk }: Node): string[] => desk.incidents().map(({ error }) => error);
+
+let one: Node;
+let two: Node;
+beforeEach(() => {
+  one = open("one");
+  two = open("two");
+});
+
+test("a node receives each item once, including those from before it joined", () => {
+  happened(one, "a", "b");
+  tell(one, two);
+  happened(one, "c");
+  tell(one, two);
+  tell(one, two);
+  expect(errorsAt(two).sort()).toEqual(["a", "b", "c"]);
+  expect(two.desk.incidents()[0].node).toBe("one");
+  // Items from before the join are not emitted as events.
+  expect(two.heard).toEqual(["one incident"]);
+});
+
+test("a node that returns after being declared lost resends its history without creating duplicates", () => {
+  happened(one, "a");
+  tell(one, two);
+  one.desk.onNodeGone("node.two 1");
+  two.desk.onNodeGone("node.one 1");
+  expect(errorsAt(two)).toEqual(["a"]);
+  happened(one, "b");
+  tell(one, two, "node.one 1-1");
+  expect(errorsAt(two).sort()).toEqual(["a", "b"]);
+});
+
+test("a live node is remembered however often other nodes join and leave", () => {
+  happened(one, "a");
+  tell(one, two);
+  for (let start = 0; start < 100; start++) {
+    const other = open(`other ${start}`);
+    tell(other, two, `node.other ${start}`);
+    tell(one, two);
+    two.desk.onNodeGone(`node.other ${start}`);
+  }
+  expect(errorsAt(two)).toEqual(["a"]);
+});
+
+test("timestamps are converted to the receiver's clock", () => {
+  happened(one, "a");
+  tell(one, two, "node.one 1", 400);
+  expect(two.desk.incidents()[0].atMs).toBe(600);
+});
+
+test("a large backlog is sent in parts that each fit in a frame", () => {
+  happened(one, ...Array.from({ length: 450 }, (_, i) => `${i} ${"long ".repeat(1_000)}`));
+  const sizes: number[] = [];
+  for (let i = 0; i < 6; i++) {
+    for (const [, gossip] of one.desk.write(["node.two 1"])) {
+      sizes.push(gossip.length);
+      two.desk.read("node.one 1", gossip, 0);
+    }
+  }
+  expect(errorsAt(two)).toHaveLength(450);
+  expect(Math.max(...sizes)).toBeLessThan(200_000);
+});

@@ -1,0 +1,277 @@
+import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
+import type { Incidents } from "../../../actors/inspection/incidents.ts";
+import type { CircuitStatus } from "../../../api/mesh/circuit-api.ts";
+import type { Incident } from "../../../api/mesh/incident-api.ts";
+import type { DeadLetter, DeadLetters, MeshStatus } from "../../../api/mesh/mesh-api.ts";
+import type { NodeCounts } from "../../../api/mesh/node-api.ts";
+import type { ToldTasks } from "../../../api/mesh/task-api.ts";
+import type { Threat, ThreatStatus } from "../../../api/mesh/threat-api.ts";
+import { type KpiChanges, KpiShares } from "../../../coordination/kpis/kpi-shares.ts";
+import type { Kpis } from "../../../coordination/kpis/kpis.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { nameOf } from "../transport/node-message.ts";
+import type { ForwardedEvent, RecentEvents } from "./recent-events.ts";
+
+/** One gossip message: a node's status, and what has happened there since the previous message. */
+interface GossipMessage {
+  readonly name: string;
+  /** Identifies the process; different at each start. */
+  readonly origin: string;
+  /** The receiver must discard what it knew about this process, because the history restarts here. */
+  readonly first: boolean;
+  readonly counts: NodeCounts;
+  readonly incidents: readonly Incident[];
+  readonly letters: readonly DeadLetter[];
+  /** Ids of recently replayed dead letters. */
+  readonly replayed: readonly number[];
+  readonly letterCounts: LetterCounts;
+  readonly kpis: KpiChanges;
+  readonly events: readonly ForwardedEvent[];
+}
+
+type LetterCounts = ReturnType<DeadLetters["summary"]>;
+
+/** The local sources of gossip. */
+export interface GossipSources {
+  readonly name: () => string;
+  readonly origin: string;
+  readonly counts: () => NodeCounts;
+  readonly incidents: Incidents;
+  readonly letters: DeadLetterStore;
+  readonly kpis: (since: number, max?: number) => KpiChanges;
+  readonly events: RecentEvents;
+  /** Receives the events that happened on another node since first contact. */
+  readonly heard: (node: string, events: readonly ForwardedEvent[]) => void;
+}
+
+/** How much has been sent to another node. */
+interface Cursor {
+  readonly incidents: number;
+  readonly letter: number;
+  readonly kpis: number;
+  readonly events: number;
+}
+
+/** What is known about another process. */
+interface RemoteProcess {
+  readonly name: string;
+  readonly incidents: readonly Incident[];
+  readonly letters: readonly DeadLetter[];
+  readonly letterCounts: LetterCounts;
+}
+
+/** Maximum incidents per message. The limits below are also per message; the rest follows a second later. */
+const INCIDENTS = 100;
+/** Limit on the incidents' exceptions, bytes, so that a message fits into one frame. */
+const EXCEPTION_BYTES = 128 * 1024;
+const LETTERS = 25;
+const SPANS = 8;
+/** Longest dead letter payload that is included, in bytes, and longest incident error, in characters. */
+const MESSAGE_BYTES = 2_048;
+const ERROR_LENGTH = 500;
+/** Maximum incidents, and dead letters, kept per process. */
+const KEPT = 1_000;
+/** Maximum number of ended processes that are remembered. */
+const PROCESSES = 64;
+
+/**
+ * Status gossip, sent about once a second: each node's counters and recent events. Any node can therefore report on the
+ * whole mesh from its own memory, without querying the others.
+ */
+export class Gossip {
+  readonly #sources: GossipSources;
+  readonly #codec = PayloadCodec.forwarding();
+  /** By node. */
+  readonly #cursor = new Map<string, Cursor>();
+  readonly #counts = new Map<string, NodeCounts>();
+  /** By process, including ended ones. */
+  readonly #remoteProcesses = new Map<string, RemoteProcess>();
+  readonly #shares = new KpiShares();
+
+  constructor(sources: GossipSources) {
+    this.#sources = sources;
+  }
+
+  /** Encodes the next gossip message for each of these nodes. */
+  write(nodes: Iterable<string>): ReadonlyMap<string, Uint8Array> {
+    // Counting scans every agent, so do it once for all receivers.
+    const counts = this.#sources.counts();
+    return new Map(Array.from(nodes, (node) => [node, this.#write(node, counts)]));
+  }
+
+  #write(node: string, counts: NodeCounts): Uint8Array {
+    const { incidents, letters, kpis, name, origin, events } = this.#sources;
+    const cursor = this.#cursor.get(node);
+    const noted = this.#incidentsSince(cursor?.incidents ?? incidents.count - KEPT);
+    const dead = letters.after(cursor?.letter ?? letters.lastId - KEPT, LETTERS);
+    const changes = kpis(cursor?.kpis ?? 0, SPANS);
+    const letter = dead.at(-1)?.id ?? cursor?.letter ?? 0;
+    const now = { incidents: noted.count, letter, kpis: changes.version, events: events.count };
+    this.#cursor.set(node, now);
+    const message: GossipMessage = {
+      name: name(),
+      origin,
+      first: cursor === undefined,
+      counts,
+      incidents: noted.incidents.map((incident) => {
+        return { ...incident, error: incident.error.slice(0, ERROR_LENGTH) };
+      }),
+      letters: dead.map((each) => this.#withoutLongMessage(each)),
+      replayed: letters.replayed,
+      letterCounts: letters.summary(),
+      kpis: changes,
+      events: cursor === undefined ? [] : events.since(cursor.events),
+    };
+    const length = this.#codec.encode(message);
+    return this.#codec.bytes.slice(0, length);
+  }
+
+  #incidentsSince(count: number): ReturnType<Incidents["since"]> {
+    const { incidents } = this.#sources;
+    const all = incidents.since(count, INCIDENTS);
+    let bytes = 0;
+    const fitting = all.incidents.findIndex(({ exception }) => {
+      bytes += exception === undefined ? 0 : this.#codec.encode(exception);
+      return bytes > EXCEPTION_BYTES;
+    });
+    return fitting < 0 ? all : incidents.since(count, fitting);
+  }
+
+  #withoutLongMessage(letter: DeadLetter): DeadLetter {
+    const isLong = this.#codec.encode(letter.message) > MESSAGE_BYTES;
+    return isLong ? { ...letter, message: undefined } : letter;
+  }
+
+  /** Applies a node's gossip. `offsetMs` is its clock minus ours. */
+  read(node: string, bytes: Uint8Array, offsetMs: number): void {
+    const message = this.#codec.decodeBytes(bytes) as GossipMessage;
+    const { name, origin, first, counts, letterCounts, kpis } = message;
+    this.#counts.set(node, counts);
+    const before = first ? undefined : this.#remoteProcesses.get(origin);
+    const moved = <T extends { readonly atMs: number }>(one: T): T & { readonly node: string } => {
+      return { ...one, atMs: one.atMs - offsetMs, node: name };
+    };
+    const replayed = new Set(message.replayed);
+    // Reinsert at the end, so that the first entry is the one silent for longest.
+    this.#remoteProcesses.delete(origin);
+    const happened = [
+      ...message.incidents.map((each) => ["incident", moved(each)] as const),
+      ...message.letters.map((each) => ["deadLetter", moved(each)] as const),
+    ];
+    // Do not emit the history from before first contact as if it happened now.
+    if (!first) this.#sources.heard(name, [...happened, ...message.events]);
+    const letters = [...(before?.letters ?? []), ...message.letters.map(moved)];
+    this.#remoteProcesses.set(origin, {
+      name,
+      incidents: [...(before?.incidents ?? []), ...message.incidents.map(moved)].slice(-KEPT),
+      letters: letters.filter(({ id }) => !replayed.has(id)).slice(-KEPT),
+      letterCounts,
+    });
+    this.#shares.take(origin, kpis, first);
+    if (this.#remoteProcesses.size <= PROCESSES + this.#counts.size) return;
+    const [oldest] = this.#remoteProcesses.keys();
+    this.#remoteProcesses.delete(oldest);
+    this.#shares.forget(oldest);
+  }
+
+  onNodeGone(node: string): void {
+    this.#cursor.delete(node);
+    this.#counts.delete(node);
+  }
+
+  countsOf(node: string): NodeCounts | undefined {
+    return this.#counts.get(node);
+  }
+
+  /** The other nodes' circuit breakers that are not CLOSED. */
+  circuits(): readonly CircuitStatus[] {
+    return [...this.#counts.values()].flatMap(({ circuits }) => circuits);
+  }
+
+  /** Updates the cached state of a circuit breaker on the named node. */
+  noteCircuit(node: string, circuit: CircuitStatus): void {
+    for (const [key, counts] of this.#counts) {
+      if (nameOf(key) !== node) continue;
+      const others = counts.circuits.filter(({ target }) => target !== circuit.target);
+      const circuits = circuit.state === "CLOSED" ? others : [...others, circuit];
+      this.#counts.set(key, { ...counts, circuits });
+    }
+  }
+
+  /** The tasks delegated through other nodes. */
+  tasks(): readonly ToldTasks[] {
+    return [...this.#counts.values()].map(({ tasks }) => tasks);
+  }
+
+  /** The threats of the other nodes, with each node's name. */
+  threats(): readonly {
+    readonly node: string;
+    readonly status: ThreatStatus | undefined;
+    readonly list: readonly Threat[];
+  }[] {
+    return [...this.#counts].map(([key, { threats, threatList }]) => {
+      return { node: nameOf(key), status: threats, list: threatList };
+    });
+  }
+
+  /** This node's status with the counters of all other nodes added. */
+  status(local: MeshStatus): MeshStatus {
+    return [...this.#counts.values()].reduce(add, local);
+  }
+
+  kpis(): Kpis {
+    return this.#shares.sum(this.#sources.kpis(0));
+  }
+
+  /** The incidents of all nodes, newest first. */
+  incidents(): readonly Incident[] {
+    const node = this.#sources.name();
+    const local = this.#sources.incidents.list().map((incident) => ({ ...incident, node }));
+    const others = [...this.#remoteProcesses.values()].flatMap(({ incidents }) => incidents);
+    return [...local, ...others].sort((one, other) => other.atMs - one.atMs);
+  }
+
+  /** The dead letters of the other nodes, unordered. */
+  letters(): readonly DeadLetter[] {
+    return [...this.#remoteProcesses.values()].flatMap(({ letters }) => letters);
+  }
+
+  letterCounts(): readonly LetterCounts[] {
+    return [...this.#remoteProcesses.values()].map(({ letterCounts }) => letterCounts);
+  }
+}
+
+function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
+  const { restarts } = status;
+  const cascades = [status.lastCascadeMs, counts.lastCascadeMs].filter((ms) => ms !== undefined);
+  // Every node reports a full freeze itself, so add only partial ones.
+  const parts = (counts.frozen ?? []).filter(({ scope }) => scope !== "all");
+  const frozen = [...(status.frozen ?? []), ...parts];
+  return {
+    ...status,
+    ...(frozen.length > 0 && { frozen }),
+    heartbeats: status.heartbeats + counts.heartbeats,
+    messages: addMessages(status.messages, counts.messages),
+    lost: status.lost + counts.lost,
+    restarts: {
+      agents: restarts.agents + counts.restarts.agents,
+      workers: restarts.workers + counts.restarts.workers,
+    },
+    conflictsLastHour: (status.conflictsLastHour ?? 0) + (counts.conflictsLastHour ?? 0),
+    ...(cascades.length > 0 && { lastCascadeMs: Math.min(...cascades) }),
+  };
+}
+
+type Messages = MeshStatus["messages"];
+
+function addMessages(one: Messages, other: Messages): Messages {
+  const [background, normal, high] = one.shed.map(
+    (count, priority) => count + other.shed[priority],
+  );
+  const names = Object.keys(one).filter((name) => name !== "shed") as Exclude<
+    keyof Messages,
+    "shed"
+  >[];
+  const sums = Object.fromEntries(names.map((name) => [name, one[name] + other[name]]));
+  return { ...one, ...sums, shed: [background, normal, high] };
+}

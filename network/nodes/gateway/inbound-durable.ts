@@ -1,0 +1,256 @@
+import type { Hooks, JournalHooks } from "../../../actors/hooks.ts";
+import { FrameRouter } from "../../../actors/messaging/frame-router.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import type { CutMessage } from "../../../api/mesh/cut.ts";
+import { sectorOf } from "../../../coordination/topology/topology.ts";
+import {
+  FRAME_LENGTH,
+  FRAME_OPERATION_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+} from "../../../mailbox/frame.ts";
+import { emptyHeader, type Header } from "../../../mailbox/header.ts";
+import { SLOT_FRAME } from "../../../mailbox/layout.ts";
+import type { FrameMemory } from "../../../mailbox/ring.ts";
+import { broughtSendsAt, MOST_SENDS } from "../../../mailbox/sent-digests.ts";
+import { AcceptedMessages } from "../../../storage/journal/accepted-messages.ts";
+import { FINISHED_KEPT, type MessageNames } from "../../../storage/journal/finished-messages.ts";
+import { NameMap } from "../../../storage/journal/name-map.ts";
+import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journal.ts";
+import type { MessageBlock } from "../transport/message-block.ts";
+import type { LaneQueue } from "./lane-queue.ts";
+
+export type DurableName = readonly [origin: number, sequence: number];
+
+/** The durable messages of a sector on its previous node. Each is either reflected in its states or still open. */
+export interface DurablePast {
+  readonly finished: MessageNames;
+  /** Set only if that node was lost. A node that hands a sector over sends these itself. */
+  readonly open: readonly UnfinishedMessage[];
+  /** That node's clock minus ours, ms. */
+  readonly offsetMs: number;
+}
+
+/** The history of a sector without durable messages. */
+export const NO_PAST: DurablePast = { finished: [], open: [], offsetMs: 0 };
+
+/**
+ * Accepts durable messages from other nodes, including those left by a lost node. Each keeps the name that it has in
+ * its sender's journal, and becomes this node's responsibility once it is in the local journal.
+ *
+ * After a node is lost there may be several copies of a message. Except for those that a successor has taken over, all
+ * go to the sector's host, which deduplicates by name and keeps the first.
+ */
+export class InboundDurable {
+  /** Messages given to the local sectors, and messages that they had finished before moving here. */
+  readonly #accepted = new AcceptedMessages();
+  readonly #migrated = new AcceptedMessages(FINISHED_KEPT);
+  /** Earlier messages of this node that a successor finishes. */
+  #leftToSuccessor = new NameMap<true>();
+  readonly #superseded: (name: DurableName) => void;
+  readonly #thread: ThreadContext;
+  readonly #journal: JournalHooks;
+  readonly #lanes: LaneQueue;
+  readonly #frames: FrameRouter;
+  readonly #header: Header = emptyHeader();
+
+  /** `superseded` is called when a copy arrives that replaces any copy main holds for another node. */
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "inbox">,
+    journal: JournalHooks,
+    lanes: LaneQueue,
+    superseded: (name: DurableName) => void,
+  ) {
+    this.#superseded = superseded;
+    this.#thread = thread;
+    this.#journal = journal;
+    this.#lanes = lanes;
+    this.#frames = new FrameRouter(thread, hooks);
+  }
+
+  /** Whether the journal has failed, so that no durable message can be accepted. */
+  get isFailing(): boolean {
+    return this.#journal.fault !== undefined;
+  }
+
+  /**
+   * This node was declared dead or was down, so a successor finishes the messages that its journal had open. That may
+   * be so long ago that no node remembers their names. Any that come back from the successor are treated as new.
+   */
+  disown(messages: readonly UnfinishedMessage[]): void {
+    this.#leftToSuccessor = new NameMap();
+    for (const { origin, sequence } of messages)
+      this.#leftToSuccessor.set(origin as number, sequence, true);
+  }
+
+  /** Adds to the disowned messages, including those that an agent here was given. */
+  discard(messages: readonly CutMessage[]): void {
+    for (const { origin, sequence } of messages) {
+      this.#leftToSuccessor.set(origin as number, sequence, true);
+      this.#accepted.delete(origin as number, sequence);
+    }
+  }
+
+  /** Whether a successor node owns this message. */
+  isDisowned(name: DurableName): boolean {
+    return this.#leftToSuccessor.get(...name) === true;
+  }
+
+  /** Whether the message's local sector already has it or has finished it. */
+  isKnown(name: DurableName): boolean {
+    return this.#accepted.has(...name) || this.#migrated.has(...name);
+  }
+
+  /** Records that the message is on its way to this agent's thread. */
+  markDispatched([origin, sequence]: DurableName, agent: number): void {
+    this.#accepted.add(origin, sequence, sectorOf(this.#thread.view.topology, agent));
+  }
+
+  /**
+   * Forgets a message whose agent has left, so that it is new if both return. True if main had given it to the agent.
+   */
+  left(name: DurableName): boolean {
+    return this.#accepted.delete(...name);
+  }
+
+  /** Forgets a sector's messages, because another node already held the sector when they arrived. */
+  forget(sector: number): void {
+    this.#accepted.forget(sector);
+    this.#migrated.forget(sector);
+  }
+
+  /** Sets the finished messages of a sector that is about to start here. Resolves when that is in the journal. */
+  async learn(sector: number, finished: MessageNames): Promise<void> {
+    const journal = this.#journal;
+    const agent = sector * this.#thread.view.topology.agentsPerSector;
+    this.forget(sector);
+    for (let at = 0; at < finished.length; at += 2)
+      this.#migrated.add(finished[at], finished[at + 1], sector);
+    const unwritten = [...finished];
+    // If the journal has failed, do not wait: the sector starts anyway.
+    this.#lanes.place(() => journal.voided(agent) || this.isFailing);
+    this.#lanes.place(() => {
+      journal.recordFinishedElsewhere(agent, unwritten);
+      return unwritten.length === 0 || this.isFailing;
+    });
+    await this.written();
+  }
+
+  /** Accepts the message in the frame at `word`. Calls `then` when its sender may release it. */
+  take(block: MessageBlock, word: number, offsetMs: number, then: () => void): void {
+    const name = durableNameAt(block, word) as DurableName;
+    const sent = broughtSendsAt(block, word);
+    this.#place(name, block.words[word + FRAME_TARGET], sent, then, (header) => {
+      const body = block.bodyAt(word);
+      this.#thread.codec.adopt(body, body.length);
+      block.describe(word, offsetMs, header);
+      header.flags |= FrameFlag.PROVISIONAL;
+      return body.length;
+    });
+  }
+
+  /**
+   * Journals a message in main's custody that came from the cut shared by all nodes, making this node responsible for
+   * it. Returns false while the journal is full.
+   */
+  promise(slot: number): boolean {
+    const journal = this.#journal;
+    const { custody } = this.#thread.view;
+    const at = slot + SLOT_FRAME;
+    const name = durableNameAt(custody, at);
+    const shared = FrameFlag.SHARED << 16;
+    if (name === null || (custody.words[at + FRAME_TYPE] & shared) === 0) return true;
+    const sent = broughtSendsAt(custody, at);
+    const lengths = [custody.words[at + FRAME_LENGTH], ...sent.map(() => 0)];
+    // If the journal has failed, do not wait: the sector starts anyway.
+    if (!journal.hasRoomFor(lengths)) return this.isFailing;
+    custody.words[at + FRAME_TYPE] &= ~shared;
+    journal.acceptAt(slot);
+    for (const [place, digest] of sent.entries()) journal.sent(name, place, digest);
+    return true;
+  }
+
+  /** Resolves when all accepted and adopted messages are on disk, or with false if the journal has failed. */
+  written(): Promise<boolean> {
+    if (this.isFailing) return Promise.resolve(false);
+    return new Promise((resolve) => {
+      this.#lanes.place(() => {
+        this.#journal.onDisk(
+          () => resolve(true),
+          () => resolve(false),
+        );
+        return true;
+      });
+      this.#thread.nudge();
+    });
+  }
+
+  /** Takes over an open message of a lost node, whose clock was `offsetMs` ahead. */
+  adopt(message: UnfinishedMessage, offsetMs: number): void {
+    const { target, sender, priority, createdMs, leftMs, value, origin, sequence } = message;
+    const name = message.firstName ?? [sender, sequence, createdMs];
+    const sent = message.sent.slice(0, MOST_SENDS);
+    this.#place([origin as number, sequence], target, sent, undefined, (header) => {
+      const length = this.#frames.encode(header, value);
+      const deadlineMs = leftMs === Number.POSITIVE_INFINITY ? 0 : leftMs - offsetMs;
+      const times = { createdMs: createdMs - offsetMs, deadlineMs };
+      Object.assign(header, { target, source: sender, priority, ...times });
+      return this.#frames.name(header, length, name, sent);
+    });
+  }
+
+  /**
+   * `sent` holds the digests of what the message's turn already sent on its previous node. `prepare` fills the header
+   * and the codec's scratch buffer, and returns the encoded length.
+   */
+  #place(
+    name: DurableName,
+    target: number,
+    sent: readonly number[],
+    then: (() => void) | undefined,
+    prepare: (header: Header) => number,
+  ): void {
+    const journal = this.#journal;
+    const [origin, sequence] = name;
+    this.#lanes.place(() => {
+      const isHere = this.#thread.view.placement[target] !== 0;
+      this.#leftToSuccessor.take(origin, sequence);
+      if (!isHere || !this.isKnown(name)) {
+        const header = this.#header;
+        const length = prepare(header);
+        header.kind = FrameKind.TELL;
+        header.flags |= FrameFlag.DURABLE;
+        header.operation = origin;
+        header.sequence = sequence;
+        header.hash = 0;
+        // Also needs room for one entry per send, each no larger than an empty message.
+        if (sent.length > 0 && !journal.hasRoomFor([length, ...sent.map(() => 0)])) return false;
+        if (!journal.accept(header, this.#thread.codec, length)) return false;
+        if (!this.#frames.place(header, length)) {
+          journal.unaccept();
+          return false;
+        }
+        for (const [place, digest] of sent.entries()) journal.sent(name, place, digest);
+        if (isHere) {
+          this.markDispatched(name, target);
+          this.#superseded(name);
+        }
+      }
+      // Wait for the disk even for a duplicate, because the first copy may not be written yet.
+      if (then !== undefined) journal.onDisk(then);
+      return true;
+    });
+  }
+}
+
+/** The name that identifies the message at `word` in every journal; null if it is not durable. */
+export function durableNameAt({ words, doubles }: FrameMemory, word: number): DurableName | null {
+  if ((frameFlags(words[word + FRAME_TYPE]) & FrameFlag.DURABLE) === 0) return null;
+  const at = word >>> 1;
+  return [doubles[at + FRAME_OPERATION_F64], doubles[at + FRAME_SEQUENCE_F64]];
+}

@@ -1,0 +1,222 @@
+import type { Hooks } from "../../../actors/hooks.ts";
+import { DeadLetterCode } from "../../../actors/messaging/dead-letter-code.ts";
+import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
+import { FrameRouter } from "../../../actors/messaging/frame-router.ts";
+import type { Outbox } from "../../../actors/messaging/outbox.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import { sectorOf } from "../../../coordination/topology/topology.ts";
+import {
+  FRAME_BYTES,
+  FRAME_DATA,
+  FRAME_LENGTH,
+  FRAME_PAYLOAD,
+  FRAME_SEQUENCE_F64,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+} from "../../../mailbox/frame.ts";
+import { emptyHeader, type Header } from "../../../mailbox/header.ts";
+import { MessageBlock } from "../transport/message-block.ts";
+import { nameOf } from "../transport/node-message.ts";
+import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
+import type { LaneQueue } from "./lane-queue.ts";
+import type { PendingAcks } from "./pending-acks.ts";
+import type { SectorMap } from "./sector-map.ts";
+
+interface ArrivalPorts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "inbox">;
+  readonly outbox: Outbox;
+  readonly deadLetterRouter: DeadLetterRouter;
+  readonly map: SectorMap;
+  readonly lanes: LaneQueue;
+  /** Undefined without a journal. */
+  readonly durable: InboundDurable | undefined;
+  readonly owed: PendingAcks;
+  /** Calls back once the server has what is on this node's disk now. */
+  readonly whenCopied: (then: () => void) => void;
+  /** Returns a message that is not for this node to its sender. */
+  readonly back: (node: string, id: number) => void;
+}
+
+/** Maximum blocks pooled for reuse when messages have to wait for capacity. */
+const SPARE_BLOCKS = 8;
+
+/** Consecutive messages in a block that wait for capacity: from `word` up to `behind` or the end of the block. */
+interface WaitingRun {
+  readonly block: MessageBlock;
+  word: number | undefined;
+  behind: number | undefined;
+}
+
+/** Delivers messages from other nodes to their agents' threads. */
+export class InboundMessages {
+  readonly #ports: ArrivalPorts;
+  readonly #frames: FrameRouter;
+  readonly #header: Header = emptyHeader();
+  /** By source node: the number that identifies it in traces. */
+  readonly #places = new Map<string, number>();
+  #block = new MessageBlock();
+  /** Pooled because a block that has waited is in the old generation, and freeing it needs a full collection. */
+  readonly #spare: MessageBlock[] = [];
+  /** The last waiting run. */
+  #run: WaitingRun | undefined;
+
+  constructor(ports: ArrivalPorts) {
+    this.#ports = ports;
+    this.#frames = new FrameRouter(ports.thread, ports.hooks);
+  }
+
+  /** The name of the source node with this number in a trace. */
+  nodeAt(place: number): string | undefined {
+    const found = [...this.#places].findLast(([, other]) => other === place);
+    return found && nameOf(found[0]);
+  }
+
+  /** The inverse of {@link nodeAt}; 0 for a node that has sent nothing. */
+  placeOf(node: string): number {
+    return [...this.#places].findLast(([key]) => nameOf(key) === node)?.[1] ?? 0;
+  }
+
+  /** Accepts a block of messages. `offsetMs` is the sender's clock minus ours. */
+  take(node: string, messages: Uint8Array, offsetMs: number): void {
+    const { thread, lanes } = this.#ports;
+    const block = this.#block;
+    block.read(messages);
+    const { rows } = thread.view.topology;
+    for (let word = block.first; word !== undefined; word = block.next(word)) {
+      const fault = block.faultAt(word, rows);
+      if (fault !== undefined) {
+        thread.ports.log.error({ node, fault }, "received malformed messages from a node");
+        break;
+      }
+      this.#take(node, block, word, offsetMs);
+    }
+    if (!lanes.isEmpty) this.#releaseAfterWaiting(block);
+  }
+
+  /** Waiting messages still read from this block, so it returns to the pool only after the last of them. */
+  #releaseAfterWaiting(block: MessageBlock): void {
+    this.#block = this.#spare.pop() ?? new MessageBlock();
+    this.#ports.lanes.place(() => {
+      if (this.#spare.length < SPARE_BLOCKS) this.#spare.push(block);
+      return true;
+    });
+  }
+
+  #take(node: string, block: MessageBlock, word: number, offsetMs: number): void {
+    const { thread, map, lanes, durable, owed, back } = this.#ports;
+    if (block.words[word + FRAME_PAYLOAD] > thread.plan.maxPayloadBytes) {
+      this.#takeLong(node, block, word, offsetMs);
+      return;
+    }
+    const sector = sectorOf(thread.view.topology, block.words[word + FRAME_TARGET]);
+    // A higher epoch means that the sector has moved, and this node has not heard yet.
+    const isOurs =
+      sector >= 0 && map.isHere(sector) && block.epochAt(word) <= map.hostOf(sector).epoch;
+    const name = durableNameAt(block, word);
+    const id = block.idAt(word);
+    if (!isOurs || (name !== null && durable?.isFailing === true)) back(node, id);
+    else if (name !== null && durable !== undefined)
+      this.#acceptDurable(durable, owed.add(node, id, false), block, word, offsetMs);
+    else if (!lanes.isEmpty || !this.#place(node, block, word, offsetMs))
+      this.#placeLater(node, block, word, offsetMs);
+  }
+
+  #acceptDurable(
+    durable: InboundDurable,
+    number: number,
+    block: MessageBlock,
+    word: number,
+    offsetMs: number,
+  ): void {
+    const { owed, whenCopied } = this.#ports;
+    durable.take(block, word, offsetMs, () => whenCopied(() => owed.finish(number)));
+  }
+
+  /** The queue is bounded, because other nodes limit their unacknowledged messages. */
+  #placeLater(node: string, block: MessageBlock, word: number, offsetMs: number): void {
+    const last = this.#run;
+    if (last?.block === block && last.behind === word) {
+      last.behind = block.next(word);
+      return;
+    }
+    const run: WaitingRun = { block, word, behind: block.next(word) };
+    this.#run = run;
+    this.#ports.lanes.place(() => {
+      if (!this.#placeRun(node, run, offsetMs)) return false;
+      if (this.#run === run) this.#run = undefined;
+      return true;
+    });
+  }
+
+  /** Returns false if part of the run is still waiting. */
+  #placeRun(node: string, run: WaitingRun, offsetMs: number): boolean {
+    for (; run.word !== undefined && run.word !== run.behind; run.word = run.block.next(run.word))
+      if (!this.#place(node, run.block, run.word, offsetMs)) return false;
+    return true;
+  }
+
+  /**
+   * With its keys spelled out, a message may be too long for a lane or custody. Re-encoded with shapes, as its sender
+   * had it, it fits unless this node's shape table is full. In that case it becomes a dead letter here.
+   */
+  #takeLong(node: string, block: MessageBlock, word: number, offsetMs: number): void {
+    const { thread, deadLetterRouter, owed } = this.#ports;
+    const { codec, plan } = thread;
+    const body = block.bodyAt(word);
+    const keyed = block.words[word + FRAME_PAYLOAD];
+    const length = codec.encode(codec.decodeBytes(body.subarray(0, keyed)));
+    if (length > plan.maxPayloadBytes) {
+      this.#read(block, word, offsetMs);
+      this.#header.payload = length;
+      deadLetterRouter.deadLetterUnsent(this.#header, length, DeadLetterCode.UNDECODABLE);
+      owed.finish(owed.add(node, block.idAt(word), false));
+      return;
+    }
+    const short = new MessageBlock();
+    const to = short.add(block.idAt(word), block.epochAt(word), block.words[word + FRAME_TYPE]);
+    short.words.set(block.words.subarray(word, word + FRAME_DATA), to);
+    short.addBody(codec, 0, length, body.subarray(keyed));
+    this.#take(node, short, to, offsetMs);
+  }
+
+  #place(node: string, block: MessageBlock, word: number, offsetMs: number): boolean {
+    const { owed } = this.#ports;
+    const isTell = this.#read(block, word, offsetMs);
+    block.frame = word;
+    const length = block.words[word + FRAME_LENGTH] - FRAME_BYTES;
+    if (!this.#frames.place(this.#header, length, block)) return false;
+    owed.add(node, block.idAt(word), !isTell);
+    const { kind } = this.#header;
+    if (kind === FrameKind.TELL || kind === FrameKind.ASK)
+      this.#trace(node, block.doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
+    return true;
+  }
+
+  /** Fills the header for the agent's thread. Returns true if the message needs no answer. */
+  #read(block: MessageBlock, word: number, offsetMs: number): boolean {
+    const { outbox, owed } = this.#ports;
+    const header = this.#header;
+    block.describe(word, offsetMs, header);
+    const isTell = header.kind === FrameKind.TELL || header.kind === FrameKind.SIGNAL;
+    if (isTell) header.flags |= FrameFlag.RECEIPT;
+    header.operation = owed.next;
+    header.sequence = outbox.nextSequence();
+    return isTell;
+  }
+
+  /** Records the message's source node and remote id as its cause in the local trace. */
+  #trace(node: string, cause: number): void {
+    let place = this.#places.get(node);
+    if (place === undefined) {
+      place = -1 - this.#places.size;
+      this.#places.set(node, place);
+    }
+    const { thread } = this.#ports;
+    const { sequence, source, target, createdMs } = this.#header;
+    const lamport = ++thread.lamport;
+    thread.view.traces.note(sequence, source, target, lamport, createdMs, cause, source, place);
+  }
+}

@@ -1,0 +1,232 @@
+import type { OperationFacts } from "../../../actors/messaging/shared-payloads.ts";
+import {
+  type Gather,
+  type GatherPlan,
+  SectorShare,
+} from "../../../actors/operations/orchestrator/gather.ts";
+import { laterClasses } from "../../../actors/operations/orchestrator/operation-times.ts";
+import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import { GateState, type OperationTimes } from "../../../actors/thread/wave-gate.ts";
+import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
+import { FRAME_LENGTH } from "../../../mailbox/frame.ts";
+import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import type { FrameMemory } from "../../../mailbox/ring.ts";
+import {
+  MAX_MESSAGE_BYTES,
+  NodeKind,
+  type NodeMessage,
+  type SentAbout,
+  type SentPlan,
+  type ShareTuple,
+} from "../transport/node-message.ts";
+import { bytesOf, type OperationRecord, OperationRecords, wordsOf } from "./operation-records.ts";
+import type { SectorMap } from "./sector-map.ts";
+
+/** Polling interval for a wave's gate, ms. */
+const POLL_MS = 2;
+/** Maximum first attempts whose local operation number is remembered. */
+const MAX_ROOTS = 256;
+
+interface TakenPorts {
+  readonly thread: ThreadContext;
+  readonly gathers: ScatterGather;
+  readonly map: SectorMap;
+  readonly send: (node: string, message: NodeMessage) => void;
+}
+
+/** Runs the local parts of operations started by other nodes. */
+export class InboundOperations {
+  readonly records: OperationRecords = new OperationRecords();
+  readonly #ports: TakenPorts;
+  readonly #wire = PayloadCodec.forwarding();
+  readonly #roots = new Map<string, number>();
+
+  constructor(ports: TakenPorts) {
+    this.#ports = ports;
+  }
+
+  /** Handles a node's message about its operations. Returns false for any other message. */
+  receive(node: string, message: NodeMessage, offsetMs: number): boolean {
+    switch (message[0]) {
+      case NodeKind.OPERATION:
+        this.#take(node, message[1], moved(message[2], -offsetMs), message[3], message[4]);
+        return true;
+      case NodeKind.RECORD:
+        this.records.describe(node, message[1], movedAbout(message[2], -offsetMs), message[3]);
+        return true;
+      case NodeKind.GATE:
+        this.#onGate(this.records.find(node, message[1]), message[2]);
+        return true;
+      case NodeKind.TIMES:
+        this.#onTimes(this.records.find(node, message[1]), movedTimes(message[2], -offsetMs));
+        return true;
+      case NodeKind.OVER:
+        for (const gather of this.records.find(node, message[1])?.gathers ?? [])
+          this.#ports.gathers.end(gather, "aborted");
+        this.records.over(node, message[1]);
+        return true;
+      case NodeKind.SUCCESSOR:
+        this.#onSuccessor(node, message[1], message[2], message[3]);
+        return true;
+      default:
+        return false;
+    }
+  }
+
+  /** Starts the parts of a remote operation in this node's sectors. */
+  #take(
+    node: string,
+    operation: number,
+    plan: SentPlan,
+    payload: Uint8Array,
+    tuples: readonly ShareTuple[],
+  ): void {
+    const { view, ports, nowMs } = this.#ports.thread;
+    if (plan.deadlineMs <= nowMs) return;
+    const record = this.records.keep(node, operation, plan, payload);
+    const shares = new Map<number, SectorShare>();
+    const untaken: number[] = [];
+    for (const [sector, epoch, map, maps] of tuples) {
+      // The sector may still be moving here. If it has gone elsewhere, the sender will know soon.
+      if (!this.#ports.map.isHere(sector) || epoch > this.#ports.map.hostOf(sector).epoch) {
+        untaken.push(sector);
+        continue;
+      }
+      const share = new SectorShare(sector, view.topology.agentsPerSector);
+      share.adopt([...wordsOf(map)], maps === null ? [] : [...wordsOf(maps)]);
+      share.carried = maps !== null;
+      shares.set(sector, share);
+    }
+    if (untaken.length > 0) this.#ports.send(node, [NodeKind.UNTAKEN, operation, untaken]);
+    if (shares.size === 0) return;
+    const localId = this.#ports.gathers.nextOperation();
+    const root = this.#rootOf(node, plan.root ?? operation, localId);
+    const padded = new Uint8Array((payload.length + 7) & ~7);
+    padded.set(payload);
+    const words = new Int32Array(padded.buffer);
+    const [body, facts] = this.#wire.decode(words, padded, 0, payload.length) as [
+      unknown,
+      OperationFacts,
+    ];
+    const holds = (plan.flags & OperationFlag.HOLD) !== 0;
+    for (const share of shares.values())
+      if (share.carried) this.records.recall(facts.messageId, share, holds);
+    const { gated, root: _root, ...numbers } = plan;
+    const localPlan: GatherPlan = {
+      ...numbers,
+      flags: plan.flags | OperationFlag.RELAYED,
+      payload: body,
+      facts,
+      root: root === localId ? undefined : root,
+      // An unreachable threshold, because the originating node counts the confirmations.
+      threshold: gated ? shares.size + 1 : 0,
+      isPart: true,
+    };
+    try {
+      const gather = this.#ports.gathers.scatter(localId, localPlan, shares, {
+        // Read `record` each time, so that reports go to the current coordinating node.
+        onFrame: (sector, ring, word) =>
+          this.#ports.send(record.node, [
+            NodeKind.REPORT,
+            record.operation,
+            sector,
+            frameAt(ring, word),
+          ]),
+        onValue: (agent, trinary, value) => {
+          const length = this.#wire.encode(value);
+          // Drop an oversized value. The sector's report still carries the outcome.
+          if (length > MAX_MESSAGE_BYTES) return;
+          const bytes = this.#wire.bytes.slice(0, length);
+          this.#ports.send(record.node, [NodeKind.VALUE, record.operation, agent, trinary, bytes]);
+        },
+        onEnd: () => {},
+      });
+      record.gathers.push(gather);
+      if (gated) this.#watchConfirmations(record, gather, new Set());
+    } catch (error) {
+      ports.log.warn(
+        { node, operation, error: String(error) },
+        "could not accept an operation from another node",
+      );
+    }
+  }
+
+  #rootOf(node: string, root: number, localId: number): number {
+    const key = `${node} ${root}`;
+    const known = this.#roots.get(key);
+    if (known !== undefined) return known;
+    setNewest(this.#roots, key, localId, MAX_ROOTS);
+    return localId;
+  }
+
+  #watchConfirmations(record: OperationRecord, gather: Gather, confirmed: Set<number>): void {
+    const { wheel, nowMs, view } = this.#ports.thread;
+    if (this.#ports.gathers.gatherOf(gather.operation) !== gather) return;
+    const gossip: number[] = [];
+    for (const sector of gather.shares.keys()) {
+      if (confirmed.has(sector) || !view.gates.hasConfirmed(gather.gate, sector)) continue;
+      confirmed.add(sector);
+      gossip.push(sector);
+    }
+    if (gossip.length > 0)
+      this.#ports.send(record.node, [NodeKind.CONFIRMED, record.operation, gossip]);
+    const state = view.gates.state(gather.gate, gather.operation);
+    if (confirmed.size === gather.shares.size || state !== GateState.WAITING) return;
+    const again = (): void => this.#watchConfirmations(record, gather, confirmed);
+    wheel.schedule(nowMs + POLL_MS, { onTimer: again }, 0);
+  }
+
+  #onTimes(record: OperationRecord | undefined, times: OperationTimes): void {
+    if (record === undefined) return;
+    record.plan = { ...record.plan, ...times };
+    for (const gather of record.gathers) this.#ports.gathers.move(gather, times);
+  }
+
+  #onGate(record: OperationRecord | undefined, state: number): void {
+    if (record === undefined) return;
+    record.isOpen = state === GateState.OPEN;
+    for (const gather of record.gathers) this.#setGate(gather, state);
+  }
+
+  /** Another node has taken over a lost node's operation, and receives the local parts' reports from now on. */
+  #onSuccessor(node: string, from: string, operation: number, number: number): void {
+    const record = this.records.pass(from, operation, node, number);
+    for (const { shares } of record?.gathers ?? [])
+      for (const { sector, maps, final } of shares.values())
+        this.#ports.send(node, [NodeKind.PROGRESS, number, sector, bytesOf(maps), final]);
+  }
+
+  #setGate(gather: Gather, state: number): void {
+    const { view, nowMs } = this.#ports.thread;
+    if (state === GateState.CANCELLED) this.#ports.gathers.end(gather, "aborted");
+    else if (state === GateState.FAILED) this.#ports.gathers.failGate(gather);
+    else if (view.gates.open(gather.gate, nowMs)) view.lanes.wakeAll();
+  }
+}
+
+/** Converts a plan's times to a clock that is `byMs` ahead. */
+function moved(plan: SentPlan, byMs: number): SentPlan {
+  return { ...plan, createdMs: plan.createdMs + byMs, ...movedTimes(plan, byMs) };
+}
+
+function movedTimes(times: OperationTimes, byMs: number): OperationTimes {
+  // A date that the wall clock has long passed can be before the other clock's origin.
+  const move = (ms: number): number => Math.max(1, ms + byMs);
+  return {
+    arrivalMs: times.arrivalMs === 0 ? 0 : move(times.arrivalMs),
+    closeMs: move(times.closeMs),
+    deadlineMs: move(times.deadlineMs),
+  };
+}
+
+/** Converts the times in an operation's metadata in the same way. */
+function movedAbout(about: SentAbout, byMs: number): SentAbout {
+  const { next } = about;
+  return next === undefined ? about : { ...about, next: laterClasses(next, byMs) };
+}
+
+function frameAt({ words, bytes }: FrameMemory, word: number): Uint8Array {
+  return bytes.slice(word * 4, word * 4 + words[word + FRAME_LENGTH]);
+}

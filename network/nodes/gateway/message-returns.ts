@@ -1,0 +1,110 @@
+import type { Hooks } from "../../../actors/hooks.ts";
+import { FrameRouter } from "../../../actors/messaging/frame-router.ts";
+import type { Outbox } from "../../../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_DEADLINE_F64,
+  FRAME_HASH,
+  FRAME_OPERATION_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+  frameKind,
+  framePriority,
+} from "../../../mailbox/frame.ts";
+import { emptyHeader, type Header } from "../../../mailbox/header.ts";
+import { SLOT_FRAME } from "../../../mailbox/layout.ts";
+import { firstNameAt } from "../../../mailbox/origin-id.ts";
+import type { FrameMemory } from "../../../mailbox/ring.ts";
+import { broughtSendsAt } from "../../../mailbox/sent-digests.ts";
+import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
+
+/** Flags of a message whose completion must be reported. */
+export const PROMISED: number = FrameFlag.RECEIPT | FrameFlag.DURABLE;
+/** Flags that a message keeps when it returns to a local agent. */
+const KEPT_FLAGS = FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.REDELIVERED | PROMISED;
+
+/** The result of a return: forwarded to its agent, already known, no room yet, or undecodable. */
+export type Returned = "home" | "known" | "full" | "unreadable";
+
+/** Delivers messages in main's custody to agents that have moved from another node to this one. */
+export class MessageReturns {
+  readonly #thread: ThreadContext;
+  readonly #payloadReader: PayloadReader;
+  readonly #outbox: Outbox;
+  /** Undefined without a journal. */
+  readonly #durable: InboundDurable | undefined;
+  readonly #frames: FrameRouter;
+  readonly #header: Header = emptyHeader();
+
+  constructor(
+    thread: ThreadContext,
+    hooks: Pick<Hooks, "inbox">,
+    payloadReader: PayloadReader,
+    outbox: Outbox,
+    durable: InboundDurable | undefined,
+  ) {
+    this.#thread = thread;
+    this.#payloadReader = payloadReader;
+    this.#outbox = outbox;
+    this.#durable = durable;
+    this.#frames = new FrameRouter(thread, hooks);
+  }
+
+  /** Sends the message in a slot to its agent's thread, as if from main. */
+  place(slot: number): Returned {
+    if (this.#durable?.promise(slot) === false) return "full";
+    const { view } = this.#thread;
+    const { custody } = view;
+    const at = slot + SLOT_FRAME;
+    const name = durableNameAt(custody, at);
+    if (name !== null && this.#durable?.isKnown(name) === true) return "known";
+    const header = this.#headerAt(custody, at);
+    let length: number;
+    try {
+      length = this.#frames.encode(
+        header,
+        this.#payloadReader.decodeAt(custody.words, custody.bytes, at),
+      );
+    } catch {
+      return "unreadable";
+    }
+    const type = custody.words[at + FRAME_TYPE];
+    header.flags |= frameFlags(type) & KEPT_FLAGS;
+    const sent = broughtSendsAt(custody, at);
+    length = this.#frames.name(header, length, firstNameAt(custody, at), sent);
+    if (!this.#frames.place(header, length)) return "full";
+    if (name !== null) this.#durable?.markDispatched(name, header.target);
+    // The agent's thread reports the completion. Main only forwards the message.
+    custody.words[at + FRAME_TYPE] = type & ~(PROMISED << 16);
+    return "home";
+  }
+
+  #headerAt({ words, doubles }: FrameMemory, word: number): Header {
+    const type = words[word + FRAME_TYPE];
+    const at = word >>> 1;
+    const header = this.#header;
+    header.kind = frameKind(type);
+    header.priority = framePriority(type);
+    header.flags = 0;
+    header.target = words[word + FRAME_TARGET];
+    header.source = words[word + FRAME_SOURCE];
+    header.operation = doubles[at + FRAME_OPERATION_F64];
+    // A durable message keeps its sequence number, which identifies it in the journal.
+    header.sequence =
+      (frameFlags(type) & FrameFlag.DURABLE) === 0
+        ? this.#outbox.nextSequence()
+        : doubles[at + FRAME_SEQUENCE_F64];
+    header.createdMs = doubles[at + FRAME_CREATED_F64];
+    header.deadlineMs = doubles[at + FRAME_DEADLINE_F64];
+    header.release = 0;
+    header.payload = 0;
+    header.hash = words[word + FRAME_HASH];
+    return header;
+  }
+}

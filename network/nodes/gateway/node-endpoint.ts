@@ -1,0 +1,402 @@
+import type { Hooks } from "../../../actors/hooks.ts";
+import type { ControlSender } from "../../../actors/messaging/control-sender.ts";
+import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
+import type { Outbox } from "../../../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
+import type { PendingAsks } from "../../../actors/messaging/pending-asks.ts";
+import type { ReplyRouter } from "../../../actors/messaging/reply-router.ts";
+import type { JournaledOperation } from "../../../actors/operations/orchestrator/operation-journal.ts";
+import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
+import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import type { SavedState } from "../../../actors/thread/control-requests.ts";
+import type { Cut, CutMessage } from "../../../api/mesh/cut.ts";
+import { indexOfAddress } from "../../../coordination/topology/address.ts";
+import { sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import type { SharedStore } from "../../../named/stores/store.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { RunningJournal } from "../../../storage/journal/journal.ts";
+import type {
+  OrphanedJournal,
+  UnfinishedMessage,
+} from "../../../storage/journal/orphaned-journal.ts";
+import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
+import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
+import { NodeRpc } from "../transport/node-rpc.ts";
+import { Divergences } from "./divergences.ts";
+import type { Gossip } from "./gossip.ts";
+import { NodeGateway } from "./node-gateway.ts";
+import { RelayedOperations } from "./relayed-operations.ts";
+import { RemoteRows, readRows, type SectorRows } from "./remote-rows.ts";
+import { type SectorHost, SectorMap } from "./sector-map.ts";
+import { type SectorListener, SectorMigration, type StateChunk } from "./sector-migration.ts";
+
+/** Dependencies of {@link NodeEndpoint}. */
+export interface NodeEndpointPorts {
+  readonly thread: ThreadContext;
+  readonly hooks: Pick<Hooks, "bind" | "cycle" | "inbox" | "journal">;
+  readonly payloadReader: PayloadReader;
+  readonly outbox: Outbox;
+  readonly replyRouter: ReplyRouter;
+  readonly asks: PendingAsks;
+  readonly deadLetterRouter: DeadLetterRouter;
+  readonly conflictReporter: ConflictReporter;
+  readonly gathers: ScatterGather;
+  readonly requests: ControlSender;
+  readonly later: Scheduler;
+  readonly agentStore?: SharedStore | undefined;
+  /** Called when agents on other nodes join or leave the mesh. */
+  readonly onPopulation: () => void;
+  /** Undefined without a data directory. */
+  readonly journal?: RunningJournal | undefined;
+  /** The cut that the threads start from, if any. */
+  readonly from?: Cut | undefined;
+}
+
+/**
+ * The runtime's endpoint for other nodes. The lease layer tells it where sectors are, and the link layer takes its
+ * outbound messages and delivers inbound ones. It depends on neither layer.
+ */
+export class NodeEndpoint {
+  /** Called when there is something to send to a node. */
+  wanted: (node: string) => void = () => {};
+  /** Like `wanted`, for messages that can wait briefly to be batched. */
+  onAcksPending: (node: string) => void = () => {};
+  /** Whether the server's copy of the journal has all that is on disk. */
+  isCopied: () => boolean = () => true;
+  /** Whether named agents' answers to other nodes wait for {@link isCopied}. */
+  confirmsAnswers = false;
+  /** The status gossip. Set when the mesh is created. */
+  gossip: Gossip | undefined;
+  listener: SectorListener | undefined;
+  /** The store of named agents; undefined without kinds. */
+  readonly store: SharedStore | undefined;
+  /** Grows when another node has taken a sector from this one, and when that sector has stopped here. */
+  losses = 0;
+  readonly rpc: NodeRpc;
+  /** By link key. */
+  readonly #offsets = new Map<string, number>();
+  readonly topology: Topology;
+  readonly operations: RelayedOperations;
+  readonly #thread: ThreadContext;
+  readonly #map: SectorMap;
+  readonly #rows: RemoteRows;
+  readonly gateway: NodeGateway;
+  readonly #migration: SectorMigration;
+  readonly #divergences: Divergences;
+  readonly #journal: RunningJournal | undefined;
+  /** Sectors that were between nodes at the last check. */
+  #leaving: ReadonlySet<number> = new Set();
+
+  /** Marks every sector as remote, before any thread looks for its agents. */
+  constructor(ports: NodeEndpointPorts) {
+    const {
+      thread,
+      hooks,
+      payloadReader,
+      outbox,
+      replyRouter,
+      asks,
+      deadLetterRouter,
+      conflictReporter,
+      gathers,
+      journal,
+    } = ports;
+    this.#journal = journal;
+    this.store = ports.agentStore;
+    const { plan, view } = thread;
+    this.topology = view.topology;
+    this.#thread = thread;
+    const map = new SectorMap(view, plan.threads);
+    const rows = new RemoteRows(plan, view, map, ports.onPopulation);
+    this.#map = map;
+    this.#rows = rows;
+    const passes = (target: number): boolean =>
+      map.passes(sectorOf(this.topology, target), thread.nowMs);
+    for (const guard of thread.trust?.guards ?? []) if (guard !== undefined) guard.passes = passes;
+    for (let sector = 0; sector < this.topology.sectors; sector++) {
+      if (ports.from !== undefined) map.allowForwarding(sector, thread.ports.clock.nowMs());
+      map.place(sector, false);
+      map.placeLeads(sector, false);
+    }
+    const gateway = new NodeGateway(
+      { thread, hooks, payloadReader, outbox, replyRouter, asks, deadLetterRouter },
+      map,
+      rows,
+      {
+        wanted: (node) => this.wanted(node),
+        onAcksPending: (node) => this.onAcksPending(node),
+        isCopied: () => this.isCopied(),
+        losses: () => (this.confirmsAnswers ? this.losses : undefined),
+      },
+    );
+    this.gateway = gateway;
+    const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
+    this.rpc = new NodeRpc({ later: ports.later, send });
+    this.operations = new RelayedOperations(thread, gathers, gateway, map);
+    this.#divergences = new Divergences(thread, conflictReporter, ports.requests);
+    this.#migration = new SectorMigration({
+      ...ports,
+      map,
+      rows,
+      gateway,
+      listener: () => this.listener,
+    });
+    hooks.bind({ gateway });
+  }
+
+  /** Number of outbound messages that other nodes have not finished. */
+  get held(): number {
+    return this.gateway.held;
+  }
+
+  get unfinishedInbound(): number {
+    return this.gateway.unfinishedInbound;
+  }
+
+  /** Whether no message is in transit through this node. */
+  get isSettled(): boolean {
+    return this.#thread.view.lanes.empty && this.gateway.isSettled;
+  }
+
+  /** The host of a remote sector. */
+  hostOf(sector: number): SectorHost {
+    return this.#map.hostOf(sector);
+  }
+
+  isHere(sector: number): boolean {
+    return this.#map.isHere(sector);
+  }
+
+  /** Number of agents that have left since the last call, and that their new node has not reported yet. */
+  inTransit(): number {
+    const before = this.#leaving;
+    this.#leaving = new Set(this.#rows.vacated);
+    const fresh = [...this.#leaving].filter((sector) => !before.has(sector));
+    return fresh.length * this.topology.agentsPerSector;
+  }
+
+  /** Whether every sector has a known host. */
+  get isFullyHosted(): boolean {
+    for (let sector = 0; sector < this.topology.sectors; sector++)
+      if (!this.#map.isHere(sector) && this.#map.hostOf(sector).node === undefined) return false;
+    return true;
+  }
+
+  /** Whether the state of a sector's agents is known. */
+  isKnown(sector: number): boolean {
+    return this.#rows.isKnown(sector);
+  }
+
+  /** The sector that an address is in; −1 for none. */
+  sectorOf(address: string): number {
+    const isName = this.topology.named > 0 && address.includes(":");
+    const index = isName
+      ? coordinatorOfName(this.topology, address)
+      : indexOfAddress(this.topology, address);
+    return index < 0 ? -1 : sectorOf(this.topology, index);
+  }
+
+  /** See {@link SectorMigration.takeOver}. */
+  async takeOver(...args: Parameters<SectorMigration["takeOver"]>): Promise<void> {
+    const [sector] = args;
+    this.#now();
+    await this.#migration.takeOver(...args);
+    this.operations.moved(sector);
+  }
+
+  /** Resolves when all journal writes so far are on disk; at once without a journal. */
+  async flushed(): Promise<void> {
+    await this.#journal?.flushed();
+  }
+
+  /** Loads the progress of a lost node's operations from its journal. */
+  learnOperations(orphan: OrphanedJournal): void {
+    for (const { opened, outcomes } of orphan.operations) {
+      const { messageId } = new PayloadCodec().decodeBytes(opened) as JournaledOperation;
+      this.operations.taken.records.learn(messageId, outcomes);
+    }
+  }
+
+  /**
+   * Takes over the open durable messages of a lost node, whose clock was `offsetMs` ahead. Resolves when they are in
+   * this node's journal, or with false on failure.
+   */
+  async inherit(messages: readonly UnfinishedMessage[], offsetMs: number): Promise<boolean> {
+    const { durable } = this.gateway;
+    if (durable === undefined || durable.isFailing) return false;
+    this.#now();
+    for (const message of messages) durable.adopt(message, offsetMs);
+    return durable.written();
+  }
+
+  /** Sends this node's split-brain states of a sector to its current host. Returns false while no host is known. */
+  reconcile(sector: number, states: readonly SavedState[]): boolean {
+    const { node } = this.#map.hostOf(sector);
+    const isHere = this.#map.isHere(sector);
+    if (node === undefined && !isHere) return false;
+    this.#now();
+    for (const [agent, state] of states) {
+      const report = this.#divergences.report(agent, state);
+      if (isHere) this.receive("", [report], 0);
+      else this.gateway.send(node as string, report);
+    }
+    this.#thread.nudge();
+    return true;
+  }
+
+  /** A log of this node has ended, and another node finishes these messages from it. */
+  disown(messages: readonly UnfinishedMessage[]): void {
+    this.#now();
+    this.gateway.disown(messages);
+    this.#thread.nudge();
+  }
+
+  /** See {@link NodeGateway.withhold}. */
+  withhold(): void {
+    this.#now();
+    this.gateway.withhold();
+    this.#thread.nudge();
+  }
+
+  /** See {@link NodeGateway.discard}. */
+  discard(messages: readonly CutMessage[]): void {
+    this.#now();
+    this.gateway.discard(messages);
+    this.#thread.nudge();
+  }
+
+  /** See {@link SectorMigration.giveUp}. */
+  giveUp(...args: Parameters<SectorMigration["giveUp"]>): Promise<readonly StateChunk[]> {
+    this.#now();
+    return this.#migration.giveUp(...args);
+  }
+
+  /** See {@link SectorMigration.currentStates}. */
+  currentStates(sector: number): Promise<readonly StateChunk[]> {
+    this.#now();
+    return this.#migration.currentStates(sector);
+  }
+
+  /** See {@link SectorMigration.lastStates}. */
+  lastStates(sector: number): Promise<readonly StateChunk[]> {
+    this.#now();
+    return this.#migration.lastStates(sector);
+  }
+
+  /** Another node now has the sector, or none does. */
+  moved(sector: number, host: SectorHost): void {
+    this.#now();
+    this.#migration.moved(sector, host);
+    this.operations.moved(sector);
+    this.#thread.nudge();
+  }
+
+  /** The next messages for a node: at most `max`, of about `bytes` in total. */
+  next(node: string, max: number, bytes: number): NodeMessage[] {
+    this.#now();
+    const messages = this.gateway.next(node, max, bytes);
+    this.#thread.nudge();
+    return messages;
+  }
+
+  /** Sends status gossip to these nodes. */
+  sendGossip(nodes: Iterable<string>): void {
+    for (const [node, gossip] of this.gossip?.write(nodes) ?? [])
+      this.gateway.send(node, [NodeKind.GOSSIP, gossip]);
+  }
+
+  has(node: string): boolean {
+    return this.gateway.has(node);
+  }
+
+  /** Drops all state for a node that is gone or has a new incarnation. */
+  onNodeGone(node: string): void {
+    this.gateway.onNodeGone(node);
+    this.gossip?.onNodeGone(node);
+    this.rpc.onNodeGone(node);
+    this.#offsets.delete(node);
+    this.operations.onNodeGone(node);
+    const { sectors } = this.topology;
+    for (let sector = 0; sector < sectors; sector++) {
+      const host = this.#map.hostOf(sector);
+      if (host.node === node) this.#map.setHost(sector, { node: undefined, epoch: host.epoch });
+    }
+  }
+
+  /** A node's clock minus ours, as of its last message, ms. */
+  offsetOf(node: string): number {
+    return this.#offsets.get(node) ?? 0;
+  }
+
+  /** Handles a node's messages in order. `offsetMs` is its clock minus ours. */
+  receive(node: string, messages: readonly NodeMessage[], offsetMs: number): void {
+    this.#now();
+    this.#offsets.set(node, offsetMs);
+    for (const message of messages) {
+      if (this.operations.receive(node, message, offsetMs)) continue;
+      switch (message[0]) {
+        case NodeKind.MESSAGES:
+          this.gateway.inbound.take(node, message[1], offsetMs);
+          break;
+        case NodeKind.DONE:
+          this.gateway.done(node, message[1]);
+          break;
+        case NodeKind.BACK:
+          this.gateway.onReturned(node, message[1]);
+          break;
+        case NodeKind.DIVERGED:
+          this.#divergences.compare(message[1], message[2]);
+          break;
+        case NodeKind.ANSWER:
+          this.gateway.onAnswer(node, message[1], message[2], message[3], message[4]);
+          break;
+        case NodeKind.GOSSIP:
+          this.#readGossip(node, message[1], offsetMs);
+          break;
+        case NodeKind.REQUEST:
+          this.rpc.onRequest(node, message[1], message[2], message[3]);
+          break;
+        case NodeKind.RESPONSE:
+          this.rpc.onResponse(message[1], message[2], message[3]);
+          break;
+        default:
+          this.#thread.ports.log.warn(
+            { node, kind: message[0] },
+            "received a message of unknown kind",
+          );
+      }
+    }
+    this.#thread.nudge();
+  }
+
+  /** Unreadable gossip, for example from another version, must not block the messages after it. */
+  #readGossip(node: string, gossip: Uint8Array, offsetMs: number): void {
+    try {
+      this.gossip?.read(node, gossip, offsetMs);
+    } catch (error) {
+      this.#thread.ports.log.warn({ node, error: String(error) }, "received unreadable gossip");
+    }
+  }
+
+  /** The rows to gossip for a local sector. */
+  rowsOf(sector: number): SectorRows {
+    return readRows(this.#thread.view, sector);
+  }
+
+  /** Applies the gossiped rows of a sector whose host is `latencyMs` away. See {@link RemoteRows.adopt}. */
+  adoptRows(sector: number, rows: SectorRows, latencyMs: number): boolean {
+    return this.#rows.adopt(sector, rows, latencyMs, this.#now());
+  }
+
+  /** Expires held asks. Called about twice a second. */
+  sweep(): void {
+    this.gateway.sweep(this.#now());
+  }
+
+  #now(): number {
+    this.#thread.refreshClock();
+    return this.#thread.nowMs;
+  }
+}

@@ -1,0 +1,623 @@
+import type { Hooks } from "../../../actors/hooks.ts";
+import { DeadLetterCode } from "../../../actors/messaging/dead-letter-code.ts";
+import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
+import type { Gateway } from "../../../actors/messaging/gateway.ts";
+import type { Outbox } from "../../../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
+import type { PendingAsks } from "../../../actors/messaging/pending-asks.ts";
+import type { ReplyRouter } from "../../../actors/messaging/reply-router.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import type { CutMessage } from "../../../api/mesh/cut.ts";
+import { isCall } from "../../../api/named/call.ts";
+import { isNamedRow, kindOf, sectorOf } from "../../../coordination/topology/topology.ts";
+import { Fifo } from "../../../mailbox/fifo.ts";
+import {
+  FRAME_DEADLINE_F64,
+  FRAME_LENGTH,
+  FRAME_OPERATION_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+} from "../../../mailbox/frame.ts";
+import { isOfMain } from "../../../mailbox/journal-entry.ts";
+import { Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
+import type { FrameMemory } from "../../../mailbox/ring.ts";
+import { broughtSendsAt } from "../../../mailbox/sent-digests.ts";
+import { type CallHeader, fieldsOf } from "../../../named/calls/call-header.ts";
+import { Verb } from "../../../named/calls/protocol.ts";
+import { NameMap } from "../../../storage/journal/name-map.ts";
+import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journal.ts";
+import { MessageBlock } from "../transport/message-block.ts";
+import { NodeKind, type NodeMessage, nameOf, sizeOf } from "../transport/node-message.ts";
+import { AwaitingJournal } from "./awaiting-journal.ts";
+import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
+import { InboundMessages } from "./inbound-messages.ts";
+import { LaneQueue } from "./lane-queue.ts";
+import { MessageReturns, PROMISED } from "./message-returns.ts";
+import { MessageWriter } from "./message-writer.ts";
+import { NumberedEntries } from "./numbered-entries.ts";
+import { OutboundOverflow } from "./outbound-overflow.ts";
+import { PendingAcks } from "./pending-acks.ts";
+import { RemoteReplies } from "./remote-replies.ts";
+import type { RemoteRows } from "./remote-rows.ts";
+import type { SectorMap } from "./sector-map.ts";
+
+/** Maximum id ranges in one DONE message. */
+const MAX_RUNS = 2_048;
+
+/** A message for a remote agent. It stays in main's custody until that node reports it finished. */
+interface Held {
+  id: number;
+  slot: number;
+  sector: number;
+  /** The destination node, if known. */
+  node: string | undefined;
+  /** The node whose send queue it waits in. It may be queued twice if its sector moved away and back. */
+  unsentTo: string | undefined;
+  /** See {@link RemoteRows.rowOf}, and whether it is counted there. */
+  row: number;
+  counted: boolean;
+  /** The name of a durable message. */
+  name: DurableName | null;
+  /** It is durable and was given to its agent here, so another node may have released its own copy. */
+  isTaken: boolean;
+  /** It waits for the journal: see {@link AwaitingJournal}. */
+  isUnwritten: boolean;
+  /** It is a call of a named agent that `node` may have run. Sending it again could run it twice. */
+  isSentCall: boolean;
+}
+
+function nothingHeld(): Held {
+  return {
+    id: 0,
+    slot: 0,
+    sector: 0,
+    node: undefined,
+    unsentTo: undefined,
+    row: 0,
+    counted: false,
+    name: null,
+    isTaken: false,
+    isUnwritten: false,
+    isSentCall: false,
+  };
+}
+
+/** Dependencies of {@link NodeGateway}, in addition to main's parts. */
+export interface GatewayPorts {
+  /** Called when there is something to send to a node. */
+  readonly wanted: (node: string) => void;
+  /** Called when there are completions to send to a node, which are less urgent. */
+  readonly onAcksPending: (node: string) => void;
+  /** Whether the server's copy of the journal has all that is on disk. */
+  readonly isCopied: () => boolean;
+  /** How often this node has lost a sector; undefined if answers need not wait for `isCopied`. */
+  readonly losses: () => number | undefined;
+}
+
+type NodeGatewayHooks = Pick<Hooks, "cycle" | "inbox" | "journal">;
+
+/** The collaborators of {@link NodeGateway}. */
+export interface NodeGatewayParts {
+  readonly thread: ThreadContext;
+  readonly hooks: NodeGatewayHooks;
+  readonly payloadReader: PayloadReader;
+  readonly outbox: Outbox;
+  readonly replyRouter: ReplyRouter;
+  readonly asks: PendingAsks;
+  readonly deadLetterRouter: DeadLetterRouter;
+}
+
+/**
+ * Main's gateway to other nodes. A message for a remote agent stays in main's custody until that node reports it
+ * finished. If the node dies first, the message is resent to the sector's next holder. An inbound message goes to its
+ * agent's thread as if from main.
+ */
+export class NodeGateway implements Gateway {
+  readonly #thread: ThreadContext;
+  readonly #hooks: NodeGatewayHooks;
+  readonly #deadLetterRouter: DeadLetterRouter;
+  readonly #payloadReader: PayloadReader;
+  readonly #map: SectorMap;
+  readonly #rows: RemoteRows;
+  readonly #ports: GatewayPorts;
+  readonly #returns: MessageReturns;
+  readonly #writer: MessageWriter;
+  readonly #block = new MessageBlock();
+  readonly #answers: RemoteReplies;
+  readonly #unwritten: AwaitingJournal | undefined;
+  /** By id, in arrival order. */
+  readonly #held = new NumberedEntries(nothingHeld);
+  /** The durable held messages. Names are unique here, or finishing one copy would close the other in the journal. */
+  readonly #named = new NameMap<Held>();
+  /** By node: ids of the messages not yet sent. */
+  readonly #unsent = new Map<string, Fifo<number>>();
+  /** By node: the other protocol messages to send, in order. */
+  readonly #queued = new Map<string, NodeMessage[]>();
+  readonly #pendingAcks: PendingAcks;
+  readonly #lanes: LaneQueue;
+  readonly inbound: InboundMessages;
+  readonly departures: OutboundOverflow;
+  /** Undefined without a journal. */
+  readonly durable: InboundDurable | undefined;
+
+  constructor(
+    { thread, hooks, payloadReader, outbox, replyRouter, asks, deadLetterRouter }: NodeGatewayParts,
+    map: SectorMap,
+    rows: RemoteRows,
+    ports: GatewayPorts,
+  ) {
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#deadLetterRouter = deadLetterRouter;
+    this.#payloadReader = payloadReader;
+    this.#map = map;
+    this.#rows = rows;
+    this.#ports = ports;
+    this.#writer = new MessageWriter(thread, payloadReader);
+    // While sectors are leaving, send completions at once. A sender that hears of the move first would resend finished
+    // messages to the next holder.
+    this.#pendingAcks = new PendingAcks((node) =>
+      (rows.areLeaving ? ports.wanted : ports.onAcksPending)(node),
+    );
+    this.#lanes = new LaneQueue(thread);
+    this.departures = new OutboundOverflow(thread, rows);
+    const { journal } = hooks;
+    const lanes = this.#lanes;
+    const superseded = (name: DurableName): void => {
+      const held = this.#named.get(...name);
+      if (held !== undefined) this.#drop(held.id, held.slot);
+    };
+    this.#answers = new RemoteReplies(
+      { thread, payloadReader, outbox, replyRouter, asks },
+      map,
+      this.#pendingAcks,
+      (node, message, agent) => {
+        const losses = isNamedRow(thread.view.topology, agent) ? ports.losses() : undefined;
+        if (losses === undefined) this.send(node, message);
+        // After a loss, the caller's node gives the call up as uncertain.
+        else
+          this.#unwritten?.whenCopied(() => losses === ports.losses() && this.send(node, message));
+      },
+    );
+    this.durable = journal && new InboundDurable(thread, hooks, journal, lanes, superseded);
+    this.#unwritten =
+      journal && new AwaitingJournal(thread, journal, ports.isCopied, (id) => this.#written(id));
+    const { durable } = this;
+    this.#returns = new MessageReturns(thread, hooks, payloadReader, outbox, durable);
+    const sendBack = (node: string, id: number): void => this.send(node, [NodeKind.BACK, [id]]);
+    this.inbound = new InboundMessages({
+      thread,
+      hooks,
+      outbox,
+      deadLetterRouter,
+      map,
+      lanes,
+      durable,
+      owed: this.#pendingAcks,
+      whenCopied: (then) => this.#unwritten?.whenCopied(then),
+      back: sendBack,
+    });
+  }
+
+  /** Number of outbound messages that other nodes have not finished. */
+  get held(): number {
+    return this.#held.size + this.departures.length;
+  }
+
+  /** Number of inbound messages that are not finished here. */
+  get unfinishedInbound(): number {
+    return this.#pendingAcks.size;
+  }
+
+  /** Whether every held message has a destination node, and every inbound message has been passed to its thread. */
+  get isSettled(): boolean {
+    if (!this.#lanes.isEmpty || this.departures.length > 0) return false;
+    return [...this.#held].every(([, { node }]) => node !== undefined);
+  }
+
+  take(slot: number): boolean {
+    const { view } = this.#thread;
+    const { words } = view.custody;
+    const target = words[slot + SLOT_FRAME + FRAME_TARGET];
+    const sector = sectorOf(view.topology, target);
+    if (sector < 0) return false;
+    if (this.#returnToSource(slot)) return true;
+    const name = durableNameAt(view.custody, slot + SLOT_FRAME);
+    const isTaken =
+      name !== null &&
+      (this.durable?.left(name) === true || this.#named.get(...name)?.isTaken === true);
+    if (name !== null && !this.#winsOverCopy(name, slot, isTaken)) return true;
+    const held = this.#hold(slot, sector);
+    held.name = name;
+    held.isTaken = isTaken;
+    if (name !== null) this.#named.set(...name, held);
+    held.row = this.#rows.rowOf(view.custody, slot + SLOT_FRAME);
+    held.counted = this.#rows.count(held.row, words[slot + SLOT_FRAME + FRAME_LENGTH], 1);
+    const sender = words[slot + SLOT_FRAME + FRAME_SOURCE];
+    const isOfTurn =
+      name === null ? this.#isEarlyStep(held, sender) : this.#dependsOnCopy(name, slot, isTaken);
+    held.isUnwritten = this.#unwritten?.keeps(held.id, sender, isOfTurn) === true;
+    this.#route(held);
+    this.departures.begun(this.#held.size);
+    return true;
+  }
+
+  /** Whether a durable message could still be rolled back, or names sends that could (`network/nodes/replication/fenced-turns.ts`). */
+  #dependsOnCopy([origin]: DurableName, slot: number, isTaken: boolean): boolean {
+    if (!isTaken && !isOfMain(origin)) return true;
+    const { custody } = this.#thread.view;
+    const at = slot + SLOT_FRAME;
+    const isProvisional =
+      (frameFlags(custody.words[at + FRAME_TYPE]) & FrameFlag.PROVISIONAL) !== 0;
+    return isProvisional || broughtSendsAt(custody, at).length > 0;
+  }
+
+  /** Whether it is an agent's call with an idempotency key, which may derive from something that is not yet durable. */
+  #isEarlyStep(held: Held, sender: number): boolean {
+    const { custody, topology } = this.#thread.view;
+    if (!isNamedRow(topology, sender) || !this.#isCall(held) || !this.#unwritten?.isBehind)
+      return false;
+    try {
+      const at = held.slot + SLOT_FRAME;
+      const call = this.#payloadReader.decodeAt(custody.words, custody.bytes, at);
+      return (
+        isCall(call) &&
+        call[1] === Verb.HEADER &&
+        fieldsOf(call[2] as CallHeader).idempotencyKey !== undefined
+      );
+    } catch {
+      // It becomes a dead letter on its way.
+      return false;
+    }
+  }
+
+  /** Whether to hold a durable message. Of two copies, keeps the one that records more of its turn's sends. */
+  #winsOverCopy(name: DurableName, slot: number, isTaken: boolean): boolean {
+    const other = this.#named.get(...name);
+    if (other === undefined) {
+      const isDisowned = !isTaken && this.durable?.isDisowned(name) === true;
+      if (isDisowned) this.#end(0, slot);
+      return !isDisowned;
+    }
+    const { custody } = this.#thread.view;
+    const sends = (at: number): number => broughtSendsAt(custody, at + SLOT_FRAME).length;
+    const isBetter = sends(slot) > sends(other.slot);
+    other.isTaken = isTaken;
+    if (isBetter) this.#drop(other.id, other.slot);
+    else this.#drop(0, slot);
+    return isBetter;
+  }
+
+  #hold(slot: number, sector: number): Held {
+    const id = this.#held.next;
+    const held = this.#held.add();
+    held.id = id;
+    held.slot = slot;
+    held.sector = sector;
+    held.node = undefined;
+    held.unsentTo = undefined;
+    held.isSentCall = false;
+    return held;
+  }
+
+  /**
+   * Returns a message whose agent has left to the source node, if that still holds it. The source resends it to the new
+   * host and gets the reply. Messages that the source has released (durable or volatile) are forwarded from here.
+   */
+  #returnToSource(slot: number): boolean {
+    const { words, doubles } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    const releaseFlags = FrameFlag.DURABLE | FrameFlag.VOLATILE;
+    if ((frameFlags(words[at + FRAME_TYPE]) & releaseFlags) !== 0) return false;
+    const unfinishedInbound = this.#pendingAcks.giveUp(doubles[(at >>> 1) + FRAME_OPERATION_F64]);
+    if (unfinishedInbound === undefined) return false;
+    this.send(unfinishedInbound.node, [NodeKind.BACK, [unfinishedInbound.id]]);
+    this.#end(0, slot);
+    return true;
+  }
+
+  /** Routes a held message to its sector's node or local thread. It waits if the sector has no host. */
+  #route(held: Held): void {
+    if (held.isUnwritten) return;
+    if (this.#map.isHere(held.sector)) {
+      held.node = undefined;
+      const { id } = held;
+      this.#lanes.place(() => this.#deliverLocally(id));
+      return;
+    }
+    const { node } = this.#map.hostOf(held.sector);
+    held.node = node;
+    if (node === undefined) return;
+    const { words } = this.#thread.view.custody;
+    const type = words[held.slot + SLOT_FRAME + FRAME_TYPE];
+    if ((frameFlags(type) & FrameFlag.SHARED) !== 0) {
+      // That node has it from the shared cut and is responsible for it. The local journal has no entry for it.
+      words[held.slot + SLOT_FRAME + FRAME_TYPE] = type & ~(PROMISED << 16);
+      this.#end(held.id, held.slot);
+      return;
+    }
+    let unsent = this.#unsent.get(node);
+    if (unsent === undefined) {
+      unsent = new Fifo();
+      this.#unsent.set(node, unsent);
+    }
+    unsent.push(held.id);
+    held.unsentTo = node;
+    this.#ports.wanted(node);
+  }
+
+  #written(id: number): void {
+    const held = this.#held.get(id);
+    if (held === undefined) return;
+    held.isUnwritten = false;
+    this.#route(held);
+  }
+
+  /** Journals the durable messages of a sector that starts here from the cut. False while the journal is full. */
+  promise(sector: number): boolean {
+    const held = [...this.#held].filter(([, one]) => one.sector === sector);
+    return held.every(([, { slot }]) => this.durable?.promise(slot) !== false);
+  }
+
+  /**
+   * Reroutes the unfinished messages of a sector that has moved, in arrival order. A durable message or a call that
+   * another node has or is about to get waits for that node's report, because it may have been handled there.
+   */
+  moved(sector: number): void {
+    const { words } = this.#thread.view.custody;
+    for (const [, held] of this.#held) {
+      if (held.sector !== sector) continue;
+      const at = held.slot + SLOT_FRAME;
+      // The agent's row now belongs to its thread, or to main again.
+      if (this.#map.isHere(sector)) held.counted = false;
+      else if (!held.counted)
+        held.counted = this.#rows.count(held.row, words[at + FRAME_LENGTH], 1);
+      const isDurable = (frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) !== 0;
+      if (!(isDurable || this.#isCall(held)) || held.node === undefined) this.#route(held);
+    }
+  }
+
+  /** Whether a message is a call of a named agent whose caller awaits the result. */
+  #isCall({ slot }: Held): boolean {
+    const { custody, topology } = this.#thread.view;
+    const at = slot + SLOT_FRAME;
+    return (
+      frameKind(custody.words[at + FRAME_TYPE]) === FrameKind.ASK &&
+      kindOf(topology, custody.words[at + FRAME_TARGET]) === "coordinator"
+    );
+  }
+
+  /** Delivers a held message whose agent is now local. Returns false if the lane is full. */
+  #deliverLocally(id: number): boolean {
+    const held = this.#held.get(id);
+    if (held === undefined || held.isUnwritten) return true;
+    const { slot } = held;
+    // The sector left again while this message waited for room.
+    if (!this.#map.isHere(held.sector)) {
+      if (held.node === undefined) this.#route(held);
+      return true;
+    }
+    const placed = this.#returns.place(slot);
+    if (placed === "full") return false;
+    if (placed === "unreadable") this.#deadLetter(id, slot, DeadLetterCode.UNDECODABLE);
+    else this.#end(id, slot);
+    return true;
+  }
+
+  /**
+   * The next messages for a node: at most `max`, of about `bytes` in total. Encode them before the next call. The
+   * block of agent messages comes last.
+   */
+  next(node: string, max: number, bytes: number): NodeMessage[] {
+    const queued = this.#queued.get(node);
+    const out: NodeMessage[] = [];
+    let size = 0;
+    for (const message of queued ?? []) {
+      if (out.length === max || size >= bytes) break;
+      size += sizeOf(message);
+      out.push(message);
+    }
+    queued?.splice(0, out.length);
+    if (this.#pendingAcks.has(node) && out.length < max)
+      out.push([NodeKind.DONE, this.#pendingAcks.takeRanges(node, MAX_RUNS)]);
+    const block = this.#block;
+    block.clear();
+    const unsent = this.#unsent.get(node);
+    const capacity = max - out.length;
+    let written = 0;
+    while (unsent && unsent.length > 0 && written < capacity && size + block.length < bytes) {
+      const held = this.#held.get(unsent.shift() as number);
+      // The message has finished, or its sector has moved.
+      if (held?.node !== node || held.unsentTo !== node) continue;
+      held.unsentTo = undefined;
+      held.isSentCall = this.#isCall(held);
+      if (this.#write(held)) written++;
+    }
+    if (written > 0) out.push([NodeKind.MESSAGES, block.content]);
+    return out;
+  }
+
+  /** The ids by which other nodes know these asks from main. */
+  idsOf(asks: readonly number[]): number[] {
+    const { custody, topology } = this.#thread.view;
+    const { words, doubles } = custody;
+    return [...this.#held].flatMap(([id, { slot }]) => {
+      const at = slot + SLOT_FRAME;
+      const isMains = words[at + FRAME_SOURCE] === topology.orchestrator;
+      return isMains && asks.includes(doubles[(at >>> 1) + FRAME_OPERATION_F64]) ? [id] : [];
+    });
+  }
+
+  /** The inverse of `idsOf`: the local numbers of the asks that `node` sent with these ids. */
+  asksOf(node: string, ids: readonly number[]): number[] {
+    return this.#pendingAcks.numbersOf(node, ids);
+  }
+
+  /** Whether there is anything to send to a node. */
+  has(node: string): boolean {
+    const waiting = (this.#queued.get(node)?.length ?? 0) + (this.#unsent.get(node)?.length ?? 0);
+    return waiting > 0 || this.#pendingAcks.has(node);
+  }
+
+  /** Appends a message to the block. Returns false if it became a dead letter instead. */
+  #write({ id, slot, sector }: Held): boolean {
+    const fault = this.#writer.write(this.#block, id, slot, this.#map.hostOf(sector).epoch);
+    if (fault !== undefined) {
+      this.#deadLetter(id, slot, fault);
+      return false;
+    }
+    const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    // Volatile messages are delivered at most once, so nothing tracks them after this.
+    if ((frameFlags(type) & FrameFlag.VOLATILE) !== 0 && frameKind(type) !== FrameKind.ASK)
+      this.#end(id, slot);
+    return true;
+  }
+
+  /** See {@link InboundDurable.disown}. */
+  disown(messages: readonly UnfinishedMessage[]): void {
+    this.durable?.disown(messages);
+    for (const [id, { slot, name, isTaken }] of [...this.#held]) {
+      if (name !== null && !isTaken && this.durable?.isDisowned(name) === true) this.#end(id, slot);
+    }
+  }
+
+  /** This node was declared dead. Others may have finished its durable messages, so these wait for replication. */
+  withhold(): void {
+    const { words } = this.#thread.view.custody;
+    for (const [id, held] of this.#held) {
+      if (held.name === null || held.isUnwritten) continue;
+      const sender = words[held.slot + SLOT_FRAME + FRAME_SOURCE];
+      held.isUnwritten = this.#unwritten?.keeps(id, sender, true) === true;
+      if (held.isUnwritten) held.node = undefined;
+    }
+  }
+
+  /** Ends these durable messages without delivering them, now or when they reach main. */
+  discard(messages: readonly CutMessage[]): void {
+    this.durable?.discard(messages);
+    for (const { origin, sequence } of messages) {
+      const held = this.#named.get(origin as number, sequence);
+      if (held !== undefined) this.#end(held.id, held.slot);
+    }
+  }
+
+  /** Queues a protocol message for a node, in order. */
+  send(node: string, message: NodeMessage): void {
+    let queued = this.#queued.get(node);
+    if (queued === undefined) {
+      queued = [];
+      this.#queued.set(node, queued);
+    }
+    queued.push(message);
+    this.#ports.wanted(node);
+  }
+
+  /** A node is gone. Drops its queues and reroutes the messages held for it, except calls that it may have run. */
+  onNodeGone(node: string): void {
+    this.#queued.delete(node);
+    this.#pendingAcks.onNodeGone(node);
+    this.#unsent.delete(node);
+    for (const [, held] of [...this.#held]) {
+      if (held.node !== node) continue;
+      if (held.isSentCall) {
+        this.#answers.lose(held.slot, nameOf(node));
+        this.#end(held.id, held.slot);
+        continue;
+      }
+      held.node = undefined;
+      // The sector had already moved, and the message was waiting for the lost node's report.
+      if (this.#map.hostOf(held.sector).node !== node) this.#route(held);
+    }
+  }
+
+  /** Handles DONE from another node. `runs` holds the first and last id of each range. */
+  done(node: string, runs: readonly number[]): void {
+    for (let run = 0; run < runs.length; run += 2) {
+      const last = Math.min(runs[run + 1], this.#held.next - 1);
+      for (let id = runs[run]; id <= last; id++) {
+        const held = this.#held.get(id);
+        // Ignore a node that no longer has the sector. The new host gets the message again.
+        if (held?.node === node) this.#end(id, held.slot);
+      }
+    }
+  }
+
+  /** Handles BACK from another node. The messages are rerouted after a delay, when their sectors may be located. */
+  onReturned(node: string, ids: readonly number[]): void {
+    const { wheel, nowMs } = this.#thread;
+    const again = ids.filter((id) => this.#held.get(id)?.node === node);
+    for (const id of again) (this.#held.get(id) as Held).isSentCall = false;
+    const retry = (): void => {
+      for (const id of again) {
+        const held = this.#held.get(id);
+        if (held?.node === node) this.#route(held);
+      }
+    };
+    wheel.schedule(nowMs + 50, { onTimer: retry }, 0);
+  }
+
+  /** Handles ANSWER from another node. */
+  onAnswer(node: string, id: number, trinary: number, flags: number, bytes: Uint8Array): void {
+    const held = this.#held.get(id);
+    if (held === undefined || held.node !== node) return;
+    this.#answers.take(held.slot, trinary, flags, bytes);
+    this.#end(id, held.slot);
+  }
+
+  answered(ring: FrameMemory, word: number): boolean {
+    return this.#answers.give(ring, word);
+  }
+
+  finished(receipt: number): void {
+    this.#pendingAcks.finish(receipt);
+  }
+
+  /** Dead-letters the asks whose deadline has passed. */
+  sweep(nowMs: number): void {
+    const { words, doubles } = this.#thread.view.custody;
+    for (const [id, { slot }] of this.#held) {
+      const at = slot + SLOT_FRAME;
+      const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64];
+      const isAsk = frameKind(words[at + FRAME_TYPE]) === FrameKind.ASK;
+      if (isAsk && deadlineMs !== 0 && deadlineMs <= nowMs)
+        this.#deadLetter(id, slot, DeadLetterCode.EXPIRED);
+    }
+  }
+
+  #deadLetter(id: number, slot: number, code: number): void {
+    this.#forget(id, slot);
+    this.#deadLetterRouter.deadLetter(slot, code);
+  }
+
+  /** Finishes a held message that was handed on or completed remotely. */
+  #end(id: number, slot: number): void {
+    this.#forget(id, slot);
+    this.#thread.counters.counts[Count.HANDLED]++;
+    this.#hooks.cycle.finish(slot, true);
+  }
+
+  /** Drops a duplicate. This node has another copy, which stays open in the journal. */
+  #drop(id: number, slot: number): void {
+    this.#forget(id, slot);
+    this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE] &= ~(PROMISED << 16);
+    this.#end(0, slot);
+  }
+
+  #forget(id: number, slot: number): void {
+    const held = this.#held.take(id);
+    if (held === undefined) return;
+    if (held.name !== null) this.#named.take(...held.name);
+    if (held.counted) this.#uncount(held.row, slot);
+    this.departures.ended(this.#held.size);
+  }
+
+  #uncount(row: number, slot: number): void {
+    const { words } = this.#thread.view.custody;
+    this.#rows.count(row, words[slot + SLOT_FRAME + FRAME_LENGTH], -1);
+  }
+}

@@ -1,0 +1,160 @@
+import type { Gather, SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
+import { ProgressMap } from "../../../actors/operations/sector/sector-progress.ts";
+import type { CutGather } from "../../../api/mesh/cut.ts";
+import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
+import { HELD } from "../../../mailbox/journal-entry.ts";
+import type { SentAbout, SentPlan, TargetTuple } from "../transport/node-message.ts";
+
+/** Maximum remembered ids of remote operations, and maximum outcome sets from lost nodes. */
+const MAX_IDS = 4_096;
+
+/** The local record of an operation started by another node. Has enough for any node to resume it. */
+export interface OperationRecord {
+  /** The coordinating node and its number for the operation. Both change if that node is lost. */
+  node: string;
+  operation: number;
+  plan: SentPlan;
+  /** The encoded payload for the agents. */
+  readonly payload: Uint8Array;
+  /** This and the next field arrive right after the plan. */
+  about?: SentAbout;
+  readonly targets: TargetTuple[];
+  /** The operation's parts in this node's sectors. */
+  readonly gathers: Gather[];
+  /** Enough sectors have confirmed. */
+  isOpen: boolean;
+}
+
+/** What one node knows about an operation whose coordinating node is lost. Times are in ms of its own clock. */
+export interface KnownOperation {
+  readonly nowMs: number;
+  readonly gather: Omit<CutGather, "operation" | "shares">;
+  readonly about: SentAbout;
+  /** All sectors that the operation addresses. Nodes of version 0.1.0 read this key. */
+  readonly whom: readonly TargetTuple[];
+  /** The progress of the parts that this node has or had. */
+  readonly parts: readonly (readonly [sector: number, maps: Uint8Array, final: boolean])[];
+}
+
+/** The operations started by other nodes, kept until those nodes report their end. */
+export class OperationRecords {
+  readonly #records = new Map<string, OperationRecord>();
+  readonly #ids = new Set<string>();
+  /** By operation id: the outcomes of a lost node's agents, from its journal. */
+  readonly #outcomes = new Map<string, ReadonlyMap<number, number>>();
+
+  keep(node: string, operation: number, plan: SentPlan, payload: Uint8Array): OperationRecord {
+    const known = this.#records.get(keyOf(node, operation));
+    if (known !== undefined) return known;
+    const isOpen = !plan.gated;
+    const record = { node, operation, plan, payload, targets: [], gathers: [], isOpen };
+    this.#records.set(keyOf(node, operation), record);
+    return record;
+  }
+
+  describe(
+    node: string,
+    operation: number,
+    about: SentAbout,
+    targets: readonly TargetTuple[],
+  ): void {
+    const record = this.find(node, operation);
+    if (record === undefined) return;
+    record.about = about;
+    record.targets.push(...targets);
+    this.#ids.add(about.messageId);
+    evictOldest(this.#ids, MAX_IDS);
+  }
+
+  find(node: string, operation: number): OperationRecord | undefined {
+    return this.#records.get(keyOf(node, operation));
+  }
+
+  /** Whether another node has reported an operation with this id. */
+  wasReported(messageId: string): boolean {
+    return this.#ids.has(messageId);
+  }
+
+  over(node: string, operation: number): void {
+    this.#records.delete(keyOf(node, operation));
+  }
+
+  /** Transfers an operation to another coordinating node, under that node's number. */
+  pass(from: string, operation: number, node: string, number: number): OperationRecord | undefined {
+    const record = this.find(from, operation);
+    if (record === undefined) return undefined;
+    this.over(from, operation);
+    record.node = node;
+    record.operation = number;
+    this.#records.set(keyOf(node, number), record);
+    return record;
+  }
+
+  /** The numbers of a node's unfinished operations. */
+  of(node: string): readonly number[] {
+    return [...this.#records.values()]
+      .filter((record) => record.node === node && record.about !== undefined)
+      .map(({ operation }) => operation);
+  }
+
+  known(node: string, operation: number, nowMs: number): KnownOperation | undefined {
+    const record = this.find(node, operation);
+    if (record?.about === undefined) return undefined;
+    const { plan, payload, about, targets, gathers, isOpen } = record;
+    const { createdMs, arrivalMs, closeMs, deadlineMs, readyBy, priority, flags } = plan;
+    const { kind, windowMs, thresholds, next, leftOut } = about;
+    const numbers = { createdMs, arrivalMs, closeMs, deadlineMs, readyBy, priority, flags };
+    return {
+      nowMs,
+      about,
+      gather: {
+        ...numbers,
+        kind,
+        windowMs,
+        thresholds,
+        threshold: isOpen ? 0 : 1,
+        payload,
+        ...(leftOut !== undefined && { leftOut }),
+        ...(next !== undefined && { next }),
+      },
+      whom: targets,
+      parts: gathers.flatMap(({ shares }) =>
+        [...shares.values()].map(({ sector, maps, final }) => {
+          return [sector, bytesOf(maps), final] as const;
+        }),
+      ),
+    };
+  }
+
+  /** Records the outcomes of an operation from a lost node's journal. */
+  learn(messageId: string, outcomes: ReadonlyMap<number, number>): void {
+    this.#outcomes.set(messageId, outcomes);
+    evictOldest(this.#outcomes, MAX_IDS);
+  }
+
+  /** Marks in a share the agents that had finished according to the previous host's journal. */
+  recall(messageId: string, share: SectorShare, holds: boolean): void {
+    const { agents } = share;
+    const from = share.sector * agents;
+    for (const [agent, outcome] of this.#outcomes.get(messageId) ?? []) {
+      const bit = agent - from;
+      if (bit < 0 || bit >= agents || !share.addresses(bit)) continue;
+      share.note(ProgressMap.DONE, bit);
+      if (outcome === -1) share.note(ProgressMap.CONFLICT, bit);
+      else if (outcome === 0) share.note(ProgressMap.FAILED, bit);
+      else if (outcome !== HELD && holds) share.note(ProgressMap.ACTED, bit);
+    }
+  }
+}
+
+function keyOf(node: string, operation: number): string {
+  return `${node} ${operation}`;
+}
+
+export function bytesOf(words: Int32Array): Uint8Array {
+  return new Uint8Array(words.buffer, words.byteOffset, words.byteLength).slice();
+}
+
+export function wordsOf(bytes: Uint8Array): Int32Array {
+  return new Int32Array(bytes.slice().buffer, 0, bytes.length >>> 2);
+}

@@ -1,0 +1,419 @@
+import type {
+  Gather,
+  GatherEnd,
+  SectorShare,
+} from "../../../actors/operations/orchestrator/gather.ts";
+import type {
+  GatherAbout,
+  GatherRelay,
+  ScatterGather,
+} from "../../../actors/operations/orchestrator/scatter-gather.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import { GateState } from "../../../actors/thread/wave-gate.ts";
+import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
+import { FRAME_CREATED_F64, FRAME_OPERATION_F64 } from "../../../mailbox/frame.ts";
+import {
+  OperationFlag,
+  REPORT_PLANNED_F64,
+  REPORT_TAKEN_F64,
+} from "../../../mailbox/operation-frame.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import type { FrameMemory } from "../../../mailbox/ring.ts";
+import {
+  MAX_MESSAGE_BYTES,
+  NodeKind,
+  type NodeMessage,
+  type SentAbout,
+  type SentPlan,
+  type ShareTuple,
+  type TargetTuple,
+} from "../transport/node-message.ts";
+import { InboundOperations } from "./inbound-operations.ts";
+import type { NodeGateway } from "./node-gateway.ts";
+import { bytesOf, wordsOf } from "./operation-records.ts";
+import type { SectorMap } from "./sector-map.ts";
+
+/** Polling interval for a wave's gate, ms. */
+const POLL_MS = 2;
+/** Size limit for the bitmaps in one message, bytes. */
+const MAX_SHARE_BYTES = 256 * 1024;
+/** Delay before resending a part that a node could not accept yet, ms. */
+const AGAIN_MS = 50;
+/** Maximum lost nodes whose operations may still be resumed. */
+const MAX_LOST = 64;
+/** Flags that apply only on the originating node. */
+const LOCAL_FLAGS = OperationFlag.JOURNALED | OperationFlag.CARRIED;
+/** Stands for this node when it resumes an operation in which it has parts itself. */
+export const HERE = "";
+
+/** A local operation with parts on other nodes. */
+interface Sent {
+  readonly gather: Gather;
+  readonly about: GatherAbout | undefined;
+  /** Encoded when it is first sent. */
+  payload: Uint8Array | undefined;
+  /** By sector: the node that has its part. */
+  readonly nodeOf: Map<number, string>;
+  /** Parts to send together at the end of the cycle. */
+  readonly waiting: Map<string, SectorShare[]>;
+  /** Nodes that could resume the operation. */
+  readonly keepers: Set<string>;
+  /** The last gate state that was sent. */
+  reportedGate: number;
+  /** The operation's previous owner, until the takeover is announced. */
+  adopted: AdoptedOperation | undefined;
+}
+
+/** A lost node's operation that this node resumes. */
+export interface AdoptedOperation {
+  /** The originating node, and its number for the operation. */
+  readonly from: string;
+  readonly operation: number;
+  /** The hosts of the parts still running. */
+  readonly hosts: ReadonlyMap<number, string>;
+  /** Other nodes that have a record of it. */
+  readonly keepers: readonly string[];
+  /** Enough sectors had confirmed. */
+  readonly isOpen: boolean;
+}
+
+/**
+ * Runs operations across nodes. Each node gets the parts for its sectors, schedules them by its own estimates, and
+ * forwards its sectors' reports, which are counted here like local ones. At least one other node has everything needed
+ * to resume the operation.
+ *
+ * When a sector moves, its part follows with its progress: finished agents are not asked again, interrupted ones are,
+ * and READY ones act on the new node. If the node dies instead, agents that had acted without being reported are asked
+ * twice.
+ */
+export class RelayedOperations implements GatherRelay {
+  readonly #thread: ThreadContext;
+  readonly #gathers: ScatterGather;
+  readonly #gateway: NodeGateway;
+  readonly #map: SectorMap;
+  readonly #wire = new PayloadCodec();
+  readonly #sent = new Map<number, Sent>();
+  /** Operations with something to send at the end of the cycle. */
+  readonly #due = new Set<Sent>();
+  readonly #adopted = new Map<number, AdoptedOperation>();
+  /** The operations started by other nodes. */
+  readonly taken: InboundOperations;
+  /** Lost nodes whose operations have not been taken over yet. */
+  readonly lost: Set<string> = new Set();
+  /** Messages from this node to itself. */
+  #loopback: NodeMessage[] = [];
+
+  constructor(thread: ThreadContext, gathers: ScatterGather, gateway: NodeGateway, map: SectorMap) {
+    this.#thread = thread;
+    this.#gathers = gathers;
+    this.#gateway = gateway;
+    this.#map = map;
+    const send = (node: string, message: NodeMessage): void => this.#send(node, message);
+    this.taken = new InboundOperations({ thread, gathers, map, send });
+  }
+
+  began(gather: Gather, about: GatherAbout | undefined): void {
+    if (about === undefined || gather.plan.isPart === true) return;
+    const sent = this.#begin(gather, about);
+    const adopted = this.#adopted.get(gather.operation);
+    if (adopted === undefined) return;
+    this.#adopted.delete(gather.operation);
+    sent.adopted = adopted;
+    for (const [sector, node] of adopted.hosts) sent.nodeOf.set(sector, node);
+    for (const node of adopted.keepers) sent.keepers.add(node);
+    // The node that counted the confirmations is gone. No agent has received the operation, and none will.
+    if (!adopted.isOpen) this.#gathers.failGate(gather);
+  }
+
+  /** Marks the operation that starts next under this number as taken over from a lost node. */
+  adopt(operation: number, adopted: AdoptedOperation): void {
+    this.#adopted.set(operation, adopted);
+  }
+
+  #begin(gather: Gather, about: GatherAbout | undefined): Sent {
+    const sent: Sent = {
+      gather,
+      about,
+      payload: undefined,
+      nodeOf: new Map(),
+      waiting: new Map(),
+      keepers: new Set(),
+      reportedGate: GateState.WAITING,
+      adopted: undefined,
+    };
+    this.#sent.set(gather.operation, sent);
+    if (gather.plan.threshold > 0) this.#watchGate(sent);
+    this.#flushSoon(sent);
+    return sent;
+  }
+
+  send(gather: Gather, share: SectorShare): boolean {
+    const { node } = this.#map.hostOf(share.sector);
+    if (node === undefined) return false;
+    const sent = this.#sent.get(gather.operation) ?? this.#begin(gather, undefined);
+    sent.nodeOf.set(share.sector, node);
+    const waiting = sent.waiting.get(node);
+    if (waiting === undefined) sent.waiting.set(node, [share]);
+    else waiting.push(share);
+    share.sent = true;
+    this.#flushSoon(sent);
+    return true;
+  }
+
+  #flushSoon(sent: Sent): void {
+    if (this.#due.size === 0) this.#soon(() => this.#flush());
+    this.#due.add(sent);
+  }
+
+  #soon(act: () => void): void {
+    const { wheel, nowMs } = this.#thread;
+    wheel.schedule(nowMs, { onTimer: act }, 0);
+  }
+
+  #flush(): void {
+    const due = [...this.#due];
+    this.#due.clear();
+    for (const sent of due) {
+      this.#announceSuccessor(sent);
+      for (const [node, shares] of sent.waiting) this.#sendParts(sent, node, shares);
+      sent.waiting.clear();
+      if (sent.about === undefined || sent.keepers.size > 0) continue;
+      const keeper = this.#map.anyNode;
+      if (keeper !== undefined) this.#sendParts(sent, keeper, []);
+    }
+  }
+
+  #announceSuccessor(sent: Sent): void {
+    if (sent.adopted === undefined) return;
+    const { from, operation, keepers } = sent.adopted;
+    sent.adopted = undefined;
+    for (const node of [HERE, ...keepers])
+      this.#send(node, [NodeKind.SUCCESSOR, from, operation, sent.gather.operation]);
+  }
+
+  /** A message to this node itself arrives in the next cycle, as if from another node. */
+  #send(node: string, message: NodeMessage): void {
+    if (node !== HERE) {
+      this.#gateway.send(node, message);
+      return;
+    }
+    if (this.#loopback.length === 0)
+      this.#soon(() => {
+        const loopback = this.#loopback;
+        this.#loopback = [];
+        for (const each of loopback) this.receive(HERE, each, 0);
+      });
+    this.#loopback.push(message);
+  }
+
+  #payloadOf(sent: Sent): Uint8Array {
+    if (sent.payload !== undefined) return sent.payload;
+    const { payload, facts } = sent.gather.plan;
+    const { codec } = this.#thread;
+    const length = codec.encodeKeyed([payload, facts]);
+    sent.payload = codec.bytes.slice(0, length);
+    return sent.payload;
+  }
+
+  #sendParts(sent: Sent, node: string, shares: readonly SectorShare[]): void {
+    const { gather } = sent;
+    const { plan, operation } = gather;
+    const payload = this.#payloadOf(sent);
+    if (payload.length > MAX_MESSAGE_BYTES) {
+      const { log } = this.#thread.ports;
+      log.error(
+        { operation, bytes: payload.length },
+        "an operation is too large to send to other nodes",
+      );
+      return;
+    }
+    const words: SentPlan = {
+      root: plan.root ?? null,
+      createdMs: plan.createdMs,
+      arrivalMs: plan.arrivalMs,
+      closeMs: plan.closeMs,
+      deadlineMs: plan.deadlineMs,
+      readyBy: plan.readyBy,
+      priority: plan.priority,
+      flags: plan.flags & ~LOCAL_FLAGS,
+      gated: plan.threshold > 0 && this.#gateOf(gather) === GateState.WAITING,
+      requiresLow: plan.requiresLow,
+      requiresHigh: plan.requiresHigh,
+    };
+    let bytes = 0;
+    let some: ShareTuple[] = [];
+    const send = (): void => {
+      this.#gateway.send(node, [NodeKind.OPERATION, operation, words, payload, some]);
+      some = [];
+      bytes = 0;
+    };
+    for (const { sector, map, maps, carried } of shares) {
+      const { epoch } = this.#map.hostOf(sector);
+      some.push([sector, epoch, bytesOf(map), carried ? bytesOf(maps) : null]);
+      bytes += map.byteLength + (carried ? maps.byteLength : 0);
+      if (bytes > MAX_SHARE_BYTES) send();
+    }
+    if (some.length > 0 || shares.length === 0) send();
+    this.#sendRecord(sent, node);
+  }
+
+  /** Sends a node, once, the remaining data that it would need to resume the operation. */
+  #sendRecord({ gather, about, keepers }: Sent, node: string): void {
+    if (about === undefined || keepers.has(node)) return;
+    keepers.add(node);
+    const { operation, plan, shares } = gather;
+    const fullAbout: SentAbout = {
+      ...about,
+      messageId: plan.facts.messageId,
+      isJournaled: (plan.flags & OperationFlag.JOURNALED) !== 0,
+    };
+    let bytes = 0;
+    let targets: TargetTuple[] = [];
+    const send = (): void => {
+      this.#gateway.send(node, [NodeKind.RECORD, operation, fullAbout, targets]);
+      targets = [];
+      bytes = 0;
+    };
+    for (const { sector, map, selected, agents } of shares.values()) {
+      const isAll = selected === agents;
+      targets.push([sector, isAll ? null : bytesOf(map)]);
+      if (!isAll) bytes += map.byteLength;
+      if (bytes > MAX_SHARE_BYTES) send();
+    }
+    if (targets.length > 0) send();
+  }
+
+  #gateOf({ gate, operation }: Gather): number {
+    return this.#thread.view.gates.state(gate, operation);
+  }
+
+  /** Notifies the nodes when the gate leaves the waiting state. */
+  #watchGate(sent: Sent): void {
+    const { wheel, nowMs } = this.#thread;
+    const { operation } = sent.gather;
+    if (this.#sent.get(operation) !== sent || sent.reportedGate !== GateState.WAITING) return;
+    const state = this.#gateOf(sent.gather);
+    if (state === GateState.WAITING) {
+      wheel.schedule(nowMs + POLL_MS, { onTimer: () => this.#watchGate(sent) }, 0);
+      return;
+    }
+    sent.reportedGate = state;
+    for (const node of new Set([...sent.nodeOf.values(), ...sent.keepers]))
+      this.#send(node, [NodeKind.GATE, operation, state]);
+  }
+
+  timesMoved({ operation, plan: { arrivalMs, closeMs, deadlineMs } }: Gather): void {
+    const sent = this.#sent.get(operation);
+    for (const node of new Set(sent && [...sent.nodeOf.values(), ...sent.keepers]))
+      this.#send(node, [NodeKind.TIMES, operation, { arrivalMs, closeMs, deadlineMs }]);
+  }
+
+  ended({ operation }: Gather, end: GatherEnd): void {
+    const sent = this.#sent.get(operation);
+    if (sent === undefined) return;
+    this.#sent.delete(operation);
+    this.#due.delete(sent);
+    // The operation continues without this node, as if the node were lost.
+    if (end === "mesh-stopped") return;
+    for (const node of new Set([...sent.nodeOf.values(), ...sent.keepers]))
+      this.#send(node, [NodeKind.OVER, operation]);
+  }
+
+  /** Records that a node or its link is lost. The node with the orchestrator role finds out which. */
+  onNodeGone(node: string): void {
+    this.lost.add(node);
+    evictOldest(this.lost, MAX_LOST);
+  }
+
+  /** Resends the unfinished parts of a moved sector to its new host, with their reported progress. */
+  moved(sector: number): void {
+    const host = this.#map.isHere(sector) ? HERE : this.#map.hostOf(sector).node;
+    for (const gather of this.#gathers.all) {
+      const share = gather.shares.get(sector);
+      // For another node's operation, that node resends the part.
+      if (gather.plan.isPart === true || share === undefined || share.final || !share.sent)
+        continue;
+      const nodeOf = this.#sent.get(gather.operation)?.nodeOf;
+      if ((nodeOf?.get(sector) ?? HERE) === host) continue;
+      nodeOf?.delete(sector);
+      this.#gathers.resend(gather, share);
+    }
+  }
+
+  /** Handles a message about operations, or returns false for any other. `offsetMs` is the node's clock minus ours. */
+  receive(node: string, message: NodeMessage, offsetMs: number): boolean {
+    switch (message[0]) {
+      case NodeKind.REPORT:
+        this.#report(node, message[1], message[2], message[3], offsetMs);
+        return true;
+      case NodeKind.VALUE:
+        this.#gathers.onResponse(
+          message[2],
+          message[1],
+          message[3],
+          this.#wire.decodeBytes(message[4]),
+        );
+        return true;
+      case NodeKind.CONFIRMED:
+        this.#confirmed(node, message[1], message[2]);
+        return true;
+      case NodeKind.PROGRESS:
+        if (this.#sent.get(message[1])?.nodeOf.get(message[2]) === node)
+          this.#gathers.onRemoteProgress(message[1], message[2], wordsOf(message[3]), message[4]);
+        return true;
+      case NodeKind.UNTAKEN:
+        this.#untaken(node, message[1], message[2]);
+        return true;
+      default:
+        return this.taken.receive(node, message, offsetMs);
+    }
+  }
+
+  #untaken(node: string, operation: number, sectors: readonly number[]): void {
+    const { wheel, nowMs } = this.#thread;
+    const again = (): void => {
+      const sent = this.#sent.get(operation);
+      for (const sector of sectors) {
+        const share = sent?.gather.shares.get(sector);
+        if (share === undefined || share.final || sent?.nodeOf.get(sector) !== node) continue;
+        sent.nodeOf.delete(sector);
+        this.#gathers.resend(sent.gather, share);
+      }
+    };
+    wheel.schedule(nowMs + AGAIN_MS, { onTimer: again }, 0);
+  }
+
+  #confirmed(node: string, operation: number, sectors: readonly number[]): void {
+    const sent = this.#sent.get(operation);
+    if (sent === undefined) return;
+    const { view, nowMs } = this.#thread;
+    for (const sector of sectors) {
+      if (sent.nodeOf.get(sector) !== node) continue;
+      if (view.gates.confirm(sent.gather.gate, operation, sector, nowMs)) view.lanes.wakeAll();
+    }
+  }
+
+  #report(
+    node: string,
+    operation: number,
+    sector: number,
+    frame: Uint8Array,
+    offsetMs: number,
+  ): void {
+    // Ignore reports from a node that no longer has the sector.
+    if (this.#sent.get(operation)?.nodeOf.get(sector) !== node) return;
+    const memory = memoryOf(frame);
+    const { doubles } = memory;
+    doubles[FRAME_OPERATION_F64] = operation;
+    for (const field of [FRAME_CREATED_F64, REPORT_PLANNED_F64, REPORT_TAKEN_F64])
+      if (doubles[field] !== 0) doubles[field] -= offsetMs;
+    this.#gathers.onReport(memory, 0);
+  }
+}
+
+function memoryOf(frame: Uint8Array): FrameMemory {
+  const bytes = new Uint8Array((frame.length + 7) & ~7);
+  bytes.set(frame);
+  const { buffer } = bytes;
+  return { bytes, words: new Int32Array(buffer), doubles: new Float64Array(buffer) };
+}

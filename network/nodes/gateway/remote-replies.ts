@@ -1,0 +1,146 @@
+import { GATEWAY_IDS } from "../../../actors/messaging/gateway.ts";
+import type { Outbox } from "../../../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
+import type { PendingAsks } from "../../../actors/messaging/pending-asks.ts";
+import type { ReplyRouter } from "../../../actors/messaging/reply-router.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import { MeshError } from "../../../api/actor/errors.ts";
+import { sectorOf } from "../../../coordination/topology/topology.ts";
+import {
+  FRAME_LENGTH,
+  FRAME_OPERATION_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  frameTrinary,
+} from "../../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../../mailbox/layout.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
+import { errorReply } from "../../../named/calls/calls.ts";
+import { MAX_MESSAGE_BYTES, NodeKind, type NodeMessage } from "../transport/node-message.ts";
+import type { PendingAcks } from "./pending-acks.ts";
+import type { SectorMap } from "./sector-map.ts";
+
+/** The collaborators of {@link RemoteReplies}. */
+export interface RemoteRepliesParts {
+  readonly thread: ThreadContext;
+  readonly payloadReader: PayloadReader;
+  readonly outbox: Outbox;
+  readonly replyRouter: ReplyRouter;
+  readonly asks: PendingAsks;
+}
+
+/** Routes replies between local and remote agents, in both directions. */
+export class RemoteReplies {
+  readonly #thread: ThreadContext;
+  readonly #payloadReader: PayloadReader;
+  readonly #outbox: Outbox;
+  readonly #replyRouter: ReplyRouter;
+  readonly #asks: PendingAsks;
+  readonly #map: SectorMap;
+  readonly #pendingAcks: PendingAcks;
+  readonly #send: (node: string, message: NodeMessage, agent: number) => void;
+  readonly #wire = PayloadCodec.forwarding();
+
+  constructor(
+    { thread, payloadReader, outbox, replyRouter, asks }: RemoteRepliesParts,
+    map: SectorMap,
+    pendingAcks: PendingAcks,
+    send: (node: string, message: NodeMessage, agent: number) => void,
+  ) {
+    this.#thread = thread;
+    this.#payloadReader = payloadReader;
+    this.#outbox = outbox;
+    this.#replyRouter = replyRouter;
+    this.#asks = asks;
+    this.#map = map;
+    this.#pendingAcks = pendingAcks;
+    this.#send = send;
+  }
+
+  /** Delivers a remote reply to the sender of the ask in a slot of main's custody. */
+  take(slot: number, trinary: number, flags: number, bytes: Uint8Array): void {
+    const value = this.#wire.decodeBytes(bytes);
+    const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    if (frameKind(type) === FrameKind.ASK) this.#relay(slot, trinary, flags, value);
+    else this.#replyControl(slot, value);
+  }
+
+  /** Rejects the call of a named agent in a slot, because the node that it was sent to is gone. */
+  lose(slot: number, node: string): void {
+    const text = `node ${node} was lost before it answered; the call has run once or not at all`;
+    const error = new MeshError("MESH_CALL_UNCERTAIN", text);
+    this.#relay(slot, 1, 0, errorReply(error, this.#thread.plan.maxPayloadBytes));
+  }
+
+  #relay(slot: number, trinary: number, flags: number, value: unknown): void {
+    try {
+      this.#replyRouter.relay(slot, trinary, flags, value);
+    } catch (error) {
+      // The reply can be too long here if the shape table is full. Fail only this ask, not the messages after it.
+      this.#replyRouter.refuse(slot, FrameFlag.FAILED, String(error));
+    }
+  }
+
+  #replyControl(slot: number, value: unknown): void {
+    const { view } = this.#thread;
+    const { words, doubles } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const asker = words[at + FRAME_SOURCE];
+    const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+    if (id === 0) return;
+    if (asker === view.topology.orchestrator) this.#asks.resolve(id, { state: 1, value });
+    else this.#outbox.posts.replyControl(words[at + FRAME_TARGET], asker, id, value);
+  }
+
+  /** Handles a reply on one of main's lanes. False if it is for neither a remote agent nor a departing one. */
+  give(ring: FrameMemory, word: number): boolean {
+    const { words, doubles } = ring;
+    const number = doubles[(word >>> 1) + FRAME_OPERATION_F64];
+    if (number < GATEWAY_IDS) return this.#forwardToLeaving(ring, word);
+    const pendingAcks = this.#pendingAcks.answered(number);
+    if (pendingAcks !== undefined) {
+      const type = words[word + FRAME_TYPE];
+      let length: number;
+      let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
+      try {
+        length = this.#wire.encode(this.#payloadReader.decodeAt(words, ring.bytes, word));
+        if (length > MAX_MESSAGE_BYTES)
+          throw new RangeError(`an answer of ${length} bytes is too long for another node`);
+      } catch (error) {
+        length = this.#wire.encode(String(error));
+        flags = FrameFlag.FAILED;
+      }
+      const value = this.#wire.bytes.slice(0, length);
+      this.#send(
+        pendingAcks.node,
+        [NodeKind.ANSWER, pendingAcks.id, frameTrinary(type), flags, value],
+        words[word + FRAME_SOURCE],
+      );
+    }
+    return true;
+  }
+
+  /** Forwards a reply to an agent whose sector is leaving. Main treats it as remote, but it still waits here. */
+  #forwardToLeaving(ring: FrameMemory, word: number): boolean {
+    const { view } = this.#thread;
+    const target = ring.words[word + FRAME_TARGET];
+    const sector = sectorOf(view.topology, target);
+    if (sector < 0) return false;
+    const { lanes } = view;
+    const lane = lanes.bulkTo[this.#map.homeOf(sector)];
+    const length = ring.words[word + FRAME_LENGTH];
+    const to = lane?.tryClaim(length) ?? FULL;
+    // Drop the reply if there is no room. Replies may be lost.
+    if (lane === undefined || to === FULL) return true;
+    const from = word * 4;
+    lane.draft.bytes.set(ring.bytes.subarray(from, from + length), to * 4);
+    this.#thread.dirty = true;
+    return true;
+  }
+}

@@ -1,0 +1,86 @@
+import type { ThreadView } from "../../../actors/thread/memory.ts";
+import { placeSectors } from "../../../coordination/topology/placement.ts";
+import { coordinatorOf } from "../../../coordination/topology/topology.ts";
+
+/** The host of a sector. `node` is the link key of another node. */
+export interface SectorHost {
+  /** Undefined if the sector is local or has no known host. */
+  readonly node: string | undefined;
+  /** The lease epoch. */
+  readonly epoch: number;
+}
+
+/** Time within which the queued messages of a departing sector reach main, ms. */
+const PASSING_MS = 60_000;
+
+const NO_HOST: SectorHost = { node: undefined, epoch: 0 };
+
+/**
+ * Tracks where sectors are; used only on main. To local threads, a remote sector appears to be on main, because all
+ * routing goes by the one placement byte in each row.
+ */
+export class SectorMap {
+  readonly #view: ThreadView;
+  /** By sector: the thread that runs it when it is local. */
+  readonly #homes: Uint8Array;
+  readonly #hosts: SectorHost[];
+  /** By sector: until when threads may hand over messages of departed agents, in ms of the mesh clock. */
+  readonly #passingMs: Float64Array;
+
+  constructor(view: ThreadView, threads: number) {
+    this.#view = view;
+    const { sectors } = view.topology;
+    this.#homes = placeSectors(sectors, threads - 1);
+    this.#passingMs = new Float64Array(sectors);
+    this.#hosts = Array.from({ length: sectors }, () => NO_HOST);
+  }
+
+  homeOf(sector: number): number {
+    return this.#homes[sector];
+  }
+
+  /** Whether a local thread runs the sector. */
+  isHere(sector: number): boolean {
+    const { placement, topology } = this.#view;
+    return placement[coordinatorOf(topology, sector)] !== 0;
+  }
+
+  hostOf(sector: number): SectorHost {
+    return this.#hosts[sector];
+  }
+
+  /** Lets a sector's thread pass its agents' queued messages to main, under their original senders. */
+  allowForwarding(sector: number, nowMs: number): void {
+    this.#passingMs[sector] = nowMs + PASSING_MS;
+  }
+
+  passes(sector: number, nowMs: number): boolean {
+    return this.#passingMs[sector] > nowMs;
+  }
+
+  /** Any other node that runs a sector; undefined if there is none. */
+  get anyNode(): string | undefined {
+    return this.#hosts.find(({ node }) => node !== undefined)?.node;
+  }
+
+  setHost(sector: number, host: SectorHost): void {
+    this.#hosts[sector] = host;
+  }
+
+  /** Routes a sector's messages to its thread (`here`) or to main. */
+  place(sector: number, here: boolean): void {
+    const { placement, topology } = this.#view;
+    const { agentsPerSector } = topology;
+    const thread = here ? this.#homes[sector] : 0;
+    placement.fill(thread, sector * agentsPerSector, (sector + 1) * agentsPerSector);
+    placement[coordinatorOf(topology, sector)] = thread;
+  }
+
+  /** Like `place`, for commands to the sector's cluster leads. These reach the thread until it releases the sector. */
+  placeLeads(sector: number, here: boolean): void {
+    const { placement, topology } = this.#view;
+    const { clustersPerSector, leadBase } = topology;
+    const lead = leadBase + sector * clustersPerSector;
+    placement.fill(here ? this.#homes[sector] : 0, lead, lead + clustersPerSector);
+  }
+}

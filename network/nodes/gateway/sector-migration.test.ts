@@ -1,0 +1,106 @@
+import { assert, test } from "vitest";
+import type { ControlSender } from "../../../actors/messaging/control-sender.ts";
+import type { Request } from "../../../actors/thread/control-requests.ts";
+import { MeshStoppedError } from "../../../api/actor/errors.ts";
+import { RouteMark } from "../../../coordination/routing/routes.ts";
+import { twoThreads } from "../../../test/support/two-threads.ts";
+import { NodeGateway } from "./node-gateway.ts";
+import { RemoteRows } from "./remote-rows.ts";
+import { SectorMap } from "./sector-map.ts";
+import { SectorMigration } from "./sector-migration.ts";
+
+const SECTOR = 1;
+const STATES = [{ from: 4, to: 6, states: [[4, "of the lost node"]] as const }];
+
+/**
+ * Takes over a sector with this worker response. Returns the commands sent, and whether the node then hosts the
+ * sector.
+ */
+async function takeOver(
+  answer: (updateConfig: number) => unknown,
+  holds = (_orders: number): boolean => true,
+): Promise<{ readonly config: readonly string[]; readonly isHere: boolean }> {
+  const { main } = await twoThreads({});
+  const map = new SectorMap(main.view, main.plan.threads);
+  map.place(SECTOR, false);
+  const rows = new RemoteRows(main.plan, main.view, map, () => {});
+  const gateway = new NodeGateway(
+    {
+      thread: main.thread,
+      hooks: main.hooks,
+      payloadReader: main.payloadReader,
+      outbox: main.outbox,
+      replyRouter: main.replyRouter,
+      asks: main.asks,
+      deadLetterRouter: main.deadLetterRouter,
+    },
+    map,
+    rows,
+    { wanted() {}, onAcksPending() {} },
+  );
+  const config: string[] = [];
+  const ask = async (_lead: number, { verb }: Request): Promise<unknown> => {
+    config.push(verb);
+    return answer(config.length);
+  };
+  const requests = { ask } as unknown as ControlSender;
+  const later = (): never => assert.fail("nothing is to be waited for");
+  const moves = new SectorMigration({ thread: main.thread, requests, later, map, rows, gateway });
+  const tenure = { holds: () => holds(config.length), settle: async () => true };
+  await moves.takeOver(SECTOR, 1, STATES, tenure);
+  return { config, isHere: map.isHere(SECTOR) };
+}
+
+test("no agent starts before its worker has loaded its state, however often the worker is replaced", async () => {
+  const { config, isHere } = await takeOver((updateConfig) => (updateConfig < 9 ? undefined : {}));
+  assert.deepEqual(config, [...Array(9).fill("adopt"), "move-in", "move-in"]);
+  assert.isTrue(isHere);
+});
+
+test("a sector that moves to another node before its states are loaded does not start", async () => {
+  const { config, isHere } = await takeOver(
+    () => undefined,
+    (count) => count < 3,
+  );
+  assert.deepEqual(config, ["adopt", "adopt", "adopt"]);
+  assert.isFalse(isHere);
+});
+
+test("a sector does not start if the mesh stops while its states are loading", async () => {
+  const { config, isHere } = await takeOver(() => Promise.reject(new MeshStoppedError()));
+  assert.deepEqual(config, ["adopt"]);
+  assert.isFalse(isHere);
+});
+
+test("messages queued for an individually frozen agent do not block the rest of its sector", async () => {
+  const { main } = await twoThreads({});
+  const map = new SectorMap(main.view, main.plan.threads);
+  const rows = new RemoteRows(main.plan, main.view, map, () => {});
+  const gateway = new NodeGateway(
+    {
+      thread: main.thread,
+      hooks: main.hooks,
+      payloadReader: main.payloadReader,
+      outbox: main.outbox,
+      replyRouter: main.replyRouter,
+      asks: main.asks,
+      deadLetterRouter: main.deadLetterRouter,
+    },
+    map,
+    rows,
+    { wanted() {}, onAcksPending() {} },
+  );
+  const requests = { ask: async () => ({}) } as unknown as ControlSender;
+  let looks = 0;
+  const later = (_ms: number, act: () => void): (() => void) => {
+    looks++;
+    act();
+    return () => {};
+  };
+  const moves = new SectorMigration({ thread: main.thread, requests, later, map, rows, gateway });
+  map.place(SECTOR, true);
+  main.view.registry.queueDepth[4] = 1;
+  main.view.routes.marks[4] = RouteMark.FROZEN;
+  await moves.giveUp(SECTOR, 100);
+  assert.equal(looks, 2);
+});

@@ -1,0 +1,314 @@
+import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/control-sender.ts";
+import type { ThreadContext } from "../../../actors/thread/context.ts";
+import type { SavedState } from "../../../actors/thread/control-requests.ts";
+import { MeshStoppedError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
+import { RouteMark } from "../../../coordination/routing/routes.ts";
+import { leadOf } from "../../../coordination/topology/topology.ts";
+import { controlOf } from "../../../mailbox/lanes.ts";
+import { CONTROL_CURRENT } from "../../../mailbox/layout.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import { type DurablePast, NO_PAST } from "./inbound-durable.ts";
+import type { NodeGateway } from "./node-gateway.ts";
+import type { RemoteRows } from "./remote-rows.ts";
+import type { SectorHost, SectorMap } from "./sector-map.ts";
+
+/** Polling interval while agents drain, ms. */
+const POLL_MS = 10;
+/** Consecutive checks that must find the sector idle. */
+const IDLE_CHECKS = 2;
+/** Attempts to send a command to a worker, before leaving it to the worker's replacement. */
+const TRIES = 6;
+/** The longest wait for a worker's answer about states, ms. */
+const LONGEST_REQUEST_MS = 600_000;
+/** Retry delay after a worker had no room for states, ms. */
+const UNFIT_MS = 1_000;
+
+/** The states of a range of agents, in transit between nodes. Agents without state are omitted. */
+export interface StateChunk {
+  readonly from: number;
+  readonly to: number;
+  readonly states: readonly SavedState[];
+}
+
+/** What a sector's agents start from: the given states, this node's own earlier ones, or the cut's. */
+export type SectorStart = readonly StateChunk[] | "own" | "cut";
+
+/** The lease under which a sector starts here. */
+export interface Tenure {
+  /** Whether this node still holds it. */
+  holds(): boolean;
+  /** Resolves when the agents' states would survive the loss of this node, or with false if the sector was lost. */
+  settle(): Promise<boolean>;
+}
+
+/** Observes sectors that arrive on this node or leave it. */
+export interface SectorListener {
+  /**
+   * A sector is arriving, and this node does not know its population: it has neither run it nor heard from its host.
+   */
+  beforeArrival(sector: number): void;
+  /** The sector's agents are about to start, and are not reachable yet. */
+  onArrival(sector: number): void;
+  /** The sector's agents are draining, and are no longer reachable. */
+  onDeparture(sector: number): void;
+}
+
+/** Dependencies of {@link SectorMigration}. */
+export interface SectorMigrationPorts {
+  readonly thread: ThreadContext;
+  readonly requests: ControlSender;
+  readonly later: Scheduler;
+  readonly map: SectorMap;
+  readonly rows: RemoteRows;
+  readonly gateway: NodeGateway;
+  readonly listener?: () => SectorListener | undefined;
+}
+
+/**
+ * Migrates sectors to and from this node while it runs.
+ *
+ * A turn that outlasts the drain is cut off, and its message is handled again on the new node.
+ */
+export class SectorMigration {
+  readonly #ports: SectorMigrationPorts;
+
+  constructor(ports: SectorMigrationPorts) {
+    this.#ports = ports;
+  }
+
+  /**
+   * Starts a sector's agents here under a lease with this epoch. Resolves when they are ready and have received the
+   * messages held for them. No agent starts before its worker has its state and the lease is settled.
+   */
+  async takeOver(
+    sector: number,
+    epoch: number,
+    states: SectorStart,
+    tenure: Tenure,
+    past: DurablePast = NO_PAST,
+  ): Promise<void> {
+    const { map, rows, gateway, thread } = this.#ports;
+    map.setHost(sector, { node: undefined, epoch });
+    map.placeLeads(sector, true);
+    const learned = gateway.durable?.learn(sector, past.finished);
+    if (states === "cut") await this.#journalDurableMessages(sector, tenure);
+    else if (states !== "own" && !rows.isPopulationKnown(sector))
+      this.#ports.listener?.()?.beforeArrival(sector);
+    const isTaken = typeof states === "string" || (await this.#adopt(states, tenure));
+    await learned;
+    if (!isTaken || !(await tenure.settle())) {
+      map.placeLeads(sector, false);
+      return;
+    }
+    rows.prepare(sector, states === "cut");
+    this.#ports.listener?.()?.onArrival(sector);
+    map.place(sector, true);
+    // This arrives before the messages, because commands use the urgent lane, which is read first.
+    const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
+    const started = this.#commandClusters(sector, "move-in", kind);
+    // Adopt these first. They are the oldest, and other nodes' copies do not record what their turns already sent.
+    for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
+    gateway.moved(sector);
+    thread.nudge();
+    await started;
+  }
+
+  /** Journals the cut's durable messages before the lease points other nodes at this node's journal. */
+  async #journalDurableMessages(sector: number, tenure: Tenure): Promise<void> {
+    const { gateway, thread } = this.#ports;
+    while (tenure.holds() && !gateway.promise(sector)) {
+      thread.nudge();
+      await this.#wait(POLL_MS);
+    }
+    await gateway.durable?.written();
+  }
+
+  /** Another node now has the sector, or none does. Reroutes the messages held for it. */
+  moved(sector: number, host: SectorHost): void {
+    const { map, rows, gateway } = this.#ports;
+    const before = map.hostOf(sector);
+    map.setHost(sector, host);
+    if (map.isHere(sector)) return;
+    // Same host, possibly under a new epoch: messages in flight must not be sent twice.
+    if (host.node !== undefined && host.node === before.node) return;
+    if (host.node === undefined) rows.vacate(sector);
+    else rows.leaveTo(sector);
+    gateway.moved(sector);
+  }
+
+  /**
+   * Drains a sector's agents for up to `drainMs`, then stops them. Unhandled messages, and all new ones from the start
+   * of the call, are held for the next holder. Returns the agents' final states. `keep` receives them before the stop
+   * is journaled, because other nodes may have to continue from the journal.
+   */
+  async giveUp(
+    sector: number,
+    drainMs: number,
+    keep?: (states: readonly StateChunk[]) => Promise<void>,
+  ): Promise<readonly StateChunk[]> {
+    const { map, rows, gateway } = this.#ports;
+    if (!map.isHere(sector)) return [];
+    rows.setLeaving(sector, true);
+    map.setHost(sector, { node: undefined, epoch: map.hostOf(sector).epoch });
+    map.place(sector, false);
+    this.#ports.listener?.()?.onDeparture(sector);
+    await this.#quiet(sector, drainMs);
+    const states = await this.lastStates(sector);
+    await keep?.(states);
+    map.allowForwarding(sector, this.#ports.thread.ports.clock.nowMs());
+    await this.#commandClusters(sector, "move-out", "none");
+    rows.setLeaving(sector, false);
+    // The sector has come back in the meantime.
+    if (map.isHere(sector)) return [];
+    map.placeLeads(sector, false);
+    rows.vacate(sector);
+    gateway.moved(sector);
+    return states;
+  }
+
+  /** The final states of a sector's agents, in chunks that each fit into one message. The agents then run no turns. */
+  lastStates(sector: number): Promise<readonly StateChunk[]> {
+    return this.#states(sector, true);
+  }
+
+  /** Like `lastStates`, but the agents keep running. Rejects if a state cannot be read. */
+  async currentStates(sector: number): Promise<readonly StateChunk[]> {
+    return this.#ports.map.isHere(sector) ? this.#states(sector, false) : [];
+  }
+
+  async #states(sector: number, isLast: boolean): Promise<readonly StateChunk[]> {
+    const { topology } = this.#ports.thread.view;
+    const { clustersPerSector, agentsPerCluster } = topology;
+    const first = sector * clustersPerSector;
+    const chunks = Array.from({ length: clustersPerSector }, async (_, i) => {
+      const from = (first + i) * agentsPerCluster;
+      return this.#statesOf(from, from + agentsPerCluster, isLast);
+    });
+    const all = (await Promise.all(chunks)).flat();
+    // If any agent has state, include the empty chunks too, so that they override older states.
+    return all.some(({ states }) => states.length > 0) ? all : [];
+  }
+
+  /** Splits the range in halves if it is too large for one message. Omits a final state that is too large alone. */
+  async #statesOf(from: number, to: number, isLast: boolean): Promise<StateChunk[]> {
+    const { thread, requests } = this.#ports;
+    const { topology } = thread.view;
+    const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
+    try {
+      const request = { verb: "states", from, to, isLast } as const;
+      let answer: unknown;
+      // No answer does not mean no states: the worker is busy, or is being replaced.
+      for (let timeoutMs = REQUEST_MS; answer === undefined; timeoutMs = longer(timeoutMs))
+        answer = await requests.ask(lead, request, timeoutMs);
+      const states = (answer as { states?: readonly SavedState[] }).states ?? [];
+      return [{ from, to, states }];
+    } catch (error) {
+      if (to - from > 1) {
+        const middle = (from + to) >>> 1;
+        const first = await this.#statesOf(from, middle, isLast);
+        return [...first, ...(await this.#statesOf(middle, to, isLast))];
+      }
+      if (!isLast) throw error;
+      thread.ports.log.warn(
+        { agent: from, error: String(error) },
+        "could not migrate an agent's state",
+      );
+      return [];
+    }
+  }
+
+  /** Passes states to their workers. Returns false if the sector was lost or the mesh is stopping. */
+  async #adopt(chunks: readonly StateChunk[], tenure: Tenure): Promise<boolean> {
+    const taken = await Promise.all(chunks.map((chunk) => this.#adoptOne(chunk, tenure)));
+    return taken.every(Boolean);
+  }
+
+  async #adoptOne(chunk: StateChunk, tenure: Tenure): Promise<boolean> {
+    const { thread, requests } = this.#ports;
+    const { log } = thread.ports;
+    const { topology } = thread.view;
+    const { from, to, states } = chunk;
+    const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
+    // Double the timeout each time, because unread requests stay in the worker's lane.
+    for (let timeoutMs = REQUEST_MS; tenure.holds(); timeoutMs = longer(timeoutMs)) {
+      try {
+        const answer = await requests.ask(lead, { verb: "adopt", ...chunk }, timeoutMs);
+        if (answer !== undefined) return true;
+        log.warn({ agent: from }, "a worker has not accepted its agents' states yet");
+      } catch (error) {
+        if (error instanceof MeshStoppedError) return false;
+        if (error instanceof PayloadTooLargeError && to - from > 1) {
+          const middle = (from + to) >>> 1;
+          const first = states.filter(([agent]) => agent < middle);
+          const second = { from: middle, to, states: states.slice(first.length) };
+          return this.#adopt([{ from, to: middle, states: first }, second], tenure);
+        }
+        log.error(
+          { agent: from, error: String(error) },
+          "cannot start a sector yet: its states do not fit on this node",
+        );
+        await this.#wait(UNFIT_MS);
+      }
+    }
+    return false;
+  }
+
+  async #quiet(sector: number, drainMs: number): Promise<void> {
+    const { thread } = this.#ports;
+    const { clock } = thread.ports;
+    const endMs = clock.nowMs() + drainMs;
+    for (let idleChecks = 0; idleChecks < IDLE_CHECKS && clock.nowMs() < endMs; ) {
+      idleChecks = this.#isIdle(sector) ? idleChecks + 1 : 0;
+      await this.#wait(POLL_MS);
+    }
+  }
+
+  #isIdle(sector: number): boolean {
+    const { thread, map } = this.#ports;
+    const { view, plan } = thread;
+    const { queueDepth, currentSinceMs } = view.registry;
+    const { marks } = view.routes;
+    const { agentsPerSector } = view.topology;
+    const from = sector * agentsPerSector;
+    const to = from + agentsPerSector;
+    for (let agent = from; agent < to; agent++) {
+      // Messages for an individually frozen agent cannot drain. They wait on the next node.
+      const isWaited = (marks[agent] & RouteMark.FROZEN) === 0 && queueDepth[agent] > 0;
+      if (isWaited || currentSinceMs[agent] > 0) return false;
+    }
+    const control = controlOf(plan.memory.control, map.homeOf(sector));
+    const current = Atomics.load(control, CONTROL_CURRENT) - 1;
+    return current < from || current >= to;
+  }
+
+  /** Sends a command to each cluster, retrying while its worker does not answer. */
+  async #commandClusters(
+    sector: number,
+    verb: "move-in" | "move-out",
+    states: "own" | "cut" | "given" | "none",
+  ): Promise<void> {
+    const { thread, requests } = this.#ports;
+    const { topology } = thread.view;
+    const { clustersPerSector, agentsPerCluster } = topology;
+    const first = sector * clustersPerSector;
+    const move = async (cluster: number): Promise<void> => {
+      const from = cluster * agentsPerCluster;
+      const request = { verb: verb, from, to: from + agentsPerCluster, states };
+      for (let tries = 0; tries < TRIES; tries++) {
+        const answer = await requests
+          .ask(leadOf(topology, cluster), request, REQUEST_MS)
+          .catch(() => undefined);
+        if (answer !== undefined) return;
+      }
+    };
+    await Promise.all(Array.from({ length: clustersPerSector }, (_, i) => move(first + i)));
+  }
+
+  #wait(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
+  }
+}
+
+function longer(timeoutMs: number): number {
+  return Math.min(2 * timeoutMs, LONGEST_REQUEST_MS);
+}

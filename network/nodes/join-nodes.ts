@@ -1,0 +1,122 @@
+import { hostname } from "node:os";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import {
+  DEFAULT_LEASE_MS,
+  FRAME_TRANSPORTS,
+  type NodeOptions,
+  SHARED_STORES,
+} from "../../api/mesh/node-api.ts";
+import { KindOptions } from "../../platform/kind-options.ts";
+import type { NodeTrust } from "../../platform/trust/authority/node-trust.ts";
+import type { StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
+import { Membership, type MembershipPorts } from "./membership.ts";
+import { openBus } from "./open-bus.ts";
+import type { NodeBus } from "./transport/node-bus.ts";
+import { RejectionLog } from "./transport/rejection-log.ts";
+import { SignedBus } from "./transport/signed-bus.ts";
+
+const NAMES = [
+  "join",
+  "name",
+  "mesh",
+  "leaseMs",
+  "expected",
+  "patienceMs",
+  "drainMs",
+  "frames",
+  "sharedStore",
+  "secret",
+  "credentials",
+  "user",
+  "password",
+  "token",
+  "tls",
+] as const;
+
+/** Allowance for the metadata in a frame, bytes. */
+const FRAME_OVERHEAD = 64 * 1024;
+/** A smaller `maxPayloadBytes` is not worth suggesting. */
+const LEAST_PAYLOAD = 1024;
+
+/** The ports that are passed through to {@link Membership}. */
+type PassedPorts = Pick<
+  MembershipPorts,
+  | "endpoint"
+  | "tail"
+  | "clock"
+  | "later"
+  | "log"
+  | "onLoss"
+  | "onConfig"
+  | "cut"
+  | "isFresh"
+  | "onOldPeers"
+>;
+
+/** The ports that the mesh provides to {@link openNode}. */
+export interface JoinPorts extends PassedPorts {
+  /** The mesh's maximum message size, bytes. */
+  readonly maxPayloadBytes: number;
+  readonly random: () => number;
+  readonly pid: number;
+  /** The PostgreSQL database, if the mesh has one. */
+  readonly store: StorePlan | undefined;
+  /** Undefined if messages are not signed. */
+  readonly trust: NodeTrust | undefined;
+}
+
+/** Connects to the other nodes. Rejects with InvalidOptionError for a bad option, or MeshError if connecting fails. */
+export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Membership> {
+  const options = new KindOptions("nodes", nodes, NAMES);
+  if (typeof nodes.join === "string") options.text("join");
+  else if (!Array.isArray(nodes.join) || nodes.join.length === 0)
+    throw new InvalidOptionError("nodes.join", nodes.join, "the URL of a NATS server, or several");
+  const name = nameOf("name", options.text("name") ?? defaultName(ports.pid));
+  const mesh = nameOf("mesh", options.text("mesh") ?? "mesh");
+  const limits = {
+    leaseMs: options.number("leaseMs", DEFAULT_LEASE_MS, 200, 600_000),
+    expected: options.number("expected", 1, 1, 1_000),
+    patienceMs: options.number("patienceMs", 30_000, 0, 3_600_000),
+    drainMs: options.number("drainMs", 2_000, 0, 3_600_000),
+    frames: options.oneOf("frames", FRAME_TRANSPORTS),
+  };
+  if (nodes.sharedStore !== undefined) options.oneOf("sharedStore", SHARED_STORES);
+  const database = ports.store && {
+    plan: ports.store,
+    owner: Buffer.from(ports.trust?.meshId ?? []).toString("hex"),
+    files: ports.tail?.files,
+    hasAgents: ports.endpoint.store !== undefined,
+  };
+  const bus = await openBus({ ...nodes, name }, mesh, ports.log, database);
+  const { maxBytes } = bus;
+  const neededBytes = 2 * (ports.maxPayloadBytes + FRAME_OVERHEAD);
+  if (maxBytes < neededBytes) {
+    await bus.close();
+    const accepts = `the NATS server accepts ${maxBytes} bytes (max_payload)`;
+    const max = Math.floor(maxBytes / 2) - FRAME_OVERHEAD;
+    const expected =
+      max < LEAST_PAYLOAD
+        ? `a max_payload of at least ${neededBytes}: ${accepts}`
+        : `at most ${max}, or a max_payload of at least ${neededBytes}: ${accepts}`;
+    throw new InvalidOptionError("maxPayloadBytes", ports.maxPayloadBytes, expected);
+  }
+  const incarnation = Math.floor(ports.random() * 2 ** 48).toString(36);
+  const soon = (act: () => void): void => void setImmediate(act);
+  const identity = { options: limits, name, incarnation, soon };
+  return new Membership({ ...ports, ...identity, bus: signed(bus, ports) });
+}
+
+function signed(bus: NodeBus, { trust, clock, onLoss }: JoinPorts): NodeBus {
+  if (trust === undefined) return bus;
+  const rejections = new RejectionLog(clock, (text) => onLoss("nodes", text));
+  return new SignedBus({ bus, trust, clock, onRefused: (...what) => rejections.add(...what) });
+}
+
+function defaultName(pid: number): string {
+  return `${hostname().replaceAll(/[^A-Za-z0-9_-]/g, "-")}-${pid}`;
+}
+
+function nameOf(field: string, name: string): string {
+  if (/^[A-Za-z0-9_-]{1,64}$/.test(name)) return name;
+  throw new InvalidOptionError(`nodes.${field}`, name, "1 to 64 letters, digits, - and _");
+}

@@ -1,0 +1,255 @@
+/** The entry to the multi-node code. The runtime imports it on demand, so a single-node mesh loads none of it. */
+
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { Cut } from "../../api/mesh/cut.ts";
+import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../../api/mesh/node-api.ts";
+import type { DeviceHub } from "../../api/named/devices.ts";
+import type { NamedClient } from "../../named/client.ts";
+import { systemSeed } from "../../platform/clock.ts";
+import { systemLater } from "../../platform/scheduler.ts";
+import type { NodeTrust } from "../../platform/trust/authority/node-trust.ts";
+import { isolatedIn } from "../../storage/freeze/isolated-parts.ts";
+import type { MeshJournal } from "../../storage/journal/journal.ts";
+import type { StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
+import { NodeEndpoint, type NodeEndpointPorts } from "./gateway/node-endpoint.ts";
+import { openNode } from "./join-nodes.ts";
+import type { CutStart } from "./replication/cut-start.ts";
+import { RollingUpgrade } from "./rolling-upgrade.ts";
+import { DistributedServices } from "./services/distributed-services.ts";
+import type { LocalServices } from "./services/local-services.ts";
+import type { NodeClient } from "./services/node-client.ts";
+import { DistributedPeers } from "./services/peers.ts";
+
+export type { LocalServices, NodeEndpoint, NodeEndpointPorts };
+
+/** The parts that the main thread's services take in their constructor, before a {@link NodeLayer} can exist. */
+export interface NodeSeam {
+  readonly peers: DistributedPeers;
+  readonly openEndpoint: (ports: NodeEndpointPorts) => NodeEndpoint;
+}
+
+/** Creates the seam for one mesh. */
+export function createSeam(): NodeSeam {
+  return { peers: new DistributedPeers(), openEndpoint: (ports) => new NodeEndpoint(ports) };
+}
+
+/** Dependencies of {@link NodeLayer}. */
+export interface NodeLayerPorts {
+  readonly options: NodeOptions;
+  readonly local: LocalServices;
+  /** Only with named agents. */
+  readonly named?: NamedClient | undefined;
+  readonly store: StorePlan | undefined;
+  /** Only with remote kinds: makes the hub that relays devices to the nodes of their sectors. */
+  readonly openRelay?:
+    | ((nodes: NodeClient, endpoint: NodeEndpoint) => NodeLayer["devices"])
+    | undefined;
+  readonly peers: DistributedPeers;
+  readonly endpoint: NodeEndpoint;
+  readonly journal: MeshJournal | undefined;
+  readonly maxPayloadBytes: number;
+  readonly dataDir: string | undefined;
+  /** Start fresh, ignoring the state of any earlier run. */
+  readonly isFresh: boolean;
+  /** Undefined if messages are not signed. */
+  readonly trust: NodeTrust | undefined;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * The multi-node layer of a mesh, from join to close: status gossip, requests between nodes, and the shared
+ * configuration that all nodes apply. See docs/architecture.md.
+ */
+export class NodeLayer implements Nodes {
+  /** The mesh-wide services, which take the place of the local ones. */
+  readonly services: DistributedServices;
+  readonly devices: (DeviceHub & { tick(): void }) | undefined;
+  readonly #ports: NodeLayerPorts;
+  readonly #nodes: NodeClient;
+  #upgrade: RollingUpgrade | undefined;
+  /** Listeners for broadcasts from other nodes, by broadcast name. */
+  readonly #listeners = new Map<string, (message: unknown) => void>();
+
+  constructor(ports: NodeLayerPorts) {
+    this.#ports = ports;
+    const origin = systemSeed().toString(36);
+    this.services = new DistributedServices({ ...ports, origin, later: systemLater });
+    this.#nodes = this.services.nodes;
+    this.#nodes.handle({ hear: (name, message) => this.#listeners.get(name)?.(message) });
+    this.#nodes.handle({ "named.events": (notices) => ports.named?.events.relay.deliver(notices) });
+    ports.named?.events.relay.join({
+      hubs: () => this.keys,
+      send: (hub, notices) => ports.endpoint.rpc.ask(hub, "named.events", [notices]),
+    });
+    this.devices = ports.openRelay?.(this.#nodes, ports.endpoint);
+    ports.peers.bind(this.services);
+  }
+
+  /** Connects to the server, or throws. No sector runs here before {@link join}. */
+  async open(): Promise<void> {
+    const { options, local, endpoint, journal, maxPayloadBytes, trust, clock, log } = this.#ports;
+    const member = await openNode(options, {
+      maxPayloadBytes,
+      trust,
+      clock,
+      log,
+      endpoint,
+      tail: journal?.tail,
+      later: systemLater,
+      random: () => systemSeed() / 2 ** 32,
+      pid: process.pid,
+      store: this.#ports.store,
+      onConfig: (config: SharedConfig) => this.#applyConfig(config),
+      cut: local.sharedCut && cutStartOf(local.sharedCut),
+      isFresh: this.#ports.isFresh,
+      onOldPeers: (hasAny: boolean) => this.#ports.named?.table.setOldPeers(hasAny),
+      onLoss: (subject: string, error: string) =>
+        local.incidents.add({
+          atMs: clock.nowMs(),
+          subject,
+          error,
+          decision: "escalate",
+          delayMs: 0,
+        }),
+    });
+    this.#nodes.connect(member);
+    const { named } = this.#ports;
+    this.#upgrade = named && new RollingUpgrade(member, named, clock);
+    if (trust !== undefined) trust.revoked.onChange = () => this.#publishKeyOrders();
+  }
+
+  /** Resolves when every sector runs on some node and this node's sectors are ready. */
+  async join(signal: AbortSignal | undefined): Promise<void> {
+    await this.#nodes.member?.join(signal);
+    await this.#upgrade?.tick();
+  }
+
+  /** Called just after this node starts. If the mesh is frozen, resolves when this node is frozen too. */
+  matchFrozenState(): Promise<void> {
+    return this.services.freezer.applyConfigAndWait(this.#nodes.joined.config);
+  }
+
+  /** Publishes the revocations and renewals in this node's key store, so that all nodes apply them. */
+  #publishKeyOrders(): void {
+    const { trust, log } = this.#ports;
+    if (trust?.revoked.isUnreported !== true) return;
+    this.#nodes.joined
+      .updateConfig(({ keyOrders = [] }) => ({ keyOrders: trust.revoked.added(keyOrders) }))
+      .catch((error) => {
+        log.warn(
+          { error: String(error) },
+          "could not publish key revocations to the other nodes yet",
+        );
+      });
+  }
+
+  #applyConfig(config: SharedConfig): void {
+    const { local, trust, clock } = this.#ports;
+    trust?.revoked.applyKeyOrders(config.keyOrders ?? [], clock.nowMs());
+    local.modes.take(config.mode, config.forced);
+    this.services.route.applyConfig(config);
+    if (local.state() !== "starting") this.services.freezer.applyConfig(config);
+  }
+
+  /** Called about once a second while the mesh runs. */
+  tick(): void {
+    const node = this.#nodes.member;
+    if (node === undefined) return;
+    this.services.freezer.applyConfig(node.config);
+    this.services.freezer.tick();
+    this.services.circuits.tick(node.isLeader);
+    this.services.operations.tick();
+    this.devices?.tick();
+    void this.#upgrade?.tick();
+    this.#publishKeyOrders();
+    void this.services.handover.publish();
+    this.services.inbox.catchUpWith(node.others).catch((error) => {
+      this.#ports.log.warn({ error: String(error) }, "could not fetch inbox decisions from a node");
+    });
+    const { mode } = this.#ports.local.modes;
+    if (!node.isLeader || node.config.mode === mode) return;
+    // The leading node publishes its mode. This also retries a change that could not be published earlier.
+    node
+      .updateConfig(({ forced }) => (forced ? {} : { mode }))
+      .catch((error) => {
+        this.#ports.log.warn(
+          { mode, error: String(error) },
+          "could not publish the mode to the other nodes",
+        );
+      });
+  }
+
+  async leave(drainMs: number): Promise<void> {
+    if (this.#nodes.member !== undefined) await this.services.handover.publish();
+    await this.#nodes.member?.leave(drainMs);
+  }
+
+  /** Call before the journal closes, once nothing can be acknowledged any more. */
+  stopWaiting(): void {
+    this.#nodes.member?.stopWaiting();
+  }
+
+  /** Call after the journal has closed: only then does it hold the final states that other nodes resume from. */
+  async close(): Promise<void> {
+    const node = this.#nodes.member;
+    this.#nodes.disconnect();
+    await node?.close();
+    this.#ports.endpoint.rpc.close();
+  }
+
+  status(): NodesStatus {
+    return this.#nodes.joined.status();
+  }
+
+  get changes(): readonly unknown[] {
+    return this.#nodes.joined.config.changes;
+  }
+
+  async rewriteChanges(
+    rewrite: (changes: readonly unknown[]) => readonly unknown[],
+  ): Promise<void> {
+    await this.#nodes.joined.updateConfig(({ changes }) => ({ changes: rewrite(changes) }));
+  }
+
+  get keys(): readonly string[] {
+    const { key, others } = this.#nodes.joined;
+    return [key, ...others.values()];
+  }
+
+  async rewriteBudgets(name: string, rewrite: (budgets: unknown) => unknown): Promise<void> {
+    await this.#nodes.joined.updateConfig(({ budgets }) => {
+      const rewritten = rewrite(budgets?.[name]);
+      return rewritten === undefined ? undefined : { budgets: { ...budgets, [name]: rewritten } };
+    });
+  }
+
+  tellOthers(name: string, message: unknown): void {
+    // While disconnected, the broadcast would be buffered and arrive stale.
+    if (this.#nodes.member?.status().connected !== true) return;
+    void this.#nodes.askOthers("hear", [name, message]);
+  }
+
+  onTold(name: string, listener: (message: unknown) => void): void {
+    this.#listeners.set(name, listener);
+  }
+
+  hostOf(address: string): string | undefined {
+    return this.#nodes.hostOf(address);
+  }
+}
+
+/** The identifier that all nodes use for the cut they start from, and the shared configuration that it implies. */
+function cutStartOf(cut: Cut): CutStart {
+  const { takenMs, epoch, routes, guards, stored } = cut;
+  return {
+    name: `${Math.round(takenMs * 1000).toString(36)}-${epoch}`,
+    stored,
+    config: {
+      mode: guards?.mode ?? "FULL",
+      forced: guards?.mode !== undefined,
+      avoided: routes,
+      isolated: isolatedIn(cut),
+    },
+  };
+}

@@ -1,0 +1,226 @@
+import type { Clock } from "../../api/actor/ports.ts";
+import type { FrameTransport } from "../../api/mesh/node-api.ts";
+import { PayloadCodec } from "../../mailbox/payload.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
+import { BufferPool, behind } from "./transport/buffer-pool.ts";
+import { streamedSubject } from "./transport/frame-stream.ts";
+import type { NodeBus } from "./transport/node-bus.ts";
+import { type LinkPacket, NodeLink } from "./transport/node-link.ts";
+import { NodeKind, type NodeMessage } from "./transport/node-message.ts";
+
+/** Maximum messages per frame. Each frame costs a signature, and a stream drops whole frames. */
+const FRAME_MESSAGES: Readonly<Record<FrameTransport, number>> = { core: 1_024, jetstream: 256 };
+
+/**
+ * Delay for non-urgent acknowledgements of frames and messages, ms. They may be piggybacked in the meantime, which
+ * saves a signature.
+ */
+const ACK_DELAY_MS = 10;
+/** Acknowledge at once after this many frames, a quarter of the sender's window. */
+const MAX_UNACKNOWLEDGED = 16;
+
+/** One incarnation of another node. */
+export interface Peer {
+  readonly key: string;
+  readonly name: string;
+  readonly incarnation: string;
+  readonly link: NodeLink<Uint8Array>;
+  /** Link generation. Both ends reset together, and messages of an older generation are ignored. */
+  readonly generation: number;
+  heardMs: number;
+}
+
+export interface NodePeersPorts {
+  readonly name: string;
+  /** This node's current incarnation. */
+  readonly incarnation: () => string;
+  readonly frames: FrameTransport;
+  readonly bus: NodeBus;
+  readonly endpoint: NodeEndpoint;
+  readonly clock: Clock;
+  readonly soon: (act: () => void) => void;
+  readonly later: Scheduler;
+  /** Called for a new link. The peer knows nothing about this node yet. */
+  readonly onLinked: (peer: Peer) => void;
+}
+
+type Packet = LinkPacket<Uint8Array>;
+/** The payload comes last, so that up to half a megabyte is not copied twice. */
+type Envelope = readonly [
+  from: string,
+  to: string,
+  generation: number,
+  packet: Packet,
+  payload: Uint8Array,
+];
+
+const NOTHING = new Uint8Array(0);
+
+/** The links to the other nodes, and the traffic on them. */
+export class NodePeers {
+  readonly #ports: NodePeersPorts;
+  readonly #codec = new PayloadCodec();
+  readonly #memory = new BufferPool();
+  readonly #peers = new Map<string, Peer>();
+  /** By node: the generation of its last link. */
+  readonly #generations = new Map<string, number>();
+  readonly #wanted = new Set<string>();
+  #pumping = false;
+  readonly #pumpNow = (): void => this.#pump();
+  /** Nodes with a delayed acknowledgement pending. */
+  readonly #delayedAcks = new Set<string>();
+
+  constructor(ports: NodePeersPorts) {
+    this.#ports = ports;
+    ports.endpoint.wanted = (key) => this.#want(key);
+    ports.endpoint.onAcksPending = (key) => this.#scheduleAck(key);
+    ports.bus.subscribe(`link.*.${ports.name}`, (bytes) => this.#onLink(bytes, false));
+    // Subscribe to both transports, whichever one this node sends on.
+    ports.bus.subscribe(streamedSubject("*", ports.name), (bytes) => this.#onLink(bytes, true));
+  }
+
+  get all(): readonly Peer[] {
+    return [...this.#peers.values()];
+  }
+
+  get(key: string): Peer | undefined {
+    return this.#peers.get(key);
+  }
+
+  get isSending(): boolean {
+    const { endpoint } = this.#ports;
+    return this.all.some(({ key, link }) => link.waiting > 0 || endpoint.has(key));
+  }
+
+  /** Opens a link to a node unless one exists. */
+  openLink(key: string, node: Pick<Peer, "name" | "incarnation">): void {
+    if (!this.#peers.has(key)) this.#begin(key, node, (this.#generations.get(key) ?? 0) + 1);
+  }
+
+  #begin(key: string, node: Pick<Peer, "name" | "incarnation">, generation: number): Peer {
+    const { name, incarnation } = node;
+    const heardMs = this.#ports.clock.nowMs();
+    const link = new NodeLink<Uint8Array>((payload) => this.#memory.release(payload));
+    const peer = { key, name, incarnation, link, generation, heardMs };
+    this.#peers.set(key, peer);
+    this.#generations.set(key, generation);
+    this.#ports.onLinked(peer);
+    this.#want(key);
+    return peer;
+  }
+
+  dropPeer(key: string): void {
+    this.#peers.delete(key);
+    this.#ports.endpoint.onNodeGone(key);
+  }
+
+  /** Sends pings and retransmissions. They bypass the stream, which may be what lost the frame. */
+  tick(nowMs: number): void {
+    for (const peer of this.#peers.values()) {
+      for (const packet of peer.link.tick(nowMs)) this.#send(peer, packet);
+      if (this.#ports.endpoint.has(peer.key)) this.#want(peer.key);
+    }
+  }
+
+  #want(key: string): void {
+    this.#wanted.add(key);
+    if (this.#pumping) return;
+    this.#pumping = true;
+    this.#ports.soon(this.#pumpNow);
+  }
+
+  #scheduleAck(key: string): void {
+    if (this.#delayedAcks.size === 0)
+      this.#ports.later(ACK_DELAY_MS, () => {
+        for (const owed of this.#delayedAcks) this.#want(owed);
+        this.#delayedAcks.clear();
+      });
+    this.#delayedAcks.add(key);
+  }
+
+  #pump(): void {
+    this.#pumping = false;
+    const { endpoint, bus, clock, frames } = this.#ports;
+    const wanted = [...this.#wanted];
+    this.#wanted.clear();
+    if (!bus.connected) return;
+    for (const key of wanted) {
+      const peer = this.#peers.get(key);
+      if (peer === undefined) continue;
+      const max = bus.maxBytes / 2;
+      const packets = peer.link.pump(clock.nowMs(), () =>
+        this.#written(endpoint.next(key, FRAME_MESSAGES[frames], max)),
+      );
+      for (const packet of packets) this.#send(peer, packet, frames === "jetstream");
+    }
+  }
+
+  /** Encodes messages. Only the bytes are kept until they are acknowledged. */
+  #written(messages: readonly NodeMessage[]): Uint8Array | undefined {
+    const last = messages.at(-1);
+    if (last === undefined) return undefined;
+    if (last[0] === NodeKind.MESSAGES) {
+      const [kind, block] = last;
+      const empty: NodeMessage = [kind, NOTHING];
+      const all = [...messages.slice(0, -1), empty];
+      return this.#memory.join(this.#codec.encodeAhead(all, block.length), block);
+    }
+    const length = this.#codec.encode(messages);
+    return this.#codec.bytes.slice(0, length);
+  }
+
+  /** Decodes a payload. Agent messages are decoded in place, since they are copied on; others may be retained. */
+  #read(payload: Uint8Array): readonly NodeMessage[] {
+    const messages = this.#codec.decodeInPlace(payload) as readonly NodeMessage[];
+    if (messages.every(([kind]) => kind === NodeKind.MESSAGES || kind === NodeKind.DONE))
+      return messages;
+    return this.#codec.decodeBytes(payload) as readonly NodeMessage[];
+  }
+
+  #send({ name, incarnation, generation }: Peer, packet: Packet, isStreamed = false): void {
+    const { bus, name: self, incarnation: incarnationNow } = this.#ports;
+    const payload = packet.kind === "frame" ? packet.frame.payload : NOTHING;
+    const envelope: Envelope = [
+      incarnationNow(),
+      incarnation,
+      generation,
+      withPayload(packet, NOTHING),
+      NOTHING,
+    ];
+    const subject = isStreamed ? streamedSubject(self, name) : `link.${self}.${name}`;
+    bus.publish(subject, this.#codec.encodeAhead(envelope, payload.length), (parts) =>
+      behind(parts, payload),
+    );
+  }
+
+  #onLink(bytes: Uint8Array, isStreamed: boolean): void {
+    const { endpoint, clock, frames, incarnation: incarnationNow } = this.#ports;
+    const [from, to, generation, packet, carried] = this.#codec.decodeInPlace(bytes) as Envelope;
+    if (to !== incarnationNow()) return;
+    let peer = this.all.find(({ incarnation }) => incarnation === from);
+    if (peer === undefined || generation < peer.generation) return;
+    if (generation > peer.generation) {
+      // The peer had considered this node lost, so everything in flight between them is gone.
+      this.dropPeer(peer.key);
+      peer = this.#begin(peer.key, peer, generation);
+    }
+    peer.heardMs = clock.nowMs();
+    const { key, link } = peer;
+    const wasFull = !link.hasRoom;
+    const { packets, payloads } = link.take(withPayload(packet, carried), clock.nowMs());
+    for (const answer of packets) this.#send(peer, answer);
+    // The frame bypassed the stream, which may be down, so the acknowledgement bypasses it too.
+    const ack =
+      packet.kind === "frame" && !isStreamed && frames === "jetstream" ? link.takeAck() : null;
+    if (ack !== null) this.#send(peer, { kind: "ack", ack });
+    const offsetMs = link.clock?.offsetMs ?? 0;
+    for (const payload of payloads) endpoint.receive(key, this.#read(payload), offsetMs);
+    if (link.unacknowledged >= MAX_UNACKNOWLEDGED || (wasFull && link.hasRoom)) this.#want(key);
+    else if (link.unacknowledged > 0) this.#scheduleAck(key);
+  }
+}
+
+function withPayload(packet: Packet, payload: Uint8Array): Packet {
+  return packet.kind === "frame" ? { ...packet, frame: { ...packet.frame, payload } } : packet;
+}

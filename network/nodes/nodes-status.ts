@@ -1,0 +1,66 @@
+import type { Clock } from "../../api/actor/ports.ts";
+import type { NodeStatus, NodesStatus } from "../../api/mesh/node-api.ts";
+import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
+import { keyOf } from "./leases/lease-records.ts";
+import type { SectorLeases, SeenNode } from "./leases/sector-leases.ts";
+import type { NodePeers } from "./node-peers.ts";
+import type { NodeBus } from "./transport/node-bus.ts";
+
+/** A node silent for this long is reported as unresponsive, ms. Every node sends something each second. */
+const SILENT_MS = 2_500;
+/** How long lost nodes stay listed, ms. */
+const LOST_MS = 3_600_000;
+
+interface StatusParts {
+  readonly bus: NodeBus;
+  readonly endpoint: NodeEndpoint;
+  readonly clock: Clock;
+  readonly leases: SectorLeases;
+  readonly peers: NodePeers;
+  /** By name: when a node was lost. Expired entries are deleted from this map. */
+  readonly lost: Map<string, number>;
+  /** Undefined without a journal. */
+  readonly copied: boolean | undefined;
+}
+
+/** The status of all nodes as seen from this one. */
+export function nodesStatus(parts: StatusParts): NodesStatus {
+  const { bus, endpoint, clock, leases, lost, copied } = parts;
+  let unhosted = 0;
+  for (let sector = 0; sector < endpoint.topology.sectors; sector++)
+    if (leases.hostOf(sector) === undefined) unhosted++;
+  for (const [name, sinceMs] of lost) if (clock.nowMs() - sinceMs > LOST_MS) lost.delete(name);
+  return {
+    name: leases.name,
+    connected: bus.connected,
+    sharedStore: bus.sharedStore,
+    nodes: leases.nodes.map((node) => statusOf(node, parts)),
+    lost: [...lost].map(([name, sinceMs]) => ({ name, sinceMs })),
+    unhosted,
+    held: endpoint.held,
+    ...(copied !== undefined && { copied }),
+  };
+}
+
+function statusOf({ name, incarnation, state, sectors }: SeenNode, parts: StatusParts): NodeStatus {
+  const { endpoint, leases, peers } = parts;
+  const key = keyOf({ node: name, incarnation });
+  const peer = peers.get(key);
+  const clock = peer?.link.clock;
+  const silentMs = peer === undefined ? 0 : parts.clock.nowMs() - peer.heardMs;
+  const workers = endpoint.gossip?.countsOf(key)?.workers;
+  return {
+    name,
+    here: name === leases.name,
+    state: state === "draining" ? "draining" : "alive",
+    sectors,
+    orchestrator: name === leases.hostOf(endpoint.topology.sectors)?.node,
+    ...(silentMs > SILENT_MS && { silentMs }),
+    ...(workers !== undefined && { workers }),
+    ...(clock !== undefined && {
+      latencyMs: clock.boundMs,
+      clockOffsetMs: clock.offsetMs,
+      clockBoundMs: clock.boundMs,
+    }),
+  };
+}

@@ -1,0 +1,65 @@
+/** Opens a node's messaging and its shared store. */
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import type { NodeOptions } from "../../api/mesh/node-api.ts";
+import { type Applicant, registerMesh } from "./postgres/mesh-registration.ts";
+import { PostgresRecords } from "./postgres/postgres-records.ts";
+import { type NatsMessaging, openMessaging } from "./transport/nats-messaging.ts";
+import type { NodeBus, SharedRecords } from "./transport/node-bus.ts";
+
+/** Rejects with MESH_JOIN, MESH_NO_NATS, MESH_STORE or MESH_OTHER_MESH. */
+export async function openBus(
+  options: NodeOptions,
+  mesh: string,
+  log: Log,
+  database?: Applicant,
+): Promise<NodeBus> {
+  if (options.sharedStore === "postgres" && database === undefined)
+    throw new InvalidOptionError(
+      "store",
+      undefined,
+      'the URL of a database, for sharedStore "postgres"',
+    );
+  const nats = await openMessaging(options, mesh, log);
+  try {
+    const kind =
+      database &&
+      (await registerMesh({ ...database, mesh, nats, log, wanted: options.sharedStore }));
+    if (database !== undefined && kind === "postgres") {
+      await nats.openFrames();
+      return combine(nats, new PostgresRecords(database.plan, mesh, nats, log));
+    }
+    const { openJetStream } = await import("./jetstream/jetstream-store.ts");
+    return combine(nats, await openJetStream(nats, options, mesh, log));
+  } catch (error) {
+    await nats.close();
+    throw error;
+  }
+}
+
+function combine(nats: NatsMessaging, store: SharedRecords): NodeBus {
+  return {
+    get connected() {
+      return nats.connected;
+    },
+    get maxBytes() {
+      return nats.maxBytes;
+    },
+    get isStoreUp() {
+      return store.isStoreUp;
+    },
+    sharedStore: store.sharedStore,
+    publish: nats.publish.bind(nats),
+    subscribe: nats.subscribe.bind(nats),
+    write: store.write.bind(store),
+    watch: store.watch.bind(store),
+    keep: store.keep.bind(store),
+    kept: store.kept.bind(store),
+    append: store.append.bind(store),
+    last: store.last.bind(store),
+    entries: store.entries.bind(store),
+    forget: store.forget.bind(store),
+    stopWaiting: () => store.stopWaiting?.(),
+    close: async () => void (await Promise.all([store.close(), nats.close()])),
+  };
+}

@@ -1,0 +1,189 @@
+/**
+ * A database's row for a mesh: which mesh has the name, and where its shared store is. A node belongs to that mesh if
+ * its data directory has the row's id, or else if it has the same secret and reaches the same NATS server.
+ */
+import { randomUUID } from "node:crypto";
+import { MeshError } from "../../../api/actor/errors.ts";
+import type { Log } from "../../../api/actor/ports.ts";
+import type { SharedStoreKind } from "../../../api/mesh/node-api.ts";
+import { SQL as AGENTS_SQL } from "../../../named/stores/postgres-queries.ts";
+import { PgClient, type PgRow, type PgValue } from "../../../platform/postgres.ts";
+import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
+import {
+  connectionConfig,
+  storeError,
+} from "../../../supervisors/conflicts/store/postgres-connections.ts";
+import { migrate, schemaVersion } from "../../../supervisors/conflicts/store/postgres-schema.ts";
+import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
+import { SECTORS_FILE } from "../replication/disk-sectors.ts";
+import type { NatsMessaging } from "../transport/nats-messaging.ts";
+import { WRITTEN } from "./postgres-records.ts";
+import { NODES_SCHEMA, SQL } from "./schema.ts";
+
+/** The file in the journal's directory that has the mesh's id. */
+const ID_FILE = "mesh-id";
+const STATEMENT_MS = 60_000;
+/** How long a node listens for running ones, ms. */
+const LISTEN_MS = 3_000;
+
+/** A node with a database. */
+export interface Applicant {
+  readonly plan: StorePlan;
+  /** A public fingerprint of the join secret or the keys. */
+  readonly owner: string;
+  /** Undefined without a data directory. */
+  readonly files: JournalFolder | undefined;
+  /** Whether the database has its named agents. */
+  readonly hasAgents: boolean;
+}
+
+/** The arguments of {@link registerMesh}. */
+export interface Application extends Applicant {
+  readonly mesh: string;
+  readonly wanted: SharedStoreKind | undefined;
+  readonly nats: NatsMessaging;
+  readonly log: Log;
+}
+
+/** Creates or checks the row, and resolves with the mesh's shared store. Rejects with MESH_OTHER_MESH or MESH_STORE. */
+export async function registerMesh(node: Application): Promise<SharedStoreKind> {
+  let client: PgClient | undefined;
+  try {
+    client = await PgClient.open({
+      ...connectionConfig(node.plan, node.mesh, STATEMENT_MS),
+      isDurable: true,
+    });
+    return await new Registration(node, client).run();
+  } catch (error) {
+    throw storeError(node.plan, error);
+  } finally {
+    void client?.end();
+  }
+}
+
+class Registration {
+  readonly #node: Application;
+  readonly #client: PgClient;
+  /** The id in the data directory. */
+  readonly #id: string | undefined;
+
+  constructor(node: Application, client: PgClient) {
+    const { files } = node;
+    this.#node = node;
+    this.#client = client;
+    this.#id = files?.list().includes(ID_FILE)
+      ? Buffer.from(files.read(ID_FILE)).toString()
+      : undefined;
+  }
+
+  async run(): Promise<SharedStoreKind> {
+    const { nats, wanted, hasAgents, owner, files } = this.#node;
+    if (!(await this.#hasSchema())) return "jetstream";
+    let [row] = await this.#query(SQL.mesh);
+    const isOwn = row !== undefined && row.id === this.#id;
+    const hasBucket = !(isOwn && row.shared_store === "postgres") && (await nats.hasBucket());
+    const found = wanted ?? (hasBucket ? "jetstream" : "postgres");
+    // Such a mesh keeps only conflict logs here, each under its node's name.
+    if (found === "jetstream" && !hasAgents && !isOwn && row?.owner !== owner) return found;
+    if (row === undefined) {
+      if (!hasBucket) await this.#refuseUnregisteredAgents();
+      await this.#begin(
+        SQL.register,
+        this.#id ?? randomUUID(),
+        owner,
+        hasBucket ? "jetstream" : found,
+      );
+      [row] = await this.#query(SQL.mesh);
+    }
+    if (row.id !== this.#id) await this.#checkJoiningNode(row, hasBucket);
+    else if (row.owner !== owner) await this.#query(SQL.setOwner, owner);
+    if (this.#id === undefined) files?.replace(ID_FILE, Buffer.from(row.id as string));
+    if (wanted !== undefined && wanted !== row.shared_store) await this.#move(wanted);
+    return wanted ?? (row.shared_store as SharedStoreKind);
+  }
+
+  /** A role that may not create the schema continues with JetStream, as it did in version 0.1.0. */
+  async #hasSchema(): Promise<boolean> {
+    const { wanted, nats, log } = this.#node;
+    try {
+      await migrate(this.#client, NODES_SCHEMA);
+      return true;
+    } catch (error) {
+      const isAbsent =
+        error instanceof MeshError && (await schemaVersion(this.#client, NODES_SCHEMA)) === 0;
+      if (!isAbsent || wanted === "postgres" || !(nats.hasJetStream || (await nats.hasBucket())))
+        throw error;
+      log.warn(
+        {},
+        `the database lacks ${NODES_SCHEMA.name} (deploy/${NODES_SCHEMA.file}): the shared store is in JetStream`,
+      );
+      return false;
+    }
+  }
+
+  /** Version 0.1.0 wrote no row. */
+  async #refuseUnregisteredAgents(): Promise<void> {
+    const { hasAgents, files, wanted } = this.#node;
+    if (!hasAgents || wanted !== undefined || files?.list().includes(SECTORS_FILE)) return;
+    const [space] = await this.#query(AGENTS_SQL.space);
+    if (space.is_used === true && (await this.#query(SQL.mesh)).length === 0)
+      throw this.#refusal("whose leases are not on this NATS server");
+  }
+
+  async #checkJoiningNode(row: PgRow, hasBucket: boolean): Promise<void> {
+    const { owner, wanted, files } = this.#node;
+    if (this.#id !== undefined) throw this.#refusal("which is not the mesh of this data directory");
+    if (row.owner !== owner) throw this.#refusal("with another join secret, keys or trust level");
+    if (row.shared_store === "jetstream") {
+      if (hasBucket || wanted !== undefined || files?.list().includes(SECTORS_FILE)) return;
+      throw this.#refusal("whose leases are not on this NATS server");
+    }
+    if (Number(row.revision) === 0 || (await this.#seesLeaseRenewals("postgres"))) return;
+    const [later] = await this.#query(SQL.mesh);
+    if (later.revision !== row.revision && !(await this.#seesLeaseRenewals("postgres")))
+      throw this.#refusal("whose running nodes are not on this NATS server");
+  }
+
+  /** The new store begins empty, and the nodes fill it from their data directories. */
+  async #move(to: SharedStoreKind): Promise<void> {
+    const { nats, mesh, files } = this.#node;
+    const isRunning = await this.#seesLeaseRenewals(to === "postgres" ? "jetstream" : "postgres");
+    const hasOldLeases = to === "jetstream" && (await nats.hasBucket());
+    if ((await this.#query(SQL.mesh))[0].shared_store === to) return;
+    let fix: string | undefined;
+    if (isRunning) fix = "stop all its nodes first";
+    else if (hasOldLeases)
+      fix = `delete the outdated streams KV_${mesh}, KV_${mesh}-states and ${mesh}-journals first`;
+    else if (files?.list().includes(SECTORS_FILE) === false)
+      fix = "start its nodes with the data directories that they had";
+    if (fix !== undefined)
+      throw new MeshError("MESH_JOIN", `nodes.sharedStore: to move the mesh to ${to}, ${fix}`);
+    await this.#begin(SQL.move, to);
+  }
+
+  /** Empties the mesh's tables, unless another node has run the statement first. */
+  #begin(text: string, ...values: PgValue[]): Promise<void> {
+    return this.#client.transaction(async () => {
+      if ((await this.#query(text, ...values)).length > 0) await this.#query(SQL.clear);
+    }, "ISOLATION LEVEL READ COMMITTED");
+  }
+
+  /** Whether nodes on this NATS server renew their leases in that store. */
+  #seesLeaseRenewals(store: SharedStoreKind): Promise<boolean> {
+    const { nats, mesh } = this.#node;
+    return nats.hasTraffic(
+      store === "postgres" ? `mesh30k.${mesh}.${WRITTEN}` : `$KV.${mesh}.>`,
+      LISTEN_MS,
+    );
+  }
+
+  async #query(text: string, ...values: PgValue[]): Promise<readonly PgRow[]> {
+    return (await this.#client.query(text, [this.#node.mesh, ...values])).rows;
+  }
+
+  #refusal(which: string): MeshError {
+    const { plan, mesh } = this.#node;
+    const text = `store ${plan.shown} has a mesh named ${mesh} ${which}. Give each mesh its own name (nodes.mesh, --mesh-name), or check this node's settings`;
+    return new MeshError("MESH_OTHER_MESH", text);
+  }
+}

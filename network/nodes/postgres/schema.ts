@@ -1,0 +1,105 @@
+/** The PostgreSQL tables that the nodes of a mesh share, and the statements on them. In each, `$1` is the mesh's name. */
+import type { Schema } from "../../../supervisors/conflicts/store/postgres-schema.ts";
+
+/** The schema's name. */
+export const NODES = "mesh_30k_nodes";
+
+/** No foreign keys: each append would lock the mesh's row, which every lease renewal updates. */
+const FIRST = `
+  CREATE TABLE ${NODES}.meshes (
+    name TEXT PRIMARY KEY,
+    id TEXT NOT NULL,
+    owner TEXT NOT NULL,
+    shared_store TEXT NOT NULL,
+    created_ms BIGINT NOT NULL,
+    revision BIGINT NOT NULL DEFAULT 0
+  );
+  CREATE TABLE ${NODES}.records (
+    mesh TEXT NOT NULL,
+    key TEXT NOT NULL,
+    revision BIGINT NOT NULL,
+    value TEXT NOT NULL,
+    PRIMARY KEY (mesh, key)
+  ) WITH (fillfactor = 50);
+  CREATE TABLE ${NODES}.handoffs (
+    mesh TEXT NOT NULL,
+    name TEXT NOT NULL,
+    bytes BYTEA NOT NULL,
+    PRIMARY KEY (mesh, name)
+  );
+  CREATE TABLE ${NODES}.log_entries (
+    mesh TEXT NOT NULL,
+    log TEXT NOT NULL,
+    number BIGINT NOT NULL,
+    written_ms BIGINT NOT NULL,
+    bytes BYTEA NOT NULL,
+    PRIMARY KEY (mesh, log, number)
+  ) WITH (vacuum_truncate = false);
+  ALTER TABLE ${NODES}.log_entries ALTER COLUMN bytes SET STORAGE EXTERNAL;
+`;
+
+/** The migrations and grants. */
+export const NODES_SCHEMA: Schema = {
+  name: NODES,
+  file: "postgres-nodes.sql",
+  migrations: [FIRST],
+  grants: [
+    `SELECT, INSERT, UPDATE, DELETE ON ${NODES}.meshes, ${NODES}.records, ${NODES}.handoffs, ${NODES}.log_entries`,
+  ],
+};
+
+const NOW_MS = "(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
+/** A true condition that makes its own statement commit durably. A stricter setting is kept. */
+const DURABLY = `set_config('synchronous_commit',
+  replace(current_setting('synchronous_commit'), 'off', 'on'), true) IS NOT NULL`;
+const LOG = `${NODES}.log_entries WHERE mesh = $1 AND log = $2`;
+const LAST = `coalesce((SELECT number FROM ${LOG} ORDER BY number DESC LIMIT 1), 0)`;
+
+type Statement =
+  | ("mesh" | "register" | "setOwner" | "clear" | "move")
+  | ("write" | "changes" | "keep" | "kept" | "append" | "last" | "entries" | "forget");
+
+/** Each write of a running node is one statement, so that a node that is cut off or paused never keeps a lock. */
+export const SQL: Readonly<Record<Statement, string>> = {
+  mesh: `SELECT id, owner, shared_store, revision FROM ${NODES}.meshes WHERE name = $1`,
+  register: `INSERT INTO ${NODES}.meshes VALUES ($1, $2, $3, $4, ${NOW_MS}) ON CONFLICT DO NOTHING RETURNING id`,
+  setOwner: `UPDATE ${NODES}.meshes SET owner = $2 WHERE name = $1`,
+  move: `
+    UPDATE ${NODES}.meshes SET shared_store = $2, created_ms = ${NOW_MS}
+    WHERE name = $1 AND shared_store <> $2 RETURNING id`,
+  clear: `
+    WITH records AS (DELETE FROM ${NODES}.records WHERE mesh = $1),
+    handoffs AS (DELETE FROM ${NODES}.handoffs WHERE mesh = $1)
+    DELETE FROM ${NODES}.log_entries WHERE mesh = $1`,
+  /** The lock on the mesh's row makes revisions commit in their order, so a reader misses none. */
+  write: `
+    WITH next AS (UPDATE ${NODES}.meshes SET revision = revision + 1 WHERE name = $1 AND ${DURABLY} RETURNING revision),
+    given AS (SELECT * FROM next, unnest($2::text[], $3::bigint[], $4::text[]) AS g (key, expected, value)),
+    updated AS (
+      UPDATE ${NODES}.records r SET revision = g.revision, value = g.value FROM given g
+      WHERE r.mesh = $1 AND r.key = g.key AND r.revision = g.expected RETURNING r.key, r.revision),
+    inserted AS (
+      INSERT INTO ${NODES}.records SELECT $1, key, revision, value FROM given WHERE expected = 0
+      ON CONFLICT DO NOTHING RETURNING key, revision)
+    SELECT * FROM updated UNION ALL SELECT * FROM inserted`,
+  changes: `
+    SELECT m.created_ms, m.revision AS latest, r.key, r.revision, r.value
+    FROM ${NODES}.meshes m LEFT JOIN ${NODES}.records r ON r.mesh = m.name AND r.revision > $2
+    WHERE m.name = $1 ORDER BY r.revision, r.key`,
+  keep: `
+    INSERT INTO ${NODES}.handoffs SELECT $1, $2, $3 WHERE ${DURABLY}
+    ON CONFLICT (mesh, name) DO UPDATE SET bytes = excluded.bytes`,
+  kept: `SELECT bytes FROM ${NODES}.handoffs WHERE mesh = $1 AND name = $2`,
+  /** Of a batch and a takeover's seal that follow the same entry, the primary key admits one. */
+  append: `
+    INSERT INTO ${NODES}.log_entries SELECT $1, $2, last + 1, ${NOW_MS}, $3 FROM (SELECT ${LAST} AS last OFFSET 0) log
+    WHERE last = coalesce($4::bigint, last) AND ${DURABLY} ON CONFLICT DO NOTHING RETURNING number`,
+  last: `SELECT number, written_ms, bytes FROM ${LOG} ORDER BY number DESC LIMIT 1`,
+  /** A page of about 8 MiB. */
+  entries: `
+    SELECT number, written_ms, bytes FROM (
+      SELECT *, sum(length(bytes)) OVER (ORDER BY number) - length(bytes) AS preceding
+      FROM ${LOG} AND number >= $3 ORDER BY number LIMIT 10000) page
+    WHERE preceding < 8388608 ORDER BY number`,
+  forget: `DELETE FROM ${LOG} AND number < $3`,
+};

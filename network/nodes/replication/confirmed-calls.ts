@@ -1,0 +1,35 @@
+import { MeshError } from "../../../api/actor/errors.ts";
+import type { Clock } from "../../../api/actor/ports.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
+
+/** Polling interval while the server lacks part of the journal, ms. */
+const POLL_MS = 20;
+
+/**
+ * Returns a function that withholds the result of a named agent's call until another node could recover it. A node
+ * that is cut off keeps running its sectors, but that work is void if the others take them over. The function rejects
+ * with MESH_CALL_UNCERTAIN if that happens, or once `timeoutMs` have passed.
+ */
+export function callConfirmer(
+  endpoint: Pick<NodeEndpoint, "isCopied" | "losses">,
+  clock: Clock,
+  later: Scheduler,
+): <T>(result: Promise<T>, timeoutMs: number) => Promise<T> {
+  return async (result, timeoutMs) => {
+    const { losses } = endpoint;
+    const endMs = clock.nowMs() + timeoutMs;
+    const value = await result;
+    while (endpoint.losses === losses) {
+      if (endpoint.isCopied()) return value;
+      if (clock.nowMs() >= endMs)
+        throw uncertain("the shared store has not confirmed this node's journal");
+      await new Promise<void>((resolve) => void later(POLL_MS, resolve));
+    }
+    throw uncertain("other nodes have taken over from this one");
+  };
+}
+
+function uncertain(why: string): MeshError {
+  return new MeshError("MESH_CALL_UNCERTAIN", `${why}; the call takes effect once or not at all`);
+}

@@ -1,0 +1,96 @@
+import { isSameSize } from "../../../coordination/topology/spawn-capacity.ts";
+import type { TopologySize } from "../../../coordination/topology/topology.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
+import type { Handoff } from "./handoff-state.ts";
+
+/** A sector's entry on this node's disk. */
+export interface DiskSector {
+  /** Epoch of the lease under which this node last held the sector. */
+  readonly epoch: number;
+  /** The agents' states when the sector was released; undefined if they are in the journal. */
+  readonly left?: Handoff;
+}
+
+/** File name in the journal directory, so that it moves with the journal, even when that is set aside. */
+export const SECTORS_FILE = "sectors";
+/** Delay for batching writes, ms. Sectors usually move many at a time. */
+const TOGETHER_MS = 10;
+
+/**
+ * Records which sectors have state on this node's disk, and from which epoch. Lets a mesh recover when the server lost
+ * its data while no node was running.
+ */
+export class DiskSectors {
+  readonly #directory: JournalFolder;
+  readonly #size: TopologySize;
+  readonly #later: Scheduler;
+  readonly #codec = PayloadCodec.forwarding();
+  readonly #sectors: Map<number, DiskSector>;
+  #saving: Promise<void> | undefined;
+
+  /** Ignores a file written by a mesh of another size. Throws if the file cannot be read. */
+  constructor(folder: JournalFolder, size: TopologySize, later: Scheduler) {
+    this.#directory = folder;
+    this.#size = size;
+    this.#later = later;
+    this.#sectors = new Map(this.#read());
+  }
+
+  get all(): readonly (readonly [sector: number, entry: DiskSector])[] {
+    return [...this.#sectors];
+  }
+
+  get(sector: number): DiskSector | undefined {
+    return this.#sectors.get(sector);
+  }
+
+  /** Resolves when the entry is on disk. */
+  set(sector: number, entry: DiskSector): Promise<void> {
+    this.#sectors.set(sector, entry);
+    return this.#save();
+  }
+
+  delete(sector: number): Promise<void> {
+    return this.#sectors.delete(sector) ? this.#save() : Promise.resolve();
+  }
+
+  /** Resolves when pending writes have finished. */
+  async saved(): Promise<void> {
+    await this.#saving;
+  }
+
+  #save(): Promise<void> {
+    this.#saving ??= new Promise((resolve, reject) => {
+      this.#later(TOGETHER_MS, () => {
+        this.#saving = undefined;
+        try {
+          const length = this.#codec.encode([this.#size, this.all]);
+          this.#directory.replace(SECTORS_FILE, this.#codec.bytes.subarray(0, length));
+          resolve();
+        } catch (error) {
+          reject(error);
+        }
+      });
+    });
+    return this.#saving;
+  }
+
+  #read(): readonly (readonly [number, DiskSector])[] {
+    if (!this.#directory.list().includes(SECTORS_FILE)) return [];
+    const bytes = this.#directory.read(SECTORS_FILE);
+    const [size, sectors] = this.#codec.decodeBytes(bytes) as [
+      TopologySize,
+      [number, DiskSector][],
+    ];
+    if (!isSameSize(size, this.#size)) return [];
+    // Earlier versions stored only the array of states.
+    return sectors.map(([sector, { epoch, left }]) => [
+      sector,
+      Array.isArray(left)
+        ? { epoch, left: { chunks: left, finished: [] } }
+        : { epoch, ...(left && { left }) },
+    ]);
+  }
+}

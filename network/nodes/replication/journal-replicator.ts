@@ -1,0 +1,351 @@
+import type { Clock, Log } from "../../../api/actor/ports.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { JournalPart, JournalTail } from "../../../storage/journal/journal-tail.ts";
+import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
+import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
+import type { JournalRegister } from "./journal-register.ts";
+
+/** An entry in a journal's server-side log. `madeMs` is its creation time by the writer's clock. */
+export type LogRecord =
+  | { readonly kind: "part"; readonly madeMs: number; readonly part: JournalPart }
+  /**
+   * A seal: the journal's owner can append nothing after it. `at` is the journal position of the seal, kept once the
+   * earlier entries have been deleted.
+   */
+  | {
+      readonly kind: "seal";
+      readonly madeMs: number;
+      readonly at?: JournalPlace | undefined;
+    };
+
+/** File in the journal directory that names the current log. Open messages of earlier logs may have returned since. */
+const NOTE = "log";
+
+interface Noted {
+  readonly generation: number;
+  /** Whether the log was registered. An unregistered log is never inherited, even if another node sealed it. */
+  readonly isEntered: boolean;
+}
+
+/** Retry delay, ms. */
+const AGAIN_MS = 250;
+/** Timeout and polling interval for finishing the copy on close, ms. */
+const TIMEOUT_MS = 10_000;
+const POLL_MS = 10;
+
+export interface JournalReplicatorPorts {
+  readonly bus: NodeBus;
+  readonly tail: JournalTail;
+  readonly clock: Clock;
+  readonly later: Scheduler;
+  readonly log: Log;
+  /** Called when the named log has been sealed. */
+  readonly sealed: (log: string) => Promise<void>;
+  /** The server has lost the log or its tail. The log had reached `at` in this run, and may have been sealed. */
+  readonly vanished: (at: JournalPlace | undefined) => void;
+  /** Whether others are known to have continued from the log, although the server has lost their seal. */
+  readonly hasLostSeal: () => boolean;
+  /** False while the journal may hold turns that have to be rolled back before it is copied further. */
+  readonly mayCopy: () => boolean;
+  /** Called when a new log starts after a seal. Resolves when this node's remaining sectors refer to the new log. */
+  readonly renamed: () => Promise<void>;
+  /** The registry in which other nodes find the log if this node is lost. */
+  readonly register: Pick<JournalRegister, "has" | "enter">;
+}
+
+/**
+ * Replicates this node's journal to the server as it grows, so that a node taking over its sectors finds their states
+ * and messages there. While replication keeps up, no write is reported as durable before it is copied.
+ *
+ * Fencing: each append names the entry that it follows. A node that takes over appends a seal, after which this node
+ * can append nothing. Its acknowledgements must then wait until it knows which sectors it still holds.
+ */
+export class JournalReplicator {
+  readonly #ports: JournalReplicatorPorts;
+  readonly #codec = new PayloadCodec();
+  /** Incremented whenever a seal ends a log and a new one starts. */
+  #generation: number;
+  #wasEntered: boolean;
+  /** The journal position copied so far; undefined while unknown. */
+  #at: JournalPlace | undefined;
+  /** Where copying last restarted because the journal had already deleted the next segment. */
+  #restartPosition: JournalPlace | undefined;
+  #last = 0;
+  /** The last position known to be in this log; undefined if the log has nothing. */
+  #reached: JournalPlace | undefined;
+  /** Number of the first entry of each segment. */
+  readonly #firsts = new Map<number, number>();
+  /** The log is sealed, and the next one has not started yet. */
+  #isSealed = false;
+  /** A new log has started, but the sector records do not name it yet. */
+  #isNew = false;
+  #needsRecheck = false;
+  #hasLostData = false;
+  #isUnverified = false;
+  #isReplicating = false;
+  /** There may be new data that the current step has not seen. */
+  #isWanted = false;
+  #isClosed = false;
+
+  constructor(ports: JournalReplicatorPorts) {
+    this.#ports = ports;
+    const { files } = ports.tail;
+    const noted: Noted = files.list().includes(NOTE)
+      ? JSON.parse(new TextDecoder().decode(files.read(NOTE)))
+      : { generation: 0, isEntered: false };
+    this.#generation = noted.generation;
+    this.#wasEntered = noted.isEntered;
+    ports.tail.grown = () => void this.replicate();
+  }
+
+  /** Name of the log. */
+  get name(): string {
+    const { name } = this.#ports.tail;
+    return this.#generation === 0 ? name : `${name}-${this.#generation}`;
+  }
+
+  /** Whether the log has been in the register. */
+  get wasEntered(): boolean {
+    return this.#wasEntered;
+  }
+
+  /** Whether a log belongs to this journal. */
+  owns(log: string): boolean {
+    const { name } = this.#ports.tail;
+    return log === name || log.startsWith(`${name}-`);
+  }
+
+  /** Whether replication has caught up, so that further writes are acknowledged only after they are copied. */
+  get isCaughtUp(): boolean {
+    return this.#ports.tail.isAwaited;
+  }
+
+  /** Resolves once it is known whether other nodes continued from this journal, or that cannot be checked now. */
+  async open(): Promise<void> {
+    void this.replicate();
+    while (this.#isReplicating && this.#at === undefined) await this.#wait(POLL_MS);
+  }
+
+  /** Moves on from a sealed log to the next unsealed one. */
+  async #openNextLog(): Promise<void> {
+    // Reset first, so that the next step starts over if this fails midway.
+    this.#at = undefined;
+    this.#reached = undefined;
+    do {
+      await this.#ports.sealed(this.name);
+      this.#generation++;
+      this.#wasEntered = false;
+    } while (!(await this.#resume()));
+    this.#isSealed = false;
+    this.#isNew = true;
+  }
+
+  /** Finds the end of the log. Returns false if it is sealed. */
+  async #resume(): Promise<boolean> {
+    const { bus, tail } = this.#ports;
+    const entry = await bus.last(this.name);
+    const record = entry && decodeRecord(this.#codec, entry);
+    if (record?.kind === "seal" || (record !== undefined && this.#ports.hasLostSeal()))
+      return false;
+    const reached = this.#reached;
+    this.#reached = record && behind(record.part);
+    const isShorter = !this.#reached || (reached !== undefined && isBefore(this.#reached, reached));
+    if (isShorter || this.#hasLostData) this.#ports.vanished(reached);
+    this.#hasLostData = false;
+    this.#last = entry?.number ?? 0;
+    // The server reuses the sequence numbers of lost entries.
+    for (const [segment, first] of this.#firsts)
+      if (first > this.#last) this.#firsts.delete(segment);
+    this.#at = record === undefined ? tail.begin : behind(record.part);
+    return true;
+  }
+
+  /** The server has lost writes, possibly of this log or its seal. Rechecks and recopies even an idle journal. */
+  recheck(): void {
+    this.#needsRecheck = true;
+    this.#hasLostData = true;
+    void this.replicate();
+  }
+
+  /** After a reconnect any stream may have lost its tail. An idle journal checks by appending an empty entry. */
+  verify(): void {
+    this.#isUnverified = true;
+    void this.replicate();
+  }
+
+  /** Copies all pending data. Only one copy loop runs at a time. */
+  async replicate(): Promise<void> {
+    this.#isWanted = true;
+    if (this.#isReplicating || this.#isClosed) return;
+    this.#isReplicating = true;
+    try {
+      do this.#isWanted = false;
+      while ((await this.#step()) || this.#isWanted);
+    } catch (error) {
+      this.#fail(String(error));
+    }
+    this.#isReplicating = false;
+  }
+
+  /** Returns false if there is nothing to do, or nothing can be done now. */
+  async #step(): Promise<boolean> {
+    const { bus, tail, register } = this.#ports;
+    if (this.#isClosed) return false;
+    if (!bus.isStoreUp) {
+      tail.copied(false);
+      return false;
+    }
+    if (this.#needsRecheck) this.#at = undefined;
+    this.#needsRecheck = false;
+    if (this.#isSealed || (this.#at === undefined && !(await this.#resume())))
+      await this.#openNextLog();
+    if (this.#isClosed || !this.#ports.mayCopy()) return false;
+    const at = this.#at as JournalPlace;
+    const part = tail.read(at, bus.maxBytes / 4);
+    if (part !== undefined) {
+      // Hold the journal back, or under constant writes it would always stay one batch ahead.
+      if (!tail.isAwaited && part.segment === tail.end.segment) tail.holdBack();
+      return this.#append(at === this.#restartPosition ? { ...part, isBeginning: true } : part);
+    }
+    if (this.#isAtEnd) {
+      if (this.#isUnverified && this.#last > 0)
+        return this.#append({ segment: at.segment, offset: at.offset, bytes: new Uint8Array() });
+      if (this.#isNew) {
+        await this.#ports.renamed();
+        this.#note(false);
+        this.#isNew = false;
+        return true;
+      }
+      if (!register.has(this.name)) {
+        await register.enter(this.name);
+        return true;
+      }
+      if (!this.#wasEntered) this.#note(true);
+      if (!tail.isAwaited) this.#ports.log.info({}, "the journal is replicated to the server");
+      tail.copied(true);
+      return false;
+    }
+    // The journal has deleted the next segment, so restart from its current beginning.
+    this.#restartPosition = tail.begin;
+    this.#at = this.#restartPosition;
+    // The journal may have been written and compacted beyond what this thread knows. A notification will follow.
+    return this.#at.segment <= tail.end.segment;
+  }
+
+  #note(isEntered: boolean): void {
+    const noted: Noted = { generation: this.#generation, isEntered };
+    this.#ports.tail.files.replace(NOTE, new TextEncoder().encode(JSON.stringify(noted)));
+    this.#wasEntered = isEntered;
+  }
+
+  async #append(part: JournalPart): Promise<boolean> {
+    const { bus, tail, clock } = this.#ports;
+    const record = encodeRecord(this.#codec, { kind: "part", madeMs: clock.nowMs(), part });
+    this.#isUnverified = false;
+    const written = await bus.append(this.name, record, this.#last);
+    if (!written.ok) {
+      // Reread the log to learn whether the append succeeded.
+      this.#at = undefined;
+      if (written.why === "unknown") this.#fail("no answer");
+      return written.why === "conflict";
+    }
+    this.#last = written.revision;
+    this.#at = behind(part);
+    this.#reached = this.#at;
+    if (part.offset === 0) {
+      this.#firsts.set(part.segment, this.#last);
+      // Trim only when caught up: otherwise the live entries of deleted segments may not have been copied yet.
+      if (tail.isAwaited) await this.#trim(tail.begin.segment);
+    }
+    return true;
+  }
+
+  /** Deletes from the log the segments that the journal has deleted. */
+  async #trim(oldest: number): Promise<void> {
+    const first = this.#firsts.get(oldest);
+    if (first !== undefined) await this.#ports.bus.forget(this.name, first);
+    for (const segment of this.#firsts.keys()) if (segment < oldest) this.#firsts.delete(segment);
+  }
+
+  /** Seals this log and starts the next, so that this node's later writes are not in the old one. */
+  async seal(): Promise<void> {
+    const { bus, clock } = this.#ports;
+    const { name } = this;
+    const record = encodeRecord(this.#codec, { kind: "seal", madeMs: clock.nowMs() });
+    // The next log takes over whether or not the seal was written.
+    await bus.append(name, record, undefined);
+    this.#isSealed = true;
+    while (this.name === name && !this.#isClosed) {
+      await this.replicate();
+      const ms = this.#isReplicating ? POLL_MS : AGAIN_MS;
+      if (this.name === name) await this.#wait(ms);
+    }
+  }
+
+  /** Copies the rest of the journal. Gives up if the server does not answer. */
+  async #finish(): Promise<void> {
+    const { bus, clock, mayCopy } = this.#ports;
+    const endMs = clock.nowMs() + TIMEOUT_MS;
+    while (!this.#isAtEnd && mayCopy() && bus.isStoreUp && clock.nowMs() < endMs) {
+      await this.replicate();
+      await this.#wait(POLL_MS);
+    }
+  }
+
+  #fail(why: string): void {
+    const { tail, later, log } = this.#ports;
+    if (this.#isClosed) return;
+    if (tail.isAwaited) log.warn({ why }, "the journal is not replicated: only this node has it");
+    tail.copied(false);
+    later(AGAIN_MS, () => void this.replicate());
+  }
+
+  #wait(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
+  }
+
+  get #isAtEnd(): boolean {
+    const { end } = this.#ports.tail;
+    return this.#at?.segment === end.segment && this.#at.offset === end.offset;
+  }
+
+  /** Call after the journal has closed. Copies the remainder, or with `forget` deletes the log as no longer needed. */
+  async close(forget: boolean): Promise<void> {
+    if (!forget) await this.#finish();
+    this.#isClosed = true;
+    const { bus, tail } = this.#ports;
+    tail.copied(false);
+    if (forget && bus.isStoreUp) await this.#forget().catch(() => {});
+  }
+
+  /** Deletes the whole log or nothing. Otherwise the next start would continue after an entry still in flight. */
+  async #forget(): Promise<void> {
+    const { bus, clock } = this.#ports;
+    const endMs = clock.nowMs() + TIMEOUT_MS;
+    while (this.#isReplicating && clock.nowMs() < endMs) await this.#wait(POLL_MS);
+    if (this.#isReplicating || this.#at === undefined || this.#isSealed) return;
+    const last = (await bus.entries(this.name, this.#last || undefined)).at(-1);
+    // A later entry would be a seal, meaning that another node is reading the log.
+    if (last?.number === this.#last) await bus.forget(this.name, this.#last + 1);
+  }
+}
+
+/** Whether one journal position precedes another. */
+export function isBefore(one: JournalPlace, other: JournalPlace): boolean {
+  return (one.segment - other.segment || one.offset - other.offset) < 0;
+}
+
+/** The journal position just after a part. */
+export function behind({ segment, offset, bytes }: JournalPart): JournalPlace {
+  return { segment, offset: offset + bytes.length };
+}
+
+export function encodeRecord(codec: PayloadCodec, record: LogRecord): Uint8Array {
+  const length = codec.encode(record);
+  return codec.bytes.slice(0, length);
+}
+
+export function decodeRecord(codec: PayloadCodec, { bytes }: LogEntry): LogRecord {
+  return codec.decodeBytes(bytes) as LogRecord;
+}

@@ -1,0 +1,320 @@
+import type { Clock, Log } from "../../../api/actor/ports.ts";
+import { topologySize } from "../../../coordination/topology/topology.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
+import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
+import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
+import {
+  OrphanedJournal,
+  type UnfinishedMessage,
+} from "../../../storage/journal/orphaned-journal.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
+import type { StateChunk } from "../gateway/sector-migration.ts";
+import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { NodeBus } from "../transport/node-bus.ts";
+import { DiskSectors } from "./disk-sectors.ts";
+import { type Fence, FencedTurns, isSentAgain, lostAgents } from "./fenced-turns.ts";
+import { JournalRegister } from "./journal-register.ts";
+import { isBefore, JournalReplicator } from "./journal-replicator.ts";
+import { LocalFinished } from "./local-finished.ts";
+import type { OrphanedJournals } from "./orphaned-journals.ts";
+import type { SharedConfigStore } from "./shared-config-store.ts";
+import { SplitBrainRepair } from "./split-brain-repair.ts";
+
+/** Polling interval and timeout for a sector that waits for replication, ms. */
+const POLL_MS = 10;
+const TIMEOUT_MS = 10_000;
+
+export interface LocalJournalPorts {
+  readonly bus: NodeBus;
+  readonly endpoint: NodeEndpoint;
+  readonly leases: SectorLeases;
+  readonly config: SharedConfigStore;
+  readonly tail: JournalTail;
+  readonly orphans: OrphanedJournals;
+  readonly clock: Clock;
+  readonly later: Scheduler;
+  readonly log: Log;
+  /** Called when a new log starts. Resolves when this node's remaining sectors refer to it. */
+  readonly renamed: () => Promise<void>;
+  /** Called when the repair of a lost sector has finished. */
+  readonly onRepaired: (sector: number) => void;
+}
+
+/**
+ * A node's journal in a multi-node mesh. Replicates and registers the journal, inherits the open messages of lost
+ * nodes, and works out what still belongs to this node after others have continued from its log.
+ */
+export class LocalJournal {
+  readonly copy: JournalReplicator;
+  readonly disk: DiskSectors;
+  readonly splitBrain: SplitBrainRepair;
+  readonly #ports: LocalJournalPorts;
+  readonly #register: JournalRegister;
+  readonly #finished: LocalFinished;
+  readonly #fenced: FencedTurns;
+  /** Where the journal ended when this node started. */
+  readonly #startedAt: JournalPlace;
+  /** False until this run may have acknowledged a write. Until then the whole journal is from an earlier run. */
+  #mayHaveAcknowledged = false;
+  /** Sectors that this node held when it last stopped while cut off from the others. */
+  #heldWhileIsolated: readonly number[];
+  /** The subset of those that other nodes had continued by the time this node returned. */
+  #continuedElsewhere: readonly number[] = [];
+  /** Sectors on its disk that other nodes had continued with at its start, until its log is known to be intact. */
+  #replaced: readonly number[] = [];
+  /** The last fence, while the sectors' records still name the log that ended there. */
+  #lastFence: readonly [fence: Fence, at: JournalPlace] | undefined;
+  /** Seals in progress since the node was declared dead. */
+  #sealing = 0;
+  /** The copy has stopped to wait for the lease, and has to be restarted. */
+  #isCopyPaused = false;
+  #isClosed = false;
+
+  constructor(ports: LocalJournalPorts) {
+    this.#ports = ports;
+    const { endpoint, tail, later, log } = ports;
+    this.disk = new DiskSectors(tail.files, topologySize(endpoint.topology), later);
+    this.#heldWhileIsolated = tail.wasAlone ? this.#onDisk : [];
+    this.#startedAt = tail.end;
+    tail.retain(true);
+    this.splitBrain = new SplitBrainRepair(ports);
+    this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.replicate() });
+    this.#fenced.lost(this.splitBrain.sectors);
+    // NATS may outlast the database. Without its lease, a node could then answer from a state that another has changed.
+    const needsLease = ports.bus.sharedStore === "postgres";
+    const isLeased = (): boolean => !needsLease || ports.clock.nowMs() < ports.leases.validUntilMs;
+    endpoint.isCopied = () =>
+      tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending && isLeased();
+    endpoint.confirmsAnswers = needsLease;
+    this.#finished = new LocalFinished(tail, endpoint, later, log);
+    this.#register = new JournalRegister({
+      ...ports,
+      owns: (name) => this.copy.owns(name),
+      inherit: (name) => this.#inherit(name),
+    });
+    this.copy = new JournalReplicator({
+      ...ports,
+      register: this.#register,
+      sealed: (name) => this.#onSealed(name),
+      vanished: (at) => this.#onVanished(at),
+      hasLostSeal: () =>
+        this.#replaced.length > 0 &&
+        this.copy.wasEntered &&
+        this.#register.isInherited(this.copy.name),
+      renamed: () => {
+        this.#lastFence = undefined;
+        return ports.renamed();
+      },
+      mayCopy: () => {
+        this.#isCopyPaused = this.#awaitsLease;
+        return !this.#isCopyPaused && !this.#fenced.isPending;
+      },
+    });
+  }
+
+  /** Sectors whose states are in the journal. */
+  get #onDisk(): number[] {
+    return this.disk.all.filter(([, { left }]) => left === undefined).map(([sector]) => sector);
+  }
+
+  /**
+   * Whether copying must wait until this node knows which sectors it still holds. The seal normally stops the copy after
+   * a takeover, but the server may have lost it while this node was disconnected.
+   */
+  get #awaitsLease(): boolean {
+    const { leases, clock } = this.#ports;
+    if (!this.#mayHaveAcknowledged || this.#isClosed || this.copy.isCaughtUp) return false;
+    return clock.nowMs() >= leases.watchedUntilMs;
+  }
+
+  /** Whether other nodes could recover everything that this node has acknowledged. */
+  get isCopied(): boolean {
+    return this.copy.isCaughtUp && !this.splitBrain.isOpen;
+  }
+
+  /** See {@link LocalFinished.of}. */
+  finishedOf(sector: number): Promise<MessageNames> {
+    return this.#finished.of(sector);
+  }
+
+  /** Call at startup, before writing any sector record. */
+  onRestart(): void {
+    const { leases, tail } = this.#ports;
+    const overtaken = this.#onDisk.filter((sector) => {
+      const states = leases.statesOf(sector);
+      if (typeof states === "string") return !this.copy.owns(states);
+      return states !== undefined && states > (this.disk.get(sector)?.epoch ?? 0);
+    });
+    this.#replaced = overtaken;
+    this.#continuedElsewhere = tail.wasAlone ? overtaken : [];
+  }
+
+  /** The node was declared dead. Seals its log, and withholds durable sends until it knows what it still holds. */
+  async onDeclaredDead(): Promise<void> {
+    this.#sealing++;
+    this.#ports.endpoint.withhold();
+    try {
+      await this.copy.seal();
+    } finally {
+      this.#sealing--;
+    }
+  }
+
+  /**
+   * Another node has taken a sector. If it was the last one and this node has seen neither a dead mark nor a seal, the
+   * server has lost both, and the others continued from the last confirmed position or shortly after it.
+   */
+  onLeaseLost(): void {
+    const { leases, tail } = this.#ports;
+    if (this.#sealing > 0 || this.#fenced.isPending || this.copy.isCaughtUp) return;
+    // A sector that stays here may have handled sends of the lost ones, which repeated turns would send again.
+    if (leases.held > 0 || !this.#mayHaveAcknowledged || tail.copiedUpTo === undefined) return;
+    this.#partWithoutSeal(tail.copiedUpTo);
+  }
+
+  /** Called several times per lease. `isSettled`: all lost sectors have stopped on this node. */
+  poll(isSettled: boolean): void {
+    const { leases, clock, endpoint, tail } = this.#ports;
+    tail.retain(!this.isCopied);
+    this.#fenced.poll(isSettled);
+    // The writer may have been held back for a copy that now waits.
+    if (this.#awaitsLease) tail.copied(false);
+    if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
+    if (this.#isCopyPaused || !this.#register.has(this.copy.name)) void this.copy.replicate();
+    else if (this.copy.isCaughtUp) {
+      this.#mayHaveAcknowledged = true;
+      this.#replaced = [];
+      if (endpoint.gateway.durable?.isFailing !== true) this.#register.poll();
+      if (isSettled) this.splitBrain.poll();
+    }
+  }
+
+  /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
+  onSectorLost(sector: number, chunks: readonly StateChunk[]): void {
+    this.splitBrain.onSectorLost(sector, chunks);
+    this.#fenced.lost([sector]);
+  }
+
+  /**
+   * Call before a sector starts. Resolves when replication has caught up, after a timeout, or when the node no longer
+   * `holds` the sector.
+   */
+  async beforePromises(sector: number, holds: () => boolean): Promise<void> {
+    const { tail, clock } = this.#ports;
+    const endMs = clock.nowMs() + TIMEOUT_MS;
+    const mustWait = (): boolean =>
+      this.#fenced.isPending || (!this.copy.isCaughtUp && clock.nowMs() < endMs);
+    while (holds() && mustWait()) await this.#wait();
+    if (!holds()) return;
+    this.#fenced.regained(sector);
+    // Record that only this disk has the sector's writes.
+    if (!this.copy.isCaughtUp) tail.copied(false);
+    this.#mayHaveAcknowledged = true;
+    this.#heldWhileIsolated = [];
+    this.#continuedElsewhere = [];
+  }
+
+  /** Resolves when a lost node's open messages are in this journal and replicated, or with false on failure. */
+  async #inherit(log: string): Promise<boolean> {
+    const { orphans, endpoint } = this.#ports;
+    const { orphan, offsetMs } = await orphans.open(log);
+    const isWritten = await endpoint.inherit(orphan.messages, offsetMs);
+    while (isWritten && !this.copy.isCaughtUp && !this.#isClosed) await this.#wait();
+    return isWritten && !this.#isClosed;
+  }
+
+  /** The messages that were open when this journal's log was sealed belong to its successor node, if it has one. */
+  async #onSealed(log: string): Promise<void> {
+    const { orphans, endpoint, tail } = this.#ports;
+    const { at = tail.begin, isGone, orphan: copied } = await orphans.open(log);
+    this.#replaced = [];
+    // The local journal still has what the server has deleted.
+    const orphan = isGone ? new OrphanedJournal(tail.filesUpTo(at)) : copied;
+    // No record has named this log, so others continue from the one before it.
+    if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
+    const { wasEntered } = this.copy;
+    const inherited = (): readonly UnfinishedMessage[] =>
+      wasEntered && this.#register.isInherited(log) ? orphan.messages : [];
+    const mayHavePromised = this.#mayHaveAcknowledged || tail.wasAlone || this.splitBrain.isOpen;
+    // The writer waits for the copy after each batch, so a copy that lacks several was cut short by the server.
+    const isCutShort =
+      !mayHavePromised &&
+      !isGone &&
+      new OrphanedJournal(tail.filesUpTo(this.#startedAt)).nextBatch > orphan.nextBatch + 1;
+    if (isCutShort) this.#heldWhileIsolated = this.#onDisk;
+    if (mayHavePromised || isCutShort) {
+      const inboundIsResent = tail.copiedUpTo !== undefined && !isBefore(at, tail.copiedUpTo);
+      this.#lastFence = [{ before: orphan, inboundIsResent, inherited }, at];
+      this.#part(...this.#lastFence);
+      endpoint.disown(inherited());
+      return;
+    }
+    // The last writes were never acknowledged, and the turns that sent them are repeated.
+    const unpromised = new OrphanedJournal(tail.files).messages.filter(
+      ({ origin, sequence }) => !orphan.isOpen(origin as number, sequence),
+    );
+    endpoint.disown([...inherited(), ...unpromised]);
+  }
+
+  /** The server has lost the log, and any seal on it. `at` is the position that it had reached, if known. */
+  #onVanished(at: JournalPlace | undefined): void {
+    const { tail } = this.#ports;
+    if (at === undefined && !tail.wasAlone) this.#discardUnconfirmed();
+    if (at === undefined) this.#heldWhileIsolated = this.#continuedElsewhere;
+    if (at === undefined && this.#heldWhileIsolated.length === 0) return;
+    // If in doubt, redeliver the whole journal. The sectors know which messages they have finished.
+    this.#partWithoutSeal(at ?? tail.copiedUpTo ?? tail.begin);
+  }
+
+  /** Like {@link #part}, when no seal shows where the log ended or who has inherited its messages. */
+  #partWithoutSeal(place: JournalPlace): void {
+    const before = new OrphanedJournal(this.#ports.tail.filesUpTo(place));
+    // The senders may not consider this node dead, and may be waiting for its acknowledgements.
+    this.#part({ before, inboundIsResent: false, inherited: () => [] }, place);
+  }
+
+  /**
+   * The copy may have lacked the last batch of the previous run. Either the sends of its turns are with another node,
+   * or those turns were repeated.
+   */
+  #discardUnconfirmed(): void {
+    const { endpoint, tail } = this.#ports;
+    if (this.#replaced.length === 0) return;
+    const isLost = lostAgents(endpoint, new Set(this.#replaced));
+    const { segment, offset } = this.#startedAt;
+    // Without its last byte the last batch is torn, and left out.
+    const confirmed = new OrphanedJournal(tail.filesUpTo({ segment, offset: offset - 1 }));
+    const open = confirmed.openSince(tail.files);
+    endpoint.discard(open.filter((message) => isSentAgain(message, isLost, false)));
+    this.#replaced = [];
+  }
+
+  /** Starts split-brain repair: other nodes may have continued from the journal as it was at `at`. */
+  #part(fence: Fence, at: JournalPlace): void {
+    const { tail, log } = this.#ports;
+    tail.retain(true);
+    if (tail.begin.segment > at.segment + 1)
+      log.error({}, "the journal was compacted while disconnected: lost sectors may miss messages");
+    const sectors = [...new Set([...this.#heldWhileIsolated, ...this.#onDisk])];
+    this.splitBrain.begin(fence.before, { at, posts: sectors }, fence.inboundIsResent);
+    this.splitBrain.queueSectors(this.#heldWhileIsolated);
+    this.#fenced.lost(this.#heldWhileIsolated);
+    this.#fenced.begin(fence);
+    this.#heldWhileIsolated = [];
+    this.#continuedElsewhere = [];
+  }
+
+  /** Deletes the log if this node holds no sectors and no messages for other nodes. */
+  async close(): Promise<void> {
+    const { leases, endpoint } = this.#ports;
+    this.#isClosed = true;
+    const isOver = leases.held === 0 && endpoint.held === 0;
+    if (isOver) await this.#register.leave(this.copy.name).catch(() => {});
+    await this.copy.close(isOver);
+  }
+
+  #wait(): Promise<void> {
+    return new Promise((resolve) => this.#ports.later(POLL_MS, () => resolve()));
+  }
+}

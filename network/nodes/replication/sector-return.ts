@@ -1,0 +1,108 @@
+import type { Log } from "../../../api/actor/ports.ts";
+import { coordinatorOf, type Topology } from "../../../coordination/topology/topology.ts";
+import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
+import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
+import type { StateChunk } from "../gateway/sector-migration.ts";
+import { MARGIN } from "../leases/lease-records.ts";
+import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { StartPorts } from "./cut-start.ts";
+import type { DiskSectors } from "./disk-sectors.ts";
+import { type Handoff, type HandoffState, isEmpty } from "./handoff-state.ts";
+
+/** Polling interval for a record, ms. */
+const POLL_MS = 10;
+/** Timeout for writing one record, ms. */
+const TIMEOUT_MS = 10_000;
+
+interface SectorReturnPorts extends Pick<StartPorts, "leases" | "clock" | "wait" | "write"> {
+  readonly disk: DiskSectors;
+  readonly tail: JournalTail;
+  readonly handoff: HandoffState;
+  readonly topology: Topology;
+  readonly log: Log;
+}
+
+/**
+ * Restores sectors that the server lost while no node was running. A starting node stores the states from its disk as
+ * if it had just released those sectors. If two nodes had the same sector, the later holder wins. Resolves with the
+ * sectors that still have no record, whose states are on nodes yet to join, or lost.
+ */
+export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlySet<number>> {
+  const { disk, leases, topology, clock, wait, log } = ports;
+  if (disk.all.length === 0) return new Set();
+  const sectors = Array.from({ length: topology.sectors }, (_, sector) => sector);
+  const isComplete = (): boolean => sectors.every((sector) => leases.isKnown(sector));
+  const endMs = clock.nowMs() + leases.longestMs * MARGIN;
+  // A node that runs a sector rewrites its record at once.
+  while (!isComplete() && clock.nowMs() < endMs) await wait(POLL_MS);
+  let orphan: OrphanedJournal | undefined;
+  for (const [sector, { epoch, left }] of disk.all) {
+    if (!(await isLost(sector, epoch, ports))) continue;
+    orphan ??= new OrphanedJournal(ports.tail.files);
+    const contents = left ?? handoffOf(orphan, topology, sector);
+    log.warn(
+      { sector: sector + 1 },
+      "the server lost a sector's states: restoring them from this node's disk",
+    );
+    await initialize(sector, epoch, contents, ports);
+  }
+  return new Set(sectors.filter((sector) => !leases.isKnown(sector)));
+}
+
+/** Whether the server lacks states as recent as `epoch`. */
+async function isLost(
+  sector: number,
+  epoch: number,
+  { leases, handoff }: SectorReturnPorts,
+): Promise<boolean> {
+  if (isOlder(sector, epoch, leases)) return true;
+  // The sector's current holder may be waiting for this handoff.
+  return leases.statesOf(sector) === epoch && !(await handoff.has(sector, epoch));
+}
+
+/** Whether the sector's record is missing, or predates `epoch` and has no holder. */
+function isOlder(sector: number, epoch: number, leases: SectorLeases): boolean {
+  if (!leases.isKnown(sector)) return true;
+  const states = leases.statesOf(sector);
+  return typeof states === "number" && states < epoch && leases.hostOf(sector) === undefined;
+}
+
+async function initialize(
+  sector: number,
+  epoch: number,
+  contents: Handoff,
+  { handoff, leases, clock, wait, write }: SectorReturnPorts,
+): Promise<void> {
+  const hasAny = !isEmpty(contents);
+  if (hasAny) await handoff.leave(sector, epoch, contents);
+  const endMs = clock.nowMs() + TIMEOUT_MS;
+  while (isOlder(sector, epoch, leases) && clock.nowMs() < endMs) {
+    const record = leases.initialize(sector, hasAny ? epoch : undefined);
+    if (record !== undefined) write(record);
+    await wait(POLL_MS);
+  }
+}
+
+/** Builds a sector's handoff from a journal. */
+export function handoffOf(orphan: OrphanedJournal, topology: Topology, sector: number): Handoff {
+  const from = sector * topology.agentsPerSector;
+  const finished = orphan.finishedOf(
+    from,
+    from + topology.agentsPerSector,
+    coordinatorOf(topology, sector),
+  );
+  return { chunks: statesOf(orphan, topology, sector), finished };
+}
+
+/** The states of a sector's agents in a journal, in chunks that each fit into one message. */
+export function statesOf(
+  orphan: OrphanedJournal,
+  { clustersPerSector, agentsPerCluster }: Topology,
+  sector: number,
+): StateChunk[] {
+  return Array.from({ length: clustersPerSector }, (_, i) => {
+    const from = (sector * clustersPerSector + i) * agentsPerCluster;
+    const to = from + agentsPerCluster;
+    return { from, to, states: orphan.statesOf(from, to) };
+  });
+}

@@ -1,0 +1,380 @@
+import type { Clock, Log } from "../../../api/actor/ports.ts";
+import { coordinatorOf } from "../../../coordination/topology/topology.ts";
+import { PayloadCodec } from "../../../mailbox/payload.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
+import { JournalCorruptError } from "../../../storage/journal/journal-segments.ts";
+import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
+import { type DurablePast, NO_PAST } from "../gateway/inbound-durable.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
+import type { SectorStart, StateChunk } from "../gateway/sector-migration.ts";
+import {
+  cutMarker,
+  isCutMarker,
+  type LeaseRecord,
+  type LeaseWrite,
+} from "../leases/lease-records.ts";
+import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { NodeBus } from "../transport/node-bus.ts";
+import type { CutStart } from "./cut-start.ts";
+import type { DiskSector, DiskSectors } from "./disk-sectors.ts";
+import { HandoffState, isEmpty, StatesMissingError } from "./handoff-state.ts";
+import type { JournalReplicator } from "./journal-replicator.ts";
+import { LocalJournal } from "./local-journal.ts";
+import { OrphanedJournals } from "./orphaned-journals.ts";
+import { handoffOf, returnSectors } from "./sector-return.ts";
+import type { SharedConfigStore } from "./shared-config-store.ts";
+
+/** Polling interval for a record change, and retry delay for reading or storing states, ms. */
+const POLL_MS = 10;
+const AGAIN_MS = 250;
+/** No lease has this epoch, so nobody continues from a handoff that is left under it. */
+const TRIAL_EPOCH = 0;
+/** How long a sector waits for states that the server does not have, ms. */
+const TIMEOUT_MS = 10_000;
+
+/** A node that is silent for this fraction of its lease may be lost. */
+const SILENT = 0.75;
+
+const STATE_LOST = "a sector's agents start without state";
+
+export interface SectorStatesPorts {
+  readonly bus: NodeBus;
+  readonly endpoint: NodeEndpoint;
+  readonly leases: SectorLeases;
+  readonly config: SharedConfigStore;
+  /** How long a node that starts waits for the others, ms. */
+  readonly patienceMs: number;
+  /** This node's journal; undefined without a data directory. */
+  readonly tail: JournalTail | undefined;
+  readonly write: (write: LeaseWrite) => void;
+  readonly clock: Clock;
+  readonly later: Scheduler;
+  readonly log: Log;
+  /** The cut that the mesh starts from. */
+  readonly cut: CutStart | undefined;
+}
+
+/** The data that a sector starts with on this node. */
+interface Found {
+  readonly states: SectorStart;
+  readonly past: DurablePast;
+}
+
+/**
+ * Locates and fetches sector states: from the log of a lost holder, or from the handoff of one that released the sector.
+ * The sector's record says which. It is updated before the agents start, so that if two nodes both think they hold the
+ * sector, only one continues.
+ */
+export class SectorStates {
+  readonly #ports: SectorStatesPorts;
+  readonly #handoff: HandoffState;
+  readonly #orphans: OrphanedJournals;
+  /** Undefined without a data directory. */
+  readonly journal: LocalJournal | undefined;
+  /** By sector: states that this node has released and no node has started from yet. */
+  readonly #left = new Map<number, DiskSector>();
+  /** Sectors whose records the server has lost. */
+  #unknown: ReadonlySet<number> = new Set();
+  /** Sectors that were lost, but whose agents are still running here. */
+  readonly outdated: Set<number> = new Set();
+  /** Logs whose operations this node has already loaded. */
+  readonly #inherited = new Set<string>();
+  /** Until this time, other nodes may still join with missing states. */
+  #awaitPeersUntilMs = 0;
+  #isClosed = false;
+
+  constructor(ports: SectorStatesPorts) {
+    this.#ports = ports;
+    const { bus, tail, config } = ports;
+    const needsSuccessor = (log: string): boolean => config.current.journals?.[log] !== undefined;
+    this.#handoff = new HandoffState(bus, PayloadCodec.forwarding());
+    this.#orphans = new OrphanedJournals({ ...ports, needsSuccessor });
+    this.journal =
+      tail &&
+      new LocalJournal({
+        ...ports,
+        tail,
+        orphans: this.#orphans,
+        renamed: () => this.#renameAll(),
+        onRepaired: (sector) => this.onRemote(sector),
+      });
+  }
+
+  get #copy(): JournalReplicator | undefined {
+    return this.journal?.copy;
+  }
+
+  get #disk(): DiskSectors | undefined {
+    return this.journal?.disk;
+  }
+
+  /** Restores from this node's disk what the server has lost. Call before claiming any sector. */
+  async restoreFromDisk(): Promise<void> {
+    const { endpoint, tail, leases, cut, clock, patienceMs } = this.#ports;
+    this.#awaitPeersUntilMs = clock.nowMs() + patienceMs;
+    if (this.#disk === undefined || tail === undefined || cut !== undefined) return;
+    this.journal?.onRestart();
+    this.#unknown = await returnSectors({
+      ...this.#ports,
+      tail,
+      disk: this.#disk,
+      handoff: this.#handoff,
+      topology: endpoint.topology,
+      wait: (ms) => this.#wait(ms),
+    });
+    leases.isReturning = this.#unknown.size > 0;
+  }
+
+  /** The server has lost all its data, or its last writes. */
+  onBucket(): void {
+    this.#orphans.forgetAll();
+    this.#copy?.recheck();
+    this.#republishHandoffs();
+  }
+
+  /** The next holder of a sector that this node gave up may be waiting for a handoff that the server has lost. */
+  #republishHandoffs(): void {
+    for (const [sector, { epoch, left }] of this.#left)
+      if (left !== undefined && !isEmpty(left)) void this.#handoff.leave(sector, epoch, left);
+  }
+
+  /** The connection to the server was restored or lost. */
+  connected(isConnected: boolean): void {
+    // While disconnected, writes must not wait for replication.
+    if (!isConnected) this.#ports.tail?.copied(false);
+    else this.#republishHandoffs();
+    this.#copy?.verify();
+  }
+
+  /**
+   * The states that a sector's agents start with: `local` if this node's journal has them, `cut` if the cut does. Empty
+   * if they stay missing or corrupt past the timeout. Waits indefinitely for a failing server.
+   */
+  async fetch(sector: number, holds: () => boolean): Promise<Found> {
+    const { leases, clock, log } = this.#ports;
+    // The nodes that have the states may still be starting.
+    let endMs = Math.max(clock.nowMs() + TIMEOUT_MS, this.#awaitPeersUntilMs);
+    while (holds() && !this.#isClosed) {
+      const states = leases.statesOf(sector);
+      try {
+        if (states === undefined) {
+          if (this.#unknown.has(sector))
+            log.warn({ sector: sector + 1 }, `${STATE_LOST}: no node has its states`);
+          return found([]);
+        }
+        if (typeof states === "number") {
+          const { chunks, finished } = await this.#handoff.fetch(sector, states);
+          return found(chunks, finished);
+        }
+        if (states === this.#copy?.name)
+          return found("own", await this.journal?.finishedOf(sector));
+        if (this.#ports.cut !== undefined && states === cutMarker(this.#ports.cut.name))
+          return found("cut");
+        return await this.#inherit(sector, states);
+      } catch (error) {
+        const fields = { sector: sector + 1, states, error: String(error) };
+        const isGone = error instanceof StatesMissingError || error instanceof JournalCorruptError;
+        if (!isGone || !this.#ports.bus.isStoreUp)
+          endMs = Math.max(endMs, clock.nowMs() + TIMEOUT_MS);
+        if (clock.nowMs() > endMs) {
+          log.error(fields, `${STATE_LOST}: its states could not be fetched`);
+          return found([]);
+        }
+        log.warn(fields, "could not fetch a sector's states yet");
+        await this.#wait(AGAIN_MS);
+      }
+    }
+    return found([]);
+  }
+
+  /** Called several times per lease. */
+  poll(): void {
+    this.#prefetchLogs();
+    this.journal?.poll(this.outdated.size === 0);
+  }
+
+  /** Prefetches the logs of nodes that may be lost. */
+  #prefetchLogs(): void {
+    const { leases, clock } = this.#ports;
+    const nowMs = clock.nowMs();
+    const silent = leases.nodes.filter(({ name, changedMs, leaseMs }) => {
+      return name !== leases.name && changedMs < nowMs - leaseMs * SILENT;
+    });
+    // A node that misses its own renewals knows nothing about the others, and should spend its time on its lease.
+    const isResponsive = leases.nodes.some(({ name, changedMs, leaseMs }) => {
+      return name === leases.name && changedMs > nowMs - leaseMs / 2;
+    });
+    if (silent.length === 0 || !isResponsive) return;
+    for (let sector = 0; sector < this.#ports.endpoint.topology.sectors; sector++) {
+      const states = leases.statesOf(sector);
+      const host = leases.hostOf(sector)?.node;
+      if (
+        typeof states === "string" &&
+        !isCutMarker(states) &&
+        silent.some((one) => one.name === host)
+      )
+        this.#orphans.prefetch(states);
+    }
+  }
+
+  /** Reads a sector from the log of a lost node. */
+  async #inherit(sector: number, log: string): Promise<Found> {
+    const { endpoint } = this.#ports;
+    const { orphan, offsetMs } = await this.#orphans.open(log);
+    if (!this.#inherited.has(log)) {
+      this.#inherited.add(log);
+      if (this.#copy?.owns(log) !== true) endpoint.learnOperations(orphan);
+    }
+    const { topology } = endpoint;
+    const { chunks, finished } = handoffOf(orphan, topology, sector);
+    const from = sector * topology.agentsPerSector;
+    const open = orphan.messagesFor(
+      from,
+      from + topology.agentsPerSector,
+      coordinatorOf(topology, sector),
+    );
+    return { states: chunks, past: { finished, open, offsetMs } };
+  }
+
+  /** Points the sector's record at this node's journal, once the states are in it. False if the sector was lost. */
+  async settle(sector: number, holds: () => boolean): Promise<boolean> {
+    const { endpoint, leases, log } = this.#ports;
+    await endpoint.flushed().catch((error) => {
+      // The sector starts anyway. If this node is lost too, its agents restart without state.
+      log.error(
+        { sector: sector + 1, error: String(error) },
+        "could not journal a sector's states",
+      );
+    });
+    await this.journal?.beforePromises(sector, () => holds() && !this.#isClosed);
+    if (!holds()) return false;
+    this.#left.delete(sector);
+    await this.#logSaveFailure(this.#disk?.set(sector, { epoch: leases.epochOf(sector) }));
+    return this.#recordStates(sector, () => this.#copy?.name, holds);
+  }
+
+  /** Writes the location of a sector's states to its record. Resolves with false if `isWanted` turns false first. */
+  async #recordStates(
+    sector: number,
+    where: () => LeaseRecord["states"],
+    isWanted: () => boolean,
+  ): Promise<boolean> {
+    const { leases, write } = this.#ports;
+    while (isWanted() && !this.#isClosed) {
+      if (leases.statesOf(sector) === where()) return true;
+      const change = leases.moveStates(sector, where());
+      if (change !== undefined) write(change);
+      await this.#wait(POLL_MS);
+    }
+    return false;
+  }
+
+  /** Points the records of this node's running sectors at the new log, before any write is acknowledged. */
+  async #renameAll(): Promise<void> {
+    const { endpoint, leases } = this.#ports;
+    const sectors = Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector);
+    // A sector that was lost and regained must start from the other node's states, not from those here.
+    const isOurs = (sector: number): boolean =>
+      leases.holds(sector) && endpoint.isHere(sector) && !this.outdated.has(sector);
+    const name = (): string | undefined => this.#copy?.name;
+    await Promise.all(
+      sectors.map((sector) => this.#recordStates(sector, name, () => isOurs(sector))),
+    );
+  }
+
+  /** This node was declared dead, so its sectors do not continue from anything it writes from now on. */
+  async onDeclaredDead(): Promise<void> {
+    await this.journal?.onDeclaredDead();
+    for (const sector of this.outdated) this.#ports.endpoint.gateway.durable?.forget(sector);
+  }
+
+  /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
+  reconcile(sector: number, chunks: readonly StateChunk[]): void {
+    this.outdated.delete(sector);
+    this.journal?.onSectorLost(sector, chunks);
+  }
+
+  /**
+   * Tests whether a running sector can be handed over, by storing its current states. Rejects if they cannot be read.
+   */
+  async canLeave(sector: number): Promise<boolean> {
+    const { endpoint, leases, clock } = this.#ports;
+    const trial = { chunks: await endpoint.currentStates(sector), finished: [] };
+    if (isEmpty(trial)) return true;
+    return clock.nowMs() < leases.validUntilMs && this.#handoff.leave(sector, TRIAL_EPOCH, trial);
+  }
+
+  /** Stores the states of a released sector for its next holder. Resolves with the handoff's epoch, if there is one. */
+  async leave(
+    sector: number,
+    chunks: readonly StateChunk[],
+    holds: () => boolean,
+  ): Promise<number | undefined> {
+    const { leases, clock } = this.#ports;
+    const epoch = leases.epochOf(sector);
+    const left = { chunks, finished: (await this.journal?.finishedOf(sector)) ?? [] };
+    // The sector stays with this node until the server has the states.
+    while (!isEmpty(left)) {
+      // Other nodes will use the journal instead.
+      if (this.#isClosed || !holds()) return undefined;
+      // Without a valid lease this node could overwrite the current holder's handoff.
+      const isLeased = clock.nowMs() < leases.validUntilMs;
+      if (isLeased && (await this.#handoff.leave(sector, epoch, left))) break;
+      await this.#wait(AGAIN_MS);
+    }
+    const where = isEmpty(left) ? undefined : epoch;
+    // Remember them first, in case the server loses them at once.
+    this.#left.set(sector, { epoch, left });
+    // Update the record before the journal records the agents' stop, or a node reading it would find no states.
+    if (await this.#recordStates(sector, () => where, holds))
+      this.#logSaveFailure(this.#disk?.delete(sector));
+    else this.#left.delete(sector);
+    return where;
+  }
+
+  /** Another node holds the sector, or none does. Keeps the local copy until some node has continued from it. */
+  onRemote(sector: number): void {
+    const { leases } = this.#ports;
+    // If this node stops before the repair is done, its disk must still show that it had the sector.
+    if (
+      leases.holds(sector) ||
+      this.outdated.has(sector) ||
+      this.journal?.splitBrain.needsRepair(sector) === true
+    )
+      return;
+    const { epoch } = this.#left.get(sector) ?? this.#disk?.get(sector) ?? {};
+    const states = leases.statesOf(sector);
+    const isLocal = typeof states === "string" && this.#copy?.owns(states) === true;
+    const isOpen = states === undefined && leases.hostOf(sector) === undefined;
+    if (states === epoch || isLocal || isOpen) return;
+    this.#left.delete(sector);
+    this.#logSaveFailure(this.#disk?.delete(sector));
+  }
+
+  async #logSaveFailure(saved: Promise<void> | undefined): Promise<void> {
+    await saved?.catch((error) =>
+      this.#ports.log.error(
+        { error: String(error) },
+        "could not record this node's sectors on disk",
+      ),
+    );
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#orphans.close();
+    // Save handoffs that no node has taken over, or the server would have the only copy.
+    for (const [sector, entry] of this.#left) this.#logSaveFailure(this.#disk?.set(sector, entry));
+    await this.#logSaveFailure(this.#disk?.saved());
+    await this.journal?.close();
+  }
+
+  #wait(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
+  }
+}
+
+function found(states: SectorStart, finished: MessageNames = []): Found {
+  return { states, past: { ...NO_PAST, finished } };
+}

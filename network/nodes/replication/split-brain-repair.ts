@@ -1,0 +1,201 @@
+import { isDeepStrictEqual } from "node:util";
+import type { SavedState } from "../../../actors/thread/control-requests.ts";
+import type { Clock, Log } from "../../../api/actor/ports.ts";
+import { sectorOf } from "../../../coordination/topology/topology.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
+import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
+import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
+import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
+import type { StateChunk } from "../gateway/sector-migration.ts";
+import { isSentAgain, lostAgents } from "./fenced-turns.ts";
+import { statesOf } from "./sector-return.ts";
+
+/** File in the journal directory. Exists from when a log is found to have ended until the repair is complete. */
+const NAME = "apart";
+/** Sectors lost within this time are repaired together, with one read of the journal, ms. */
+const TOGETHER_MS = 50;
+/** Polling interval and timeout for finding a sector's holder, ms. */
+const AGAIN_MS = 250;
+const TIMEOUT_MS = 10_000;
+/** Retry delay after a failed journal read or write, ms. */
+const RETRY_MS = 2_000;
+
+/** The journal position from which other nodes may have continued, and the sectors that this node had then. */
+interface SplitPoint {
+  readonly at: JournalPlace;
+  /** The sectors. The key is stored on disk. */
+  readonly posts: readonly number[];
+}
+
+/** The last local states of a sector that another node had already taken. */
+type LostSector = readonly [sector: number, chunks: readonly StateChunk[], lostMs: number];
+
+export interface SplitBrainRepairPorts {
+  readonly endpoint: NodeEndpoint;
+  readonly tail: JournalTail;
+  readonly clock: Clock;
+  readonly later: Scheduler;
+  readonly log: Log;
+  /** Called after each repair attempt for a sector, which may now be complete. */
+  readonly onRepaired: (sector: number) => void;
+}
+
+/**
+ * Split-brain repair. Work that a node did in sectors it had already lost is neither trusted nor discarded. The durable
+ * messages that it handled are redelivered to the current holder, which is also told which agents changed. Messages
+ * that a repeated turn or another node sends again are left out.
+ */
+export class SplitBrainRepair {
+  readonly #ports: SplitBrainRepairPorts;
+  /** The journal at the point from which others may have continued; undefined if there is nothing to repair. */
+  #before: OrphanedJournal | undefined;
+  readonly #lost: LostSector[] = [];
+  /** Every sector lost since then, including those already repaired. */
+  readonly #everLost = new Set<number>();
+  /** See `Fence.inboundIsResent`; not known after a restart. */
+  #inboundIsResent = false;
+  #retryAtMs = 0;
+  /** The sectors under repair. */
+  #underRepair: readonly LostSector[] | undefined;
+
+  /** Resumes a repair that was unfinished when the node stopped. */
+  constructor(ports: SplitBrainRepairPorts) {
+    this.#ports = ports;
+    const { tail } = ports;
+    if (!tail.files.list().includes(NAME)) return;
+    const { at, posts: sectors }: SplitPoint = JSON.parse(
+      new TextDecoder().decode(tail.files.read(NAME)),
+    );
+    this.#before = new OrphanedJournal(tail.filesUpTo(at));
+    this.queueSectors(sectors);
+  }
+
+  /** Whether this node's disk may hold work that no other node knows about. */
+  get isOpen(): boolean {
+    return this.#before !== undefined;
+  }
+
+  /** Lost sectors that are not repaired yet. */
+  get sectors(): number[] {
+    return [...this.#lost, ...(this.#underRepair ?? [])].map(([sector]) => sector);
+  }
+
+  /** Whether a sector was lost and is not repaired yet. */
+  needsRepair(sector: number): boolean {
+    return this.sectors.includes(sector);
+  }
+
+  /**
+   * A log has ended at the end of `before`. Of several in a row the first counts, as no node continued from the rest.
+   */
+  begin(before: OrphanedJournal, splitPoint: SplitPoint, inboundIsResent: boolean): void {
+    this.#inboundIsResent = inboundIsResent && (this.#inboundIsResent || !this.isOpen);
+    if (this.isOpen) return;
+    this.#before = before;
+    this.#note((files) =>
+      files.replace(NAME, new TextEncoder().encode(JSON.stringify(splitPoint))),
+    );
+  }
+
+  /** Failure is only logged: a disk that rejects this also rejects journal writes, so nothing is acknowledged. */
+  #note(change: (files: JournalFolder) => void): void {
+    const { tail, log } = this.#ports;
+    try {
+      change(tail.files);
+    } catch (error) {
+      log.warn({ error: String(error) }, "could not record the pending split-brain repair on disk");
+    }
+  }
+
+  /** Queues for repair the sectors that the node held when it stopped. */
+  queueSectors(sectors: readonly number[]): void {
+    const { endpoint, tail } = this.#ports;
+    if (sectors.length === 0) return;
+    const orphan = new OrphanedJournal(tail.files);
+    for (const sector of sectors)
+      this.onSectorLost(sector, statesOf(orphan, endpoint.topology, sector));
+  }
+
+  /** A sector has stopped here after another node took it. `chunks` holds its agents' last states. */
+  onSectorLost(sector: number, chunks: readonly StateChunk[]): void {
+    this.#everLost.add(sector);
+    if (!this.#lost.some(([other]) => other === sector))
+      this.#lost.push([sector, chunks, this.#ports.clock.nowMs()]);
+  }
+
+  /** Call once the node knows which sectors it holds, and the lost ones have stopped. */
+  poll(): void {
+    const { clock, later, log, onRepaired } = this.#ports;
+    if (this.#underRepair !== undefined || clock.nowMs() < this.#retryAtMs) return;
+    if (this.#lost.length === 0) {
+      if (this.isOpen) this.#note((files) => files.remove(NAME));
+      this.#before = undefined;
+      this.#everLost.clear();
+      return;
+    }
+    this.#underRepair = [];
+    later(TOGETHER_MS, async () => {
+      const onSectorLost = this.#lost.splice(0);
+      this.#underRepair = onSectorLost;
+      try {
+        await this.#repair(onSectorLost);
+      } catch (error) {
+        log.error({ error: String(error) }, "split-brain repair failed and will be retried");
+        this.#retryAtMs = clock.nowMs() + RETRY_MS;
+        this.#lost.push(...onSectorLost);
+      }
+      this.#underRepair = undefined;
+      for (const [sector] of onSectorLost) onRepaired(sector);
+    });
+  }
+
+  async #repair(onSectorLost: readonly LostSector[]): Promise<void> {
+    const { endpoint, tail, log } = this.#ports;
+    const orphan = this.#before;
+    if (orphan === undefined) return;
+    await endpoint.flushed();
+    const isLost = lostAgents(endpoint, this.#everLost);
+    const handled = orphan.handledSince(
+      tail.files,
+      (message) => !isSentAgain(message, isLost, this.#inboundIsResent),
+    );
+    const { agentsPerSector } = endpoint.topology;
+    const repairs = onSectorLost.map(async ([sector, chunks, lostMs]) => {
+      const from = sector * agentsPerSector;
+      const to = from + agentsPerSector;
+      const before = new Map(orphan.statesOf(from, to));
+      const changed = chunks
+        .flatMap(({ states }) => states)
+        .filter(([agent, state]) => !isDeepStrictEqual(before.get(agent), state));
+      // Later messages were handled legitimately, after the sector came back.
+      const repeated = handled.filter(
+        ({ target, createdMs }) =>
+          sectorOf(endpoint.topology, target) === sector && createdMs < lostMs,
+      );
+      // Report the states first. After the messages are redelivered, every state would differ.
+      const isReported = changed.length === 0 || (await this.#sendStates(sector, changed));
+      if (!(await endpoint.inherit(repeated, 0))) throw new Error("the journal cannot be written");
+      if (!isReported)
+        log.error(
+          { sector: sector + 1 },
+          "no node runs this sector: its split-brain state changes were not reported",
+        );
+    });
+    // Wait for all sectors, even if one fails.
+    await Promise.allSettled(repairs);
+    await Promise.all(repairs);
+  }
+
+  /** Sends the changed states once the sector's holder is known. Resolves with false on timeout. */
+  async #sendStates(sector: number, changed: readonly SavedState[]): Promise<boolean> {
+    const { endpoint, clock, later } = this.#ports;
+    const endMs = clock.nowMs() + TIMEOUT_MS;
+    while (!endpoint.reconcile(sector, changed)) {
+      if (clock.nowMs() > endMs) return false;
+      await new Promise<void>((resolve) => later(AGAIN_MS, resolve));
+    }
+    return true;
+  }
+}

@@ -1,0 +1,50 @@
+/** A node's use of the store that all nodes share for named agents. Without kinds, these functions do nothing. */
+import type { Clock, Log } from "../../../api/actor/ports.ts";
+import type { SharedStore } from "../../../named/stores/store.ts";
+import { backOffMs } from "../../../platform/back-off.ts";
+import { MARGIN } from "../leases/lease-records.ts";
+import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { CutStart } from "./cut-start.ts";
+
+const RETRY_BACK_OFF = { firstMs: 50, mostMs: 2_000 };
+
+/** The dependencies of these functions. */
+export interface StoreFencePorts {
+  readonly store: SharedStore | undefined;
+  readonly leases: SectorLeases;
+  readonly clock: Clock;
+  readonly wait: (ms: number) => Promise<void>;
+}
+
+/** Resolves when no earlier holder can write the sector's agents, or when this node no longer `holds` it. */
+export async function acquireSector(
+  { store, leases, clock, wait }: StoreFencePorts,
+  sector: number,
+  holds: () => boolean,
+  log: Log,
+): Promise<void> {
+  const isLeased = (): boolean => holds() && clock.nowMs() < leases.validUntilMs;
+  for (let tries = 1, isReported = false; store !== undefined && holds(); tries++) {
+    try {
+      if (await store.acquire(sector, isLeased)) return;
+    } catch (error) {
+      const fields = { sector: sector + 1, error: String(error) };
+      if (!isReported) log.error(fields, "a sector cannot start until the store is back");
+      isReported = true;
+    }
+    await wait(backOffMs(RETRY_BACK_OFF, tries));
+  }
+}
+
+/** Sets the stored agents aside for those of a cut, or for none, unless another node has begun to run sectors. */
+export async function resetStore(
+  { store, leases, clock }: StoreFencePorts,
+  cut: CutStart | undefined,
+): Promise<void> {
+  const isAlone = (): boolean =>
+    leases.nodes.every(({ name, sectors, changedMs }) => {
+      const isSilent = changedMs < clock.nowMs() - leases.longestMs * MARGIN;
+      return name === leases.name || sectors === 0 || isSilent;
+    });
+  await store?.reset(cut?.name, cut?.stored ?? [], isAlone);
+}

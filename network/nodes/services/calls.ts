@@ -1,0 +1,159 @@
+/**
+ * The calls between nodes. Names, argument order and the keys of arguments and results are sent on the wire, so nodes
+ * of different versions must agree on them.
+ */
+
+import type { AskOptions, TellOptions } from "../../../api/actor/context.ts";
+import type { ReceiptStatus } from "../../../api/actor/receipt.ts";
+import type { RefusalReason } from "../../../api/actor/refusal.ts";
+import type { Answer } from "../../../api/actor/result.ts";
+import type { CircuitFailure } from "../../../api/mesh/circuit-failure.ts";
+import type { Decision, InboxItem } from "../../../api/mesh/conflict-api.ts";
+import type { FreezeResult, Frozen, ThawResult } from "../../../api/mesh/freeze-api.ts";
+import type { HealResult } from "../../../api/mesh/heal-api.ts";
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { ReloadOptions, ReloadResult } from "../../../api/mesh/reload-api.ts";
+import type {
+  GrowOptions,
+  GrowResult,
+  ShrinkOptions,
+  ShrinkResult,
+} from "../../../api/mesh/scale-api.ts";
+import type { Hop, RecordedOperation, Trace } from "../../../api/mesh/trace-api.ts";
+import type { Posted } from "../../../named/events/notices.ts";
+import type { KnownOperation } from "../gateway/operation-records.ts";
+import type { FromDevice, SessionFacts, ToDevice } from "../transport/device-relay.ts";
+
+/** How an inbox item was decided. */
+export interface InboxEnding extends Decision {
+  readonly itemId: string;
+  readonly state: Exclude<InboxItem["state"], "open">;
+}
+
+/** One node's part of a trace, with the node that its first message came from. */
+export interface TracePart extends Trace {
+  readonly before?: { readonly node: string; readonly messageId: string };
+}
+
+/** One node's operation history. */
+export interface NodeHistory {
+  readonly operations: readonly RecordedOperation[];
+  /** Ids of the operations of which the node knows only its own part. */
+  readonly parts: readonly string[];
+}
+
+/** The result of trying a module version on one node. `why` is set if the version must be rolled back. */
+export interface TrialResult {
+  readonly why?: string;
+}
+
+/** The signature of each call, by name. A handler may return its result or a promise of it. */
+export interface Calls {
+  hear(name: string, message: unknown): void;
+  replay(id: number): boolean;
+  kill: Mesh["kill"];
+  inspect: Mesh["inspect"];
+  why: Mesh["why"];
+  heal(target: string, dryRun: boolean): HealResult;
+
+  "child.ask"(
+    address: string,
+    message: unknown,
+    options: AskOptions,
+  ): Answer | { readonly refusal: RefusalReason };
+  "child.tell"(
+    address: string,
+    message: unknown,
+    options: TellOptions,
+  ): Exclude<ReceiptStatus, "waiting">;
+  "child.inspect": Mesh["inspect"];
+  "child.restart": Mesh["restart"];
+  "child.kill": Mesh["kill"];
+
+  "circuits.trip": Mesh["circuits"]["trip"];
+  "circuits.reset": Mesh["circuits"]["reset"];
+  "circuits.fail"(failure: CircuitFailure): boolean;
+
+  "conflicts.list": Mesh["conflicts"]["list"];
+  "conflicts.get": Mesh["conflicts"]["get"];
+  "conflicts.verify": Mesh["conflicts"]["verify"];
+  "conflicts.resolve": Mesh["conflicts"]["resolve"];
+
+  /** `from` is the link key of the caller. */
+  "devices.attach"(
+    from: string,
+    link: number,
+    kind: string,
+    key: string,
+    claimed: readonly string[],
+    joinedMs: number,
+    schedules: boolean | undefined,
+    facts: SessionFacts | undefined,
+  ): void;
+  "devices.from"(from: string, items: readonly FromDevice[]): void;
+  "devices.to"(from: string, items: readonly ToDevice[]): void;
+
+  /** Waits until the node has paused for this revision of the shared configuration. */
+  "freeze.stands"(revision: number): FreezeResult;
+  /** Waits until the node has resumed for this revision. */
+  "freeze.goes"(revision: number): unknown;
+  "freeze.settled"(): void;
+  /** Encodes the node's cut, which `freeze.piece` then returns in chunks. */
+  "freeze.cut"(): { readonly bytes: number; readonly sectors: readonly number[] };
+  "freeze.piece"(index: number): Uint8Array;
+  "freeze.may-thaw"(): void;
+  "freeze.part": Mesh["freeze"];
+  "freeze.thaw-part": Mesh["thaw"];
+  "freeze.thaw-parts"(): ThawResult;
+  "freeze.frozen"(): readonly Frozen[];
+
+  "inbox.list": Mesh["inbox"]["list"];
+  "inbox.show": Mesh["inbox"]["show"];
+  "inbox.approve"(itemId: string, decision: Decision): InboxItem;
+  "inbox.deny"(itemId: string, decision: Decision): InboxItem;
+  "inbox.close"(itemId: string, decision: Decision): InboxItem;
+  "inbox.comment": Mesh["inbox"]["comment"];
+  "inbox.endings"(itemIds: readonly string[]): readonly InboxEnding[];
+
+  "named.events"(notices: readonly Posted[]): void;
+
+  /** The numbers of the operations that the node with this link key started. */
+  "operations.of"(key: string): readonly number[];
+  "operations.known"(key: string, operation: number): KnownOperation | null;
+  "operations.had"(messageId: string): boolean;
+
+  "quarantine.list": Mesh["quarantine"]["list"];
+  "quarantine.show": Mesh["quarantine"]["show"];
+  "quarantine.holds"(conflictId: string): boolean;
+  "quarantine.release": Mesh["quarantine"]["release"];
+  "quarantine.discard": Mesh["quarantine"]["discard"];
+
+  /** `position` tells apart modules with the same file name. */
+  "reload.try"(trial: string, file: string, position: number, options: ReloadOptions): TrialResult;
+  "reload.end"(trial: string, why: string | null): readonly ReloadResult[];
+
+  "scale.add"(agents: readonly number[], options: GrowOptions): GrowResult;
+  "scale.admit"(agents: readonly number[], options: GrowOptions): GrowResult;
+  "scale.remove"(agents: readonly number[], options: ShrinkOptions): ShrinkResult;
+
+  "tasks.withdraw"(caller: string, agent: string, ids: readonly number[]): boolean;
+  "tasks.reassign": Mesh["tasks"]["reassign"];
+
+  "threats.lift": Mesh["threats"]["lift"];
+
+  "traces.of"(target: string): TracePart;
+  "traces.effects"(messageId: string, sender: string): readonly Hop[];
+  "traces.operation": Mesh["traces"]["operation"];
+  "traces.history"(limit: number | undefined): NodeHistory;
+}
+
+/** The name of a call. */
+export type Call = keyof Calls;
+/** The arguments of a call. */
+export type Args<C extends Call> = Parameters<Calls[C]>;
+/** The result of a call. */
+export type Result<C extends Call> = Awaited<ReturnType<Calls[C]>>;
+/** Handlers of some calls, by name. */
+export type Handlers = {
+  readonly [C in Call]?: (...args: Args<C>) => Result<C> | PromiseLike<Result<C>>;
+};

@@ -1,0 +1,67 @@
+import type { Clock } from "../../../api/actor/ports.ts";
+import type { NodeCounts } from "../../../api/mesh/node-api.ts";
+import { Gossip } from "../gateway/gossip.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
+import type { DistributedEvents } from "./events.ts";
+import type { LocalServices } from "./local-services.ts";
+
+/** Maximum circuit breakers in a node's gossip. */
+const MAX_CIRCUITS = 200;
+/** Maximum threats and delegated tasks in a node's gossip. */
+const MAX_THREATS = 20;
+const MAX_TASKS = 200;
+
+type Sources = Pick<
+  LocalServices,
+  "incidents" | "deadLetters" | "scores" | "circuits" | "threats" | "tasks" | "status"
+>;
+
+/** The sources of a node's gossip. */
+export interface GossipPorts {
+  readonly local: Sources;
+  readonly endpoint: NodeEndpoint;
+  readonly events: DistributedEvents;
+  readonly clock: Clock;
+  /** This node's name. */
+  readonly name: () => string;
+  /** Identifies this process; different at each start. */
+  readonly origin: string;
+}
+
+/** Sets up the exchange of status gossip with other nodes. */
+export function openGossip({ local, endpoint, events, clock, name, origin }: GossipPorts): Gossip {
+  const { incidents, deadLetters, scores } = local;
+  const gossip = new Gossip({
+    name,
+    origin,
+    counts: () => countsOf(local),
+    incidents,
+    letters: deadLetters,
+    kpis: (since, max) => scores.changes(since, clock.nowMs(), max),
+    events: events.recent,
+    heard: (node, remote) => events.emitRemote(node, remote),
+  });
+  endpoint.gossip = gossip;
+  return gossip;
+}
+
+function countsOf(local: Sources): NodeCounts {
+  const status = local.status();
+  const { open, finished } = local.tasks.own();
+  const { heartbeats, messages, lost, restarts, workers } = status;
+  const { conflictsLastHour, lastCascadeMs, frozen, threats } = status;
+  return {
+    heartbeats,
+    messages,
+    lost,
+    restarts,
+    workers,
+    circuits: local.circuits.list().slice(0, MAX_CIRCUITS),
+    threatList: local.threats.list().slice(0, MAX_THREATS),
+    tasks: { open: open.slice(0, MAX_TASKS), finished },
+    ...(threats !== undefined && { threats }),
+    ...(frozen !== undefined && { frozen }),
+    ...(conflictsLastHour !== undefined && { conflictsLastHour }),
+    ...(lastCascadeMs !== undefined && { lastCascadeMs }),
+  };
+}

@@ -1,0 +1,115 @@
+import type { HealFinding, HealOptions, HealResult } from "../../../api/mesh/heal-api.ts";
+import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
+import { WHOLE_MESH } from "../../../supervisors/healing/diagnostics.ts";
+import { MAX_LISTED } from "../../../supervisors/healing/healer.ts";
+import type { NodeClient } from "./node-client.ts";
+
+/** Timeouts for a node to diagnose, and to repair (which may wait for its workers), ms. */
+const PLAN_MS = 3_000;
+const HEAL_MS = 300_000;
+
+/** The name of a worker as seen from another node. */
+const REMOTE_WORKER = /^([^/]+)\/(worker-\d+)$/;
+
+/** Heals the whole mesh. Each node repairs its own sectors and workers, and the calling node merges the results. */
+export class DistributedHealer {
+  readonly #local: MeshServices["healer"];
+  readonly #nodes: NodeClient;
+
+  constructor(local: MeshServices["healer"], nodes: NodeClient) {
+    this.#local = local;
+    this.#nodes = nodes;
+    nodes.handle({ heal: (target, dryRun) => local.heal(target, { dryRun }) });
+  }
+
+  async heal(given = "auto", { dryRun, onPlan }: HealOptions = {}): Promise<HealResult> {
+    const { name, others } = this.#nodes;
+    const [, named, worker] = REMOTE_WORKER.exec(given) ?? [];
+    const target = worker ?? given.toLowerCase();
+    const isMeshWide = WHOLE_MESH.has(target);
+    const nodes = isMeshWide
+      ? [name, ...others]
+      : [named ?? this.#nodes.remoteHostOf(target) ?? name];
+    const plans = await Promise.all(nodes.map((node) => this.#at(node, target, true)));
+    const unhosted = isMeshWide ? this.#unhosted() : [];
+    const planned = merged([...plans, ...unhosted], true);
+    onPlan?.(planned.plan);
+    if (dryRun === true) return planned;
+    // Skip the repair on a node that failed to return a plan.
+    const healed = nodes.map((node, i) =>
+      plans[i].failed.length > 0 ? plans[i] : this.#at(node, target, false),
+    );
+    return merged([...(await Promise.all(healed)), ...unhosted], false);
+  }
+
+  async #at(node: string, target: string, dryRun: boolean): Promise<HealResult> {
+    if (node === this.#nodes.name) return this.#local.heal(target, { dryRun });
+    try {
+      const timeoutMs = dryRun ? PLAN_MS : HEAL_MS;
+      return withNodeName(node, await this.#nodes.ask(node, "heal", [target, dryRun], timeoutMs));
+    } catch (error) {
+      const { code, message } = error as { readonly code?: string; readonly message: string };
+      if (code !== "MESH_NODE_SILENT") throw error;
+      return unreachable(
+        WHOLE_MESH.has(target) ? "mesh" : target,
+        `node ${node}`,
+        `is not healed: ${message}`,
+      );
+    }
+  }
+
+  #unhosted(): HealResult[] {
+    const { unhosted } = this.#nodes.joined.status();
+    const subject = unhosted === 1 ? "1 sector" : `each of ${unhosted} sectors`;
+    return unhosted === 0 ? [] : [unreachable("mesh", subject, "has no node yet")];
+  }
+}
+
+/** The result for a part that is unreachable until its node returns or another takes it over. */
+function unreachable(target: string, subject: string, why: string): HealResult {
+  const plan: HealFinding[] = [{ subject, problem: "offline", remedy: "wait" }];
+  const done = {
+    restarted: 0,
+    replaced: 0,
+    workers: [],
+    contexts: [],
+    broughtHome: [],
+    circuits: [],
+  };
+  const found = { plan, found: 1, failed: [{ subject, why }], healthy: false };
+  return { target, dryRun: false, ...found, ...done, elapsedMs: 0 };
+}
+
+/** Prefixes worker names with the node's name. */
+function withNodeName(node: string, result: HealResult): HealResult {
+  const named = (subject: string): string =>
+    subject.startsWith("worker-") ? `${node}/${subject}` : subject;
+  return {
+    ...result,
+    target: named(result.target),
+    plan: result.plan.map((finding) => ({ ...finding, subject: named(finding.subject) })),
+    workers: result.workers.map(named),
+    failed: result.failed.map(({ subject, why }) => ({ subject: named(subject), why })),
+  };
+}
+
+function merged(all: readonly HealResult[], dryRun: boolean): HealResult {
+  const sum = (of: "found" | "restarted" | "replaced"): number =>
+    all.reduce((total, result) => total + result[of], 0);
+  return {
+    target: all[0].target,
+    dryRun,
+    plan: all.flatMap(({ plan }) => plan).slice(0, MAX_LISTED),
+    found: sum("found"),
+    restarted: sum("restarted"),
+    replaced: sum("replaced"),
+    workers: all.flatMap(({ workers }) => workers),
+    contexts: all.flatMap(({ contexts }) => contexts),
+    broughtHome: all.flatMap(({ broughtHome }) => broughtHome),
+    // The global breaker is open on every node, so deduplicate.
+    circuits: [...new Set(all.flatMap(({ circuits }) => circuits))],
+    failed: all.flatMap(({ failed }) => failed).slice(0, MAX_LISTED),
+    healthy: all.every(({ healthy }) => healthy),
+    elapsedMs: Math.max(...all.map(({ elapsedMs }) => elapsedMs)),
+  };
+}

@@ -1,0 +1,209 @@
+import {
+  type Decision,
+  decidingComment,
+  type HumanInbox,
+  type InboxEvents,
+  type InboxItem,
+  type Question,
+} from "../../../api/mesh/conflict-api.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { InboxEnding } from "./calls.ts";
+import type { NodeClient } from "./node-client.ts";
+
+/** Polling interval while waiting for the decision on a remote item, ms. */
+const POLL_MS = 1_000;
+/** Maximum ids per request. */
+const MAX_IDS = 1_000;
+
+/** One node's copy of an inbox item. */
+interface Copy {
+  readonly node: string;
+  readonly item: InboxItem;
+}
+
+/** The request that applies each decision to a copy. */
+const DECIDE = { approved: "inbox.approve", denied: "inbox.deny", closed: "inbox.close" } as const;
+
+/**
+ * The inbox of all nodes. An item can be decided on any node. It stays on the node that opened it, even if the waiting
+ * agent moves. Only if that node is lost is it reopened elsewhere, so two copies exist when the node returns. The first
+ * copy is authoritative, and all copies get the same decision.
+ */
+export class DistributedInbox implements HumanInbox {
+  readonly #local: HumanInbox;
+  readonly #nodes: NodeClient;
+  readonly #later: Scheduler;
+  /** Keys of the nodes already asked for decisions on the items that are open here. */
+  readonly #caughtUp = new Set<string>();
+
+  constructor(local: HumanInbox, nodes: NodeClient, later: Scheduler) {
+    this.#local = local;
+    this.#nodes = nodes;
+    this.#later = later;
+    nodes.handle({
+      "inbox.list": (options) => local.list(options),
+      "inbox.show": (itemId) => local.show(itemId),
+      "inbox.approve": (itemId, decision) => local.approve(itemId, decision),
+      "inbox.deny": (itemId, decision) => local.deny(itemId, decision),
+      "inbox.close": (itemId, decision) => local.close(itemId, decision),
+      "inbox.comment": (itemId, text, options) => local.comment(itemId, text, options),
+      "inbox.endings": (itemIds) => this.#endings(itemIds),
+    });
+  }
+
+  async list(
+    options: { readonly all?: boolean; readonly here?: boolean } = {},
+  ): Promise<readonly InboxItem[]> {
+    const { name } = this.#nodes;
+    const lists = await this.#nodes.askAll("inbox.list", [options]);
+    const firsts = new Map<string, Copy>();
+    for (const { node, value } of lists) {
+      for (const item of value) {
+        const known = firsts.get(item.itemId);
+        if (known === undefined || byAuthority({ node, item }, known) < 0)
+          firsts.set(item.itemId, { node, item });
+      }
+    }
+    const items = [...firsts.values()]
+      .filter(({ node }) => !options.here || node === name)
+      .map(({ item }) => item);
+    const deadline = ({ deadlineMs }: InboxItem): number => deadlineMs ?? Number.MAX_VALUE;
+    return items.sort((a, b) => deadline(a) - deadline(b) || a.openedMs - b.openedMs);
+  }
+
+  async show(itemId: string): Promise<InboxItem | undefined> {
+    return (await this.#copies(itemId))[0]?.item;
+  }
+
+  async open(question: Question): Promise<InboxItem> {
+    const { itemId } = question;
+    // An agent that has moved here may repeat a question that is still open on its previous node.
+    if (itemId !== undefined && (await this.#local.show(itemId)) === undefined) {
+      const [first] = await this.#copies(itemId);
+      if (first !== undefined) return first.item;
+    }
+    return this.#local.open(question);
+  }
+
+  approve(itemId: string, decision: Decision = {}): Promise<InboxItem> {
+    return this.#decide("inbox.approve", itemId, decision);
+  }
+
+  deny(itemId: string, decision: Decision = {}): Promise<InboxItem> {
+    return this.#decide("inbox.deny", itemId, decision);
+  }
+
+  close(itemId: string, decision: Decision): Promise<InboxItem> {
+    return this.#decide("inbox.close", itemId, decision);
+  }
+
+  async comment(
+    itemId: string,
+    text: string,
+    options: { readonly by?: string } = {},
+  ): Promise<InboxItem> {
+    const [first] = await this.#copies(itemId);
+    return this.#nodes.askOwner(first?.node, "inbox.comment", [itemId, text, options]);
+  }
+
+  async decision(itemId: string): Promise<InboxItem> {
+    if ((await this.#local.show(itemId)) !== undefined) return this.#local.decision(itemId);
+    let [first] = await this.#copies(itemId);
+    while (first !== undefined) {
+      if (first.item.state !== "open") return first.item;
+      await new Promise<void>((resolve) => void this.#later(POLL_MS, resolve));
+      const { node } = first;
+      const item = await this.#nodes.ask(node, "inbox.show", [itemId]).catch((error) => {
+        // This mesh has stopped. The item stays open, and its answer goes to the next caller that asks.
+        if (error.code === "MESH_NOT_JOINED") return new Promise<never>(() => {});
+        return undefined;
+      });
+      if (item == null) [first] = await this.#copies(itemId);
+      else first = { node, item };
+    }
+    // The local inbox reports that there is no such item.
+    return this.#local.decision(itemId);
+  }
+
+  on<E extends keyof InboxEvents>(event: E, listener: (item: InboxEvents[E]) => void): () => void {
+    return this.#local.on(event, listener);
+  }
+
+  /** Asks new nodes for decisions on items that are open here. `nodes` maps live nodes' names to per-start keys. */
+  async catchUpWith(nodes: ReadonlyMap<string, string>): Promise<void> {
+    for (const [node, key] of nodes) {
+      if (this.#caughtUp.has(key)) continue;
+      this.#caughtUp.add(key);
+      try {
+        await this.#catchUp(node);
+      } catch (error) {
+        // Retry on the next tick.
+        this.#caughtUp.delete(key);
+        throw error;
+      }
+    }
+  }
+
+  async #catchUp(node: string): Promise<void> {
+    const open = (await this.#local.list()).map(({ itemId }) => itemId);
+    for (let i = 0; i < open.length; i += MAX_IDS) {
+      const ids = open.slice(i, i + MAX_IDS);
+      const endings = await this.#nodes.ask(node, "inbox.endings", [ids]);
+      await Promise.all(endings.map((ending) => this.#follow(this.#nodes.name, ending)));
+    }
+  }
+
+  async #endings(itemIds: readonly string[]): Promise<readonly InboxEnding[]> {
+    const wanted = new Set(itemIds);
+    const items = await this.#local.list({ all: true });
+    return items.filter(({ itemId }) => wanted.has(itemId)).flatMap(endingOf);
+  }
+
+  /** Decides the first copy, so that only one of two concurrent decisions wins. The other copies follow it. */
+  async #decide(
+    call: (typeof DECIDE)[keyof typeof DECIDE],
+    itemId: string,
+    decision: Decision,
+  ): Promise<InboxItem> {
+    const [first, ...others] = await this.#copies(itemId);
+    const decide = (): Promise<InboxItem> =>
+      this.#nodes.askOwner(first?.node, call, [itemId, decision]);
+    // The local inbox reports that there is no such item.
+    if (first === undefined) return decide();
+    const isOpen = first.item.state === "open";
+    const item = isOpen ? await decide() : first.item;
+    const open = others.filter((other) => other.item.state === "open");
+    const [ending] = endingOf(item);
+    await Promise.all(open.map(({ node }) => this.#follow(node, ending)));
+    // For an item that was already decided, the error names the decider.
+    return isOpen ? item : decide();
+  }
+
+  /** Applies a decision to one node's copy. */
+  async #follow(node: string, { itemId, state, by, comment }: InboxEnding): Promise<void> {
+    // Another node may have done so already. An unreachable node catches up when it returns.
+    await this.#nodes
+      .askOwner(node, DECIDE[state], [itemId, { by, comment } as Decision])
+      .catch(() => {});
+  }
+
+  /** All copies of an item, the authoritative one first. */
+  async #copies(itemId: string): Promise<readonly Copy[]> {
+    return (await this.#nodes.askAll("inbox.show", [itemId]))
+      .flatMap(({ node, value }) => (value == null ? [] : [{ node, item: value }]))
+      .sort(byAuthority);
+  }
+}
+
+/** An item's decision; empty while it is open. */
+function endingOf(item: InboxItem): InboxEnding[] {
+  const { itemId, state, decidedBy } = item;
+  if (state === "open") return [];
+  return [{ itemId, state, by: decidedBy ?? "", comment: decidingComment(item) }];
+}
+
+/** Orders decided copies before open ones, then by opening time. */
+function byAuthority(a: Copy, b: Copy): number {
+  const open = ({ item }: Copy): number => (item.state === "open" ? 1 : 0);
+  return open(a) - open(b) || a.item.openedMs - b.item.openedMs || (a.node < b.node ? -1 : 1);
+}

@@ -1,0 +1,59 @@
+import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
+import type { Incidents } from "../../../actors/inspection/incidents.ts";
+import type { MessageTraces } from "../../../actors/inspection/message-traces.ts";
+import type { PastOperations } from "../../../actors/operations/history/past-operations.ts";
+import type { KpiRecorder } from "../../../actors/operations/orchestrator/kpi-recorder.ts";
+import type { MeshRoutes } from "../../../actors/operations/orchestrator/mesh-routes.ts";
+import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
+import type { MeshTasks } from "../../../actors/operations/tasks/mesh-tasks.ts";
+import type { Cut } from "../../../api/mesh/cut.ts";
+import type { MeshStatus } from "../../../api/mesh/mesh-api.ts";
+import type { MeshListeners } from "../../../api/mesh/mesh-listeners.ts";
+import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
+import type { ReloadOptions, ReloadResult } from "../../../api/mesh/reload-api.ts";
+import type { Freezer } from "../../../storage/freeze/freezer.ts";
+import type { UnfinishedOperations } from "../../../storage/unfinished-operations.ts";
+import type { AdminActions } from "../../../supervisors/healing/admin-actions.ts";
+import type { MeshCircuits } from "../../../supervisors/safeguards/circuits.ts";
+import type { MeshModes } from "../../../supervisors/safeguards/modes.ts";
+import type { ThreatResponder } from "../../../supervisors/safeguards/threat-responder.ts";
+import type { Scaling } from "../../../supervisors/scaling/scaling.ts";
+
+/** Module reloads on this node. */
+export interface LocalReloads {
+  /** Paths of the modules that match `name`. */
+  filesOf(name: string | undefined): readonly string[];
+  /** `agree` takes the local failure, if any, and resolves to a reason to roll back, if any. */
+  reload(
+    name?: string,
+    options?: ReloadOptions,
+    agree?: (why: string | undefined) => Promise<string | undefined>,
+  ): Promise<readonly ReloadResult[]>;
+}
+
+/** The services of this node alone: all that the distributed services use of the runtime. */
+export interface LocalServices extends MeshServices {
+  readonly circuits: MeshCircuits;
+  readonly threats: ThreatResponder;
+  readonly scale: Scaling;
+  readonly tasks: MeshTasks;
+  readonly deadLetters: DeadLetterStore;
+  readonly route: MeshRoutes;
+  readonly traces: MessageTraces;
+  readonly freezer: Freezer;
+  readonly reloads: LocalReloads;
+  readonly events: MeshListeners;
+  readonly admin: Pick<AdminActions, "rowsOf" | "inspect">;
+  readonly modes: MeshModes;
+  readonly incidents: Incidents;
+  readonly scores: KpiRecorder;
+  readonly past: PastOperations;
+  readonly gathers: ScatterGather;
+  readonly unfinished: UnfinishedOperations;
+  /** The cut that this node starts from together with the other nodes. */
+  readonly sharedCut: Cut | undefined;
+  /** Whether all nodes keep their conflicts and operation history in one database. */
+  hasSharedStore(): boolean;
+  state(): MeshStatus["state"];
+  status(): MeshStatus;
+}

@@ -1,0 +1,178 @@
+import { SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
+import type { Clock, Log } from "../../../api/actor/ports.ts";
+import { sectorAddress } from "../../../coordination/topology/address.ts";
+import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
+import { type KnownOperation, wordsOf } from "../gateway/operation-records.ts";
+import { HERE } from "../gateway/relayed-operations.ts";
+import type { Args, Call, Result } from "./calls.ts";
+import type { LocalServices } from "./local-services.ts";
+import type { NodeClient } from "./node-client.ts";
+
+/** What one node knows about an operation. */
+interface NodeReport {
+  /** The node's link key. */
+  readonly node: string;
+  readonly known: KnownOperation;
+}
+
+/** Dependencies of {@link DistributedOperations}. */
+export interface DistributedOperationPorts {
+  readonly local: Pick<LocalServices, "gathers" | "unfinished">;
+  readonly nodes: NodeClient;
+  readonly endpoint: NodeEndpoint;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/**
+ * Resumes the operations of a lost node. The node with the orchestrator role asks all nodes what they know about each
+ * operation, receives their reports from then on, and resends the lost node's own parts to the new hosts of its
+ * sectors. An operation past its deadline ends with the results so far.
+ *
+ * The lost node's own agents are asked again unless its journal shows that they had finished. Without a journal entry
+ * (no `dataDir`, or a broadcast) only read-only verbs are repeated, and the other agents are TRANSIT. A wave that had
+ * not opened ends as `gate-failed`. A node that comes back does not start the operation again.
+ */
+export class DistributedOperations {
+  readonly #ports: DistributedOperationPorts;
+  #isResuming = false;
+
+  constructor(ports: DistributedOperationPorts) {
+    this.#ports = ports;
+    const { records } = ports.endpoint.operations.taken;
+    ports.nodes.handle({
+      "operations.of": (key) => records.of(key),
+      "operations.known": (key, operation) =>
+        records.known(key, operation, ports.clock.nowMs()) ?? null,
+      "operations.had": (messageId) => records.wasReported(messageId),
+    });
+  }
+
+  /** See `Peers.hasOperation`. */
+  async isRemote(messageId: string): Promise<boolean> {
+    const { nodes } = this.#ports;
+    const answers = nodes.others.map((node) => nodes.ask(node, "operations.had", [messageId]));
+    return (await Promise.all(answers)).includes(true);
+  }
+
+  /** Called about once a second. */
+  tick(): void {
+    const { isLeader, config, others } = this.#ports.nodes.joined;
+    const { lost } = this.#ports.endpoint.operations;
+    if (
+      this.#isResuming ||
+      !isLeader ||
+      config.frozen !== null ||
+      !this.#ports.endpoint.isFullyHosted
+    )
+      return;
+    // A node that is back was only briefly unreachable.
+    for (const node of others.values()) lost.delete(node);
+    const [node] = lost;
+    if (node === undefined) return;
+    this.#isResuming = true;
+    this.#resumeAll(node)
+      .then(() => lost.delete(node))
+      .catch((error) => {
+        // A node did not answer. Retry on the next tick.
+        this.#ports.log.warn(
+          { node, error: String(error) },
+          "could not resume a lost node's operations yet",
+        );
+      })
+      .finally(() => {
+        this.#isResuming = false;
+      });
+  }
+
+  async #resumeAll(lost: string): Promise<void> {
+    const reports = await this.#askEvery("operations.of", [lost]);
+    const operations = new Set(reports.flatMap(({ value }) => value));
+    await Promise.all([...operations].map((operation) => this.#resume(lost, operation)));
+  }
+
+  async #resume(lost: string, operation: number): Promise<void> {
+    const answers = await this.#askEvery("operations.known", [lost, operation]);
+    const reports = answers.flatMap(({ node, value }) =>
+      value === null ? [] : [{ node, known: value }],
+    );
+    // This node's own record comes first, and is preferred because it uses the local clock.
+    const [first] = reports;
+    if (first === undefined) return;
+    const { gathers, unfinished } = this.#ports.local;
+    const { shares, hosts } = this.#sharesOf(reports);
+    const number = gathers.nextOperation();
+    const isOpen = reports.some(({ known }) => known.gather.threshold === 0);
+    const keepers = reports.flatMap(({ node }) => (node === HERE ? [] : [node]));
+    this.#ports.endpoint.operations.adopt(number, {
+      from: lost,
+      operation,
+      hosts,
+      keepers,
+      isOpen,
+    });
+    const { gather, nowMs } = first.known;
+    const shiftMs = first.node === HERE ? 0 : this.#ports.clock.nowMs() - nowMs;
+    const threshold = isOpen ? 0 : 1;
+    unfinished.resumeOperation(
+      { ...gather, threshold, operation: number, shares: [] },
+      shares,
+      shiftMs,
+    );
+  }
+
+  /** The progress of each sector, and the hosts of the parts still running. */
+  #sharesOf(reports: readonly NodeReport[]): {
+    readonly shares: ReadonlyMap<number, SectorShare>;
+    readonly hosts: ReadonlyMap<number, string>;
+  } {
+    const { topology, operations } = this.#ports.endpoint;
+    const [{ known }] = reports;
+    const { flags } = known.gather;
+    const { isJournaled, messageId } = known.about;
+    const holds = (flags & OperationFlag.HOLD) !== 0;
+    // Do not resend to agents that may have acted and would act again. Their outcome is reported as unknown.
+    const mayRepeat = isJournaled || (flags & OperationFlag.LOOKS) !== 0;
+    const shares = new Map<number, SectorShare>();
+    const hosts = new Map<number, string>();
+    for (const [sector, map] of known.whom) {
+      const share = new SectorShare(sector, topology.agentsPerSector);
+      if (map === null) share.addAll(topology.agentsPerSector);
+      else share.adopt([...wordsOf(map)], []);
+      shares.set(sector, share);
+      const parts = reports.flatMap(({ node, known: { parts: all } }) =>
+        all.filter(([of]) => of === sector).map(([, maps, final]) => ({ node, maps, final })),
+      );
+      for (const { maps } of parts) share.learn(wordsOf(maps));
+      const host = this.#hostOf(sector);
+      share.final = parts.some(({ final }) => final);
+      share.sent = !share.final && parts.some(({ node }) => node === host);
+      if (share.sent) hosts.set(sector, host as string);
+      if (share.final || share.sent) continue;
+      share.final = parts.length === 0 && !mayRepeat;
+      share.carried = true;
+      operations.taken.records.recall(messageId, share, holds);
+    }
+    return { shares, hosts };
+  }
+
+  /** The link key of a sector's host. */
+  #hostOf(sector: number): string | undefined {
+    const { nodes } = this.#ports;
+    const name = nodes.hostOf(sectorAddress(sector));
+    return name === nodes.name ? HERE : nodes.joined.others.get(name ?? "");
+  }
+
+  /** Asks this node and all others, and labels the answers with link keys. Rejects if a node does not answer. */
+  #askEvery<C extends Call>(
+    call: C,
+    args: Args<C>,
+  ): Promise<{ readonly node: string; readonly value: Result<C> }[]> {
+    const { nodes } = this.#ports;
+    const keys = [[nodes.name, HERE], ...nodes.joined.others];
+    return Promise.all(
+      keys.map(async ([name, node]) => ({ node, value: await nodes.askOwner(name, call, args) })),
+    );
+  }
+}

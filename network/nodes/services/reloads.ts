@@ -1,0 +1,120 @@
+import { basename } from "node:path";
+import type { ReloadOptions, ReloadResult } from "../../../api/mesh/reload-api.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { TrialResult } from "./calls.ts";
+import type { LocalReloads } from "./local-services.ts";
+import type { NodeClient } from "./node-client.ts";
+
+const WINDOW_MS = 2_000;
+/** Time beyond the window for a node to load and switch, ms. Also how long a node waits for the overall verdict. */
+const GRACE_MS = 30_000;
+
+/** A version on trial here, until all nodes have tried it. */
+interface Trial {
+  readonly results: Promise<readonly ReloadResult[]>;
+  readonly decide: (why: string | undefined) => void;
+}
+
+/**
+ * Reloads modules on all nodes, each from its own file of that name. All nodes switch and watch the new version for the
+ * same window, and it stays only if it failed on none.
+ */
+export class DistributedReloads {
+  readonly #local: LocalReloads;
+  readonly #nodes: NodeClient;
+  readonly #later: Scheduler;
+  readonly #trials = new Map<string, Trial>();
+  #number = 0;
+
+  constructor(local: LocalReloads, nodes: NodeClient, later: Scheduler) {
+    this.#local = local;
+    this.#nodes = nodes;
+    this.#later = later;
+    nodes.handle({
+      "reload.try": (trial, name, position, options) =>
+        this.#try(trial, local.filesOf(name)[position] ?? name, options),
+      "reload.end": (trial, why) => this.#end(trial, why ?? undefined),
+    });
+  }
+
+  async reload(module?: string, options: ReloadOptions = {}): Promise<readonly ReloadResult[]> {
+    const results: ReloadResult[] = [];
+    for (const file of this.#local.filesOf(module)) results.push(await this.#reload(file, options));
+    return results;
+  }
+
+  async #reload(file: string, options: ReloadOptions): Promise<ReloadResult> {
+    const { name, others } = this.#nodes;
+    const trial = `${name} ${++this.#number}`;
+    const waitMs = (options.windowMs ?? WINDOW_MS) + GRACE_MS;
+    // Directories may differ between nodes, so files with the same name are matched by position.
+    const position = this.#local.filesOf(basename(file)).indexOf(file);
+    const tried = await Promise.all([
+      this.#try(trial, file, options),
+      ...others.map((node) =>
+        this.#nodes
+          .ask(node, "reload.try", [trial, basename(file), position, options], waitMs)
+          .then(
+            (value) => withNodeName(node, value),
+            (error: Error): TrialResult => (this.#hasLeft(node) ? {} : { why: error.message }),
+          ),
+      ),
+    ]);
+    const why = tried.find((one) => one.why !== undefined)?.why;
+    const ended = await Promise.all([
+      this.#end(trial, why),
+      ...others.map((node) =>
+        this.#nodes.ask(node, "reload.end", [trial, why ?? null], GRACE_MS).catch(() => []),
+      ),
+    ]);
+    const all = ended.flat();
+    const outcome = (["reverted", "refused", "reloaded"] as const).find((one) =>
+      all.some((result) => result.outcome === one),
+    );
+    return {
+      module: all[0]?.module ?? file,
+      outcome: why === undefined ? "reloaded" : outcome === "reverted" ? outcome : "refused",
+      agents: all.reduce((sum, { agents }) => sum + agents, 0),
+      ...(why !== undefined && { why }),
+    };
+  }
+
+  /** Whether a node left gracefully. Its agents then try the version on their new node. */
+  #hasLeft(node: string): boolean {
+    const { nodes, lost } = this.#nodes.joined.status();
+    return ![...nodes, ...lost].some(({ name }) => name === node);
+  }
+
+  /** Switches to the new version, and reports when the window ends. Both versions are kept until the verdict. */
+  #try(trial: string, module: string, options: ReloadOptions): Promise<TrialResult> {
+    return new Promise((resolve, reject) => {
+      let decide = (_why: string | undefined): void => {};
+      const decided = new Promise<string | undefined>((settle) => {
+        decide = settle;
+      });
+      let cancel = (): void => {};
+      const results = this.#local.reload(module, options, async (why) => {
+        resolve(why === undefined ? {} : { why });
+        cancel = this.#later(GRACE_MS, () =>
+          decide("the node that started the reload stopped responding"),
+        );
+        return why ?? (await decided);
+      });
+      this.#trials.set(trial, { results, decide });
+      results
+        .then(([{ why }]) => resolve(why === undefined ? {} : { why }), reject)
+        .finally(() => cancel());
+    });
+  }
+
+  async #end(trial: string, why: string | undefined): Promise<readonly ReloadResult[]> {
+    const found = this.#trials.get(trial);
+    this.#trials.delete(trial);
+    found?.decide(why);
+    return (await found?.results.catch(() => [])) ?? [];
+  }
+}
+
+function withNodeName(node: string, { why }: TrialResult): TrialResult {
+  return why === undefined ? {} : { why: `node ${node}: ${why}` };
+}

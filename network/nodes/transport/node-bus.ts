@@ -1,0 +1,73 @@
+import type { SharedStoreKind } from "../../../api/mesh/node-api.ts";
+import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
+
+/** Concatenates byte arrays. */
+export type Join = (parts: readonly Uint8Array[]) => Uint8Array;
+
+/** All that nodes have in common. */
+export interface NodeBus extends Messaging, SharedRecords {}
+
+/** Ordered, at-most-once messages between nodes. */
+export interface Messaging {
+  readonly connected: boolean;
+  /** Maximum message size, bytes. */
+  readonly maxBytes: number;
+  /**
+   * Publishes to the other subscribers of `subject`. The message is dropped if there are none or the bus is
+   * disconnected. `bytes` must not change during this event loop iteration. `join` puts `bytes`, with any headers
+   * before them, in front of the rest of the message.
+   */
+  publish(subject: string, bytes: Uint8Array, join?: Join): void;
+  /** `*` matches one token of a subject. */
+  subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void;
+  close(): Promise<void>;
+}
+
+/** The shared store: one bucket of records, stored values, and logs. */
+export interface SharedRecords {
+  readonly sharedStore: SharedStoreKind;
+  /** While false, the node continues without the store. PostgreSQL never allows that: its log operations wait. */
+  readonly isStoreUp: boolean;
+  /** Makes operations that wait out an outage fail instead, so that the node can stop. */
+  stopWaiting?(): void;
+  write(write: BucketWrite): Promise<LeaseWritten>;
+  /** Reports every current record, then each change. Resolves once the current records have been reported. */
+  watch(listener: RecordListener): Promise<void>;
+  /** Stores a value under a name for any node to read. Resolves with false on failure. */
+  keep(name: string, bytes: Uint8Array): Promise<boolean>;
+  /** The value stored under a name; undefined if there is none or it is unavailable. */
+  kept(name: string): Promise<Uint8Array | undefined>;
+  /**
+   * Appends an entry if the log's last entry is number `after`. Pass 0 for an empty log, or undefined to append
+   * unconditionally. The result's `revision` is the new entry's number.
+   */
+  append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten>;
+  /** The last entry of a log; undefined if it is empty. Rejects if the log is unavailable. */
+  last(log: string): Promise<LogEntry | undefined>;
+  /** The current entries of a log, in order, from number `from`. Rejects if the log is unavailable. */
+  entries(log: string, from?: number): Promise<readonly LogEntry[]>;
+  /** Deletes the entries before number `before`. */
+  forget(log: string, before: number): Promise<void>;
+  close(): Promise<void>;
+}
+
+export interface LogEntry {
+  readonly number: number;
+  /** When the entry was written, by the server's clock, ms. */
+  readonly writtenMs: number;
+  readonly bytes: Uint8Array;
+}
+
+export interface RecordListener {
+  onEntry(key: string, value: BucketRecord, revision: number): void;
+  /** The record was deleted, or holds something that no node of this mesh wrote. */
+  onForeign(key: string, revision: number): void;
+  /**
+   * Identifies the bucket that the following records come from. Called first, and again whenever the server has lost
+   * the bucket. `madeMs` is its creation time by the server's clock. Also called when the same bucket has lost its last
+   * writes: known revisions are then void too, and a record older than a known one is reported as foreign.
+   */
+  onBucket(madeMs: number): void;
+  /** Called with true once the records are available and have all been reported again, or false on disconnect. */
+  onConnection(connected: boolean): void;
+}

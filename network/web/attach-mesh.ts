@@ -1,0 +1,23 @@
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { AttachOptions, ClientUser, MeshClients } from "./api.ts";
+
+/**
+ * Serves a mesh's named agents on the application's `http.Server` or `https.Server`: to `connectMesh` at `path`, and to
+ * `POST path/kind/key/action`. Other requests and upgrades are left alone. Rejects with InvalidOptionError and
+ * MESH_STOPPED.
+ *
+ * @example
+ * const clients = await attachMesh(mesh, server, {
+ *   authenticate: ({ token }) => userOf(token),
+ *   allow: ({ user, kind, key }) => kind === "cart" && key === user.id,
+ * });
+ */
+export async function attachMesh<User extends ClientUser = ClientUser>(
+  mesh: Mesh,
+  server: { readonly listening: boolean },
+  options: AttachOptions<User>,
+): Promise<MeshClients<User>> {
+  // Imported lazily, so that a mesh without clients does not load their server.
+  const { serveClients } = await import("./serve-clients.ts");
+  return serveClients(mesh, server, options) as MeshClients<User>;
+}

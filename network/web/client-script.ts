@@ -1,0 +1,26 @@
+import { readFile } from "node:fs/promises";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { packageUrl } from "../../platform/package-files.ts";
+import { digestOf } from "./access.ts";
+
+let script: { readonly text: string; readonly etag: string } | undefined;
+
+/** Answers with `connectMesh` as one module, for pages without a bundler. Never rejects. */
+export async function sendClientScript(
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  try {
+    const text = script?.text ?? (await readFile(packageUrl("dist/client/connect.js"), "utf8"));
+    script ??= { text, etag: `"${digestOf(text)}"` };
+    response.writeHead(request.headers["if-none-match"] === script.etag ? 304 : 200, {
+      "content-type": "text/javascript; charset=utf-8",
+      "access-control-allow-origin": "*",
+      "cache-control": "no-cache",
+      etag: script.etag,
+    });
+    response.end(text);
+  } catch {
+    response.writeHead(500).end("cannot read dist/client/connect.js of mesh-30k\n");
+  }
+}

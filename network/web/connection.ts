@@ -1,0 +1,183 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import { CLIENT_PROTOCOL_VERSION, type ClientFrame } from "../../api/protocol/client-frames.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import type { Access, Principal } from "./access.ts";
+import { clientError } from "./answers.ts";
+import type { Credentials } from "./api.ts";
+import { limitError, Rate } from "./limits.ts";
+import type { Outbox, OutgoingMessage } from "./outbox.ts";
+import { badFrame, parseFrames } from "./parse-frames.ts";
+import type { Session, SessionLink } from "./session.ts";
+
+/** The interval of {@link ClientConnection.tick}, ms. */
+export const TICK_MS = 5000;
+/** Silence that ends a connection before and after its welcome, ms. A hidden tab may run timers only once a minute. */
+const [HELLO_MS, SILENCE_MS] = [15_000, 70_000];
+const MAX_HELLO_LENGTH = 16 * 1024;
+/** What a frame that does no work counts toward `bytesPerSecond`. */
+const IDLE_FRAME_BYTES = 4096;
+/** A batch of this many characters is sent without waiting for the end of the turn. */
+const BATCH_LENGTH = 64 * 1024;
+
+/** An ordered connection to a client, which may be lost at any time. */
+export interface ClientTransport {
+  write(message: OutgoingMessage): void;
+  /** Ends the connection after what was written. */
+  end(mayRetry: boolean): void;
+  /** Written, but not yet taken by the network. */
+  readonly bufferedBytes: number;
+}
+
+/** The endpoint of a connection. */
+export interface ConnectionHost {
+  readonly access: Access;
+  readonly outbox: Outbox;
+  /** A `ClientWelcome` as JSON. */
+  readonly welcome: string;
+  /** The client's session, which has no connection. */
+  claim(principal: Principal, secret: string): Session;
+  onClosed(connection: ClientConnection, session: Session | undefined, isFinal: boolean): void;
+}
+
+/** The server's end of one connection: the greeting, pings, batching, and the limits on bytes. No method throws. */
+export class ClientConnection implements SessionLink {
+  readonly #host: ConnectionHost;
+  readonly #rate = new Rate();
+  /** Undefined once closed. */
+  #transport: ClientTransport | undefined;
+  /** Kept until the greeting. */
+  #headers: Credentials["headers"] | undefined;
+  #session: Session | undefined;
+  #unsent: string[] | undefined;
+  #unsentLength = 0;
+  #silentMs = 0;
+  /** Bytes that have yet to be counted. Negative while values are smaller than the message that brought them. */
+  #owedBytes = 0;
+
+  constructor(host: ConnectionHost, transport: ClientTransport, headers: Credentials["headers"]) {
+    this.#host = host;
+    this.#transport = transport;
+    this.#headers = headers;
+  }
+
+  /** Handles one message. */
+  receive(message: string): void {
+    if (this.#transport === undefined) return;
+    const { clock } = this.#host.access;
+    const session = this.#session;
+    this.#silentMs = 0;
+    if (session === undefined) {
+      this.#greet(message).catch((error) => this.close(error));
+      return;
+    }
+    try {
+      const nowMs = clock.nowMs();
+      this.#count(message.length + Math.max(0, this.#owedBytes), nowMs);
+      this.#owedBytes = -message.length;
+      for (const frame of parseFrames(message)) {
+        if (this.#transport === undefined) return;
+        this.#onFrame(session, frame, nowMs);
+        if (this.#owedBytes <= 0) continue;
+        this.#count(this.#owedBytes, nowMs);
+        this.#owedBytes = 0;
+      }
+    } catch (error) {
+      this.close(error);
+    }
+  }
+
+  /** Counts a ping or pong of the transport. */
+  receiveControl(): void {
+    try {
+      this.#count(IDLE_FRAME_BYTES, this.#host.access.clock.nowMs());
+    } catch (error) {
+      this.close(error);
+    }
+  }
+
+  charge(size: number = IDLE_FRAME_BYTES): void {
+    this.#owedBytes += size;
+  }
+
+  send(frame: string): void {
+    if (this.#unsent === undefined) {
+      this.#unsent = [frame];
+      this.#host.outbox.schedule(this);
+    } else this.#unsent.push(frame);
+    this.#unsentLength += frame.length;
+    if (this.#unsentLength >= BATCH_LENGTH) this.flush();
+  }
+
+  flush(): void {
+    if (this.#unsent === undefined || this.#transport === undefined) return;
+    const { limits } = this.#host.access;
+    if (this.#transport.bufferedBytes <= limits.maxBufferedBytes) this.#write(this.#transport);
+    else this.close(limitError(limits, "maxBufferedBytes"));
+  }
+
+  /** Counts silence in ticks, so that a pause of this process is not held against the client. */
+  tick(): void {
+    const limitMs = this.#session === undefined ? HELLO_MS : SILENCE_MS;
+    this.#silentMs += TICK_MS;
+    if (this.#silentMs > limitMs)
+      this.close(new MeshError("MESH_TIMEOUT", `the client sent nothing for ${limitMs} ms`));
+  }
+
+  close(reason: unknown): void {
+    const transport = this.#transport;
+    if (transport === undefined) return;
+    const error = clientError(reason);
+    this.closed(error.retry !== true);
+    this.send(JSON.stringify(["close", error]));
+    this.#write(transport);
+    transport.end(error.retry === true);
+  }
+
+  /** The transport has ended. `isFinal`: the client will not return. */
+  closed(isFinal: boolean): void {
+    if (this.#transport === undefined) return;
+    this.#transport = undefined;
+    this.#host.onClosed(this, this.#session, isFinal);
+  }
+
+  #write(transport: ClientTransport): void {
+    const message = this.#host.outbox.messageOf(this.#unsent as string[]);
+    this.#unsent = undefined;
+    this.#unsentLength = 0;
+    transport.write(message);
+  }
+
+  #count(bytes: number, nowMs: number): void {
+    const { limits } = this.#host.access;
+    if (!this.#rate.take(bytes, limits.bytesPerSecond, nowMs))
+      throw limitError(limits, "bytesPerSecond");
+  }
+
+  #onFrame(session: Session, frame: ClientFrame, nowMs: number): void {
+    if (frame[0] === "hello") throw badFrame("hello: expected only one");
+    if (frame[0] === "ping") {
+      session.reportSkipped();
+      this.send(`["pong",${frame[1]},${wallNowMs(this.#host.access.clock)}]`);
+      this.charge();
+    } else session.receive(frame, nowMs);
+  }
+
+  async #greet(message: string): Promise<void> {
+    const { access, welcome } = this.#host;
+    const headers = this.#headers;
+    this.#headers = undefined;
+    if (message.length > MAX_HELLO_LENGTH)
+      throw badFrame(`hello: expected at most ${MAX_HELLO_LENGTH} characters, with the token`);
+    const [hello, next] = parseFrames(message);
+    if (headers === undefined || hello[0] !== "hello" || next !== undefined)
+      throw badFrame("expected one hello, and nothing else before the welcome");
+    const [, version, secret, token] = hello;
+    if (version !== CLIENT_PROTOCOL_VERSION)
+      throw badFrame(`hello.version: expected ${CLIENT_PROTOCOL_VERSION}, got ${version}`);
+    const principal = await access.authenticate({ token: token ?? undefined, headers });
+    if (this.#transport === undefined) return;
+    this.#session = this.#host.claim(principal, secret);
+    this.#session.link = this;
+    this.send(`["welcome",${welcome},${wallNowMs(access.clock)}]`);
+  }
+}

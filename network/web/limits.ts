@@ -1,0 +1,67 @@
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { ClientLimits } from "./api.ts";
+
+const MIB = 1024 * 1024;
+/** The longest delay of a timer, and the largest size that `ws` can check. */
+const MAX_LIMIT = 2 ** 31 - 1;
+/** A rate may be exceeded by what it allows in this time, s. */
+const BURST_SECONDS = 2;
+
+const DEFAULTS: ClientLimits = {
+  maxConnections: 100_000,
+  maxMessageBytes: MIB,
+  maxCalls: 256,
+  maxStreams: 256,
+  maxSubscriptions: 1000,
+  maxBufferedBytes: 8 * MIB,
+  requestsPerSecond: 100_000,
+  bytesPerSecond: 16 * MIB,
+  maxTimeoutMs: 600_000,
+  maxPriority: 1,
+};
+
+/** Fills in the defaults. `timeoutMs` is the mesh's default for calls. Throws InvalidOptionError. */
+export function readLimits(given: Partial<ClientLimits>, timeoutMs: number): ClientLimits {
+  const limits = { ...DEFAULTS, maxTimeoutMs: Math.max(DEFAULTS.maxTimeoutMs, timeoutMs) };
+  for (const [name, value] of Object.entries(given)) {
+    if (!Object.hasOwn(DEFAULTS, name))
+      throw new InvalidOptionError("limits", name, `one of ${Object.keys(DEFAULTS).join(", ")}`);
+    if (value === undefined) continue;
+    if (!Number.isInteger(value) || value < 1 || value > MAX_LIMIT)
+      throw new InvalidOptionError(`limits.${name}`, value, `a whole number, 1 to ${MAX_LIMIT}`);
+    limits[name as keyof ClientLimits] = value;
+  }
+  return limits;
+}
+
+const EXCEEDED = {
+  maxConnections: ["MESH_BUSY", "connections; retry later"],
+  maxMessageBytes: ["MESH_PAYLOAD_TOO_LARGE", "bytes in a message; send less"],
+  maxCalls: ["MESH_CALL_LIMIT", "running calls; await some"],
+  maxStreams: [
+    "MESH_STREAM_LIMIT",
+    "open streams, queries, and calls of all or of devices; finish some",
+  ],
+  maxSubscriptions: ["MESH_SUBSCRIPTION_LIMIT", "subscriptions; close some"],
+  maxBufferedBytes: ["MESH_SLOW_READER", "unread bytes; read faster"],
+  requestsPerSecond: ["MESH_RATE_LIMIT", "requests a second; slow down"],
+  bytesPerSecond: ["MESH_RATE_LIMIT", "bytes a second; slow down"],
+} as const;
+
+/** The error for a client that has exceeded a limit. */
+export function limitError(limits: ClientLimits, name: keyof typeof EXCEEDED): MeshError {
+  const [code, text] = EXCEEDED[name];
+  return new MeshError(code, `limits.${name}: the server allows ${limits[name]} ${text}`);
+}
+
+/** A leaky bucket, stored as the time at which it is empty. */
+export class Rate {
+  #emptyMs = Number.NEGATIVE_INFINITY;
+
+  /** Adds `amount`, unless the bucket is full. It may overfill, so that no amount is too large ever to pass. */
+  take(amount: number, perSecond: number, nowMs: number): boolean {
+    if (this.#emptyMs - nowMs >= BURST_SECONDS * 1000) return false;
+    this.#emptyMs = Math.max(this.#emptyMs, nowMs) + (amount * 1000) / perSecond;
+    return true;
+  }
+}

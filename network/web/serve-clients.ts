@@ -1,0 +1,92 @@
+import { Server } from "node:net";
+import { InvalidOptionError, MeshStoppedError } from "../../api/actor/errors.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { CLIENT_PATH } from "../../api/protocol/client-frames.ts";
+import { checkOptions } from "../../client/options.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { systemLater } from "../../platform/scheduler.ts";
+import { Access, POLICY_RULES } from "./access.ts";
+import type { AttachOptions, MeshClients } from "./api.ts";
+import { sendClientScript } from "./client-script.ts";
+import { ClientEndpoint } from "./endpoint.ts";
+import { intercept } from "./intercept.ts";
+import { isOrigin, trustOf } from "./origins.ts";
+import { PostRoute } from "./post-route.ts";
+import { WebSocketRoute } from "./websocket-route.ts";
+
+/** The options of `attachMesh`. */
+export const ATTACH_RULES: typeof POLICY_RULES = {
+  ...POLICY_RULES,
+  path: [
+    `a path such as "${CLIENT_PATH}"`,
+    (path) => typeof path === "string" && /^(\/[\w.~-]+)+$/.test(path),
+  ],
+  origins: [
+    'an array of origins without a path, such as "https://app.example.com"',
+    (origins) => Array.isArray(origins) && origins.every(isOrigin),
+  ],
+};
+
+const isOver = (state: string): boolean => state === "stopping" || state === "stopped";
+
+/** Implements `attachMesh`. */
+export function serveClients(
+  mesh: Mesh,
+  server: unknown,
+  options: AttachOptions<unknown>,
+): MeshClients<unknown> {
+  const named = mesh?.named;
+  if (named === undefined) throw new InvalidOptionError("mesh", mesh, "a mesh that has kinds");
+  if (!(server instanceof Server))
+    throw new InvalidOptionError(
+      "server",
+      typeof server,
+      "an http.Server, as app.listen() returns",
+    );
+  checkOptions(options, ATTACH_RULES);
+  if (isOver(mesh.status().state)) throw new MeshStoppedError();
+  const { path = CLIENT_PATH, origins = [], ...policy } = options;
+  const access = new Access({ named, clock: systemClock, later: systemLater }, policy);
+  const endpoint = new ClientEndpoint(access, setImmediate);
+  const sockets = new WebSocketRoute(endpoint);
+  const posts = new PostRoute(access);
+  const prefix = `${path}/`;
+
+  const release = intercept(server, {
+    request(request) {
+      const { method, url = "", headers } = request;
+      if (!url.startsWith(prefix)) return undefined;
+      const [rest] = url.slice(prefix.length).split("?", 1);
+      if (method === "GET" && rest === "client.js")
+        return (response) => sendClientScript(request, response);
+      const segments = rest.split("/");
+      if ((method !== "POST" && method !== "OPTIONS") || segments.length !== 3) return undefined;
+      return (response) => posts.answer(request, response, segments, trustOf(headers, origins));
+    },
+    upgrade(request) {
+      const asked = request.url?.split("?", 1)[0];
+      if (asked !== path && asked !== prefix) return undefined;
+      return (socket, head) =>
+        sockets.accept(request, socket, head, trustOf(request.headers, origins));
+    },
+  });
+
+  let closing: Promise<void> | undefined;
+  const close = (): Promise<void> => {
+    if (closing !== undefined) return closing;
+    release();
+    stopWatching();
+    closing = sockets.close();
+    return closing;
+  };
+  // Clients then resend their calls to the next mesh, instead of seeing them fail.
+  const stopWatching = mesh.on("state", (state) => isOver(state) && void close());
+  return {
+    get connections() {
+      return endpoint.connections;
+    },
+    disconnect: (user, { reconnect = false } = {}) => endpoint.disconnect(user, reconnect),
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}

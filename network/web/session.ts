@@ -1,0 +1,270 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
+import {
+  type ClientCallFrame,
+  MAX_CLIENT_DEPTH,
+  type RequestFrame,
+  type StreamFrame,
+  type SubscribeFrame,
+} from "../../api/protocol/client-frames.ts";
+import { ValueDecoder } from "../../api/protocol/json-values.ts";
+import type { Access, Principal } from "./access.ts";
+import { errorFrame, resultFrame } from "./answers.ts";
+import type { ClientRequest } from "./api.ts";
+import { limitError, Rate } from "./limits.ts";
+import { badFrame } from "./parse-frames.ts";
+import { ServedStream } from "./stream.ts";
+import { ServedSubscription, type SubscriptionOwner } from "./subscription.ts";
+
+/** The connection that a session has now. */
+export interface SessionLink {
+  send(frame: string): void;
+  /** Counts toward the limit on bytes a second: a decoded value of this size, or else a frame that did no work. */
+  charge(size?: number): void;
+  /** Tells the client the reason, and closes the connection. */
+  close(error: unknown): void;
+}
+
+/**
+ * The requests of one client on this server. Calls and streams outlast a connection here, while subscriptions are
+ * resumed at their agents. Tables are made on first use, because most clients are idle.
+ */
+export class Session implements Principal, SubscriptionOwner {
+  user: unknown;
+  readonly identity: string;
+  /** Names the client and its user. */
+  readonly key: string;
+  link: SessionLink | undefined;
+  readonly #access: Access;
+  /** Tickets name only the client, so that a call runs once even if a new token changes the user's identity. */
+  readonly #secret: string;
+  #rate: Rate | undefined;
+  /** Running calls. Only those with a signal have a controller. */
+  #calls: Map<number, AbortController | undefined> | undefined;
+  #streams: Map<number, ServedStream> | undefined;
+  /** By channel. */
+  #subscriptions: (ServedSubscription | undefined)[] | undefined;
+  /** Streams that are cancelled, and whose agents have not confirmed that. */
+  #closing = 0;
+  /** The last request that waits for `allow`. */
+  #admitting: Promise<void> | undefined;
+
+  constructor(access: Access, { user, identity }: Principal, key: string, secret: string) {
+    this.#access = access;
+    this.user = user;
+    this.identity = identity;
+    this.key = key;
+    this.#secret = secret;
+  }
+
+  /** Whether a new connection would find something to continue. */
+  get isBusy(): boolean {
+    return Boolean(this.#calls?.size || this.#streams?.size);
+  }
+
+  send(frame: string): void {
+    this.link?.send(frame);
+  }
+
+  /** Handles a frame. A failure ends only its request. */
+  receive(frame: RequestFrame, nowMs: number): void {
+    const id = frame[1];
+    try {
+      switch (frame[0]) {
+        case "read":
+          if (!this.#streams?.get(id)?.read(frame[2])) this.link?.charge();
+          break;
+        case "resume":
+          this.#resume(id, frame[2], frame[3]);
+          break;
+        case "cancel":
+          void this.#cancel(id);
+          break;
+        default:
+          this.#open(frame, nowMs);
+      }
+    } catch (error) {
+      this.send(errorFrame(id, error));
+      this.link?.charge();
+    }
+  }
+
+  /** Called for each ping. */
+  reportSkipped(): void {
+    for (const subscription of this.#subscriptions ?? []) subscription?.reportSkipped();
+  }
+
+  release(subscription: ServedSubscription): void {
+    if (this.#subscriptions) this.#subscriptions[subscription.channel] = undefined;
+  }
+
+  /** The connection has ended. Subscriptions wait `graceMs` for the client, if that is given. */
+  detach(graceMs: number | undefined): void {
+    this.link = undefined;
+    for (const subscription of this.#subscriptions ?? []) void subscription?.end(graceMs);
+    this.#subscriptions = undefined;
+    for (const stream of this.#streams?.values() ?? []) stream.pause();
+  }
+
+  /** Cancels the streams. Calls run on, because the client may resend them to another server. */
+  end(): void {
+    for (const stream of this.#streams?.values() ?? []) void stream.cancel();
+    this.#streams = undefined;
+  }
+
+  #open(frame: ClientCallFrame | StreamFrame | SubscribeFrame, nowMs: number): void {
+    const { limits } = this.#access;
+    // A resent call that is still running will be answered on this connection.
+    if (this.#calls?.has(frame[1])) {
+      this.link?.charge();
+      return;
+    }
+    this.#rate ??= new Rate();
+    if (!this.#rate.take(1, limits.requestsPerSecond, nowMs))
+      throw limitError(limits, "requestsPerSecond");
+    if (frame[0] === "call") this.#call(frame);
+    else if (this.#streams?.has(frame[1]) || this.#subscriptionOf(frame[1]))
+      throw badFrame(`id: ${frame[1]} is in use`);
+    else if (frame[0] === "subscribe") this.#subscribe(frame);
+    else this.#stream(frame);
+  }
+
+  #call([, id, kind, key, action, encoded, given, timeoutMs, settled]: ClientCallFrame): void {
+    const { user } = this;
+    const { limits, named } = this.#access;
+    this.#calls ??= new Map();
+    const calls = this.#calls;
+    if (calls.size >= limits.maxCalls) throw limitError(limits, "maxCalls");
+    const args = this.#decode(encoded, "args") as unknown[];
+    const options = this.#access.restrict(this, this.#decode(given, "options"));
+    const abort = options.signal === undefined ? undefined : new AbortController();
+    if (abort !== undefined) options.signal = abort.signal;
+    if (options.oneWay !== true) options.timeoutMs = Math.min(timeoutMs, limits.maxTimeoutMs);
+    const answer = (frame: string): void => {
+      calls.delete(id);
+      this.send(frame);
+    };
+    const fail = (error: unknown): void => answer(errorFrame(id, error));
+    calls.set(id, abort);
+    this.#admit({ user, kind, key, action }, fail, () => {
+      this.#access.checkCall(kind, action, args, false);
+      const ticket = { session: this.#secret, number: id, settled };
+      const result = named.port.call(kind, key, action, args, options, { user, ticket });
+      (result as Promise<unknown>).then((value) => answer(resultFrame(id, value)), fail);
+    });
+  }
+
+  #stream([type, id, kind, key, action, encoded, given, readAhead]: StreamFrame): void {
+    const { user } = this;
+    const { limits, named } = this.#access;
+    this.#streams ??= new Map();
+    if (this.#streams.size >= limits.maxStreams || this.#closing > 2 * limits.maxStreams)
+      throw limitError(limits, "maxStreams");
+    const args = this.#decode(encoded, "args") as unknown[];
+    const options = this.#access.restrict(this, this.#decode(given, "options"));
+    const stream = new ServedStream(id, readAhead, (frame) => this.send(frame));
+    this.#streams.set(id, stream);
+    const hasKey = type === "stream" || type === "device";
+    const open = (signal: AbortSignal): AsyncIterator<unknown> => {
+      options.signal = signal;
+      if (type === "find")
+        return named.find(this.#access.kindOf(kind).name, Object(args)[0], options);
+      this.#access.checkCall(kind, action, args, type === "stream");
+      const result = hasKey
+        ? named.port.call(kind, key, action, args, options, { user })
+        : named.port.all(kind, action, args, options, { user });
+      if (type === "stream") return result as AsyncGenerator;
+      return { next: async () => ({ done: true, value: await result }) };
+    };
+    this.#admit(
+      { user, kind, ...(hasKey && { key }), ...(type !== "find" && { action }) },
+      (error) => stream.fail(error),
+      () => stream.start(open),
+    );
+  }
+
+  #subscribe([, id, kind, key, events, after]: SubscribeFrame): void {
+    const { user } = this;
+    const { limits, named } = this.#access;
+    this.#subscriptions ??= [undefined];
+    const free = this.#subscriptions.indexOf(undefined);
+    const channel = free < 0 ? this.#subscriptions.length : free;
+    if (channel >= limits.maxSubscriptions) throw limitError(limits, "maxSubscriptions");
+    const subscription = new ServedSubscription(this, id, channel, events);
+    this.#subscriptions[channel] = subscription;
+    const fail = (error: unknown): void => subscription.onError(error);
+    this.#admit({ user, kind, key }, fail, () => {
+      this.#access.checkEvents(kind, events);
+      const request = { id: `${this.key}.${id}`, user, after: after ?? undefined };
+      subscription.start(() => named.port.listen(kind, key, request, subscription));
+    });
+  }
+
+  #resume(id: number, consumed: number, received: number): void {
+    const stream = this.#streams?.get(id);
+    if (stream === undefined) {
+      const text = "the connection was lost and this request cannot be resumed; it may have run";
+      throw new MeshError("MESH_CALL_UNCERTAIN", text);
+    }
+    stream.resume(received, (frame) => this.send(frame));
+    stream.read(consumed);
+    this.link?.charge();
+  }
+
+  async #cancel(id: number): Promise<void> {
+    const stream = this.#streams?.get(id);
+    const subscription = this.#subscriptionOf(id);
+    if (!stream && !subscription) this.link?.charge();
+    if (this.#calls?.has(id)) return this.#calls.get(id)?.abort();
+    this.#streams?.delete(id);
+    if (subscription?.isClosing) return this.link?.charge();
+    if (subscription) await subscription.close();
+    else if (stream) {
+      this.#closing++;
+      await stream.cancel();
+      this.#closing--;
+    }
+    this.send(resultFrame(id));
+  }
+
+  #subscriptionOf(id: number): ServedSubscription | undefined {
+    return this.#subscriptions?.find((subscription) => subscription?.id === id);
+  }
+
+  #decode(json: unknown, name: string): unknown {
+    if (json === null) return null;
+    const decoder = new ValueDecoder(MAX_CLIENT_DEPTH, this.#access.limits.maxMessageBytes);
+    try {
+      return decoder.decode(json);
+    } catch (error) {
+      throw new UnsupportedValueError(name, (error as Error).message);
+    } finally {
+      this.link?.charge(Math.min(decoder.size, this.#access.limits.maxMessageBytes));
+    }
+  }
+
+  /** Starts a request once it is allowed. Requests start in the order of their arrival, however long `allow` takes. */
+  #admit(request: ClientRequest<unknown>, fail: (error: unknown) => void, start: () => void): void {
+    const refuse = (error: unknown): void => {
+      fail(error);
+      this.link?.charge();
+    };
+    try {
+      const verdict = this.#access.authorize(request);
+      if (verdict === undefined && this.#admitting === undefined) {
+        start();
+        return;
+      }
+      const admitting = Promise.allSettled([verdict, this.#admitting])
+        .then(([outcome]) => {
+          if (this.#admitting === admitting) this.#admitting = undefined;
+          if (outcome.status === "rejected") throw outcome.reason;
+          start();
+        })
+        .catch(refuse);
+      this.#admitting = admitting;
+    } catch (error) {
+      refuse(error);
+    }
+  }
+}

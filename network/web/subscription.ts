@@ -1,0 +1,121 @@
+import type { AgentEvent, EventListener, Listening } from "../../api/named/client-port.ts";
+import { answerText, errorFrame } from "./answers.ts";
+
+/** An event's encoded fields, and its frames by channel. */
+const encoded = new WeakMap<AgentEvent, { readonly fields: string; readonly frames: string[] }>();
+
+function eventFrame(event: AgentEvent, channel: number): string {
+  let known = encoded.get(event);
+  if (known === undefined) {
+    const { position, name, value, atMs } = event;
+    const time = atMs === undefined ? "" : `,${atMs}`;
+    known = {
+      fields: `${position},${JSON.stringify(name)},${answerText(value)}${time}`,
+      frames: [],
+    };
+    encoded.set(event, known);
+  }
+  known.frames[channel] ??= `["event",${channel},${known.fields}]`;
+  return known.frames[channel];
+}
+
+/** The session of a subscription. */
+export interface SubscriptionOwner {
+  send(frame: string): void;
+  /** The subscription has ended, so its channel is free. */
+  release(subscription: ServedSubscription): void;
+}
+
+/** One subscription on one connection. */
+export class ServedSubscription implements EventListener {
+  readonly id: number;
+  readonly channel: number;
+  isClosing = false;
+  readonly #names: readonly string[];
+  /** Undefined once it has ended. */
+  #owner: SubscriptionOwner | undefined;
+  #listening: Promise<Listening | undefined> | undefined;
+  /** Frames that wait for the client to be told the channel. */
+  #early: string[] | undefined = [];
+  /** The position of the last event, if the client has no handler for it and so was not sent it. */
+  #skipped: number | undefined;
+
+  constructor(owner: SubscriptionOwner, id: number, channel: number, names: readonly string[]) {
+    this.#owner = owner;
+    this.id = id;
+    this.channel = channel;
+    this.#names = [...new Set(names)];
+  }
+
+  /** Listens, unless the subscription has ended. */
+  start(listen: () => Promise<Listening>): void {
+    if (this.#owner && !this.isClosing) this.#listening = this.#open(listen());
+  }
+
+  async #open(opening: Promise<Listening>): Promise<Listening | undefined> {
+    try {
+      const listening = await opening;
+      const early = this.#early ?? [];
+      this.#early = undefined;
+      this.#sendPosition(listening.position);
+      for (const frame of early) this.#send(frame);
+      return listening;
+    } catch (error) {
+      this.onError(error);
+      return undefined;
+    }
+  }
+
+  onEvent(event: AgentEvent): void {
+    this.#skipped = this.#names.includes(event.name) ? undefined : event.position;
+    if (this.#skipped !== undefined) return;
+    try {
+      this.#send(eventFrame(event, this.channel));
+    } catch {
+      this.onGap(event.position);
+    }
+  }
+
+  onGap(position: number): void {
+    this.#skipped = undefined;
+    this.#send(`["gap",${this.id},${position}]`);
+  }
+
+  onError(error: unknown): void {
+    this.#owner?.release(this);
+    this.#owner?.send(errorFrame(this.id, error));
+    this.#owner = undefined;
+  }
+
+  /** Moves the client past skipped events, so that it does not resume from a position that the mesh has forgotten. */
+  reportSkipped(): void {
+    if (this.#skipped !== undefined) this.#sendPosition(this.#skipped);
+    this.#skipped = undefined;
+  }
+
+  /** Sends the events that were committed before, and ends. Never rejects. */
+  async close(): Promise<void> {
+    this.isClosing = true;
+    await (await this.#listening)?.close();
+    this.#owner?.release(this);
+    this.#owner = undefined;
+  }
+
+  /** The connection has ended. Closes it now, or with `graceMs` unless it is resumed in that time. Never rejects. */
+  async end(graceMs?: number): Promise<void> {
+    this.#owner = undefined;
+    if (this.isClosing) return;
+    const listening = await this.#listening;
+    if (graceMs === undefined) await listening?.close();
+    else listening?.detach(graceMs);
+  }
+
+  #sendPosition(position: number): void {
+    this.#send(`["subscribed",${this.id},${position},${this.channel}]`);
+  }
+
+  #send(frame: string): void {
+    if (this.#early === undefined) this.#owner?.send(frame);
+    else this.#early.push(frame);
+  }
+}

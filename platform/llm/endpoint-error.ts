@@ -1,0 +1,127 @@
+/** Interprets the errors that chat endpoints report, by status or inside a response with status 200. */
+import { retryAfterMs } from "../back-off.ts";
+import { isRetryableStatus } from "../http/http-retry.ts";
+import { type Fields, fieldsOf, isFields, parsed, textOf } from "./json-fields.ts";
+
+/**
+ * - `rejected`: this request is invalid or too large.
+ * - `no-credit`: the account cannot pay.
+ * - `refused`: the URL, the model or the key is wrong.
+ * - `rate-limited`: all callers should wait.
+ * - `transient`: another attempt may succeed.
+ */
+export type ErrorKind = "rejected" | "no-credit" | "refused" | "rate-limited" | "transient";
+
+/** Maximum characters of an error that are interpreted and quoted. */
+const MAX_TEXT = 2_000;
+const REJECTED: ReadonlySet<number> = new Set([400, 413, 422]);
+/** OpenAI's lock timeout and Groq's lack of capacity. */
+const ALSO_TRANSIENT: ReadonlySet<number> = new Set([409, 498]);
+/** Statuses that mean overload for all callers if they come with a time to wait. */
+const OVERLOADED: ReadonlySet<number> = new Set([503, 529]);
+/**
+ * OpenAI, Moonshot, Anthropic and LiteLLM, and Gemini for a model that the plan excludes. "Exceeded your current quota"
+ * is not evidence: Gemini says it of limits per minute.
+ */
+const NO_CREDIT =
+  /insufficient_quota|credit_balance_exhausted|(?:spend|usage)_limit_exceeded|billing_(?:hard_limit_reached|not_active)|exceeded_current_quota_error|insufficient balance|credit balance is too low|budget_exceeded|quota exceeded for metric\S* \S+, limit: 0\b/i;
+/** OpenAI sends the first with 429, and some servers send the others with 500. */
+const TOO_LARGE =
+  /request[ _]too[ _]large|context_length_exceeded|exceed_context_size|maximum context length/i;
+/** For errors inside a response that carry no number. */
+const STATUS_BY_NAME: readonly (readonly [RegExp, number])[] = [
+  [/rate_?limit|too_many_requests|resource_exhausted/i, 429],
+  [/authentication|invalid_api_key/i, 401],
+  [/permission/i, 403],
+  [/not_?found/i, 404],
+  [/invalid_(?:request|argument)|bad_?request|validation|content_filter|tool_use_failed/i, 400],
+];
+/** How endpoints say that they do not know a field, as opposed to disliking its value. */
+const UNKNOWN_FIELD =
+  /unsupported|not support|unrecognized|unknown|unexpected|extra|not (?:permitted|allowed)|be verified|please remove/i;
+/** Gemini and OpenAI name the wait in the message. */
+const WAIT_IN_TEXT = /(?:retry|try again) in (\d+(?:\.\d+)?)(m?s)\b/i;
+
+/** An error that the endpoint reported. Its message is the endpoint's own, on one line. */
+export class EndpointError extends Error {
+  readonly status: number;
+  /** The beginning of the error as it was sent. */
+  readonly text: string;
+  readonly #headers: Headers | undefined;
+
+  constructor(status: number, text: string, headers?: Headers) {
+    super(messageOf(status, text));
+    this.status = status;
+    this.text = text.slice(0, MAX_TEXT);
+    this.#headers = headers;
+  }
+
+  /** An error inside a response with status 200. It has the status that it names, or else 500. */
+  static inResponse(data: Fields): EndpointError {
+    const error = isFields(data.error) ? data.error : data;
+    // FastChat's codes are a status and two more digits.
+    const fastChat = Math.floor(Number(error.error_code) / 100);
+    // TGI's error is only a text.
+    const names = [error.code, error.type, error.status, error.error].map(textOf).join(" ");
+    const status =
+      [error.code, error.status, error.status_code, error.http_status_code, fastChat]
+        .map(Number)
+        .find((code) => code >= 400 && code <= 599) ??
+      STATUS_BY_NAME.find(([name]) => name.test(names))?.[1] ??
+      500;
+    return new EndpointError(status, JSON.stringify(error));
+  }
+
+  /** What the error means at time `nowMs`. */
+  kind(nowMs: number): ErrorKind {
+    const { status, text } = this;
+    const hasWait = this.waitMs(nowMs) !== undefined;
+    if (NO_CREDIT.test(text)) return "no-credit";
+    // With a time to wait, OpenRouter means that calls in flight have reserved the credit.
+    if (status === 402) return hasWait ? "transient" : "no-credit";
+    if (REJECTED.has(status) || TOO_LARGE.test(text)) return "rejected";
+    if (this.#headers?.get("x-should-retry") === "false") return "refused";
+    if (status === 429 || (OVERLOADED.has(status) && hasWait)) return "rate-limited";
+    return isRetryableStatus(status) || ALSO_TRANSIENT.has(status) ? "transient" : "refused";
+  }
+
+  /** How long the endpoint asks to wait, ms; undefined if it does not say. */
+  waitMs(nowMs: number): number | undefined {
+    const [, amount, unit] = WAIT_IN_TEXT.exec(this.text) ?? [];
+    const inSeconds = (ms: number): string => (ms / 1000).toFixed(3);
+    return [
+      inSeconds(Number(this.#headers?.get("retry-after-ms"))),
+      this.#headers?.get("retry-after") ?? undefined,
+      amount && inSeconds(Number(amount) * (unit === "ms" ? 1 : 1000)),
+    ]
+      .map((asked) => retryAfterMs(asked, nowMs))
+      .find((ms) => ms !== undefined);
+  }
+
+  /** Whether the endpoint says that it does not accept this request field. */
+  refuses(field: string): boolean {
+    if (!this.text.split(/\W+/).includes(field.replace(/^messages\./, ""))) return false;
+    // Its value cannot be wrong, so any complaint is about the field.
+    return field === "stream_options" || UNKNOWN_FIELD.test(this.text);
+  }
+
+  /** OpenAI's way to say that a reasoning model used up its tokens. They are billed. */
+  get isOutOfTokens(): boolean {
+    return /could not finish the message because max_tokens/i.test(this.text);
+  }
+}
+
+function messageOf(status: number, text: string): string {
+  if (status >= 300 && status < 400) return "redirects are not followed: configure the final URL";
+  const body = parsed(text);
+  const data = fieldsOf(Array.isArray(body) ? body[0] : body);
+  const error = isFields(data.error) ? data.error : data;
+  const said = textOf(error.message) || textOf(error.error) || textOf(error.text) || text;
+  // OpenRouter's message is only "Provider returned error".
+  const detail = textOf(fieldsOf(error.metadata).raw);
+  // Without control characters, a response cannot manipulate a terminal or a log.
+  return `${said} ${detail}`
+    .slice(0, MAX_TEXT)
+    .replaceAll(/\p{Cc}/gu, " ")
+    .trim();
+}

@@ -1,0 +1,43 @@
+/**
+ * A signed log head: the signer states that the log's hash chain had this entry count and this hash. Since each hash
+ * covers the previous one, the signature covers all entries up to that point.
+ *
+ *     KEY:SIGNATURE      hexadecimal, 64 and 128 digits, over the log's name, count and hash
+ */
+import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
+import { fingerprintOf } from "./identity.ts";
+import type { Signatures, Signer } from "./signatures.ts";
+
+/** Characters in an encoded signature. */
+export const HEAD_SIGNATURE_LENGTH = 193;
+
+/** Signs a head of the log named `log`. */
+export function signHead(signer: Signer, log: string, head: ChainHead): string {
+  return `${hex(signer.publicKey)}:${hex(signer.sign(statementOf(log, head)))}`;
+}
+
+/** Fingerprint of the key that signed this head of this log; undefined if the signature is invalid. */
+export function headSigner(
+  signatures: Signatures,
+  log: string,
+  head: ChainHead,
+  signature: unknown,
+): string | undefined {
+  const match = /^([0-9a-f]{64}):([0-9a-f]{128})$/.exec(String(signature));
+  if (match === null) return undefined;
+  const key = bytes(match[1]);
+  const holds = signatures.verifier(key)?.verify(statementOf(log, head), bytes(match[2]));
+  return holds === true ? fingerprintOf(key) : undefined;
+}
+
+function statementOf(log: string, { count, hash }: ChainHead): Uint8Array {
+  return new TextEncoder().encode(`mesh30k/log/1\n${log}\n${count}\n${hash}`);
+}
+
+function hex(given: Uint8Array): string {
+  return Buffer.from(given).toString("hex");
+}
+
+function bytes(digits: string): Uint8Array {
+  return new Uint8Array(Buffer.from(digits, "hex"));
+}

@@ -1,0 +1,351 @@
+import { openPredictor } from "../../actors/operations/sector/lead-times.ts";
+import { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
+import { PROGRESS_MAPS } from "../../actors/operations/sector/sector-progress.ts";
+import {
+  type MeshPlan,
+  openMessages,
+  type ThreadView,
+  viewMemory,
+} from "../../actors/thread/memory.ts";
+import {
+  CUT_VERSION,
+  type Cut,
+  type CutCounts,
+  type CutDeadLetter,
+  type CutGather,
+  type CutGuards,
+  type CutMessage,
+  type CutMessageKind,
+  type CutOperation,
+  type CutRegistry,
+  type CutSnapshot,
+} from "../../api/mesh/cut.ts";
+import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
+import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
+import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
+import { REGISTRY_LAYOUT, type Registry, rowsInUse } from "../../coordination/registry/registry.ts";
+import { defaultSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts";
+import {
+  BASE_SPAWN_CAPACITY,
+  sectorOf,
+  type Topology,
+  topologySize,
+} from "../../coordination/topology/topology.ts";
+import { type ActorResource, resourceIn } from "../../mailbox/actor-resource.ts";
+import type { Custody } from "../../mailbox/custody.ts";
+import { readCounts } from "../../mailbox/cycle-counters.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_DATA,
+  FRAME_DEADLINE_F64,
+  FRAME_OPERATION_F64,
+  FRAME_PAYLOAD,
+  FRAME_RELEASE_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  FrameKind,
+  frameFlags,
+  frameKind,
+  framePriority,
+} from "../../mailbox/frame.ts";
+import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
+import {
+  CONTROL_COMMITTED_F64,
+  CONTROL_EPOCH,
+  COUNT_COUNT,
+  Count,
+  SLOT_AUX,
+  SLOT_DEATHS,
+  SLOT_FRAME,
+} from "../../mailbox/layout.ts";
+import { OPERATION_FLAGS, OPERATION_MAP, OperationFlag } from "../../mailbox/operation-frame.ts";
+import { broughtNameAt } from "../../mailbox/origin-id.ts";
+import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import { broughtNotesAt } from "../../mailbox/sent-digests.ts";
+import { withChildRows } from "./cut-rows.ts";
+
+/** Registry columns left out of a cut: transient values, and those derived from behaviors or options. */
+const PASSING: ReadonlySet<string> = new Set([
+  "currentSinceMs",
+  "abandonedSinceMs",
+  "queuedWorkMs",
+  "queueDepth",
+  "queueBytes",
+  "remoteQueueDepth",
+  "presence",
+  "waitsOn",
+  "currentMessage",
+  "isProgram",
+  "capabilitiesLow",
+  "capabilitiesHigh",
+]);
+
+/** The part of a cut that exists only in main's heap. */
+export interface MainState {
+  readonly routes: readonly AvoidedRoute[];
+  readonly gathers: readonly CutGather[];
+  readonly guards: CutGuards;
+  readonly deadLetters?: readonly CutDeadLetter[];
+}
+
+/**
+ * Reads a mesh's cut from shared memory, on main. It sends no requests, but the other threads must be paused between
+ * cycles, with nothing on the lanes between them.
+ */
+export function takeCut(
+  plan: MeshPlan,
+  view: ThreadView,
+  { routes, gathers, guards, deadLetters = [] }: MainState,
+  takenMs: number,
+): Cut {
+  const snapshots: CutSnapshot[] = [];
+  const messages: CutMessage[] = [];
+  const operations: CutOperation[] = [];
+  const resources: ActorResource[] = [];
+  const into = { snapshots, messages, operations, belongings: resources };
+  for (let thread = 1; thread < plan.threads; thread++)
+    readThread(plan, view, thread, takenMs, into);
+  // What follows was sent but not accepted, for lack of custody. The mesh that starts from the cut has space for it.
+  const accepted = messages.length + operations.length;
+  for (let thread = 1; thread < plan.threads; thread++)
+    readLanes(plan, view, thread, takenMs, into);
+  for (let thread = 1; thread < plan.threads; thread++)
+    readOutgoing(plan, view, thread, takenMs, into);
+  const waiting = messages.length + operations.length - accepted;
+  const { classes } = plan.topology;
+  const spawnCapacity = storedSpawnCapacity(plan, view);
+  return withChildRows({
+    version: CUT_VERSION,
+    takenMs,
+    topology: {
+      ...topologySize(view.topology),
+      spawnCapacity,
+      ...(classes !== undefined && { classes }),
+    },
+    epoch: highestEpoch(plan),
+    shapes: view.shapes.read(),
+    snapshots: snapshots.sort((a, b) => a.agent - b.agent),
+    messages,
+    ...(deadLetters.length > 0 && { deadLetters }),
+    belongings: resources,
+    operations,
+    gathers,
+    registry: readRegistry(view.registry, view.topology.spawnBase + spawnCapacity),
+    arrivals: { kind: plan.predictor, shares: readArrivals(plan, view) },
+    routes,
+    guards,
+    counts: readTotals(plan, accepted, waiting),
+  });
+}
+
+/** A capacity that the user chose is kept. Of the default, which depends on the machine, only the used part is. */
+function storedSpawnCapacity({ threads }: MeshPlan, { topology, registry }: ThreadView): number {
+  if (topology.spawnCapacity !== defaultSpawnCapacity(threads - 1)) return topology.spawnCapacity;
+  return Math.max(BASE_SPAWN_CAPACITY, rowsInUse(registry) - topology.spawnBase);
+}
+
+function highestEpoch(plan: MeshPlan): number {
+  let highest = 0;
+  for (let thread = 0; thread < plan.threads; thread++)
+    highest = Math.max(highest, controlOf(plan.memory.control, thread)[CONTROL_EPOCH]);
+  return highest;
+}
+
+interface Collected {
+  readonly snapshots: CutSnapshot[];
+  readonly messages: CutMessage[];
+  readonly operations: CutOperation[];
+  readonly belongings: ActorResource[];
+}
+
+function readThread(
+  plan: MeshPlan,
+  view: ThreadView,
+  thread: number,
+  takenMs: number,
+  into: Collected,
+): void {
+  const committed = controlDoublesOf(plan.memory.control, thread)[CONTROL_COMMITTED_F64];
+  const { topology } = view;
+  const { custody, overflow } = openMessages(plan, thread, topology);
+  const found = custody.survey(committed);
+  const children = new Set<number>();
+  for (const slot of found.belongings) {
+    const resource = resourceIn(custody, slot);
+    into.belongings.push(resource);
+    if (resource.kind === "child") children.add(resource.child);
+  }
+  for (const [agent, slot] of found.checkpoints) {
+    // A child that cannot be recreated needs no state.
+    if (agent >= topology.spawnBase && !children.has(agent)) continue;
+    const from = (slot + SLOT_FRAME + FRAME_DATA) * 4;
+    const bytes = custody.bytes.slice(from, from + custody.words[slot + SLOT_AUX]);
+    into.snapshots.push({ agent, bytes });
+  }
+  for (const entry of overflow.survey(committed, found).messages) {
+    if (frameKind(overflow.typeOf(entry)) === FrameKind.OPERATION) {
+      into.operations.push(readOperation({ ...view, custody }, entry, committed));
+      continue;
+    }
+    const [memory, slot] = isOverflowed(entry) ? [overflow.read(entry), 0] : [custody, entry];
+    const message = readMessage(memory, slot + SLOT_FRAME, topology.orchestrator, takenMs);
+    into.belongings.push(...broughtNotesAt(memory, slot + SLOT_FRAME));
+    into.messages.push({ ...message, deaths: memory.words[slot + SLOT_DEATHS] });
+  }
+}
+
+function readLanes(
+  plan: MeshPlan,
+  view: ThreadView,
+  thread: number,
+  takenMs: number,
+  into: Collected,
+): void {
+  const { topology } = view;
+  for (const { ring } of viewMemory(plan, thread, 0).lanes.incoming) {
+    ring.peek((word) => {
+      const kind = frameKind(ring.words[word + FRAME_TYPE]);
+      if (kind === FrameKind.TELL || kind === FrameKind.ASK || kind === FrameKind.SIGNAL)
+        into.messages.push(readMessage(ring, word, topology.orchestrator, takenMs));
+      else if (kind === FrameKind.OPERATION) into.operations.push(readFrame(ring, word, topology));
+    });
+  }
+}
+
+/** Messages from finished turns that wait for their lane. They come after everything on the lanes. */
+function readOutgoing(
+  plan: MeshPlan,
+  { topology }: ThreadView,
+  thread: number,
+  takenMs: number,
+  { messages }: Collected,
+): void {
+  const committed = controlDoublesOf(plan.memory.control, thread)[CONTROL_COMMITTED_F64];
+  const { overflow } = openMessages(plan, thread, topology);
+  // Custody has only replies, and the callers that wait for them are not in the cut.
+  for (const ref of overflow.survey(committed, { messages: [], outgoing: [] }).outgoing)
+    messages.push(readMessage(overflow.read(ref), SLOT_FRAME, topology.orchestrator, takenMs));
+}
+
+/** Views of a custody or a ring. */
+type Memory = Pick<Custody, "words" | "doubles" | "bytes">;
+
+function readMessage(memory: Memory, at: number, outside: number, takenMs: number): CutMessage {
+  const { words, doubles, bytes } = memory;
+  const firstName = broughtNameAt(memory, at);
+  const double = (field: number): number => doubles[(at >>> 1) + field];
+  const type = words[at + FRAME_TYPE];
+  const flags = frameFlags(type);
+  const sender = words[at + FRAME_SOURCE];
+  const deadlineMs = double(FRAME_DEADLINE_F64);
+  const from = (at + FRAME_DATA) * 4;
+  const payload =
+    (flags & FrameFlag.NOTHING) !== 0
+      ? undefined
+      : (flags & FrameFlag.NUMBER) !== 0
+        ? { number: double(FRAME_RELEASE_F64) }
+        : { bytes: bytes.slice(from, from + words[at + FRAME_PAYLOAD]) };
+  return {
+    kind: kindName(frameKind(type)),
+    target: words[at + FRAME_TARGET],
+    sender: sender === outside ? -1 : sender,
+    priority: framePriority(type),
+    sequence: double(FRAME_SEQUENCE_F64),
+    createdMs: double(FRAME_CREATED_F64),
+    leftMs: deadlineMs === 0 ? Number.POSITIVE_INFINITY : deadlineMs - takenMs,
+    payload,
+    redelivered: (flags & FrameFlag.REDELIVERED) !== 0,
+    deaths: 0,
+    ...(firstName !== undefined && { firstName }),
+    ...((flags & FrameFlag.DURABLE) !== 0 && { origin: double(FRAME_OPERATION_F64) }),
+  };
+}
+
+function kindName(kind: number): CutMessageKind {
+  if (kind === FrameKind.ASK) return "ask";
+  return kind === FrameKind.SIGNAL ? "signal" : "tell";
+}
+
+function readOperation(view: ThreadView, slot: number, committed: number): CutOperation {
+  const part = new SectorOperation(view, slot, committed);
+  const progress: number[] = [];
+  for (let map = 0; map < PROGRESS_MAPS; map++)
+    for (let i = 0; i < mapWords(part.agents); i++) progress.push(part.progress.word(map, i));
+  let addressed = 0;
+  let done = 0;
+  for (let bit = 0; bit < part.agents; bit++) {
+    if (!part.addresses(bit)) continue;
+    addressed++;
+    if (part.progress.isDone(bit)) done++;
+  }
+  const { operation, sector, arrivalMs, deadlineMs } = part;
+  return { operation, sector, arrivalMs, deadlineMs, addressed, done, progress };
+}
+
+/** An operation's part that its sector's thread has not started. */
+function readFrame({ words, doubles }: Memory, word: number, topology: Topology): CutOperation {
+  const double = (field: number): number => doubles[(word >>> 1) + field];
+  let addressed = 0;
+  const count = mapWords(topology.agentsPerSector);
+  const map = word + OPERATION_MAP;
+  for (let i = 0; i < count; i++) addressed += popCount(words[map + i]);
+  const isCarried = (words[word + OPERATION_FLAGS] & OperationFlag.CARRIED) !== 0;
+  const progress = words.slice(map + count, map + count + (isCarried ? PROGRESS_MAPS * count : 0));
+  let done = 0;
+  for (const bits of progress.subarray(0, count)) done += popCount(bits);
+  return {
+    operation: double(FRAME_OPERATION_F64),
+    sector: sectorOf(topology, words[word + FRAME_TARGET]),
+    arrivalMs: double(FRAME_RELEASE_F64),
+    deadlineMs: double(FRAME_DEADLINE_F64),
+    addressed,
+    done,
+    progress: [...progress],
+  };
+}
+
+function readRegistry(registry: Registry, rows: number): CutRegistry {
+  const columns: Record<string, Uint8Array> = {};
+  for (const [name] of REGISTRY_LAYOUT) {
+    if (PASSING.has(name)) continue;
+    const { buffer, byteOffset, byteLength } = registry[name].subarray(0, rows);
+    columns[name] = new Uint8Array(buffer, byteOffset, byteLength).slice();
+  }
+  return { rows, columns };
+}
+
+function readArrivals(plan: MeshPlan, view: ThreadView): ArrivalShare[] {
+  const shares: ArrivalShare[] = [];
+  for (let thread = 1; thread < plan.threads; thread++) {
+    const { from, to } = openPredictor(plan, view, thread);
+    shares.push({ from, to, bytes: new Uint8Array(plan.memory.arrivals[thread]).slice() });
+  }
+  return shares;
+}
+
+function readTotals(plan: MeshPlan, inCustody: number, onLanes: number): CutCounts {
+  const counts = new Float64Array(COUNT_COUNT);
+  const sums = new Float64Array(COUNT_COUNT);
+  // Messages that main holds for remote agents are in those nodes' cuts.
+  readCounts(controlDoublesOf(plan.memory.control, 0), counts);
+  const elsewhere = counts[Count.IN_FLIGHT];
+  for (let thread = 0; thread < plan.threads; thread++) {
+    readCounts(controlDoublesOf(plan.memory.control, thread), counts);
+    for (let i = 0; i < COUNT_COUNT; i++) sums[i] += counts[i];
+  }
+  return {
+    sent: sums[Count.SENT],
+    accepted: sums[Count.ACCEPTED] - elsewhere + onLanes,
+    handled: sums[Count.HANDLED],
+    expired: sums[Count.EXPIRED],
+    deadLettered: sums[Count.DEAD_LETTERED],
+    inFlight: inCustody + onLanes,
+    conflicts: sums[Count.CONFLICTS],
+    restarts: sums[Count.RESTARTS],
+    redelivered: sums[Count.REDELIVERED],
+    heartbeats: sums[Count.HEARTBEATS],
+  };
+}

@@ -1,0 +1,311 @@
+import { isDeepStrictEqual } from "node:util";
+import { openPredictor } from "../../actors/operations/sector/lead-times.ts";
+import { type MeshPlan, openMessages, viewMemory } from "../../actors/thread/memory.ts";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import {
+  type Cut,
+  CutError,
+  type CutMessage,
+  type CutMessageKind,
+  checkCut,
+} from "../../api/mesh/cut.ts";
+import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
+import { NOT_STARTED } from "../../coordination/registry/agent-state.ts";
+import { applyPriors } from "../../coordination/registry/profile.ts";
+import { REGISTRY_LAYOUT, type Registry, useRows } from "../../coordination/registry/registry.ts";
+import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
+import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
+import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
+import { FRAME_BYTES, FRAME_DATA, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { type Header, writeHeader } from "../../mailbox/header.ts";
+import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
+import {
+  CONTROL_COUNTS_F64,
+  CONTROL_EPOCH,
+  Count,
+  SLOT_AUX,
+  SLOT_DEATHS,
+  SLOT_FRAME,
+  SlotState,
+} from "../../mailbox/layout.ts";
+import { bytesOfFirstName, FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import { ShapeTable } from "../../mailbox/shapes.ts";
+import { carriedOperations } from "./carried-operations.ts";
+import { spawnRowsNeeded } from "./cut-rows.ts";
+
+/** Share of the custody not used by states that restored messages fill. The others go to the overflow. */
+const RESTORED_SHARE = 1 / 2;
+
+const KINDS: Readonly<Record<CutMessageKind, number>> = {
+  tell: FrameKind.TELL,
+  ask: FrameKind.ASK,
+  signal: FrameKind.SIGNAL,
+};
+
+/**
+ * The part of a shared cut that a node loads: its agents' data. It leaves out children, whose slots are per node;
+ * counts, which would be summed across nodes; and operations, which a single node resumes.
+ */
+export function cutForNode(cut: Cut): Cut {
+  const { spawnBase } = createTopology(cut.topology);
+  const messages = cut.messages.filter(({ target }) => target < spawnBase);
+  const held = messages.length;
+  const none = Object.fromEntries(Object.keys(cut.counts).map((name) => [name, 0]));
+  return {
+    ...cut,
+    snapshots: cut.snapshots.filter(({ agent }) => agent < spawnBase),
+    messages,
+    belongings: cut.belongings.filter((one) => isOfMessages(one) && one.agent < spawnBase),
+    operations: [],
+    gathers: [],
+    counts: { ...(none as unknown as Cut["counts"]), sent: held, accepted: held, inFlight: held },
+  };
+}
+
+/** A timer, or a send record of a message's open turn. Send records of operations are not resumed. */
+function isOfMessages(
+  one: ActorResource,
+): one is Extract<ActorResource, { kind: "timer" | "sent" }> {
+  return one.kind === "timer" || (one.kind === "sent" && one.createdMs !== 0);
+}
+
+/**
+ * Loads a cut into the fresh shared memory of a mesh whose workers have not started, as if predecessors had left it
+ * there. Each worker then recovers its part (`crash-recovery.ts`), however many workers there are. The plan must already
+ * list the cut's children.
+ *
+ * States come back through `restore`, messages are delivered in order with the time that they had left, and agents get
+ * their timers and children. The orchestrator resumes operations (`carried-operations.ts`); parts that it no longer
+ * knows count as dead letters. `isShared` means that other nodes start from the same cut.
+ *
+ * Throws CutError when the cut is invalid, and InvalidOptionError when it does not fit this mesh.
+ */
+export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared = false): void {
+  const cut = isShared ? cutForNode(whole) : whole;
+  checkCut(cut);
+  checkTopology(plan, cut);
+  const view = viewMemory(plan, 0, cut.epoch + 1);
+  for (let thread = 0; thread < plan.threads; thread++)
+    controlOf(plan.memory.control, thread)[CONTROL_EPOCH] = cut.epoch;
+  if (cut.shapes.length > 0 && !new ShapeTable(plan.memory.shapes, 0).replace(cut.shapes, always))
+    throw new CutError("shapes", `${cut.shapes.length} shapes do not fit into their table`);
+  restoreRegistry(view.registry, cut, view.topology.spawnBase);
+  if (cut.arrivals.kind === plan.predictor) restoreArrivals(plan, cut);
+  const threads = plan.memory.custody.map((_, thread) => openMessages(plan, thread, view.topology));
+  const custodies = threads.map(({ custody }) => custody);
+  for (const { agent, bytes } of cut.snapshots) {
+    checkPayload(plan, "snapshots", bytes.length);
+    const custody = custodies[view.placement[agent]];
+    const slot = allocate(custody, bytes.length, true);
+    custody.describe(slot, agent, -1, 0);
+    custody.words[slot + SLOT_AUX] = bytes.length;
+    custody.bytes.set(bytes, (slot + SLOT_FRAME + FRAME_DATA) * 4);
+    custody.stamp(slot, SlotState.CHECKPOINT, 0);
+  }
+  const stateWords = custodies.map((custody) => custody.usedBytes / 4);
+  for (const resource of cut.belongings) {
+    const slot = keepResource(custodies[view.placement[ownerOf(resource)]], resource, 0);
+    if (slot === FULL) throw noRoom(custodies[0].bytes.length);
+  }
+  const outside = view.topology.orchestrator;
+  // Recovery looks for the message of an open turn in custody.
+  const open = new Set(
+    cut.belongings.flatMap((one) => (one.kind === "sent" ? [one.sequence] : [])),
+  );
+  for (const message of cut.messages) {
+    const thread = view.placement[message.target];
+    const { custody, overflow } = threads[thread];
+    const slot = restoreMessage(
+      plan,
+      custody,
+      message,
+      outside,
+      nowMs,
+      isShared ? FrameFlag.SHARED : 0,
+    );
+    const stays =
+      custody.hasShareLeft(RESTORED_SHARE, stateWords[thread]) && !custody.isInReserve(slot);
+    if (stays || open.has(message.sequence)) continue;
+    if (overflow.put(slot) === slot) throw noOverflow(view.gauge.limitBytes, overflow.fault);
+  }
+  restoreCounts(plan, cut, carriedOperations(cut, view.topology).parts);
+}
+
+/** The agent on whose thread a belonging must be restored. */
+function ownerOf(resource: ActorResource): number {
+  switch (resource.kind) {
+    case "timer":
+    case "sent":
+      return resource.agent;
+    case "child":
+      return resource.parent;
+    case "watch":
+      return resource.watcher;
+    default:
+      return resource satisfies never;
+  }
+}
+
+/** No other thread writes the table yet. */
+function always(): boolean {
+  return true;
+}
+
+function checkTopology(plan: MeshPlan, cut: Cut): void {
+  const current = createTopology(plan.topology);
+  const stored = createTopology(cut.topology);
+  for (const field of ["sectors", "clustersPerSector", "agentsPerCluster", "growth"] as const) {
+    const [got, wanted] = [topologySize(current)[field], topologySize(stored)[field]];
+    if (got !== wanted)
+      throw new InvalidOptionError(
+        `topology.${field}`,
+        got,
+        `${wanted}, as in the mesh snapshot that this mesh is to start from`,
+      );
+  }
+  const needed = spawnRowsNeeded(cut, stored.spawnBase);
+  if (current.spawnCapacity < needed)
+    throw new InvalidOptionError(
+      "topology.spawnCapacity",
+      current.spawnCapacity,
+      `at least ${needed}, for the children of the stored mesh`,
+    );
+  if (!isDeepStrictEqual(current.classOf, stored.classOf))
+    throw new InvalidOptionError(
+      "topology.classes",
+      plan.topology.classes,
+      "the classes of the mesh snapshot that this mesh is to start from",
+    );
+}
+
+/** Copies the rows that were in use. The spawn range of this mesh may be larger or smaller than the cut's. */
+function restoreRegistry(registry: Registry, cut: Cut, spawnBase: number): void {
+  const started = cut.registry.columns.state?.findLastIndex((state) => state !== NOT_STARTED) ?? -1;
+  const used = Math.max(started + 1, spawnBase + spawnRowsNeeded(cut, spawnBase));
+  const rows = Math.min(used, registry.rows);
+  useRows(registry, rows);
+  for (const [name] of REGISTRY_LAYOUT) {
+    const bytes = cut.registry.columns[name];
+    // A column that an older cut does not have keeps its zeros.
+    if (bytes === undefined) continue;
+    const { buffer, byteOffset, BYTES_PER_ELEMENT: width } = registry[name];
+    const byteLength = cut.registry.rows * width;
+    if (bytes.length !== byteLength)
+      throw new CutError(
+        "registry",
+        `column ${name}: expected ${byteLength} bytes, got ${bytes.length}`,
+      );
+    new Uint8Array(buffer, byteOffset).set(bytes.subarray(0, rows * width));
+  }
+  // The mesh that took the cut may have given these agents a person's priors.
+  for (let row = 0; row < rows; row++)
+    if (registry.isProgram[row] !== 0 && registry.generation[row] > 0) applyPriors(registry, row);
+}
+
+function restoreArrivals(plan: MeshPlan, cut: Cut): void {
+  const view = viewMemory(plan, 0, cut.epoch + 1);
+  const { shares, kind } = cut.arrivals;
+  for (let thread = 1; thread < plan.threads; thread++) {
+    const { from, to } = openPredictor(plan, view, thread);
+    const target = plan.memory.arrivals[thread];
+    const same = shares.find((share) => share.from === from && share.to === to);
+    // Only the default predictor's memory layout is known well enough to redistribute among workers.
+    if (kind === "arrival") moveArrivals(shares, target, from, to);
+    else if (same?.bytes.length === target.byteLength) new Uint8Array(target).set(same.bytes);
+  }
+}
+
+function checkPayload({ maxPayloadBytes }: MeshPlan, part: string, bytes: number): void {
+  if (bytes > maxPayloadBytes)
+    throw new CutError(part, `one is ${bytes} bytes, at most ${maxPayloadBytes} (maxPayloadBytes)`);
+}
+
+function allocate(custody: Custody, bytes: number, urgent: boolean): number {
+  const slot = custody.allocate(Math.min(FRAME_BYTES + bytes, MAX_CUSTODY_FRAME_BYTES), urgent);
+  if (slot === FULL) throw noRoom(custody.bytes.length);
+  return slot;
+}
+
+function noRoom(custodyBytes: number): InvalidOptionError {
+  return new InvalidOptionError(
+    "custodyBytes",
+    custodyBytes,
+    "a larger size, because the contents of the mesh snapshot do not fit",
+  );
+}
+
+function noOverflow(limitBytes: number, fault: unknown): InvalidOptionError {
+  const expected = `a larger size, or free disk space: the stored messages do not fit (${thrownMessage(fault, 200)})`;
+  return new InvalidOptionError("overflowBytes", limitBytes, expected);
+}
+
+function restoreMessage(
+  plan: MeshPlan,
+  custody: Custody,
+  message: CutMessage,
+  outside: number,
+  nowMs: number,
+  shared: number,
+): number {
+  const { payload, priority, target, firstName } = message;
+  // Without a journal no message is durable.
+  const origin = plan.journal === undefined ? undefined : message.origin;
+  const bytes = payload !== undefined && "bytes" in payload ? payload.bytes : undefined;
+  const length = bytes?.length ?? 0;
+  checkPayload(plan, "messages", length);
+  const whole = length + (firstName === undefined ? 0 : FIRST_NAME_BYTES);
+  const slot = allocate(custody, whole, true);
+  const flags =
+    shared |
+    (firstName === undefined ? 0 : FrameFlag.NAMED) |
+    (payload === undefined ? FrameFlag.NOTHING : bytes === undefined ? FrameFlag.NUMBER : 0) |
+    (message.redelivered ? FrameFlag.REDELIVERED : 0) |
+    (origin !== undefined ? FrameFlag.DURABLE : 0);
+  const header: Header = {
+    kind: KINDS[message.kind],
+    priority,
+    flags,
+    target,
+    source: message.sender < 0 ? outside : message.sender,
+    // The asker is gone. No ask has the id 0, so an answer cannot reach the wrong asker.
+    operation: origin ?? 0,
+    sequence: message.sequence,
+    createdMs: message.createdMs,
+    deadlineMs: message.leftMs === Number.POSITIVE_INFINITY ? 0 : nowMs + message.leftMs,
+    release: payload !== undefined && "number" in payload ? payload.number : 0,
+    payload: length,
+    hash: 0,
+  };
+  const at = slot + SLOT_FRAME;
+  writeHeader(custody.words, custody.doubles, at, FRAME_BYTES + whole, header);
+  const from = (at + FRAME_DATA) * 4;
+  if (bytes !== undefined) custody.bytes.set(bytes, from);
+  if (firstName !== undefined) custody.bytes.set(bytesOfFirstName(firstName), from + length);
+  custody.describe(slot, target, -1, 0);
+  custody.words[slot + SLOT_DEATHS] = message.deaths;
+  custody.stamp(slot, SlotState.QUEUED, 0);
+  return slot;
+}
+
+/**
+ * The first worker carries on the counts of all threads. Messages in flight are left out, because the worker that
+ * recovers them counts them as accepted. So do the sectors that are resent the `carried` parts.
+ */
+function restoreCounts(plan: MeshPlan, { counts, operations }: Cut, carried: number): void {
+  const doubles = controlDoublesOf(plan.memory.control, 1);
+  const deadLettered = counts.deadLettered + operations.length - carried;
+  const set = (count: number, value: number): void => {
+    doubles[CONTROL_COUNTS_F64 + count] = value;
+  };
+  set(Count.ACCEPTED, counts.handled + counts.expired + deadLettered);
+  set(Count.HANDLED, counts.handled);
+  set(Count.EXPIRED, counts.expired);
+  set(Count.DEAD_LETTERED, deadLettered);
+  set(Count.SENT, counts.sent - carried);
+  set(Count.CONFLICTS, counts.conflicts);
+  set(Count.RESTARTS, counts.restarts);
+  set(Count.REDELIVERED, counts.redelivered);
+  set(Count.HEARTBEATS, counts.heartbeats);
+}

@@ -1,0 +1,172 @@
+import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
+import type { ThreadView } from "../../actors/thread/memory.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { Frozen, LateWorker, ThawResult } from "../../api/mesh/freeze-api.ts";
+import type { PausedPart } from "../../api/mesh/node-api.ts";
+import { isOver } from "../../coordination/registry/agent-state.ts";
+import { RouteMark, type RouteMarks } from "../../coordination/routing/routes.ts";
+import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { sectorOf } from "../../coordination/topology/topology.ts";
+import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
+
+interface Part extends Frozen {
+  readonly ranges: readonly AgentRange[];
+}
+
+/** Maximum sectors, clusters and agents frozen separately at one time. For more, freeze the whole mesh. */
+const MAX_PARTS = 1000;
+
+/**
+ * Parts of a mesh that are frozen while the rest runs. Each agent has a bit in shared memory that its thread checks
+ * before every turn. Messages wait in the mailboxes, and operations are routed around the frozen agents.
+ */
+export class PausedParts {
+  readonly #view: ThreadView;
+  readonly #adminActions: AdminActions;
+  readonly #now: () => number;
+  readonly #parts = new Map<string, Part>();
+
+  constructor(view: ThreadView, adminActions: AdminActions, now: () => number) {
+    this.#view = view;
+    this.#adminActions = adminActions;
+    this.#now = now;
+  }
+
+  list(): readonly Frozen[] {
+    return [...this.#parts.values()].map(({ ranges: _, ...frozen }) => frozen);
+  }
+
+  /** The number of distinct agents in all parts, which may overlap. */
+  get agents(): number {
+    const { state } = this.#view.registry;
+    return this.#pausedRows().filter((isPaused, row) => isPaused === 1 && !isOver(state[row]))
+      .length;
+  }
+
+  /** The frozen parts, for the nodes that take over the sectors. */
+  paused(): readonly PausedPart[] {
+    return this.list().map(({ scope, sinceMs, agents }) => ({ subject: scope, sinceMs, agents }));
+  }
+
+  /** Keeps frozen the parts that another node had frozen. Call it before their agents start here. */
+  inherit(parts: readonly PausedPart[]): void {
+    const { routes, topology } = this.#view;
+    for (const { subject: scope, sinceMs, agents } of parts) {
+      const ranges = selectRange(topology, scope);
+      this.#parts.set(scope, { scope, sinceMs, agents, late: [], ranges });
+      routes.noteAvoiding();
+      for (const { from, to } of ranges)
+        for (let row = from; row < to; row++) Atomics.or(routes.marks, row, RouteMark.FROZEN);
+    }
+  }
+
+  /** Forgets the parts of a sector that is moving to another node. Their marks stay, so they get no turns meanwhile. */
+  pass(sector: number): void {
+    const { topology } = this.#view;
+    for (const scope of this.#parts.keys())
+      if (sectorOf(topology, indexOfAddress(topology, scope)) === sector) this.#parts.delete(scope);
+  }
+
+  /** Freezes a part. Resolves when its agents have no open turns except those that await something. */
+  async pause(
+    scope: string,
+    sinceMs: number,
+    timeoutMs: number,
+  ): Promise<{ readonly frozen: Frozen; readonly suspended: number }> {
+    if (this.#parts.has(scope))
+      throw new MeshError("MESH_FROZEN", `freeze: ${scope} is frozen already`);
+    if (this.#parts.size >= MAX_PARTS)
+      throw new InvalidOptionError("scope", scope, `at most ${MAX_PARTS} parts frozen at once`);
+    const ranges = selectRange(this.#view.topology, scope);
+    const part: Part = { scope, sinceMs, agents: this.#count(ranges), late: [], ranges };
+    this.#parts.set(scope, part);
+    this.#mark(this.#view.routes);
+    const late: LateWorker[] = [];
+    let suspended = 0;
+    const asked = ranges.map(async ({ from, to }) => {
+      const reply = await this.#adminActions.request(from, { verb: "pause", from, to }, timeoutMs);
+      if (reply === undefined)
+        late.push({
+          worker: `worker-${this.#view.placement[from]}`,
+          sinceMs: this.#now() - sinceMs,
+        });
+      else suspended += (reply as { suspended: number }).suspended;
+    });
+    await Promise.all(asked);
+    // It may have been thawed meanwhile, or moved to another node.
+    if (late.length > 0 && this.#parts.get(scope) === part)
+      this.#parts.set(scope, { ...part, late });
+    const { ranges: _, ...frozen } = { ...part, late };
+    return { frozen, suspended };
+  }
+
+  /** Thaws a part. `whole` means that the whole mesh is frozen and stays frozen. */
+  async thaw(scope: string, timeoutMs: number, whole = false): Promise<ThawResult> {
+    const part = this.#parts.get(scope);
+    if (part === undefined) {
+      // Throws a clearer error for an unknown address.
+      selectRange(this.#view.topology, scope);
+      const names = [...this.#parts.keys()].join(", ");
+      const what = names === "" ? "no part of the mesh is frozen" : `frozen parts: ${names}`;
+      const how = whole ? " separately, but with the whole mesh: thaw the mesh" : `; ${what}`;
+      throw new MeshError("MESH_NOT_FROZEN", `thaw: ${scope} is not frozen${how}`);
+    }
+    const startMs = this.#now();
+    this.#parts.delete(scope);
+    this.#mark(this.#view.routes);
+    const asked = part.ranges.map(({ from, to }) =>
+      this.#adminActions.request(from, { verb: "resume", from, to }, Math.max(1, timeoutMs)),
+    );
+    // No need to wait while the whole mesh is frozen: the workers see the change when it resumes.
+    if (timeoutMs > 0) await Promise.all(asked);
+    // Agents that are also in another frozen part do not resume yet.
+    const agents = whole ? 0 : this.#count(part.ranges, this.#pausedRows());
+    const { sinceMs } = part;
+    return { scope, agents, stoodMs: startMs - sinceMs, thawMs: this.#now() - startMs };
+  }
+
+  /** Thaws all parts; see {@link thaw}. */
+  thawAll(timeoutMs: number): Promise<readonly ThawResult[]> {
+    return Promise.all([...this.#parts.keys()].map((scope) => this.thaw(scope, timeoutMs)));
+  }
+
+  /** Rewrites the bits of all parts, because parts may overlap. */
+  #mark(routes: RouteMarks): void {
+    const { placement, topology } = this.#view;
+    const { rows, agents } = topology;
+    const paused = this.#pausedRows();
+    routes.noteAvoiding();
+    for (let row = 0; row < rows; row++) {
+      // The marks of remote agents come from their own node.
+      if (row < agents && placement[row] === 0) continue;
+      if (paused[row] === 1) Atomics.or(routes.marks, row, RouteMark.FROZEN);
+      else if ((routes.marks[row] & RouteMark.FROZEN) !== 0)
+        Atomics.and(routes.marks, row, ~RouteMark.FROZEN);
+    }
+  }
+
+  /** By row: 1 if any frozen part includes it. */
+  #pausedRows(): Uint8Array {
+    const paused = new Uint8Array(this.#view.topology.rows);
+    for (const { ranges } of this.#parts.values())
+      for (const { from, to } of ranges) paused.fill(1, from, to);
+    return paused;
+  }
+
+  /** Includes agents that are restarting or being recovered, which start frozen. Skips rows that are 1 in `without`. */
+  #count(ranges: readonly AgentRange[], without?: Uint8Array): number {
+    const { state } = this.#view.registry;
+    let agents = 0;
+    for (const { from, to } of ranges)
+      for (let row = from; row < to; row++)
+        if (!isOver(state[row]) && without?.[row] !== 1) agents++;
+    return agents;
+  }
+}
+
+/** Combines the results of parts that were thawed together; `agents` is their total. */
+export function thawedTogether(parts: readonly ThawResult[], agents: number): ThawResult {
+  const stoodMs = Math.max(...parts.map((part) => part.stoodMs));
+  const thawMs = Math.max(...parts.map((part) => part.thawMs));
+  return { scope: "all", agents, stoodMs, thawMs };
+}

@@ -1,0 +1,290 @@
+import { isDeepStrictEqual } from "node:util";
+import { SEQUENCES_AN_EPOCH } from "../../actors/thread/context.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../../api/mesh/cut.ts";
+import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
+import { createTopology, sizeInWords, topologySize } from "../../coordination/topology/topology.ts";
+import type { SentResource } from "../../mailbox/actor-resource.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_DATA,
+  FRAME_DEADLINE_F64,
+  FRAME_OPERATION_F64,
+  FRAME_PAYLOAD,
+  FRAME_RELEASE_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_SOURCE,
+  FRAME_TARGET,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+  framePriority,
+} from "../../mailbox/frame.ts";
+import {
+  ENTRY_DATA,
+  ENTRY_DETAIL,
+  ENTRY_SUBJECT,
+  EntryKind,
+  type EntryMemory,
+  OPENED_DATA,
+  operationTurnOf,
+} from "../../mailbox/journal-entry.ts";
+import { broughtNameAt } from "../../mailbox/origin-id.ts";
+import type { Shape } from "../../mailbox/shapes.ts";
+import { withChildRows } from "../freeze/cut-rows.ts";
+import { FinishedMessages } from "./finished-messages.ts";
+import type { JournalReader } from "./journal-files.ts";
+import { LiveEntries } from "./journal-live.ts";
+import { type ReadJournal, readJournal } from "./journal-segments.ts";
+import { SegmentPayloads } from "./segment-payloads.ts";
+
+/** Identifies the mesh that a journal belongs to; written in every segment. */
+export interface JournalMesh {
+  /** Unique among journals. The journal's run numbers are offset by it. */
+  readonly id: number;
+  readonly run: number;
+  /** Highest thread epoch at the time of writing. */
+  readonly epoch: number;
+  readonly topology: Cut["topology"];
+  /** Names of the agent modules. */
+  readonly modules: readonly string[];
+  /** SHA-256 of the assignment of agents to modules. */
+  readonly moduleOf: string;
+}
+
+/** One live entry. */
+interface Kept {
+  readonly ordinal: number;
+  readonly value: CutMessage | Uint8Array | number;
+}
+
+/** The result of reading a journal from disk. */
+export interface RecoveredJournal {
+  readonly read: ReadJournal;
+  readonly live: LiveEntries<Kept>;
+  /** Undefined when nothing was ever written. */
+  readonly mesh: JournalMesh | undefined;
+  readonly shapes: readonly Shape[];
+  /** Highest incarnation of any thread. */
+  readonly epoch: number;
+  /** True if the last run stopped cleanly. */
+  readonly stopped: boolean;
+  readonly finished: FinishedMessages;
+}
+
+/**
+ * Reads a journal. Throws JournalCorruptError when it is damaged. If it `isForStart`, it leaves `finished` empty, and
+ * the payloads of messages can be read only until the writer starts.
+ */
+export function recoverJournal(files: JournalReader, isForStart = false): RecoveredJournal {
+  const payloads = isForStart ? new SegmentPayloads(files) : undefined;
+  const live = new LiveEntries<Kept>();
+  const finished = new FinishedMessages();
+  let mesh: JournalMesh | undefined;
+  let shapes: readonly Shape[] = [];
+  let epoch = 0;
+  let stopped = false;
+  const noteSequence = (sequence: number): void => {
+    epoch = Math.max(epoch, Math.floor(sequence / SEQUENCES_AN_EPOCH));
+  };
+  const read = readJournal(files, (memory, word, ordinal, segment) => {
+    const { words, doubles } = memory;
+    const kind = words[word + FRAME_TYPE] & 0xff;
+    stopped = kind === EntryKind.STOPPED;
+    if (kind === EntryKind.RUN) mesh = JSON.parse(textOf(memory, word)) as JournalMesh;
+    else if (kind === EntryKind.SHAPES) shapes = JSON.parse(textOf(memory, word)) as Shape[];
+    else if (kind === EntryKind.ACCEPT) noteSequence(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
+    else if (kind === EntryKind.DONE) {
+      const at = (word + ENTRY_DATA) >>> 1;
+      for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) noteSequence(doubles[at + i * 2 + 1]);
+    }
+    if (!isForStart) finished.apply(memory, word, ordinal);
+    const payloadAt =
+      payloads && ((from: number, length: number) => payloads.at(segment, from, length));
+    live.apply(memory, word, () => ({
+      ordinal,
+      value:
+        kind === EntryKind.ACCEPT ? messageAt(memory, word, payloadAt) : keptOf(memory, word, kind),
+    }));
+  });
+  epoch = Math.max(epoch, mesh?.epoch ?? 0);
+  return { read, live, mesh, shapes, epoch, stopped, finished };
+}
+
+function textOf({ words, bytes }: EntryMemory, word: number): string {
+  const from = (word + ENTRY_DATA) * 4;
+  return new TextDecoder().decode(bytes.subarray(from, from + words[word + ENTRY_SUBJECT]));
+}
+
+/** The value kept for a live entry other than a message: the bytes of a state or plan, or the digest of a send. */
+function keptOf(memory: EntryMemory, word: number, kind: number): Kept["value"] {
+  const { words, doubles, bytes } = memory;
+  if (kind === EntryKind.SENT) return doubles[((word + ENTRY_DATA) >>> 1) + 2];
+  const from = (word + (kind === EntryKind.OPENED ? OPENED_DATA : ENTRY_DATA)) * 4;
+  const length = words[word + (kind === EntryKind.OPENED ? ENTRY_SUBJECT : ENTRY_DETAIL)];
+  return bytes.slice(from, from + length);
+}
+
+/** Decodes the ACCEPT entry at `word` into its durable message. */
+export function messageAt(
+  memory: EntryMemory,
+  word: number,
+  payloadAt = (from: number, length: number): { readonly bytes: Uint8Array } => ({
+    bytes: memory.bytes.slice(from, from + length),
+  }),
+): CutMessage {
+  const { words, doubles } = memory;
+  const firstName = broughtNameAt(memory, word);
+  const double = (field: number): number => doubles[(word >>> 1) + field];
+  const flags = frameFlags(words[word + FRAME_TYPE]);
+  const from = (word + FRAME_DATA) * 4;
+  const payload =
+    (flags & FrameFlag.NOTHING) !== 0
+      ? undefined
+      : (flags & FrameFlag.NUMBER) !== 0
+        ? { number: double(FRAME_RELEASE_F64) }
+        : payloadAt(from, words[word + FRAME_PAYLOAD]);
+  const message: CutMessage = {
+    kind: "tell",
+    target: words[word + FRAME_TARGET],
+    sender: words[word + FRAME_SOURCE],
+    priority: framePriority(words[word + FRAME_TYPE]),
+    sequence: double(FRAME_SEQUENCE_F64),
+    createdMs: double(FRAME_CREATED_F64),
+    // An absolute deadline here. The caller converts it to the time left once it knows the reference time.
+    leftMs: double(FRAME_DEADLINE_F64) || Number.POSITIVE_INFINITY,
+    payload,
+    redelivered: true,
+    deaths: 0,
+    origin: double(FRAME_OPERATION_F64),
+  };
+  return firstName === undefined ? message : { ...message, firstName };
+}
+
+/**
+ * Builds the cut that a mesh resumes from: states, and unfinished messages in each sender's order. Spawned children are
+ * not recovered, so their entries are left out.
+ */
+export function cutOfJournal(
+  { live, mesh, shapes, epoch }: RecoveredJournal,
+  predictor: string,
+  nowMs: number,
+): Cut {
+  const { topology } = mesh as JournalMesh;
+  const { rows, agents, named, orchestrator } = createTopology(topology);
+  // Calls of named agents are addressed to coordinators.
+  const targets = named > 0 ? orchestrator : agents;
+  const messages = messagesOf(live)
+    .filter(({ target }) => target < targets)
+    .map((message) => {
+      const sender = message.sender < agents ? message.sender : -1;
+      const leftMs = message.leftMs - nowMs;
+      // A copy of each would double the memory for a long backlog.
+      return sender === message.sender && leftMs === message.leftMs
+        ? message
+        : { ...message, sender, leftMs };
+    });
+  const held = messages.length;
+  return withChildRows({
+    version: CUT_VERSION,
+    takenMs: nowMs,
+    topology,
+    epoch,
+    shapes,
+    snapshots: [...live.states]
+      .filter(([agent]) => agent < agents)
+      .sort(([a], [b]) => a - b)
+      .map(([agent, { value }]) => ({ agent, bytes: value as Uint8Array })),
+    messages,
+    deadLetters: deadLettersOf(live),
+    belongings: sendsOf(live).filter(({ agent }) => agent < agents),
+    operations: [],
+    gathers: [],
+    registry: { rows, columns: {} },
+    arrivals: { kind: predictor, shares: [] },
+    routes: [],
+    counts: {
+      sent: held,
+      accepted: held,
+      handled: 0,
+      expired: 0,
+      deadLettered: 0,
+      inFlight: held,
+      conflicts: 0,
+      restarts: 0,
+      redelivered: 0,
+      heartbeats: 0,
+    },
+  });
+}
+
+/** The unfinished messages in each sending thread's order, older runs first. */
+export function messagesOf(live: LiveEntries<Kept>): CutMessage[] {
+  const origins = [...live.messages].sort(([a], [b]) => a - b);
+  return origins.flatMap(([, messages]) =>
+    Array.from(messages.values(), ({ value }) => value as CutMessage).sort(
+      (a, b) => a.sequence - b.sequence,
+    ),
+  );
+}
+
+/** Oldest first. */
+function deadLettersOf({ letters }: LiveEntries<Kept>): CutDeadLetter[] {
+  return [...letters.values()]
+    .flatMap((ofOrigin) => [...ofOrigin.values()])
+    .map(({ message, mark: { origin, sequence, code, atMs } }) => {
+      const { target, sender, priority, payload: stored } = message.value as CutMessage;
+      // A letter is kept after the start, when its segment may be gone.
+      const payload =
+        stored !== undefined && "bytes" in stored
+          ? { bytes: new Uint8Array(stored.bytes) }
+          : stored;
+      const reason = DEAD_LETTER_REASONS[code] ?? "undecodable";
+      return { origin, sequence, reason, atMs, target, sender, priority, payload };
+    })
+    .sort((a, b) => a.atMs - b.atMs || a.sequence - b.sequence);
+}
+
+/** The send records of unfinished turns. */
+function sendsOf({ sends, messages }: LiveEntries<Kept>): SentResource[] {
+  const found: SentResource[] = [];
+  for (const [origin, turns] of sends)
+    for (const [sequence, sent] of turns) {
+      const turn = operationTurnOf(origin, sequence);
+      const message = messages.get(origin)?.get(sequence)?.value as CutMessage | undefined;
+      const agent = turn?.agent ?? message?.target;
+      if (agent === undefined) continue;
+      const named = turn === undefined ? sequence : turn.acts ? -turn.operation : turn.operation;
+      const createdMs = message?.createdMs ?? 0;
+      for (const [place, { value }] of sent)
+        found.push({
+          kind: "sent",
+          agent,
+          place,
+          sequence: named,
+          createdMs,
+          digest: value as number,
+        });
+    }
+  return found;
+}
+
+/** Throws MESH_JOURNAL_MISMATCH, describing both meshes, when a non-empty journal belongs to a different mesh. */
+export function checkJournalMesh(folder: string, written: JournalMesh, mine: JournalMesh): void {
+  const theirs = createTopology(written.topology);
+  const own = createTopology(mine.topology);
+  const [size, ownSize] = [theirs, own].map((topology) => sizeInWords(topologySize(topology)));
+  if (size !== ownSize) throw mismatch(folder, `a mesh of ${size}`, `one of ${ownSize}`);
+  if (!isDeepStrictEqual(theirs.classOf, own.classOf))
+    throw mismatch(folder, "a mesh with other classes of agents", "this one");
+  if (!isDeepStrictEqual(written.modules, mine.modules) || written.moduleOf !== mine.moduleOf)
+    throw mismatch(folder, `agents of ${written.modules.join(", ")}`, `${mine.modules.join(", ")}`);
+}
+
+function mismatch(folder: string, theirs: string, mine: string): MeshError {
+  return new MeshError(
+    "MESH_JOURNAL_MISMATCH",
+    `dataDir: ${folder} holds the states and messages of ${theirs}, not of ${mine}; ` +
+      "start the same mesh, or set the journal aside and start empty (start --fresh, or fresh: true)",
+  );
+}

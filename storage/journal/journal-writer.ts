@@ -1,0 +1,474 @@
+import { RetryLock, releaseRetryLock, tryRetryLock } from "../../actors/thread/retry-lock.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
+import { FRAME_TYPE } from "../../mailbox/frame.ts";
+import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
+import { EntryKind, entryMemory } from "../../mailbox/journal-entry.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import {
+  CONTROL_EPOCH,
+  JOURNAL_BATCHES,
+  JOURNAL_ERRNO,
+  JOURNAL_KIB,
+  JOURNAL_RETAINS,
+  JOURNAL_STATE,
+  JOURNAL_UNSAVED,
+  JournalState,
+} from "../../mailbox/layout.ts";
+import type { Ring } from "../../mailbox/ring.ts";
+import { BatchBuilder } from "./batch-builder.ts";
+import { FinishedMessages } from "./finished-messages.ts";
+import type { JournalExtent } from "./journal-extent.ts";
+import type { JournalFile, JournalFiles } from "./journal-files.ts";
+import type { LiveEntries } from "./journal-live.ts";
+import { segmentName } from "./journal-segments.ts";
+import { SegmentCompaction } from "./segment-compaction.ts";
+
+/** Delay before a failed disk write is retried, ms. */
+export const JOURNAL_RETRY_MS = 250;
+
+/** Minimum number of full segments before the oldest is compacted. */
+const MIN_SEGMENTS = 4;
+/** Extra segments kept while a node is partitioned. If it loses its sectors, it must replay what it handled. */
+const RETAINED_SEGMENTS = 32;
+
+/** Passes over the rings per batch; the last covers main's ring only. */
+const PASSES = 3;
+
+/** The state from which the writer continues a journal. */
+export interface JournalStart {
+  readonly run: number;
+  /** The existing segments, oldest first, with their valid lengths. */
+  readonly segments: readonly { readonly number: number; readonly bytes: number }[];
+  /** The numbers of the next batch and the next entry. */
+  readonly sequence: number;
+  readonly ordinal: number;
+  /** The live entries, each with its ordinal. */
+  readonly live: LiveEntries<number>;
+  /** Initial entries, from the cut that the mesh starts from. */
+  readonly inherited?: readonly Uint8Array[];
+}
+
+/** A byte position in a journal. */
+export interface JournalPlace {
+  readonly segment: number;
+  readonly offset: number;
+}
+
+/** The writer's dependencies. */
+export interface JournalWriterPorts {
+  readonly files: JournalFiles;
+  /** By thread: the ring through which it submits entries. */
+  readonly rings: readonly Ring[];
+  /** The writer's shared status words (`layout.ts`). */
+  readonly control: Int32Array;
+  /** The mesh's identity as JSON; written in every segment. */
+  readonly mesh: () => string;
+  /** The table of message shapes as JSON; the same string while the table is unchanged. */
+  readonly shapes: () => string;
+  /** Wakes a thread that waits for its entries to reach the disk. */
+  readonly wake: (thread: number) => void;
+  /** Called when a batch is on disk; returns when the batch may be acknowledged. */
+  readonly written?: (end: JournalPlace) => void;
+  /** Records the journal's extent; `write` returns false on failure. */
+  readonly extent?: { write(extent: JournalExtent): boolean; remove(): void };
+  /** The size at which a segment is full, bytes. */
+  readonly segmentBytes: number;
+  /** Given if sectors move between nodes. Compaction then keeps each sector's recently finished messages. */
+  readonly topology?: Topology;
+}
+
+/**
+ * The journal's single writer, with group commit. It collects the entries of all threads, writes them as one batch,
+ * syncs, and only then releases the rings. Entries that arrive meanwhile form the next batch. So a commit waits for no
+ * other thread, many entries share it, and nothing leaves memory before it is on disk.
+ *
+ * Each batch is a consistent cut. An effect is always submitted after its cause. The rings are polled until none
+ * changes between two passes, so every entry before that moment has its causes in this batch or an earlier one.
+ */
+export class JournalWriter {
+  readonly #ports: JournalWriterPorts;
+  readonly #start: JournalStart;
+  readonly #live: LiveEntries<number>;
+  /** Undefined on a single node. */
+  readonly #finished: FinishedMessages | undefined;
+  readonly #draft = new BatchBuilder();
+  /** Kept until they are on disk. */
+  #inherited: readonly Uint8Array[];
+  readonly #tails: Int32Array;
+  /** Closed segments, oldest first. */
+  readonly #segments: { readonly number: number; readonly bytes: number }[];
+  #file: JournalFile | undefined;
+  #number: number;
+  /** Size of the open segment, or of the last one while none is open. */
+  #bytes: number;
+  #sequence: number;
+  #ordinal: number;
+  #shapes = "";
+  #compaction: SegmentCompaction | undefined;
+  #limit = MIN_SEGMENTS;
+  #isFailing = false;
+  /** Number of the newest segment that has a batch. */
+  #lastWritten: number;
+  /** Whether the last batch had new entries, and whether it completed a compaction. */
+  #written = { hasUpdates: false, isCompacted: false };
+
+  constructor(ports: JournalWriterPorts, start: JournalStart) {
+    this.#ports = ports;
+    this.#start = start;
+    this.#live = start.live;
+    this.#finished = ports.topology && FinishedMessages.of(ports.files);
+    this.#inherited = start.inherited ?? [];
+    this.#segments = [...start.segments];
+    const last = this.#segments.at(-1);
+    this.#number = last?.number ?? 0;
+    this.#bytes = last?.bytes ?? -1;
+    this.#lastWritten = start.segments.findLast(({ bytes }) => bytes > SEGMENT_BYTES)?.number ?? 0;
+    // So that a crash while the first segment is created is not taken for a journal that was emptied.
+    if (last === undefined) this.#recordExtent(0);
+    this.#sequence = start.sequence;
+    this.#ordinal = start.ordinal;
+    this.#tails = new Int32Array(ports.rings.length);
+    Atomics.store(ports.control, JOURNAL_KIB, Math.ceil(this.#totalBytes() / 1024));
+    this.#publishState(JournalState.RUNNING, 0);
+  }
+
+  /** True when submitted or inherited entries are not yet on disk. */
+  get hasUpdates(): boolean {
+    if (this.#inherited.length > 0) return true;
+    const { rings } = this.#ports;
+    for (let i = 0; i < rings.length; i++) if (rings[i].tail !== rings[i].head) return true;
+    return false;
+  }
+
+  /** True after a failed write; the caller should retry later. */
+  get isFailing(): boolean {
+    return this.#isFailing;
+  }
+
+  /** Writes pending entries and wakes the threads that wait. False when there was nothing to do or the write failed. */
+  pump(): boolean {
+    if (!this.write()) return false;
+    if (this.#draft.count > 0) this.#ports.written?.(this.end);
+    return this.release();
+  }
+
+  /** The end of the data on disk. */
+  get end(): JournalPlace {
+    return { segment: this.#number, offset: this.#bytes };
+  }
+
+  /** The first half of {@link pump}, for callers that cannot block in between. Nothing is acknowledged yet. */
+  write(): boolean {
+    this.#draft.clear();
+    const hasUpdates = this.hasUpdates;
+    if (!hasUpdates && this.#compaction === undefined && !this.#isFailing) return false;
+    if (this.#isFailing && !tryRetryLock(this.#ports.control, RetryLock.WRITER)) return false;
+    try {
+      this.#openSegment();
+      // Each segment must be readable alone, because the earlier ones will be deleted.
+      if (this.#bytes === SEGMENT_BYTES) {
+        this.#draft.addText(EntryKind.RUN, this.#ports.mesh());
+        this.#shapes = "";
+      }
+      // After a failure this makes the batch non-empty, so that a recovered disk is noticed without new entries.
+      if (this.#shapes === "") this.#addShapes();
+      // Before the new entries, which may end the ones rewritten here.
+      const isCompacted = this.#draftCompaction();
+      const rewritten = this.#draft.count;
+      // Likewise before the entries that may end them.
+      for (const entry of this.#inherited) this.#draft.add(entryMemory(entry.buffer), 0);
+      if (hasUpdates) this.#collect();
+      const ordinal = this.#ordinal;
+      if (this.#draft.count > 0) this.#write();
+      this.#noteFinished(ordinal, rewritten, isCompacted);
+      this.#written = { hasUpdates, isCompacted };
+      return true;
+    } catch (error) {
+      this.#fail(error);
+      return false;
+    }
+  }
+
+  /** The second half of {@link pump}; call it after a successful {@link write}. */
+  release(): boolean {
+    try {
+      if (this.#written.hasUpdates) this.#releaseRingSpace();
+      if (this.#written.isCompacted) this.#dropCompacted();
+      if (this.#bytes >= this.#ports.segmentBytes) this.#closeSegment();
+      this.#beginCompaction();
+    } catch (error) {
+      this.#fail(error);
+      return false;
+    }
+    if (this.#isFailing) {
+      this.#publishState(JournalState.RUNNING, 0);
+      releaseRetryLock(this.#ports.control, RetryLock.WRITER);
+    }
+    this.#isFailing = false;
+    return true;
+  }
+
+  /** Writes the remaining entries, then a clean-stop entry. */
+  stop(): void {
+    while (this.hasUpdates && this.pump());
+    if (this.hasUpdates) Atomics.store(this.#ports.control, JOURNAL_UNSAVED, 1);
+    if (this.#file !== undefined && !this.#isFailing) {
+      this.#draft.clear();
+      this.#draft.addText(EntryKind.STOPPED, "");
+      try {
+        this.#write();
+      } catch (error) {
+        this.#fail(error);
+      }
+    }
+    this.#recordExtent(Math.max(0, this.#bytes));
+    this.#file?.close();
+    this.#file = undefined;
+    this.#publishState(JournalState.STOPPED, Atomics.load(this.#ports.control, JOURNAL_ERRNO));
+  }
+
+  /** Adds the next chunk of the running compaction to the draft; true when it was the last. */
+  #draftCompaction(): boolean {
+    const { topology } = this.#ports;
+    if (this.#compaction?.draft(this.#draft, this.#live) !== true) return false;
+    if (this.#finished !== undefined && topology !== undefined)
+      this.#compaction.draftFinished(this.#draft, this.#finished, topology);
+    return true;
+  }
+
+  /** Tracks finished messages in the written draft, which begins with `ordinal` and with `rewritten` old entries. */
+  #noteFinished(ordinal: number, rewritten: number, isCompacted: boolean): void {
+    const finished = this.#finished;
+    if (finished === undefined) return;
+    this.#draft.visit((memory, word, place) => {
+      // A rewritten entry does not finish its messages a second time, so they keep their age.
+      const isAccept = (memory.words[word + FRAME_TYPE] & 0xff) === EntryKind.ACCEPT;
+      if (isAccept || place >= rewritten) finished.apply(memory, word, ordinal + place);
+    });
+    if (isCompacted)
+      finished.rewritten((this.#compaction as SegmentCompaction).lastOrdinal, ordinal);
+  }
+
+  /** Adds to the draft everything that the threads had submitted at a single moment. */
+  #collect(): void {
+    const { rings } = this.#ports;
+    const tails = this.#tails;
+    for (let i = 0; i < rings.length; i++) tails[i] = rings[i].tail;
+    for (let stable = false; !stable; ) {
+      stable = true;
+      for (let i = 0; i < rings.length; i++) {
+        const tail = rings[i].tail;
+        if (tail === tails[i]) continue;
+        tails[i] = tail;
+        stable = false;
+      }
+    }
+    this.#addShapes();
+    for (let pass = 0; pass < PASSES; pass++) {
+      for (let i = 0; i < (pass === PASSES - 1 ? 1 : rings.length); i++) {
+        const ring = rings[i];
+        ring.visit(tails[i], (word) => {
+          if (passOf(ring.words[word + FRAME_TYPE] & 0xff, i) === pass) this.#draft.add(ring, word);
+        });
+      }
+    }
+  }
+
+  /** Adds the table of shapes to the draft, unless the segment already has the current version. */
+  #addShapes(): void {
+    const shapes = this.#ports.shapes();
+    if (shapes === this.#shapes) return;
+    this.#shapes = shapes;
+    this.#draft.addText(EntryKind.SHAPES, shapes);
+  }
+
+  /** Records that the newest segment has at least `bytes`; false when the record could not be written. */
+  #recordExtent(bytes: number, first: number = this.#segments[0]?.number ?? this.#number): boolean {
+    return this.#ports.extent?.write({ first, last: this.#number, bytes }) ?? true;
+  }
+
+  /** Writes the draft and syncs it. */
+  #write(): void {
+    const file = this.#file as JournalFile;
+    const batch = this.#draft.seal(this.#sequence, this.#ordinal);
+    try {
+      file.append(batch);
+    } catch (error) {
+      this.#truncate(file);
+      throw error;
+    }
+    try {
+      file.sync();
+    } catch (error) {
+      // After a failed sync the cached pages may be lost, whatever a second sync reports, so continue in a new segment.
+      // Truncate first, or a start after a crash would find a batch that was reported as failed.
+      this.#truncate(file);
+      this.#abandon();
+      throw error;
+    }
+    this.#lastWritten = this.#number;
+    this.#inherited = [];
+    this.#bytes += batch.length;
+    this.#sequence++;
+    this.#draft.visit((memory, word, place) => {
+      this.#live.apply(memory, word, () => this.#ordinal + place);
+    });
+    this.#ordinal += this.#draft.count;
+    Atomics.add(this.#ports.control, JOURNAL_BATCHES, 1);
+    Atomics.store(this.#ports.control, JOURNAL_KIB, Math.ceil(this.#totalBytes() / 1024));
+  }
+
+  /** Truncates a partial batch, which must not precede the next one. */
+  #truncate(file: JournalFile): void {
+    try {
+      file.truncate(this.#bytes);
+    } catch {
+      this.#abandon();
+    }
+  }
+
+  /** Closes the open segment at its last synced length, which the next segment's header records. */
+  #abandon(): void {
+    const file = this.#file;
+    if (file === undefined) return;
+    this.#file = undefined;
+    this.#segments.push({ number: this.#number, bytes: this.#bytes });
+    try {
+      file.close();
+    } catch {
+      // The file is abandoned anyway.
+    }
+  }
+
+  #releaseRingSpace(): void {
+    const { rings, wake } = this.#ports;
+    for (let i = 0; i < rings.length; i++) {
+      if (rings[i].head === this.#tails[i]) continue;
+      rings[i].release(this.#tails[i]);
+      if (rings[i].isWaitedFor()) wake(i);
+    }
+  }
+
+  #openSegment(): void {
+    if (this.#file !== undefined) return;
+    const { files } = this.#ports;
+    const number = this.#number + 1;
+    const name = segmentName(number);
+    const file = files.create(name);
+    try {
+      file.append(
+        segmentHeader({
+          run: this.#start.run,
+          number,
+          sequence: this.#sequence,
+          previousBytes: this.#bytes,
+        }),
+      );
+      file.sync();
+      files.syncDirectory();
+    } catch (error) {
+      file.close();
+      files.remove(name);
+      throw error;
+    }
+    this.#file = file;
+    this.#number = number;
+    this.#bytes = SEGMENT_BYTES;
+    this.#recordExtent(SEGMENT_BYTES);
+  }
+
+  #closeSegment(): void {
+    this.#file?.close();
+    this.#file = undefined;
+    this.#segments.push({ number: this.#number, bytes: this.#bytes });
+  }
+
+  /** Starts compacting the oldest segment when there are too many. */
+  #beginCompaction(): void {
+    const retained = Atomics.load(this.#ports.control, JOURNAL_RETAINS) * RETAINED_SEGMENTS;
+    if (this.#compaction !== undefined || this.#segments.length < this.#limit + retained) return;
+    const [oldest] = this.#segments;
+    this.#compaction = new SegmentCompaction(this.#ports.files, oldest.number, oldest.bytes);
+  }
+
+  #dropCompacted(): void {
+    const { files } = this.#ports;
+    const { number, bytes, rewritten } = this.#compaction as SegmentCompaction;
+    // A record that still names this segment would stop the next start.
+    if (!this.#recordExtent(SEGMENT_BYTES, number + 1)) this.#ports.extent?.remove();
+    files.remove(segmentName(number));
+    // Sync before the next deletion. If that one reached the disk first, entries that it ends would be live again.
+    files.syncDirectory();
+    this.#segments.shift();
+    this.#compaction = undefined;
+    // If most of the segment was live, compacting as often would rewrite the same entries repeatedly.
+    if (rewritten > bytes / 2) this.#limit++;
+    else this.#limit = Math.max(MIN_SEGMENTS, this.#limit - 1);
+  }
+
+  #fail(error: unknown): void {
+    this.#isFailing = true;
+    this.#compaction = undefined;
+    // Shapes in the failed batch were not written, and entries encoded with them are unreadable without them.
+    this.#shapes = "";
+    this.#reclaim();
+    this.#publishState(JournalState.FAILING, (error as NodeJS.ErrnoException).errno ?? -5);
+    releaseRetryLock(this.#ports.control, RetryLock.WRITER);
+    for (const [thread, ring] of this.#ports.rings.entries())
+      if (ring.isWaitedFor()) this.#ports.wake(thread);
+  }
+
+  /**
+   * For a full disk: deletes segments with no live entries, which requires no writing. The next compaction writes their
+   * finished messages again.
+   */
+  #reclaim(): void {
+    try {
+      for (let [oldest] = this.#segments; oldest !== undefined; [oldest] = this.#segments) {
+        // Keep the newest batch, which determines the next run number.
+        if (oldest.number >= this.#lastWritten) return;
+        this.#draft.clear();
+        const compaction = new SegmentCompaction(this.#ports.files, oldest.number, oldest.bytes);
+        if (!compaction.draft(this.#draft, this.#live) || this.#draft.count > 0) return;
+        this.#compaction = compaction;
+        this.#dropCompacted();
+      }
+    } catch {
+      // Nothing more can be done with the disk now.
+    } finally {
+      this.#compaction = undefined;
+    }
+  }
+
+  #publishState(state: number, errno: number): void {
+    Atomics.store(this.#ports.control, JOURNAL_ERRNO, Math.abs(errno));
+    Atomics.store(this.#ports.control, JOURNAL_STATE, state);
+  }
+
+  #totalBytes(): number {
+    let bytes = this.#file === undefined ? 0 : this.#bytes;
+    for (const segment of this.#segments) bytes += segment.bytes;
+    return bytes;
+  }
+}
+
+/**
+ * The pass in which a thread's entry is written. Entries that end messages follow those that begin them, because a
+ * thread may have finished a message from a thread whose ring comes later. Main's entries keep their order, because it
+ * may get back a message that it handed to another node. BROUGHT, written when a sector arrives, comes last because it
+ * supersedes everything before it.
+ */
+function passOf(kind: number, thread: number): number {
+  if (kind === EntryKind.BROUGHT) return 2;
+  const isOfMessage = kind === EntryKind.ACCEPT || kind === EntryKind.SENT;
+  const isEnd = kind === EntryKind.DONE || kind === EntryKind.DEAD;
+  return isEnd || (thread === 0 && isOfMessage) ? 1 : 0;
+}
+
+/** The highest epoch among the threads' control blocks and `before`, the highest of earlier runs. */
+export function highestEpoch(control: SharedArrayBuffer, threads: number, before: number): number {
+  let highest = before;
+  for (let thread = 0; thread < threads; thread++)
+    highest = Math.max(highest, Atomics.load(controlOf(control, thread), CONTROL_EPOCH));
+  return highest;
+}

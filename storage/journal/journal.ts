@@ -1,0 +1,419 @@
+import { createHash, randomInt } from "node:crypto";
+import { closeSync, existsSync, renameSync } from "node:fs";
+import { basename, join } from "node:path";
+import { Worker } from "node:worker_threads";
+import { diskError, unsavedError } from "../../actors/thread/journal-error.ts";
+import { journalBytes, journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
+import type { JournalPlan, MeshPlan } from "../../actors/thread/memory.ts";
+import { RetryLock, releaseRetryLock } from "../../actors/thread/retry-lock.ts";
+import type { Behavior } from "../../api/actor/behavior.ts";
+import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import type { Cut, CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
+import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { Journal, JournalRestored, JournalStatus } from "../../api/mesh/journal-api.ts";
+import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import type { PredictorKind } from "../../coordination/prediction/prediction.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
+import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
+import { ringDoorbell } from "../../mailbox/doorbell.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
+import {
+  Command,
+  JOURNAL_BATCHES,
+  JOURNAL_COMMAND,
+  JOURNAL_ERRNO,
+  JOURNAL_KIB,
+  JOURNAL_STATE,
+  JOURNAL_UNSAVED,
+  JournalState,
+} from "../../mailbox/layout.ts";
+import { systemClock } from "../../platform/clock.ts";
+import { type FolderLock, lockFolder } from "../../platform/directory-lock.ts";
+import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
+import { createScratchFile } from "../../platform/scratch-file.ts";
+import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
+import { topologyFrom } from "../freeze/cut-topology.ts";
+import { JournalAlarm } from "./journal-alarm.ts";
+import { ExtentFile } from "./journal-extent.ts";
+import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
+import { LiveEntries } from "./journal-live.ts";
+import {
+  checkJournalMesh,
+  cutOfJournal,
+  type JournalMesh,
+  type RecoveredJournal,
+  recoverJournal,
+} from "./journal-recovery.ts";
+import { JournalTail } from "./journal-tail.ts";
+import type { JournalTask, JournalWorkerEvent } from "./journal-worker.ts";
+import { JOURNAL_RETRY_MS } from "./journal-writer.ts";
+import { entriesOfLetter } from "./letter-entries.ts";
+import { inheritedEntries } from "./seed-entries.ts";
+import type { ThreadJournal } from "./thread-journal.ts";
+
+const LOCK = "journal.lock";
+/** Has this name only for a moment: see `createScratchFile`. */
+const OVERFLOW_FILE = "overflow.tmp";
+/** Bytes after which a segment is full. */
+const SEGMENT_BYTES = 8 * 1024 * 1024;
+/** Segment size with several nodes. It is smaller because agents wait while their new node reads the journal. */
+const COPIED_SEGMENT_BYTES = 1024 * 1024;
+const LEAST_RING_BYTES = 1024 * 1024;
+/** The entries for all one-way calls of one action, which must fit at once: see `named/transaction.ts`. */
+const ACTION_SENDS_BYTES = 6.5 * 1024 * 1024;
+/** What the writer allocates is its index of live messages, which a larger young generation would only copy. */
+const WRITER_YOUNG_MIB = 6;
+/** Polling interval while waiting for a write, ms. */
+const POLL_MS = 1;
+/** Time that the writer gets to finish at a stop, ms. */
+const STOP_MS = 10_000;
+/** The run numbers available to one journal before they overlap another's, and the number of journal ids. */
+const RUNS = 2 ** 16;
+const JOURNALS = 2 ** 28;
+
+/** The mesh's settings that the journal depends on. */
+export interface JournalSettings {
+  readonly dataDir: string | undefined;
+  /** Sets an existing journal aside instead of resuming from it. */
+  readonly fresh: boolean;
+  readonly topology: Topology;
+  readonly workers: number;
+  /** URLs of the agents' modules, and each agent's index into them; without indices all run the first. */
+  readonly modules: readonly string[];
+  readonly moduleOf: Uint16Array | undefined;
+  readonly predictor: PredictorKind;
+  readonly maxPayloadBytes: number;
+  readonly checkpointMs: number;
+}
+
+/** What main needs from a running journal; the simulator has its own implementation. */
+export interface RunningJournal
+  extends Pick<MeshJournal, "cut" | "flushed" | "acts" | "takeUnfinished" | "resumed"> {
+  readonly population?: PopulationFile;
+}
+
+/** Main's side of a mesh's journal: recovers it, starts its writer and stops it. */
+export class MeshJournal implements Journal {
+  /** The settings that the threads receive. */
+  readonly plan: JournalPlan;
+  readonly population: PopulationFile;
+  /** The source for replication to other nodes; undefined on a single node. */
+  readonly tail: JournalTail | undefined;
+  /** The recovered state to resume from; undefined when there is none, and once the mesh has started. */
+  cut: Cut | undefined;
+  #recovered: RecoveredJournal;
+  readonly #dataDir: string;
+  readonly #directory: string;
+  readonly #lock: FolderLock;
+  readonly #overflowFiles: number[] = [];
+  readonly #control: Int32Array;
+  readonly #mesh: JournalMesh;
+  readonly #threads: number;
+  readonly #restored: JournalRestored;
+  readonly #behaviorOf: (agent: number) => Behavior;
+  /** True if the mesh starts from a cut that did not come from this journal. */
+  readonly #inherits: boolean;
+  /** That cut's dead letters. With several nodes this is empty: one node takes them once it has been chosen. */
+  #inheritedLetters: readonly CutDeadLetter[] = [];
+  #worker: Worker | undefined;
+  #alarm: JournalAlarm | undefined;
+  #resumed = 0;
+  /** The writer has ended. */
+  #isOver = false;
+
+  /**
+   * Locks the data directory and reads the journal. Throws MESH_DATA_IN_USE, MESH_JOURNAL_CORRUPT or
+   * MESH_JOURNAL_MISMATCH, in which case nothing has been changed.
+   */
+  constructor(
+    dataDir: string,
+    settings: JournalSettings,
+    options: MeshOptions,
+    behaviors: readonly Behavior[],
+  ) {
+    this.#behaviorOf = (agent) => behaviors[settings.moduleOf?.[agent] ?? 0];
+    this.#dataDir = dataDir;
+    this.#directory = join(dataDir, JOURNAL_DIRECTORY);
+    this.#lock = lockFolder(join(dataDir, LOCK));
+    this.population = new PopulationFile(this.#directory);
+    try {
+      const extent = new ExtentFile(dataDir);
+      if (settings.fresh) {
+        archiveDirectory(this.#directory);
+        extent.remove();
+      }
+      const nowMs = systemClock.nowMs();
+      const files = openJournalFiles(this.#directory);
+      const recovered = recoverJournal(files, true);
+      this.#recovered = recovered;
+      const { mesh, live, read } = recovered;
+      extent.check(read, mesh?.id);
+      this.#mesh = meshOf(settings, options, recovered);
+      if (mesh !== undefined && !live.isEmpty) checkJournalMesh(this.#directory, mesh, this.#mesh);
+      if (!live.isEmpty && options.from !== undefined) throw notEmpty(this.#directory);
+      this.cut = live.isEmpty ? undefined : cutOfJournal(recovered, settings.predictor, nowMs);
+      // Main holds the lock, so no other process can be writing this segment.
+      if (read.headerless !== undefined) {
+        files.remove(read.headerless);
+        files.syncDirectory();
+      }
+      this.#restored = {
+        agents: this.cut?.snapshots.length ?? 0,
+        messages: this.cut?.messages.length ?? 0,
+        operations: 0,
+        elapsedMs: systemClock.nowMs() - nowMs,
+        tornBytes: read.segments.at(-1)?.tornBytes ?? 0,
+        cleanly: recovered.stopped || mesh === undefined,
+      };
+      for (let worker = 1; worker <= settings.workers; worker++)
+        this.#overflowFiles.push(createScratchFile(join(dataDir, OVERFLOW_FILE)));
+    } catch (error) {
+      this.#release();
+      throw error;
+    }
+    this.#threads = settings.workers + 1;
+    const { id, run } = this.#mesh;
+    this.#inherits = this.cut === undefined && options.from !== undefined;
+    if (options.nodes === undefined) this.#inheritedLetters = options.from?.deadLetters ?? [];
+    const isWhole = this.cut !== undefined || this.#inherits;
+    const overflowFiles = [...this.#overflowFiles];
+    this.plan = { ...planJournal(settings, id + run, this.#threads, isWhole), overflowFiles };
+    this.#control = journalControl(this.plan);
+    if (options.nodes !== undefined) this.tail = this.#openTail(id);
+  }
+
+  #openTail(id: number): JournalTail {
+    const last = this.#recovered.read.segments.at(-1);
+    const end = { segment: last?.number ?? 0, offset: last?.bytes ?? 0 };
+    const files = openJournalFiles(this.#directory);
+    return new JournalTail(id.toString(36), files, this.#control, end);
+  }
+
+  /** Starts the writer. Resolves when the entries inherited from another mesh's cut are on disk. */
+  async begin(plan: MeshPlan, log: Log, onIncident: (incident: Incident) => void): Promise<void> {
+    const { memory } = plan;
+    const { read, live } = this.#recovered;
+    const inherited = this.#inherits
+      ? [...inheritedEntries(plan), ...this.#inheritedLetters.flatMap(entriesOfLetter)]
+      : [];
+    this.#inheritedLetters = [];
+    const { run, ...mesh } = this.#mesh;
+    const task: JournalTask = {
+      dataDir: this.#dataDir,
+      folder: this.#directory,
+      threads: this.#threads,
+      plan: this.plan,
+      segmentBytes: this.tail === undefined ? SEGMENT_BYTES : COPIED_SEGMENT_BYTES,
+      control: memory.control,
+      shapes: memory.shapes,
+      mesh: { run, ...mesh },
+      isCopied: this.tail !== undefined,
+      start: {
+        run,
+        segments: read.segments.map(({ number, bytes }) => ({ number, bytes })),
+        sequence: read.sequence,
+        ordinal: read.ordinal,
+        live: live.map(({ ordinal }) => ordinal),
+        inherited,
+      },
+    };
+    this.#worker = new Worker(codeUrl("storage/journal/journal-worker.ts"), {
+      workerData: task,
+      execArgv: loaderFlags(),
+      resourceLimits: { maxYoungGenerationSizeMb: WRITER_YOUNG_MIB },
+    });
+    const alarm = new JournalAlarm(log, onIncident);
+    this.#alarm = alarm;
+    this.#worker.on("message", (event: JournalWorkerEvent) => {
+      if ("failed" in event) alarm.failing(diskError(event.failed), JOURNAL_RETRY_MS);
+      else if ("recovered" in event) alarm.recovered();
+      else this.tail?.written(event);
+    });
+    this.#worker.on("error", (error) => {
+      Atomics.store(this.#control, JOURNAL_STATE, JournalState.FAILING);
+      releaseRetryLock(this.#control, RetryLock.WRITER);
+      ringDoorbell(controlOf(memory.control, 0));
+      alarm.crashed(error);
+    });
+    if (this.cut !== undefined || this.#restored.tornBytes > 0)
+      log.info({ ...this.#restored }, "recovered from the journal");
+    if (inherited.length > 0) await this.#waitUntil(() => this.status().batches > 0);
+  }
+
+  /** Whether the agent has an `act` hook to run at T after it is READY. */
+  acts(agent: number): boolean {
+    return this.#behaviorOf(agent).act !== undefined;
+  }
+
+  /** Returns the recovered operations and states, once, and releases the recovered data. */
+  takeUnfinished(): Pick<RecoveredJournal["live"], "operations" | "states"> {
+    const { live } = this.#recovered;
+    this.#recovered = { ...this.#recovered, live: new LiveEntries() };
+    // The start's options still refer to the cut, and a backlog may have millions of messages.
+    (this.cut?.messages as CutMessage[] | undefined)?.splice(0);
+    this.cut = undefined;
+    return live;
+  }
+
+  /** Records the number of resumed operations. */
+  resumed(operations: number): void {
+    this.#resumed = operations;
+  }
+
+  status(): JournalStatus {
+    const state = Atomics.load(this.#control, JOURNAL_STATE);
+    const isFailing = state === JournalState.FAILING;
+    return {
+      state: isFailing ? "failing" : state === JournalState.STOPPED ? "stopped" : "running",
+      ...(isFailing && { error: this.#error().message }),
+      run: this.#mesh.run,
+      batches: Atomics.load(this.#control, JOURNAL_BATCHES) >>> 0,
+      bytes: Atomics.load(this.#control, JOURNAL_KIB) * 1024,
+      restored: { ...this.#restored, operations: this.#resumed },
+    };
+  }
+
+  async flushed(): Promise<void> {
+    const rings = Array.from({ length: this.#threads }, (_, thread) =>
+      journalRing(this.plan, thread),
+    );
+    const tails = rings.map((ring) => ring.tail);
+    await this.#waitUntil(() => rings.every((ring, i) => ((tails[i] - ring.head) | 0) <= 0));
+  }
+
+  /** Resolves when `isWritten` is true. Rejects when the disk cannot be written or the writer has ended. */
+  async #waitUntil(isWritten: () => boolean): Promise<void> {
+    while (!isWritten()) {
+      if (Atomics.load(this.#control, JOURNAL_STATE) === JournalState.FAILING) throw this.#error();
+      if (this.#isOver) throw new MeshStoppedError();
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    }
+  }
+
+  /**
+   * Flushes and stops the writer, settles main's waiters and unlocks the directory. Never rejects: resolves to the
+   * error (MESH_JOURNAL_DISK) when something could not be saved.
+   */
+  async stop(main?: ThreadJournal): Promise<MeshError | undefined> {
+    const worker = this.#worker;
+    this.#worker = undefined;
+    if (worker !== undefined && worker.threadId >= 0) {
+      const exited = new Promise((resolve) => worker.once("exit", resolve));
+      Atomics.store(this.#control, JOURNAL_COMMAND, Command.STOP);
+      ringDoorbell(this.#control);
+      const late = setTimeout(() => worker.terminate(), STOP_MS);
+      await exited;
+      clearTimeout(late);
+    }
+    this.#isOver = true;
+    main?.abandon();
+    this.#release();
+    const isSaved =
+      Atomics.load(this.#control, JOURNAL_STATE) === JournalState.STOPPED &&
+      Atomics.load(this.#control, JOURNAL_UNSAVED) === 0;
+    const unsaved =
+      worker === undefined || isSaved
+        ? undefined
+        : unsavedError(Atomics.load(this.#control, JOURNAL_ERRNO));
+    this.#alarm?.close(unsaved);
+    return unsaved;
+  }
+
+  #release(): void {
+    for (const descriptor of this.#overflowFiles.splice(0)) closeSync(descriptor);
+    this.#lock.release();
+  }
+
+  #error(): MeshError {
+    return diskError(Atomics.load(this.#control, JOURNAL_ERRNO));
+  }
+}
+
+/** Opens the journal; undefined without a data directory. Throws InvalidOptionError if durable agents need one. */
+export function openJournal(
+  settings: JournalSettings,
+  options: MeshOptions,
+  behaviors: readonly Behavior[],
+): MeshJournal | undefined {
+  const { dataDir, modules } = settings;
+  if (dataDir !== undefined) return new MeshJournal(dataDir, settings, options, behaviors);
+  const promised = behaviors.findIndex((behavior) => behavior.durable === true);
+  if (promised < 0) return undefined;
+  throw new InvalidOptionError(
+    "dataDir",
+    dataDir,
+    `a directory, because the agents of ${moduleName(modules[promised])} are durable`,
+  );
+}
+
+function planJournal(
+  settings: JournalSettings,
+  run: number,
+  threads: number,
+  restored: boolean,
+): JournalPlan {
+  const { checkpointMs } = settings;
+  const ringBytes = journalRingBytes(settings);
+  const memory = new SharedArrayBuffer(journalBytes(threads, ringBytes));
+  return { run, restored, ringBytes, checkpointMs, memory };
+}
+
+/** The size of each thread's journal ring, bytes. */
+export function journalRingBytes({ maxPayloadBytes, topology }: JournalSettings): number {
+  // Half a ring must hold the longest entry (an operation with its map of agents), wherever the entry begins.
+  const longest = Math.max(2 * maxPayloadBytes, maxPayloadBytes + topology.agents / 8) + 64 * 1024;
+  // Beside those calls: the state, the reserve and the padding of `ThreadJournal.hasRoomFor`.
+  const least = topology.named > 0 ? ACTION_SENDS_BYTES + 5 * maxPayloadBytes : LEAST_RING_BYTES;
+  return 2 ** Math.ceil(Math.log2(Math.max(least, 4 * longest)));
+}
+
+function meshOf(
+  settings: JournalSettings,
+  options: MeshOptions,
+  recovered: RecoveredJournal,
+): JournalMesh {
+  const { moduleOf, modules } = settings;
+  const given = topologyFrom(options);
+  const { classes } = given;
+  return {
+    // Larger than any run number, so that runs from before journals had ids still sort first.
+    id: recovered.mesh?.id ?? randomInt(1, JOURNALS) * RUNS,
+    run: (recovered.mesh?.run ?? 0) + 1,
+    epoch: recovered.epoch,
+    topology: {
+      ...topologySize(createTopology(given)),
+      ...(classes !== undefined && { classes }),
+    },
+    modules: modules.map(moduleName),
+    moduleOf: createHash("sha256")
+      .update(moduleOf ?? "")
+      .digest("hex"),
+  };
+}
+
+/** A location-independent module name: the file name, or the digest of a `data:` URL. */
+function moduleName(url: string): string {
+  if (url.startsWith("data:")) return `data:${createHash("sha256").update(url).digest("hex")}`;
+  return basename(new URL(url).pathname);
+}
+
+/** Renames an existing journal directory, so that it is kept but not used. */
+function archiveDirectory(folder: string): void {
+  if (!existsSync(folder)) return;
+  let number = 1;
+  while (existsSync(`${folder}.aside-${number}`)) number++;
+  renameSync(folder, `${folder}.aside-${number}`);
+}
+
+function notEmpty(folder: string): MeshError {
+  return new MeshError(
+    "MESH_JOURNAL_NOT_EMPTY",
+    `from: ${folder} already holds states or messages; set the journal aside (start --fresh, or fresh: true), or start without the mesh snapshot`,
+  );
+}
+
+/** Throws MESH_DATA_IN_USE while a mesh runs on the directory. */
+export function assertUnlocked(dataDir: string): void {
+  lockFolder(join(dataDir, LOCK)).release();
+}

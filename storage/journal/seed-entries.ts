@@ -1,0 +1,91 @@
+import { type MeshPlan, openMessages } from "../../actors/thread/memory.ts";
+import { createTopology } from "../../coordination/topology/topology.ts";
+import { resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
+import type { Custody } from "../../mailbox/custody.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_DATA,
+  FRAME_LENGTH,
+  FRAME_OPERATION_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_TARGET,
+  FrameFlag,
+  frameFlags,
+} from "../../mailbox/frame.ts";
+import {
+  ENTRY_BYTES,
+  EntryKind,
+  entryMemory,
+  entryRoom,
+  SENT_BYTES,
+  writeEntry,
+  writeSent,
+} from "../../mailbox/journal-entry.ts";
+import { SLOT_AUX, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import type { FrameMemory } from "../../mailbox/ring.ts";
+
+/** Origin and sequence of durable messages, keyed by the name that their turns' send records use. */
+type DurableNames = Map<string, readonly [origin: number, sequence: number]>;
+
+/**
+ * Converts the starting cut into entries for the mesh's own journal, which does not have them yet: agent states,
+ * durable messages, and the send records of those messages' turns. Call it before any worker starts. With several
+ * nodes, each journals all states now, and messages when their sector starts there (`nodes/durable-arrivals.ts`).
+ */
+export function inheritedEntries(plan: MeshPlan): Uint8Array[] {
+  const topology = createTopology(plan.topology);
+  const { agents } = topology;
+  const entries: Uint8Array[] = [];
+  for (let thread = 0; thread < plan.threads; thread++) {
+    const { custody, overflow } = openMessages(plan, thread, topology);
+    const found = custody.survey(0);
+    const { checkpoints, belongings } = found;
+    for (const [agent, slot] of checkpoints)
+      if (agent < agents) entries.push(stateEntry(custody, agent, slot));
+    const names: DurableNames = new Map();
+    for (const entry of overflow.survey(0, found).messages) {
+      const flags = frameFlags(overflow.typeOf(entry));
+      if ((flags & (FrameFlag.DURABLE | FrameFlag.SHARED)) !== FrameFlag.DURABLE) continue;
+      const [memory, slot] = isOverflowed(entry) ? [overflow.read(entry), 0] : [custody, entry];
+      entries.push(messageEntry(memory, slot + SLOT_FRAME, names));
+    }
+    for (const slot of belongings) {
+      const note = resourceIn(custody, slot);
+      const key = note.kind === "sent" ? names.get(nameOf(note)) : undefined;
+      if (note.kind === "sent" && key !== undefined) entries.push(sentEntry(key, note));
+    }
+  }
+  return entries;
+}
+
+function stateEntry({ words, bytes }: Custody, agent: number, slot: number): Uint8Array {
+  const length = words[slot + SLOT_AUX];
+  const entry = entryMemory(new ArrayBuffer(entryRoom(ENTRY_BYTES + length)));
+  writeEntry(entry.words, 0, ENTRY_BYTES + length, EntryKind.STATE, agent, length);
+  const from = (slot + SLOT_FRAME + FRAME_DATA) * 4;
+  entry.bytes.set(bytes.subarray(from, from + length), ENTRY_BYTES);
+  return entry.bytes;
+}
+
+/** A message's entry is its frame, unchanged. */
+function messageEntry({ words, doubles, bytes }: FrameMemory, at: number, names: DurableNames) {
+  const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
+  const createdMs = doubles[(at >>> 1) + FRAME_CREATED_F64];
+  const name = nameOf({ agent: words[at + FRAME_TARGET], sequence, createdMs });
+  names.set(name, [doubles[(at >>> 1) + FRAME_OPERATION_F64], sequence]);
+  const length = words[at + FRAME_LENGTH];
+  const entry = new Uint8Array(entryRoom(length));
+  entry.set(bytes.subarray(at * 4, at * 4 + length));
+  return entry;
+}
+
+function sentEntry(key: readonly [number, number], { place, digest }: SentResource): Uint8Array {
+  const entry = entryMemory(new ArrayBuffer(SENT_BYTES));
+  writeSent(entry, 0, key, place, digest);
+  return entry.bytes;
+}
+
+function nameOf(turn: Pick<SentResource, "agent" | "sequence" | "createdMs">): string {
+  return `${turn.agent} ${turn.sequence} ${turn.createdMs}`;
+}

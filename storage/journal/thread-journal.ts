@@ -1,0 +1,680 @@
+import type { Checkpoints } from "../../actors/checkpoints.ts";
+import type { Hooks, JournalHooks } from "../../actors/hooks.ts";
+import type { SendDeduplicator } from "../../actors/messaging/send-deduplicator.ts";
+import { WriteAhead } from "../../actors/messaging/write-ahead.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import { diskError } from "../../actors/thread/journal-error.ts";
+import { journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
+import type { JournalPlan } from "../../actors/thread/memory.ts";
+import {
+  isRetryLockFree,
+  RetryLock,
+  releaseRetryLock,
+  tryRetryLock,
+} from "../../actors/thread/retry-lock.ts";
+import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
+import { MeshStoppedError } from "../../api/actor/errors.ts";
+import type { Receipt } from "../../api/actor/receipt.ts";
+import { WaitingReceipt } from "../../api/actor/receipt.ts";
+import { copyBytes } from "../../mailbox/copy.ts";
+import { ringDoorbell } from "../../mailbox/doorbell.ts";
+import {
+  FRAME_BYTES,
+  FRAME_DATA,
+  FRAME_LENGTH,
+  FRAME_OPERATION_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_TYPE,
+  FrameFlag,
+  frameFlags,
+} from "../../mailbox/frame.ts";
+import { type Header, writeHeader } from "../../mailbox/header.ts";
+import type { MessageName } from "../../mailbox/journal-entry.ts";
+import {
+  DEAD_BYTES,
+  type DeadMark,
+  ENTRY_BYTES,
+  ENTRY_DATA,
+  ENTRY_ITEM_BYTES,
+  EntryKind,
+  entryRoom,
+  HANDED_OVER,
+  OPENED_DATA,
+  originOf,
+  SENT_BYTES,
+  writeDead,
+  writeEntry,
+  writeSent,
+} from "../../mailbox/journal-entry.ts";
+import {
+  JOURNAL_ERRNO,
+  JOURNAL_STATE,
+  JOURNAL_UNSAVED,
+  JournalState,
+  SLOT_AUX,
+  SLOT_FRAME,
+} from "../../mailbox/layout.ts";
+import type { PayloadCodec } from "../../mailbox/payload.ts";
+import { FULL, type Ring } from "../../mailbox/ring.ts";
+
+/** A callback for when the ring is on disk up to a position. */
+interface Waiting {
+  /** Position in the ring; set when its cycle is committed. */
+  position: number;
+  readonly then: () => void;
+  /** Called if the journal is failing; without it, the wait continues until the journal recovers. */
+  readonly fail: ((error: Error) => void) | undefined;
+  /** First words of the ring entries that are withdrawn before `fail` is called. */
+  readonly entries?: readonly number[];
+}
+
+/** Delay before retrying what did not fit in the ring, ms. */
+const RETRY_MS = 1;
+/** Maximum messages per DONE entry, and outcomes per OUTCOMES entry. */
+const ITEMS_AN_ENTRY = 1024;
+/** Cells that a SENT may take, padding included. */
+const SENT_CELLS = 2;
+
+type ThreadJournalHooks = Pick<Hooks, "cycle" | "gateway">;
+
+/**
+ * One thread's side of the journal. A cycle's durable effects (durable messages sent and ended, states, outcomes) are
+ * written to the thread's ring and commit with the cycle. The ring is published after the commit and before the lanes,
+ * so no agent can act on a message that the journal does not have. The writer thread reads the ring; `onDisk` reports
+ * when entries are written.
+ */
+export class ThreadJournal implements JournalHooks, TimerTarget {
+  /** The value of `operation` in this thread's durable messages. */
+  readonly origin: number;
+  /** Only main has one. */
+  readonly writeAhead: WriteAhead | undefined;
+  readonly #thread: ThreadContext;
+  readonly #hooks: ThreadJournalHooks;
+  readonly #deduplicator: SendDeduplicator;
+  readonly #checkpoints: Checkpoints;
+  readonly #ring: Ring;
+  readonly #otherRings: readonly Ring[];
+  readonly #control: Int32Array;
+  readonly #checkpointMs: number;
+  readonly #isRestored: boolean;
+  /** Twice the cells of the largest state: padding may take as much again. */
+  readonly #spareCells: number;
+  /** Messages handled in the open cycle: origin, sequence, … */
+  #handled: number[] = [];
+  /** Messages that ended without a completed turn; these may be written a cycle later. */
+  #deadLettered: number[] = [];
+  /** Dead letters that wait for space in the ring, each with its frame if the journal does not have that yet. */
+  readonly #dead: { readonly mark: DeadMark; readonly frame: Uint8Array | undefined }[] = [];
+  /** See {@link deadIn}; 0 for none. */
+  #deadSlot = 0;
+  /** Messages that were handed over to another node in the open cycle. */
+  #handedOver: number[] = [];
+  /**
+   * Operation, agent, outcome, … that are not in the ring yet. A turn runs only while all of them fit, so its outcome
+   * commits with it. Those without a turn, such as a whole sector's at T, may have to wait for space. It begins as
+   * an array of doubles, because a change of its kind would discard the optimized code of every turn.
+   */
+  #outcomes: number[] = [0.5].slice(1);
+  /** Messages of open turns for which a SENT entry may follow in the open cycle. */
+  #expected = 0;
+  /** By agent: the ring position of its STATE entry in the open cycle. */
+  readonly #states = new Map<number, number>();
+  /** Agents whose state has changed since it was last written to the ring. */
+  readonly #changed = new Set<number>();
+  /** A timer is scheduled to write those states. */
+  #isScheduled = false;
+  /** Agents whose state was deleted. */
+  readonly #ended = new Set<number>();
+  /** Agents whose turn waits for ring space; `#ending` has the turns whose end does. */
+  readonly #held = new Set<number>();
+  #ending: (() => void)[] = [];
+  /** Callbacks registered in the open cycle. */
+  #open: Waiting[] = [];
+  #waiting: Waiting[] = [];
+  /** Callbacks were added since the last poll. */
+  #isFresh = false;
+  /** Entries must be withdrawn, but the writer held the retry lock at the last poll. */
+  #isLockedOut = false;
+  #headSeen: number;
+  #stateSeen = JournalState.RUNNING as number;
+
+  constructor(
+    thread: ThreadContext,
+    hooks: ThreadJournalHooks,
+    deduplicator: SendDeduplicator,
+    checkpoints: Checkpoints,
+    plan: JournalPlan,
+  ) {
+    const { view } = thread;
+    this.#thread = thread;
+    this.#hooks = hooks;
+    this.#deduplicator = deduplicator;
+    this.#checkpoints = checkpoints;
+    this.#ring = journalRing(plan, view.thread);
+    this.#otherRings = Array.from({ length: thread.plan.threads }, (_, other) =>
+      journalRing(plan, other),
+    ).toSpliced(view.thread, 1);
+    this.#control = journalControl(plan);
+    this.origin = originOf(plan.run, view.thread);
+    this.writeAhead = view.thread === 0 ? new WriteAhead(thread, this) : undefined;
+    this.#checkpointMs = plan.checkpointMs;
+    this.#isRestored = plan.restored;
+    this.#spareCells = 2 * cellsOf(ENTRY_BYTES + thread.plan.maxPayloadBytes);
+    this.#headSeen = this.#ring.head;
+  }
+
+  /** The error while the journal cannot be written; otherwise undefined. */
+  get fault(): Error | undefined {
+    if (Atomics.load(this.#control, JOURNAL_STATE) !== JournalState.FAILING) return undefined;
+    return diskError(Atomics.load(this.#control, JOURNAL_ERRNO));
+  }
+
+  /** Completes a dead predecessor's publication. Call it before recovering the lanes: see `crash-recovery.ts`. */
+  recover(committedCycle: number): void {
+    this.#ring.recoverProducer(committedCycle);
+  }
+
+  /** True if the ring has space for the end of a durable turn, whatever the size of its state. */
+  get hasRoom(): boolean {
+    return this.#freeCells() >= this.#spareCells;
+  }
+
+  /** Requeues an agent once the ring has space. */
+  hold(agent: number): void {
+    this.#held.add(agent);
+    this.#ring.wantRoom();
+  }
+
+  /** Calls `then` once the ring has space for the end of a turn. */
+  whenRoom(then: () => void): void {
+    this.#ending.push(then);
+    this.#ring.wantRoom();
+  }
+
+  /** Journals the prepared message; false, with nothing written, if there is no space. */
+  accept(header: Header, codec: PayloadCodec, length: number): boolean {
+    return this.#claimMessage(header, codec, length) !== FULL;
+  }
+
+  /** First word of the message's entry, or FULL. */
+  #claimMessage(header: Header, codec: PayloadCodec, length: number): number {
+    const bytes = FRAME_BYTES + length;
+    // Write handovers first: this message may be one of them coming back.
+    this.#writeHandedOver();
+    if (this.#freeCells() < this.#spareCells + 2 * cellsOf(bytes) + SENT_CELLS) return FULL;
+    const word = this.#ring.tryClaim(bytes);
+    if (word === FULL) return FULL;
+    const { words, doubles } = this.#ring;
+    writeHeader(words, doubles, word, bytes, header);
+    if (length > 0) codec.copyTo(this.#ring, word + FRAME_DATA, length);
+    return word;
+  }
+
+  /**
+   * Journals the prepared message, and the end of the dead letter that it `replaces`. Calls `then` when both are on
+   * disk, or `fail` when the disk has refused them and they are withdrawn. False if there is no space.
+   */
+  acceptOrWithdraw(
+    header: Header,
+    length: number,
+    replaces: MessageName | undefined,
+    then: () => void,
+    fail: (error: Error) => void,
+  ): boolean {
+    if (replaces !== undefined && !this.hasRoomFor([length, 0])) return false;
+    const word = this.#claimMessage(header, this.#thread.codec, length);
+    if (word === FULL) return false;
+    const entries = [word];
+    if (replaces !== undefined) {
+      const done = this.#ring.tryClaim(ENTRY_BYTES + ENTRY_ITEM_BYTES);
+      writeEntry(this.#ring.words, done, ENTRY_BYTES + ENTRY_ITEM_BYTES, EntryKind.DONE, 1, 0);
+      this.#ring.doubles.set([replaces.origin, replaces.sequence], (done + ENTRY_DATA) >>> 1);
+      entries.push(done);
+    }
+    this.#open.push({ position: 0, then, fail, entries });
+    this.#thread.touch();
+    return true;
+  }
+
+  /** Journals a message directly from custody; false if there is no space. */
+  acceptAt(slot: number): boolean {
+    const { words, bytes } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    const length = words[at + FRAME_LENGTH];
+    const word = this.#ring.tryClaim(length);
+    if (word === FULL) return false;
+    this.#ring.bytes.set(bytes.subarray(at * 4, at * 4 + length), word * 4);
+    return true;
+  }
+
+  /** True if messages with these payload lengths, bytes, would all be accepted. */
+  hasRoomFor(lengths: readonly number[]): boolean {
+    let cells = this.#spareCells;
+    let longest = 0;
+    for (const length of lengths) {
+      cells += cellsOf(FRAME_BYTES + length) + SENT_CELLS;
+      longest = Math.max(longest, length);
+    }
+    // The ring wraps at most once, and a later claim still allows for its own padding.
+    const padding = Math.min(lengths.length, 2) * cellsOf(FRAME_BYTES + longest);
+    return this.#freeCells() >= cells + padding;
+  }
+
+  /** Reserves space for a SENT entry, which an open turn's accepted message may need: see `send-deduplicator.ts`. */
+  expectSent(): void {
+    this.#expected++;
+  }
+
+  /** Records a send of the unfinished turn identified by `key` (origin, sequence). */
+  sent(key: readonly [number, number], place: number, digest: number): void {
+    const word = this.#ring.tryClaim(SENT_BYTES);
+    if (word === FULL) throw new Error(`no room in the journal's ring: free=${this.#freeCells()}`);
+    writeSent(this.#ring, word, key, place, digest);
+  }
+
+  /** Ends a journaled message or dead letter without handling it. */
+  end({ origin, sequence }: MessageName): void {
+    this.#deadLettered.push(origin, sequence);
+    this.#thread.touch();
+  }
+
+  /**
+   * Journals a durable message as a dead letter; `frame` is the message if the journal does not have it yet. It is
+   * written with the open cycle if there is space, and otherwise as soon as there is.
+   */
+  dead(mark: DeadMark, frame?: Uint8Array): void {
+    if (this.#dead.push({ mark, frame }) === 1) this.#writeDead();
+    this.#thread.touch();
+  }
+
+  /** Like {@link dead} for the message in a custody slot, which is finished next and must not be journaled as done. */
+  deadIn(slot: number, mark: DeadMark): void {
+    this.#deadSlot = slot;
+    this.dead(mark);
+  }
+
+  /** True when {@link dead} would write a message with a payload of `length` bytes at once. */
+  hasRoomForDead(length: number): boolean {
+    return this.#dead.length === 0 && this.hasRoomFor([length, 0]);
+  }
+
+  #writeDead(): void {
+    // Write handovers first: one of these letters may have come back from another node.
+    this.#writeHandedOver();
+    const ring = this.#ring;
+    let written = 0;
+    for (const { mark, frame } of this.#dead) {
+      const length = frame === undefined ? 0 : new Int32Array(frame.buffer)[FRAME_LENGTH];
+      if (!this.hasRoomFor(frame === undefined ? [0] : [length - FRAME_BYTES, 0])) break;
+      if (frame !== undefined) ring.bytes.set(frame.subarray(0, length), ring.tryClaim(length) * 4);
+      writeDead(ring, ring.tryClaim(DEAD_BYTES), mark);
+      written++;
+    }
+    this.#dead.splice(0, written);
+    if (this.#dead.length > 0) ring.wantRoom();
+  }
+
+  /** Retracts the most recently accepted message, because it could not be sent. */
+  unaccept(): void {
+    this.#ring.abort();
+  }
+
+  /**
+   * A receipt, new or given, that settles when the latest accepted message is on disk. The message has been sent and
+   * can no longer be rejected: while the disk fails, the receipt waits.
+   */
+  receipt(receipt: WaitingReceipt = new WaitingReceipt()): Receipt {
+    this.onDisk(() => receipt.settle("accepted"));
+    return receipt;
+  }
+
+  /** Calls `then` when everything that this thread journals by the end of the open cycle is on disk. */
+  onDisk(then: () => void, fail?: (error: Error) => void): void {
+    this.#open.push({ position: 0, then, fail });
+    this.#thread.touch();
+  }
+
+  /**
+   * Makes {@link onDisk} in the open cycle wait also for what the other threads have published. False if there is no
+   * space. Each batch is a consistent cut, so any entry of this cycle does that, even one that ends no message.
+   */
+  includeOtherThreads(): boolean {
+    const ring = this.#ring;
+    if (ring.dirty || this.#otherRings.every(({ tail, head }) => tail === head)) return true;
+    const word = this.hasRoomFor([0]) ? ring.tryClaim(ENTRY_BYTES) : FULL;
+    if (word === FULL) return false;
+    writeEntry(ring.words, word, ENTRY_BYTES, EntryKind.DONE, 0, 0);
+    this.#thread.touch();
+    return true;
+  }
+
+  /** Records that a message in custody has ended; `handled` says that a turn handled it. */
+  finished(slot: number, handled: boolean): void {
+    this.#deduplicator.forget(slot);
+    if (slot === this.#deadSlot) {
+      this.#deadSlot = 0;
+      return;
+    }
+    const { words, doubles } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    if ((frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) === 0) return;
+    // Main runs no turns, so a message that is handled there was handed over to another node.
+    const done = this.#hooks.gateway === undefined ? this.#handled : this.#handedOver;
+    const list = handled ? done : this.#deadLettered;
+    list.push(doubles[(at >>> 1) + FRAME_OPERATION_F64], doubles[(at >>> 1) + FRAME_SEQUENCE_F64]);
+  }
+
+  /** Voids the record of messages finished here for the sector that begins with `agent`; false if there is no space. */
+  voided(agent: number): boolean {
+    const word = this.hasRoomFor([0]) ? this.#ring.tryClaim(ENTRY_BYTES) : FULL;
+    if (word === FULL) return false;
+    writeEntry(this.#ring.words, word, ENTRY_BYTES, EntryKind.BROUGHT, 0, agent);
+    this.#thread.touch();
+    return true;
+  }
+
+  /** Records messages that the sector finished on another node (origin, sequence, …), removing those that fit. */
+  recordFinishedElsewhere(agent: number, names: number[]): void {
+    this.#writeItems(EntryKind.BROUGHT, names, 2, true, agent);
+    this.#thread.touch();
+  }
+
+  /** How a journaled operation ended at an agent. */
+  outcome(operation: number, agent: number, outcome: number): void {
+    this.#outcomes.push(operation, agent, outcome);
+  }
+
+  /** An agent's state has been saved in `slot`; with `now` it is journaled in this cycle if it fits. */
+  saved(agent: number, slot: number, now: boolean): void {
+    if (agent >= this.#thread.view.topology.agents) return;
+    if (now && this.#state(agent, slot)) return;
+    this.#changed.add(agent);
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    const { wheel, nowMs } = this.#thread;
+    wheel.schedule(nowMs + this.#checkpointMs, this, 0);
+  }
+
+  /** Records that an agent's state was deleted. */
+  ended(agent: number): void {
+    if (agent >= this.#thread.view.topology.agents) return;
+    this.#changed.delete(agent);
+    this.#ended.add(agent);
+    this.#thread.touch();
+  }
+
+  /** Journals the start of an operation; false if there is no space. */
+  opened(operation: number, plan: Uint8Array): boolean {
+    const length = OPENED_DATA * 4 + plan.length;
+    if (this.#freeCells() < this.#spareCells + 2 * cellsOf(length)) return false;
+    const word = this.#ring.tryClaim(length);
+    if (word === FULL) return false;
+    const { words, doubles, bytes } = this.#ring;
+    writeEntry(words, word, length, EntryKind.OPENED, plan.length, 0);
+    doubles[(word + ENTRY_DATA) >>> 1] = operation;
+    bytes.set(plan, (word + OPENED_DATA) * 4);
+    this.#thread.touch();
+    return true;
+  }
+
+  closed(operation: number): boolean {
+    const word = this.#ring.tryClaim(OPENED_DATA * 4);
+    if (word === FULL) return false;
+    const { words, doubles } = this.#ring;
+    writeEntry(words, word, OPENED_DATA * 4, EntryKind.CLOSED, 0, 0);
+    doubles[(word + ENTRY_DATA) >>> 1] = operation;
+    this.#thread.touch();
+    return true;
+  }
+
+  /** Before the commit: writes the cycle's completions, after the messages and states that it produced. */
+  prepare(cycle: number): void {
+    this.#expected = 0;
+    this.#writeItems(EntryKind.DONE, this.#handled, 2, false);
+    this.#writeHandedOver();
+    this.#writeItems(EntryKind.OUTCOMES, this.#outcomes, 3, false);
+    if (this.#outcomes.length > 0) this.#ring.wantRoom();
+    this.#writeItems(EntryKind.DONE, this.#deadLettered, 2, true);
+    if (this.#dead.length > 0) this.#writeDead();
+    for (const agent of this.#ended) {
+      if (this.#freeCells() < this.#spareCells) break;
+      const word = this.#ring.tryClaim(ENTRY_BYTES);
+      if (word === FULL) break;
+      writeEntry(this.#ring.words, word, ENTRY_BYTES, EntryKind.ENDED, agent, 0);
+      this.#ended.delete(agent);
+    }
+    if (this.#ring.dirty) this.#ring.prepare(cycle);
+  }
+
+  #writeHandedOver(): void {
+    this.#writeItems(EntryKind.DONE, this.#handedOver, 2, false, HANDED_OVER);
+  }
+
+  /** After the commit, before the lanes. */
+  publish(): void {
+    if (this.#states.size > 0) this.#states.clear();
+    if (this.#open.length > 0) {
+      const position = this.#ring.claimed;
+      for (const each of this.#open) {
+        each.position = position;
+        this.#waiting.push(each);
+      }
+      this.#open = [];
+      this.#isFresh = true;
+      this.#ring.wantRoom();
+    }
+    if (!this.#ring.dirty) return;
+    this.#ring.publish();
+    ringDoorbell(this.#control);
+  }
+
+  /** Checks the writer's progress; true if that settled any waiter. */
+  poll(): boolean {
+    if (this.#isLockedOut && isRetryLockFree(this.#control)) this.#isFresh = true;
+    const state = Atomics.load(this.#control, JOURNAL_STATE);
+    const { head } = this.#ring;
+    if (head === this.#headSeen && state === this.#stateSeen && !this.#isFresh) return false;
+    this.#isFresh = false;
+    this.#headSeen = head;
+    this.#stateSeen = state;
+    const { fault } = this;
+    let settled = fault === undefined ? 0 : this.#withdraw(fault);
+    if (fault === undefined) this.#isLockedOut = false;
+    if (this.#dead.length + this.#deadLettered.length + this.#outcomes.length > 0)
+      this.#thread.touch();
+    const kept: Waiting[] = [];
+    const waiting = this.#waiting;
+    this.#waiting = [];
+    for (const each of waiting) {
+      if (((each.position - head) | 0) <= 0) each.then();
+      else if (fault !== undefined && each.fail !== undefined && each.entries === undefined)
+        each.fail(fault);
+      else {
+        kept.push(each);
+        continue;
+      }
+      settled++;
+    }
+    this.#waiting = kept.concat(this.#waiting);
+    settled += this.#resumeWaiting();
+    if (this.isWaiting) this.#ring.wantRoom();
+    return settled > 0;
+  }
+
+  /** Withdraws the entries that the disk has refused and notifies their senders; returns how many. */
+  #withdraw(fault: Error): number {
+    const isWanted = this.#waiting.some(({ entries }) => entries !== undefined);
+    this.#isLockedOut = isWanted && !tryRetryLock(this.#control, RetryLock.MAIN);
+    if (!isWanted || this.#isLockedOut) return 0;
+    // The writer may have succeeded since the last poll. It cannot retry while the lock is held.
+    const isFailing = this.fault !== undefined;
+    const { head, words } = this.#ring;
+    const isRefused = ({ entries, position }: Waiting): boolean =>
+      isFailing && entries !== undefined && ((position - head) | 0) > 0;
+    const refused = this.#waiting.filter(isRefused);
+    for (const word of refused.flatMap(({ entries }) => entries ?? [])) {
+      // An entry that ends no message. It keeps its length, so the journal recovers only when such a message would fit.
+      const length = words[word + FRAME_LENGTH];
+      words.fill(0, word + ENTRY_DATA, word + entryRoom(length) / 4);
+      writeEntry(words, word, length, EntryKind.DONE, 0, 0);
+    }
+    releaseRetryLock(this.#control, RetryLock.MAIN);
+    this.#waiting = this.#waiting.filter((each) => !isRefused(each));
+    for (const { fail } of refused) fail?.(fault);
+    return refused.length;
+  }
+
+  /** Resumes the agents and turns that wait for ring space, if there is some; returns how many. */
+  #resumeWaiting(): number {
+    const count = this.#held.size + this.#ending.length;
+    if (count === 0 || !this.hasRoom) return 0;
+    for (const agent of this.#held) this.#thread.runQueue.push(agent);
+    this.#held.clear();
+    const ending = this.#ending;
+    this.#ending = [];
+    for (const then of ending) then();
+    return count;
+  }
+
+  /** True while anything waits for the disk. */
+  get isWaiting(): boolean {
+    return (
+      this.#waiting.length > 0 ||
+      this.#open.length > 0 ||
+      this.#dead.length > 0 ||
+      this.#outcomes.length > 0 ||
+      this.#held.size > 0 ||
+      this.#ending.length > 0
+    );
+  }
+
+  /** True when {@link poll} would find something. */
+  get hasUpdates(): boolean {
+    return (
+      this.isWaiting &&
+      (this.#isFresh ||
+        (this.#isLockedOut && isRetryLockFree(this.#control)) ||
+        this.#ring.head !== this.#headSeen ||
+        Atomics.load(this.#control, JOURNAL_STATE) !== this.#stateSeen)
+    );
+  }
+
+  /** Marks a predecessor's states as changed, since they may be; states restored from the journal are not. */
+  adopt(agents: Iterable<number>): void {
+    if (this.#isRestored && this.#thread.counters.committed === 0) return;
+    for (const agent of agents) this.saved(agent, 0, false);
+  }
+
+  /** Writes changed states while there is space, and retries the rest later. */
+  onTimer(): void {
+    const { wheel, nowMs } = this.#thread;
+    this.#isScheduled = !this.#flush();
+    if (this.#isScheduled) wheel.schedule(nowMs + RETRY_MS, this, 0);
+  }
+
+  /**
+   * At shutdown: writes all changed states, and waits for pending callbacks. What the disk does not take by then is
+   * lost, and `mesh.stop()` rejects.
+   */
+  async flushAll(): Promise<void> {
+    while ((!this.#flush() || this.isWaiting) && this.fault === undefined) {
+      this.#hooks.cycle.commit();
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      this.poll();
+    }
+    this.#hooks.cycle.commit();
+    if (this.#changed.size + this.#dead.length > 0)
+      Atomics.store(this.#control, JOURNAL_UNSAVED, 1);
+  }
+
+  /** Fails all waiters, because the writer has ended and nothing more will reach the disk. */
+  abandon(): void {
+    this.poll();
+    const errno = Atomics.load(this.#control, JOURNAL_ERRNO);
+    const error = errno === 0 ? new MeshStoppedError() : diskError(errno);
+    for (const { fail } of this.#waiting.concat(this.#open)) fail?.(error);
+    this.#waiting = [];
+    this.#open = [];
+  }
+
+  /** Writes the changed states; false if some did not fit. */
+  #flush(): boolean {
+    for (const agent of this.#changed) {
+      // Keep space in reserve for entries that a caller waits for.
+      if (this.#freeCells() < this.#spareCells * 2) return false;
+      const slot = this.#checkpoints.slotOf(agent);
+      if (slot !== 0 && !this.#state(agent, slot)) return false;
+      this.#changed.delete(agent);
+    }
+    return true;
+  }
+
+  #state(agent: number, slot: number): boolean {
+    const { custody } = this.#thread.view;
+    const bytes = custody.words[slot + SLOT_AUX];
+    const length = ENTRY_BYTES + bytes;
+    const ring = this.#ring;
+    let word = this.#states.get(agent) ?? FULL;
+    // Overwrite this cycle's earlier entry if it has the same size: only the last state counts.
+    if (word === FULL || cellsOf(ring.words[word]) !== cellsOf(length)) {
+      word = ring.tryClaim(length);
+      if (word === FULL) return false;
+      this.#states.set(agent, word);
+    }
+    writeEntry(ring.words, word, length, EntryKind.STATE, agent, bytes);
+    copyBytes(custody, slot + SLOT_FRAME + FRAME_DATA, ring, word + ENTRY_DATA, bytes);
+    this.#changed.delete(agent);
+    this.#ended.delete(agent);
+    this.#thread.touch();
+    return true;
+  }
+
+  /** Cells that are free when what the open cycle still has to write is written. */
+  #freeCells(): number {
+    const messages = (this.#handled.length + this.#handedOver.length) / 2;
+    const items = messages + this.#outcomes.length / 3;
+    const ends = cellsOf(items * ENTRY_ITEM_BYTES) * 2 + 6;
+    return this.#ring.freeCells - ends - this.#expected * SENT_CELLS;
+  }
+
+  /** Writes a list of items; with `mayWait`, those that do not fit stay in the list. */
+  #writeItems(kind: number, list: number[], stride: number, mayWait: boolean, detail = 0): void {
+    if (list.length === 0) return;
+    const { words, doubles } = this.#ring;
+    let next = 0;
+    let most = ITEMS_AN_ENTRY;
+    while (next < list.length) {
+      const count = Math.min(most, (list.length - next) / stride);
+      const length = ENTRY_BYTES + count * ENTRY_ITEM_BYTES;
+      if (mayWait && this.#freeCells() < this.#spareCells + 2 * cellsOf(length)) break;
+      let word = this.#ring.tryClaim(length);
+      if (word === FULL) {
+        if (mayWait) break;
+        if (kind === EntryKind.OUTCOMES) {
+          most = count >> 1;
+          if (most > 0) continue;
+          break;
+        }
+        throw new Error(
+          `no room in the journal's ring: items=${count} free=${this.#ring.freeCells}`,
+        );
+      }
+      writeEntry(words, word, length, kind, count, detail);
+      word += ENTRY_DATA;
+      for (let i = 0; i < count; i++, word += 4, next += stride) {
+        doubles[word >>> 1] = list[next];
+        if (stride === 2) {
+          doubles[(word >>> 1) + 1] = list[next + 1];
+        } else {
+          words[word + 2] = list[next + 1];
+          words[word + 3] = list[next + 2];
+        }
+      }
+    }
+    list.splice(0, next);
+  }
+}
+
+function cellsOf(length: number): number {
+  return (entryRoom(length) + 63) >>> 6;
+}

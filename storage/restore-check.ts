@@ -1,0 +1,68 @@
+import type { ThreadContext } from "../actors/thread/context.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import type { Incident } from "../api/mesh/incident-api.ts";
+import type { MeshStatus } from "../api/mesh/mesh-api.ts";
+import { isUnrestored, STOPPED } from "../coordination/registry/agent-state.ts";
+import { addressOf } from "../coordination/topology/address.ts";
+import { type Pause, realPause } from "../platform/scheduler.ts";
+
+/** Timeout and polling interval for a worker's error report, ms. */
+const REPORT_MS = 2000;
+const POLL_MS = 10;
+/** Maximum number of unrestored agents listed in the status. */
+const NAMED = 3;
+
+/** The `unrestored` part of the status, read from shared memory; empty when every snapshot was restored. */
+export function unrestoredStatus({ view }: ThreadContext): Pick<MeshStatus, "unrestored"> {
+  const { registry, topology } = view;
+  const states = registry.state.subarray(0, topology.agents);
+  const addresses: string[] = [];
+  let count = 0;
+  for (let agent = states.indexOf(STOPPED); agent >= 0; agent = states.indexOf(STOPPED, agent + 1))
+    if (isUnrestored(registry, agent) && ++count <= NAMED)
+      addresses.push(addressOf(topology, agent));
+  return count === 0 ? {} : { unrestored: { count, addresses } };
+}
+
+/**
+ * Rejects with MESH_RESTORE_FAILED when a module had stored states at this start and restored none of them. That is
+ * almost always a mistake in a new release, which should not go into service.
+ */
+export async function checkRestored(
+  { plan, view }: ThreadContext,
+  snapshotAgents: readonly number[],
+  incidentsOf: (agent: number) => readonly Incident[],
+  pause: Pause = realPause,
+): Promise<void> {
+  const failed = new Map<number, number[]>();
+  const restored = new Set<number>();
+  for (const agent of snapshotAgents) {
+    // Skip children and agents on other nodes.
+    if (agent >= view.topology.agents || view.placement[agent] === 0) continue;
+    const module = plan.moduleOf?.[agent] ?? 0;
+    if (!isUnrestored(view.registry, agent)) restored.add(module);
+    else if (failed.get(module)?.push(agent) === undefined) failed.set(module, [agent]);
+  }
+  for (const [module, agents] of failed) {
+    if (restored.has(module)) continue;
+    const example = await firstReport(() => incidentsOf(agents[agents.length - 1]), pause);
+    throw new MeshError(
+      "MESH_RESTORE_FAILED",
+      `agent: ${plan.modules[module]} restored none of its stored states (${agents.length})` +
+        (example === undefined ? "" : `; ${example.subject}: ${example.error}`) +
+        ". The states are kept: fix `restore`, or start the previous release",
+    );
+  }
+}
+
+async function firstReport(
+  incidents: () => readonly Incident[],
+  pause: Pause,
+): Promise<Incident | undefined> {
+  for (let waitedMs = 0; waitedMs < REPORT_MS; waitedMs += POLL_MS) {
+    const found = incidents().find(({ decision }) => decision === "keep-state");
+    if (found !== undefined) return found;
+    await pause(POLL_MS);
+  }
+  return undefined;
+}

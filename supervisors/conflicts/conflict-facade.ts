@@ -1,0 +1,244 @@
+import { randomBytes } from "node:crypto";
+import type { Incidents } from "../../actors/inspection/incidents.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import type { Conflicts, HumanInbox, Quarantine } from "../../api/mesh/conflict-api.ts";
+import {
+  type ConflictLog,
+  LOG_VERBS,
+  promised,
+  type RecordedOperation,
+} from "../../api/mesh/conflict-log.ts";
+import type { AuditStore, StoreStatus } from "../../api/mesh/store-api.ts";
+import type { OperationEntry } from "../../coordination/conflicts/conflict-entry.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import { ConflictRecorder } from "./conflict-recorder.ts";
+import type { ConflictReport } from "./conflict-reporter.ts";
+import { ConflictReviews } from "./conflict-reviews.ts";
+import { ConflictService } from "./conflict-service.ts";
+import { QuestionInbox } from "./human-inbox.ts";
+import { QuarantineStore } from "./quarantine-store.ts";
+import { openLog } from "./store/log-client.ts";
+import { MemoryLog } from "./store/memory-log.ts";
+import type { StorePlan } from "./store/store-plan.ts";
+import { ConflictResolver, type StrategyPorts } from "./strategies/conflict-resolver.ts";
+
+/** Time allowed for the final writes when the mesh stops, ms. */
+const CLOSE_MS = 5000;
+
+/** Dependencies of {@link ConflictFacade}. */
+export interface ConflictPorts extends Omit<StrategyPorts, "log"> {
+  readonly dataDir: string | undefined;
+  /** A database shared by several nodes, used instead of the data directory. */
+  readonly store?: StorePlan | undefined;
+  readonly nowMs: () => number;
+  readonly later: Scheduler;
+  /** Opens a custom log instead of the default one, which is in the data directory or else in memory. */
+  readonly openLog: (() => Promise<ConflictLog>) | undefined;
+  readonly incidents: Incidents;
+  readonly lines: Log;
+  /** Whether the mesh may start automatic work of this priority. */
+  readonly mayBegin: (priority: number) => boolean;
+}
+
+/**
+ * The conflict, quarantine and inbox APIs of a mesh, which share one log. Created with the mesh, before the log is
+ * open: until then writes are queued, and reads reject with MESH_STARTING.
+ */
+export class ConflictFacade {
+  readonly conflicts: Conflicts;
+  readonly quarantine: Quarantine;
+  readonly inbox: HumanInbox;
+  readonly #ports: ConflictPorts;
+  readonly #service: ConflictService;
+  readonly #questions: QuestionInbox;
+  readonly #store: QuarantineStore;
+  readonly #recorder: ConflictRecorder;
+  #log: ConflictLog | undefined;
+  #opening: Promise<void> | undefined;
+  #lastId = 0;
+  #node: string | undefined;
+  /** Set while the store's connection is lost, and while writes fail, respectively. */
+  #unreachable: StoreStatus["trouble"];
+  #broken: StoreStatus["trouble"];
+
+  constructor(ports: ConflictPorts) {
+    this.#ports = ports;
+    const { nowMs } = ports;
+    const log = this.#deferredLog();
+    const newId = (): string => this.#newId();
+    this.#recorder = new ConflictRecorder(log, nowMs, ports.later, {
+      onTrouble: (error) => this.#markBroken(`cannot be written: ${error.message}`),
+      onRecovery: (lost) => {
+        this.#broken = undefined;
+        ports.lines.warn({ lost }, "the conflict log can be written again");
+        // If the log is not readable yet, it is recounted when the quarantine is nearly full.
+        this.#store.resetCounts().catch(() => {});
+      },
+      onRefusal: (error) => this.#reportError(error.message),
+    });
+    const recorder = this.#recorder;
+    this.#questions = new QuestionInbox({ log, recorder, nowMs, newId });
+    this.#store = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell });
+    const resolver = new ConflictResolver({ ...ports, log });
+    this.#service = new ConflictService({
+      ...ports,
+      topology: ports.view.topology,
+      newId,
+      log,
+      recorder,
+      quarantine: this.#store,
+      resolver,
+      reviews: new ConflictReviews(this.#questions, log),
+    });
+    this.#questions.on("decided", (item) => this.#service.onReviewed(item));
+    this.conflicts = this.#service;
+    this.quarantine = this.#store;
+    this.inbox = this.#questions;
+  }
+
+  /** Opens the log. Rejects if another mesh has it open, it was truncated, or SQLite is unavailable. */
+  open(): Promise<void> {
+    this.#opening = this.#open();
+    return this.#opening;
+  }
+
+  async #open(): Promise<void> {
+    const { nowMs } = this.#ports;
+    const open = this.#ports.openLog ?? (() => this.#openOwn());
+    const log = await open();
+    this.#log = log;
+    const { count } = await log.head();
+    const logId = randomBytes(16).toString("hex");
+    const head =
+      count > 0
+        ? { count }
+        : await log.append([{ entry: { kind: "genesis", logId, atMs: nowMs() } }]);
+    this.#recorder.begin(head.count);
+    await this.#store.resetCounts();
+    await this.#questions.begin();
+    await this.#service.adopt();
+  }
+
+  async #openOwn(): Promise<ConflictLog> {
+    const { dataDir, store, nowMs, lines } = this.#ports;
+    if (store === undefined && dataDir === undefined) return promised(new MemoryLog());
+    return openLog(
+      { dataDir, store },
+      {
+        onOpen: ({ node, takenOver }) => {
+          this.#node = node;
+          if (takenOver === undefined) return;
+          const message = "unsigned and adopted without verification; later entries are signed";
+          this.#reportError(`entries up to ${takenOver}: ${message}`);
+        },
+        onLink: (error) => {
+          this.#unreachable = error === undefined ? undefined : { sinceMs: nowMs(), error };
+          if (error === undefined)
+            lines.warn({ at: store?.shown }, "the conflict log store is reachable again");
+          else lines.warn({ error }, "the conflict log store is unreachable");
+        },
+      },
+    );
+  }
+
+  /** Records an operation's result in the background. */
+  recordOperation(operation: OperationEntry): void {
+    this.#recorder.add({ entry: { kind: "operation", operation } });
+  }
+
+  /** The audit entries of all nodes that share the store; undefined without a shared store. */
+  get audits(): AuditStore | undefined {
+    if (this.#ports.store === undefined) return undefined;
+    return {
+      add: (entry) => this.#recorder.add({ entry: { kind: "audit", entry } }),
+      list: (limit, own) => this.#deferredLog().audits(limit, own),
+    };
+  }
+
+  /** The recorded operations, newest first. */
+  async operations(limit: number): Promise<readonly RecordedOperation[]> {
+    return this.#deferredLog().operations(limit);
+  }
+
+  /** The log's location and health. */
+  storeStatus(): StoreStatus {
+    const { dataDir, store } = this.#ports;
+    const trouble = this.#unreachable ?? this.#broken;
+    const { waiting, lost } = this.#recorder.counts;
+    const at = store?.shown ?? dataDir;
+    return {
+      kind: store !== undefined ? "postgres" : dataDir !== undefined ? "sqlite" : "memory",
+      ...(at !== undefined && { at }),
+      ...(this.#node !== undefined && { node: this.#node }),
+      reachable: trouble === undefined,
+      ...(trouble && { trouble }),
+      waiting,
+      lost,
+    };
+  }
+
+  /** Processes the queued conflicts. Called when the mesh starts or resumes. */
+  resumePending(): void {
+    this.#service.resumePending();
+  }
+
+  receive(agent: number, report: unknown): void {
+    this.#service.receive(agent, report as ConflictReport);
+  }
+
+  /** Called by main's timer. */
+  tick(): void {
+    this.#service.tick();
+    this.#questions.tick();
+  }
+
+  /** Never rejects: resolves to an error (MESH_CONFLICT_LOG) when entries could not be written to the disk. */
+  async close(): Promise<MeshError | undefined> {
+    // A log that is still opening when the mesh stops must be closed too.
+    await this.#opening?.catch(() => {});
+    const unwritten = await this.#recorder.close(CLOSE_MS);
+    await this.#log?.close().catch(() => {});
+    const { kind, trouble } = this.storeStatus();
+    if (unwritten === 0 || kind !== "sqlite" || trouble === undefined) return undefined;
+    return new MeshError(
+      "MESH_CONFLICT_LOG",
+      `the mesh has stopped, but could not save ${unwritten} entries of the conflict log: ${trouble.error}`,
+    );
+  }
+
+  #markBroken(message: string): void {
+    this.#broken = { sinceMs: this.#ports.nowMs(), error: message };
+    this.#reportError(message);
+  }
+
+  #reportError(message: string): void {
+    const { incidents, nowMs } = this.#ports;
+    incidents.add({
+      atMs: nowMs(),
+      subject: "conflict-log",
+      error: message,
+      decision: "escalate",
+      delayMs: 0,
+    });
+  }
+
+  /** A proxy of the log for components that are created before it is open. */
+  #deferredLog(): ConflictLog {
+    const log: Record<string, unknown> = {};
+    for (const verb of LOG_VERBS) {
+      log[verb] = async (...args: never[]) => {
+        if (this.#log === undefined)
+          throw new MeshError("MESH_STARTING", "the conflict log is not open yet");
+        return (this.#log[verb] as (...values: never[]) => unknown)(...args);
+      };
+    }
+    return log as unknown as ConflictLog;
+  }
+
+  /** Ids increase with time, so that sorting them gives arrival order. */
+  #newId(): string {
+    this.#lastId = Math.max(this.#lastId + 1, Math.floor(this.#ports.nowMs() * 1000));
+    return `${this.#lastId.toString(36)}${randomBytes(3).toString("hex")}`;
+  }
+}

@@ -1,0 +1,203 @@
+import type { ConflictSink } from "../../actors/hooks.ts";
+import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { PayloadReader } from "../../actors/messaging/payload-reader.ts";
+import type { SharedPayloads } from "../../actors/messaging/shared-payloads.ts";
+import type { SectorCoordinator } from "../../actors/operations/sector/sector-coordinator.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import { causationIdOf } from "../../actors/thread/message-id.ts";
+import type { ConflictDetail } from "../../api/actor/result.ts";
+import {
+  FRAME_CREATED_F64,
+  FRAME_SEQUENCE_F64,
+  FRAME_SOURCE,
+  FRAME_TYPE,
+  FrameKind,
+  frameKind,
+  framePriority,
+} from "../../mailbox/frame.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+
+/** A shard's report to main of a turn that ended in CONFLICT. */
+export interface ConflictReport {
+  readonly atMs: number;
+  readonly detail: ConflictDetail;
+  readonly via: "tell" | "ask" | "operation";
+  /** Sender's index; negative or the orchestrator's when from outside. */
+  readonly source: number;
+  readonly sequence: number;
+  readonly priority: number;
+  readonly createdMs: number;
+  readonly lamport: number;
+  readonly causationId?: string;
+  /** `messageId` of the operation that the message belonged to. */
+  readonly operationId?: string;
+  /** What the operation required, by name. */
+  readonly requires?: readonly string[];
+  readonly message?: unknown;
+  /** Why details or message are missing. */
+  readonly missing?: string;
+  /** The agent in conflict, if it is on another thread. The report is then sent in the sender's name. */
+  readonly agent?: number;
+  /** Earlier conflicts that could not be reported at all. */
+  readonly unnamed?: number;
+}
+
+/** The agent that a report from `reporter` is about. Only a capability mismatch may name another agent. */
+export function agentInConflict(report: unknown, reporter: number): number {
+  const { agent, detail } = report as Partial<ConflictReport>;
+  return agent !== undefined && detail?.type === "CAPABILITY_MISMATCH" ? agent : reporter;
+}
+
+/** Maximum length of the error text for a message that cannot be decoded. */
+const MAX_TEXT = 200;
+
+/** The collaborators of {@link ConflictReporter}. */
+export interface ConflictReporterParts {
+  readonly thread: ThreadContext;
+  readonly payloads: SharedPayloads;
+  readonly payloadReader: PayloadReader;
+  readonly outbox: Outbox;
+  readonly sectorCoordinator: SectorCoordinator;
+}
+
+/**
+ * Reports conflicts to main, one frame each. The frame is published by the commit that completes the turn, so a
+ * worker's death loses both or neither. If all buffers are full, a conflict is only counted, and the count is sent with
+ * the next report.
+ */
+export class ConflictReporter implements ConflictSink {
+  readonly #thread: ThreadContext;
+  readonly #payloads: SharedPayloads;
+  readonly #payloadReader: PayloadReader;
+  readonly #outbox: Outbox;
+  readonly #sectorCoordinator: SectorCoordinator;
+  #unnamed = 0;
+
+  constructor({
+    thread,
+    payloads,
+    payloadReader,
+    outbox,
+    sectorCoordinator,
+  }: ConflictReporterParts) {
+    this.#thread = thread;
+    this.#payloads = payloads;
+    this.#payloadReader = payloadReader;
+    this.#outbox = outbox;
+    this.#sectorCoordinator = sectorCoordinator;
+  }
+
+  /** Reports that the agent's turn for the message in `slot` ended in this conflict. */
+  note(agent: number, slot: number, detail: ConflictDetail): void {
+    this.#record(agent, this.#factsOf(agent, slot, detail), this.#messageOf(slot));
+  }
+
+  /** Reports a message that was refused before it was sent; `agent` is its target. */
+  unsent(
+    agent: number,
+    source: number,
+    via: "tell" | "ask",
+    message: unknown,
+    detail: ConflictDetail,
+  ): void {
+    const { nowMs } = this.#thread;
+    const lamport = ++this.#thread.lamport;
+    const sequence = this.#outbox.nextSequence();
+    const whose = { source, sequence, priority: 1, createdMs: nowMs, lamport };
+    this.#record(agent, { atMs: nowMs, detail, via, ...whose }, { message });
+  }
+
+  /** Reports a conflict that the runtime found in an agent, outside any turn. */
+  found(agent: number, detail: ConflictDetail): void {
+    const { orchestrator } = this.#thread.view.topology;
+    this.unsent(agent, orchestrator, "tell", undefined, detail);
+  }
+
+  #record(
+    agent: number,
+    facts: ConflictReport,
+    message: { readonly message: unknown } | { readonly missing: string },
+  ): void {
+    const { type } = facts.detail;
+    // Try the full report first, then drop the parts that are too long or cannot be encoded.
+    const reported =
+      this.#tell(agent, { ...facts, ...message }) ??
+      this.#tell(agent, {
+        ...facts,
+        missing: "the message is too large to attach to its conflict",
+      }) ??
+      this.#tell(agent, {
+        ...facts,
+        detail: { type },
+        missing: "its details could not be encoded",
+      });
+    if (reported === true) this.#unnamed = 0;
+    else this.#unnamed++;
+  }
+
+  /** Whether the report was sent; undefined if it is too long or cannot be encoded. */
+  #tell(agent: number, item: ConflictReport): boolean | undefined {
+    const { ports, view } = this.#thread;
+    try {
+      if (view.thread === 0) ports.sink?.onConflict(agent, item);
+      else if (view.placement[agent] === view.thread)
+        return this.#outbox.posts.conflict(agent, item);
+      else return this.#outbox.posts.conflict(item.source, { ...item, agent });
+      return true;
+    } catch {
+      return undefined;
+    }
+  }
+
+  #factsOf(agent: number, slot: number, detail: ConflictDetail): ConflictReport {
+    const { view, nowMs } = this.#thread;
+    const { words, doubles } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const kind = frameKind(words[at + FRAME_TYPE]);
+    const source = words[at + FRAME_SOURCE];
+    const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
+    const isOperation = kind === FrameKind.OPERATION;
+    const operation = isOperation ? this.#operationOf(slot, agent) : undefined;
+    const causationId = isOperation
+      ? operation?.causationId
+      : causationIdOf(view, source, sequence);
+    return {
+      atMs: nowMs,
+      detail,
+      via: isOperation ? "operation" : kind === FrameKind.ASK ? "ask" : "tell",
+      source,
+      sequence,
+      priority: framePriority(words[at + FRAME_TYPE]),
+      createdMs: doubles[(at >>> 1) + FRAME_CREATED_F64],
+      lamport: ++this.#thread.lamport,
+      ...(causationId !== undefined && { causationId }),
+      ...(operation && { operationId: operation.messageId, requires: operation.requires }),
+      ...(this.#unnamed > 0 && { unnamed: this.#unnamed }),
+    };
+  }
+
+  #operationOf(
+    slot: number,
+    agent: number,
+  ): { messageId: string; causationId: string; requires: readonly string[] } | undefined {
+    const { view } = this.#thread;
+    if (!this.#sectorCoordinator.has(slot)) return undefined;
+    try {
+      const facts = this.#payloads.factsAt(view.custody.words, slot + SLOT_FRAME);
+      const { messageId, causationId, requiresCapabilities } = facts;
+      return { messageId, causationId, requires: requiresCapabilities };
+    } catch {
+      // The payload is corrupted, and the ids are part of it.
+      const { operation } = this.#sectorCoordinator.partIn(slot) ?? { operation: agent };
+      return { messageId: `operation ${operation}`, causationId: "", requires: [] };
+    }
+  }
+
+  #messageOf(slot: number): { readonly message: unknown } | { readonly missing: string } {
+    try {
+      return { message: this.#payloadReader.decodeSlot(slot) };
+    } catch (error) {
+      return { missing: `the message cannot be read: ${String(error).slice(0, MAX_TEXT)}` };
+    }
+  }
+}

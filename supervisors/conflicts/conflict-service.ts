@@ -1,0 +1,474 @@
+import type { Incidents } from "../../actors/inspection/incidents.ts";
+import { isOutside, messageIdOf } from "../../actors/thread/message-id.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import {
+  type ConflictCounts,
+  type ConflictEvents,
+  type Conflicts,
+  decidingComment,
+  type InboxItem,
+  type ResolveOptions,
+} from "../../api/mesh/conflict-api.ts";
+import type {
+  Conflict,
+  ConflictFilter,
+  ConflictHistory,
+  ConflictLog,
+  LogExpectation,
+  Verification,
+} from "../../api/mesh/conflict-log.ts";
+import { Listeners } from "../../api/mesh/listeners.ts";
+import {
+  conflictPriority,
+  dueMs,
+  MESH_PRIORITY,
+  REVIEW_ONLY,
+  SECTOR_PRIORITY,
+  suggestStrategy,
+} from "../../coordination/conflicts/conflict.ts";
+import type { ConflictRecord, Resolution } from "../../coordination/conflicts/conflict-entry.ts";
+import { readValue, writeValue } from "../../coordination/conflicts/written-value.ts";
+import { addressOf, indexOfAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import { kindOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
+import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";
+import type { ConflictRecorder } from "./conflict-recorder.ts";
+import type { ConflictReport } from "./conflict-reporter.ts";
+import { type ConflictReviews, reviewedConflict } from "./conflict-reviews.ts";
+import type { QuarantineStore } from "./quarantine-store.ts";
+import { recordableDetail } from "./recordable.ts";
+import {
+  type ConflictResolver,
+  type Finding,
+  ORDERED_PRIORITY,
+  type SourceHolds,
+} from "./strategies/conflict-resolver.ts";
+
+/** Maximum concurrent automatic strategies. Conflicts escalated to the sector may use twice as many. */
+const AT_ONCE = 4;
+
+/** Dependencies of {@link ConflictService}. */
+export interface ConflictServicePorts {
+  readonly topology: Topology;
+  readonly nowMs: () => number;
+  readonly newId: () => string;
+  readonly log: ConflictLog;
+  readonly recorder: ConflictRecorder;
+  readonly quarantine: QuarantineStore;
+  readonly resolver: ConflictResolver;
+  readonly incidents: Incidents;
+  readonly lines: Log;
+  readonly reviews: ConflictReviews;
+  readonly holds: SourceHolds;
+  /** Whether the mesh may start automatic work of this priority: it is running, and its mode allows it. */
+  readonly mayBegin: (priority: number) => boolean;
+}
+
+/**
+ * Receives conflicts. Each is recorded, its data quarantined, and it is prioritized, escalated and queued for a
+ * suitable strategy. A strategy starts only after the conflict is on disk.
+ */
+export class ConflictService implements Conflicts {
+  readonly #ports: ConflictServicePorts;
+  readonly #listeners = new Listeners<ConflictEvents>();
+  readonly #queue = new ConflictQueue();
+  /** Conflicts being worked on, each with the promise of its last queued action. */
+  readonly #working = new Map<string, Promise<void>>();
+  /** The log could not be read, so nothing starts until the next tick. */
+  #isLogUnreadable = false;
+  #reported = 0;
+  #escalated = 0;
+
+  constructor(ports: ConflictServicePorts) {
+    this.#ports = ports;
+  }
+
+  on<E extends keyof ConflictEvents>(
+    event: E,
+    listener: (detail: ConflictEvents[E]) => void,
+  ): () => void {
+    return this.#listeners.on(event, listener);
+  }
+
+  /** Handles a shard's report of a turn that ended in conflict. Runs on main, so no agent input may make it throw. */
+  receive(agent: number, item: ConflictReport): void {
+    this.#reported += 1 + (item.unnamed ?? 0);
+    const { quarantine, recorder } = this.#ports;
+    const held = quarantine.take(item.detail, item.message, "message" in item);
+    const { detail, leftOut } = recordableDetail(item.detail);
+    const missing = [
+      ...(item.missing === undefined ? [] : [item.missing]),
+      ...leftOut,
+      ...(held !== undefined && "missing" in held ? [held.missing] : []),
+    ];
+    const record: ConflictRecord = {
+      ...this.#recordOf(agent, { ...item, detail }),
+      ...(missing.length > 0 && { missing: missing.join("; ") }),
+      // A strategy would mistake the truncated data for the whole.
+      ...(leftOut.length > 0 && { strategy: REVIEW_ONLY }),
+    };
+    const data = held !== undefined && "data" in held ? { data: held.data } : {};
+    recorder.add({ entry: { kind: "conflict", record }, ...data }, (error) => {
+      if (error === undefined) this.#onRecorded(record);
+    });
+    if (record.priority >= SECTOR_PRIORITY) this.#escalate(record);
+  }
+
+  #recordOf(agent: number, item: ConflictReport): ConflictRecord {
+    const { topology, newId } = this.#ports;
+    const { detail, atMs, source, sequence, operationId } = item;
+    const messageId = operationId ?? messageIdOf(topology, source, sequence);
+    const priority = conflictPriority(detail);
+    const due = dueMs(priority, atMs);
+    return {
+      conflictId: `conflict-${newId()}`,
+      atMs,
+      agent: addressOf(topology, agent),
+      messageId,
+      via: item.via,
+      priority,
+      causationId: detail.causationId ?? item.causationId ?? messageId,
+      lamport: detail.lamport ?? item.lamport,
+      strategy: suggestStrategy(detail),
+      ...valuesOf(item),
+      ...(Number.isFinite(due) && { dueMs: due }),
+      ...(!isOutside(topology, source) && { source: addressOf(topology, source) }),
+      ...(operationId !== undefined && { operationId }),
+      ...(item.unnamed !== undefined && { alsoUnnamed: item.unnamed }),
+    };
+  }
+
+  #escalate(record: ConflictRecord): void {
+    const { topology } = this.#ports;
+    this.#escalated++;
+    const sector = sectorOf(topology, indexOfAddress(topology, record.agent));
+    if (sector >= 0) this.#putBefore(sectorAddress(sector), record);
+    if (record.priority >= MESH_PRIORITY || sector < 0) this.#putBefore("orchestrator", record);
+  }
+
+  #putBefore(to: string, record: ConflictRecord): void {
+    const { incidents } = this.#ports;
+    const error = summaryOf(record);
+    incidents.add({ atMs: record.atMs, subject: to, error, decision: "escalate", delayMs: 0 });
+    this.#listeners.emit("escalated", { record, to });
+  }
+
+  #onRecorded(record: ConflictRecord): void {
+    this.#listeners.emit("recorded", record);
+    if (isDamaged(record)) this.#ports.holds.hold(record.source, record.conflictId);
+    this.#queue.push(record);
+    this.resumePending();
+  }
+
+  /**
+   * Queues the open conflicts that an earlier process left in the log, most urgent first, up to the queue's limit.
+   * Strategies without a recorded result restart, and recorded human decisions are carried out.
+   */
+  async adopt(): Promise<void> {
+    const { log, reviews } = this.#ports;
+    await this.#restoreHolds();
+    const reviewed = await log.list({ state: "review", own: true, limit: MAX_QUEUED });
+    const left = [...reviewed, ...(await this.#queueOpen())];
+    for (const item of await reviews.notCarriedOut(left)) this.onReviewed(item);
+    for (const { record, resolution } of await reviews.resolvedInBetween(left))
+      if (resolution !== undefined) await this.#settle(record, resolution);
+  }
+
+  /** Fills the queue from the log, and returns the conflicts found. */
+  async #queueOpen(): Promise<readonly Conflict[]> {
+    const found: Conflict[] = [];
+    for (const priority of [4, 3, 2, 1, 0] as const) {
+      const limit = MAX_QUEUED - this.#queue.size;
+      if (limit <= 0) break;
+      const open = await this.#ports.log.list({ state: "open", own: true, priority, limit });
+      found.push(...open);
+      // Oldest first; the log lists the newest first.
+      for (const { record } of open.toReversed())
+        if (!this.#working.has(record.conflictId)) this.#queue.push(record);
+      if (open.length === limit) this.#queue.hasLeftOut = true;
+    }
+    return found;
+  }
+
+  /** Holds the sources of unresolved conflicts again. Spawned children no longer exist, so they are skipped. */
+  async #restoreHolds(): Promise<void> {
+    const { log, holds, topology } = this.#ports;
+    for (const state of ["review", "open"] as const) {
+      const held = { type: "HASH_MISMATCH", state, own: true, limit: MAX_QUEUED } as const;
+      for (const { record } of await log.list(held)) {
+        if (!isDamaged(record)) continue;
+        const index = indexOfAddress(topology, record.source);
+        if (index >= 0 && kindOf(topology, index) === "agent")
+          holds.hold(record.source, record.conflictId);
+      }
+    }
+  }
+
+  /**
+   * Starts queued strategies as far as the mode allows. Called when the mesh starts to run, and about once a second.
+   */
+  resumePending(): void {
+    const { mayBegin } = this.#ports;
+    // A strategy's delegated tasks can take a minute, so urgent conflicts get extra slots.
+    const hasPlace = (priority: number): boolean =>
+      this.#working.size < (priority >= SECTOR_PRIORITY ? 2 * AT_ONCE : AT_ONCE);
+    while (!this.#isLogUnreadable) {
+      const record = this.#queue.shift((priority) => hasPlace(priority) && mayBegin(priority));
+      if (record === undefined) return;
+      this.#inTurn(record.conflictId, () => this.#resolveAutomatically(record)).catch(
+        (error: Error) => {
+          const { conflictId: conflict } = record;
+          this.#ports.lines.warn({ conflict, error: error.message }, "not resolved");
+        },
+      );
+    }
+  }
+
+  /** Serializes the actions on one conflict, so that each resolution becomes a log entry. */
+  #inTurn<T>(conflictId: string, act: () => Promise<T>): Promise<T> {
+    const turn = (this.#working.get(conflictId) ?? Promise.resolve()).then(act);
+    const end = (): void => {
+      if (this.#working.get(conflictId) === ended) this.#working.delete(conflictId);
+      this.resumePending();
+    };
+    const ended = turn.then(end, end);
+    this.#working.set(conflictId, ended);
+    return turn;
+  }
+
+  async #resolveAutomatically(record: ConflictRecord): Promise<void> {
+    const { resolver, lines, mayBegin } = this.#ports;
+    const { conflictId, strategy, priority } = record;
+    try {
+      if (await this.#hasResolution(record)) return;
+    } catch {
+      // Starting now might repeat what an operator has done. The log's owner reports the failure.
+      this.#isLogUnreadable = true;
+      this.#queue.push(record);
+      return;
+    }
+    const found = await resolver.run(record, strategy.method);
+    if (found.state !== "resolved" && !mayBegin(priority)) {
+      // The agents were unreachable, so this result is not valid. Retry when they can be reached.
+      this.#queue.push(record);
+      throw new MeshError(
+        "MESH_NOT_RUNNING",
+        "its resolution strategy was interrupted and will be restarted",
+      );
+    }
+    // Local resolutions are serialized with this one, but another node's are not.
+    if (await this.#hasResolution(record).catch(() => false)) {
+      const { outcome } = found;
+      lines.warn({ conflict: conflictId, outcome }, "resolved at another node meanwhile");
+      return;
+    }
+    await this.#conclude(record, { method: strategy.method, by: "mesh" }, found);
+  }
+
+  /** Whether the log already has a resolution from any node. That takes precedence over the automatic strategy. */
+  async #hasResolution(record: ConflictRecord): Promise<boolean> {
+    const { resolution } = (await this.get(record.conflictId)) ?? {};
+    if (resolution?.state === "resolved") await this.#settle(record, resolution);
+    return resolution !== undefined;
+  }
+
+  async #resolveManually(
+    { record, state }: Conflict,
+    options: ResolveOptions,
+  ): Promise<Resolution> {
+    const { conflictId, strategy } = record;
+    const { by = "operator", outcome = "the operator chose the value" } = options;
+    if (isWord(options)) {
+      const { method = "HUMAN_REVIEW" } = options;
+      const value = "value" in options && { value: options.value };
+      return this.#conclude(
+        record,
+        { method, by },
+        { state: "resolved", outcome, steps: [], ...value },
+      );
+    }
+    const last = (await this.get(conflictId))?.resolution;
+    // Running a strategy now would make its agent act twice.
+    if (state !== "resolved" && last?.state === "resolved")
+      throw new MeshError(
+        "MESH_DECIDED",
+        `${conflictId} was resolved meanwhile by ${last.by}: ${last.outcome}`,
+      );
+    const { method = strategy.method } = options;
+    const found = await this.#ports.resolver.run(record, method, ORDERED_PRIORITY);
+    return this.#conclude(record, { method, by }, found);
+  }
+
+  async #conclude(
+    record: ConflictRecord,
+    how: Pick<Resolution, "method" | "by">,
+    finding: Finding,
+  ): Promise<Resolution> {
+    const { recorder, reviews, nowMs } = this.#ports;
+    const { conflictId } = record;
+    const found = finding.state === "review" ? await reviews.open(record, finding) : finding;
+    const resolution: Resolution = { conflictId, atMs: nowMs(), ...how, ...found };
+    await recorder.record({ entry: { kind: "resolution", resolution } });
+    this.#queue.remove(conflictId);
+    if (resolution.state === "resolved") await this.#settle(record, resolution);
+    this.#listeners.emit("resolution", resolution);
+    return resolution;
+  }
+
+  /** Releases the source and closes the review of a conflict, however it was resolved. */
+  async #settle(record: ConflictRecord, resolution: Resolution): Promise<void> {
+    const { holds, reviews, lines } = this.#ports;
+    const { conflictId, source } = record;
+    if (source !== undefined) holds.release(source, conflictId);
+    await reviews.close(resolution).catch((error: Error) => {
+      lines.warn({ conflict: conflictId, error: error.message }, "its review stays in the inbox");
+    });
+  }
+
+  list(filter: ConflictFilter = {}): Promise<readonly Conflict[]> {
+    return this.#ports.log.list(filter);
+  }
+
+  get(conflictId: string): Promise<ConflictHistory | undefined> {
+    return this.#ports.log.get(conflictId);
+  }
+
+  async resolve(conflictId: string, options: ResolveOptions = {}): Promise<Resolution> {
+    const conflict = await this.get(conflictId);
+    if (conflict === undefined)
+      throw new MeshError("MESH_NO_CONFLICT", `no conflict has the id ${conflictId}`);
+    if (conflict.elsewhere !== undefined && !isWord(options))
+      throw new MeshError(
+        "MESH_OTHER_NODE",
+        `${conflictId} was recorded by node ${conflict.elsewhere}, whose agents the strategy must query: ` +
+          "resolve it there, or give an outcome or a value",
+      );
+    // Round-trip the value, so that the returned and the recorded resolution are identical.
+    const given = "value" in options ? { value: readValue(writeValue(options.value)) } : {};
+    const order = { ...options, ...given };
+    // An automatic strategy in progress finishes first, then the operator's resolution follows.
+    return this.#inTurn(conflictId, () => this.#resolveManually(conflict, order));
+  }
+
+  /** Applies a human review. Approval accepts the received value, and denial keeps the agent's expected value. */
+  onReviewed(item: InboxItem): void {
+    this.#applyReview(item).catch((error: Error) => {
+      const { lines } = this.#ports;
+      lines.warn({ item: item.itemId, error: error.message }, "a review was not recorded");
+    });
+  }
+
+  async #applyReview(item: InboxItem): Promise<void> {
+    const conflictId = item.state === "closed" ? undefined : reviewedConflict(item);
+    const conflict = conflictId === undefined ? undefined : await this.get(conflictId);
+    if (conflict === undefined) return;
+    const { record } = conflict;
+    const approved = item.state === "approved";
+    const comment = decidingComment(item) || "no comment";
+    const chosen = approved ? "received" : "expected";
+    await this.resolve(record.conflictId, {
+      method: "HUMAN_REVIEW",
+      by: item.decidedBy ?? "operator",
+      outcome: `${item.state}, the ${chosen} value is kept: ${comment}`,
+      ...(chosen in record && { value: record[chosen] }),
+    });
+  }
+
+  verify(expected?: LogExpectation): Promise<Verification> {
+    return this.#ports.log.verify(expected);
+  }
+
+  counts(): ConflictCounts {
+    const queued = this.#queue.size;
+    return {
+      told: this.#reported,
+      ...this.#ports.recorder.counts,
+      queued,
+      escalated: this.#escalated,
+    };
+  }
+
+  async settled(): Promise<void> {
+    await this.#ports.recorder.settle(Number.POSITIVE_INFINITY);
+  }
+
+  /** Starts the strategies that the mode now allows, and reports overdue conflicts. Called by main's timer. */
+  tick(): void {
+    this.#isLogUnreadable = false;
+    this.resumePending();
+    this.#reportOverdue();
+    if (!this.#queue.hasLeftOut || this.#queue.size > 0) return;
+    this.#queue.hasLeftOut = false;
+    this.#queueOpen().catch(() => {
+      // The log's owner reports the failure.
+      this.#queue.hasLeftOut = true;
+    });
+  }
+
+  /** Thousands may become overdue at once, so they share one incident. */
+  #reportOverdue(): void {
+    const atMs = this.#ports.nowMs();
+    const overdue = this.#queue.overdue(atMs);
+    if (overdue.length === 0) return;
+    const more = overdue.length > 1 ? `, and so are ${overdue.length - 1} more` : "";
+    const error = `${summaryOf(overdue[0])} is overdue${more}: see \`conflicts list\``;
+    this.#ports.incidents.add({
+      atMs,
+      subject: "orchestrator",
+      error,
+      decision: "escalate",
+      delayMs: 0,
+    });
+    for (const record of overdue) this.#listeners.emit("overdue", record);
+  }
+}
+
+function summaryOf({ conflictId, type, priority, agent }: ConflictRecord): string {
+  return `${type} of priority ${priority} at ${agent} (${conflictId})`;
+}
+
+/** Whether a conflict is a corrupt message from an agent. An operation's payload comes from the mesh itself. */
+function isDamaged(record: ConflictRecord): record is ConflictRecord & { readonly source: string } {
+  const { type, source, operationId } = record;
+  return type === "HASH_MISMATCH" && source !== undefined && operationId === undefined;
+}
+
+/** Whether the operator supplied the outcome or value. Otherwise a strategy determines it. */
+function isWord(options: ResolveOptions): boolean {
+  return options.outcome !== undefined || "value" in options;
+}
+
+/** The fields that a conflict record takes from the reported detail. */
+function valuesOf({
+  detail,
+  requires,
+}: ConflictReport): Pick<
+  ConflictRecord,
+  | "type"
+  | "about"
+  | "expected"
+  | "received"
+  | "contextHash"
+  | "divergenceDepth"
+  | "affectsAgentCount"
+  | "expectedFrom"
+  | "receivedFrom"
+  | "events"
+> {
+  const { type, expected, received, contextHash, divergenceDepth, affectsAgentCount } = detail;
+  const { about, expectedFrom, receivedFrom, events } = detail;
+  // The sector reports only that a capability is missing. The operation's requirements are known here.
+  const needed = type === "CAPABILITY_MISMATCH" && requires?.length ? requires : undefined;
+  return {
+    type,
+    ...(about !== undefined && { about }),
+    ...(expected !== undefined && { expected: needed ?? expected }),
+    ...(received !== undefined && { received }),
+    ...(contextHash !== undefined && { contextHash }),
+    ...(divergenceDepth !== undefined && { divergenceDepth }),
+    ...(affectsAgentCount !== undefined && { affectsAgentCount }),
+    ...(expectedFrom !== undefined && { expectedFrom }),
+    ...(receivedFrom !== undefined && { receivedFrom }),
+    ...(events !== undefined && { events }),
+  };
+}

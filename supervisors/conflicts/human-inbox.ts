@@ -1,0 +1,260 @@
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type {
+  Decision,
+  HumanInbox,
+  InboxEvents,
+  InboxItem,
+  Question,
+} from "../../api/mesh/conflict-api.ts";
+import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
+import { Listeners } from "../../api/mesh/listeners.ts";
+import type { InboxNote } from "../../coordination/conflicts/conflict-entry.ts";
+import type { ConflictRecorder } from "./conflict-recorder.ts";
+
+/** Maximum open items. */
+const MAX_OPEN = 10_000;
+/** Maximum comments kept with an open item. The log has all of them. */
+const MAX_COMMENTS = 100;
+/** Fraction of an item's time limit after which a reminder is sent. */
+const REMIND_AT = 0.75;
+const MAX_TEXT = 4000;
+
+/** The final states of an item. */
+type End = Exclude<InboxItem["state"], "open">;
+
+interface Open {
+  item: InboxItem;
+  readonly waiters: ((item: InboxItem) => void)[];
+  reminded: boolean;
+  deciding: boolean;
+}
+
+/** Dependencies of {@link QuestionInbox}. */
+export interface InboxPorts {
+  readonly log: ConflictLog;
+  readonly recorder: ConflictRecorder;
+  readonly nowMs: () => number;
+  readonly newId: () => string;
+}
+
+/** The inbox of questions for people, stored in the conflict log. Open items are also kept in memory. */
+export class QuestionInbox implements HumanInbox {
+  readonly #ports: InboxPorts;
+  readonly #open = new Map<string, Open>();
+  readonly #listeners = new Listeners<InboxEvents>();
+
+  constructor(ports: InboxPorts) {
+    this.#ports = ports;
+  }
+
+  /** Loads the open items from the log. */
+  async begin(): Promise<void> {
+    for (const item of fold(await this.#ports.log.inbox(true), this.#ports.nowMs()).values())
+      if (item.state === "open")
+        this.#open.set(item.itemId, { item, waiters: [], reminded: item.overdue, deciding: false });
+  }
+
+  on<E extends keyof InboxEvents>(event: E, listener: (item: InboxEvents[E]) => void): () => void {
+    return this.#listeners.on(event, listener);
+  }
+
+  async list(options: { readonly all?: boolean } = {}): Promise<readonly InboxItem[]> {
+    const items = options.all
+      ? [...fold(await this.#ports.log.inbox(false), this.#ports.nowMs()).values()]
+      : [...this.#open.values()].map(({ item }) => item);
+    const deadline = ({ deadlineMs }: InboxItem): number => deadlineMs ?? Number.MAX_VALUE;
+    return items.sort((a, b) => deadline(a) - deadline(b) || a.openedMs - b.openedMs);
+  }
+
+  async show(itemId: string): Promise<InboxItem | undefined> {
+    const open = this.#open.get(itemId);
+    if (open !== undefined) return open.item;
+    return fold(await this.#ports.log.inbox(false), this.#ports.nowMs()).get(itemId);
+  }
+
+  async open(question: Question): Promise<InboxItem> {
+    const { kind, text, about, withinMs } = question;
+    if (typeof text !== "string" || text === "")
+      throw new InvalidOptionError("text", text, "the question as a string");
+    if (withinMs !== undefined && !(withinMs > 0))
+      throw new InvalidOptionError("withinMs", withinMs, "a time above 0 ms");
+    const itemId = question.itemId ?? `ask-${this.#ports.newId()}`;
+    const known = await this.show(itemId);
+    if (known !== undefined) return known;
+    const meanwhile = this.#open.get(itemId);
+    if (meanwhile !== undefined) return meanwhile.item;
+    if (this.#open.size >= MAX_OPEN)
+      throw new MeshError("MESH_INBOX_FULL", `${MAX_OPEN} questions are open: decide some of them`);
+    const atMs = this.#ports.nowMs();
+    const note: InboxNote = {
+      itemId,
+      atMs,
+      act: "opened",
+      by: "mesh",
+      kind,
+      text: text.slice(0, MAX_TEXT),
+      about: about ?? null,
+      ...(withinMs !== undefined && { deadlineMs: atMs + withinMs }),
+    };
+    const item = opened(note, atMs);
+    this.#open.set(itemId, { item, waiters: [], reminded: false, deciding: false });
+    try {
+      await this.#write(note);
+    } catch (error) {
+      this.#open.delete(itemId);
+      throw error;
+    }
+    this.#listeners.emit("opened", item);
+    return item;
+  }
+
+  approve(itemId: string, decision: Decision = {}): Promise<InboxItem> {
+    return this.#decide(itemId, "approved", decision);
+  }
+
+  deny(itemId: string, decision: Decision = {}): Promise<InboxItem> {
+    return this.#decide(itemId, "denied", decision);
+  }
+
+  /** Closes an item whose answer is no longer needed. */
+  close(itemId: string, decision: Decision): Promise<InboxItem> {
+    return this.#decide(itemId, "closed", decision);
+  }
+
+  /** The first open item that matches a predicate. */
+  findOpen(isIt: (item: InboxItem) => boolean): InboxItem | undefined {
+    for (const { item } of this.#open.values()) if (isIt(item)) return item;
+    return undefined;
+  }
+
+  async comment(
+    itemId: string,
+    text: string,
+    options: { readonly by?: string } = {},
+  ): Promise<InboxItem> {
+    const open = await this.#requireOpen(itemId);
+    const { by = "operator" } = options;
+    const atMs = this.#ports.nowMs();
+    const cut = text.slice(0, MAX_TEXT);
+    await this.#write({ itemId, atMs, act: "commented", by, text: cut });
+    const comments = [...open.item.comments, { atMs, by, text: cut }].slice(-MAX_COMMENTS);
+    open.item = { ...open.item, comments };
+    return open.item;
+  }
+
+  async decision(itemId: string): Promise<InboxItem> {
+    const open = this.#open.get(itemId);
+    if (open !== undefined) return new Promise((resolve) => open.waiters.push(resolve));
+    const item = await this.show(itemId);
+    if (item === undefined) throw noItem(itemId);
+    return item;
+  }
+
+  /** Emits the reminders and overdue events that are due. Called by main's timer. */
+  tick(): void {
+    const nowMs = this.#ports.nowMs();
+    for (const open of this.#open.values()) {
+      const { deadlineMs, openedMs, overdue } = open.item;
+      if (deadlineMs === undefined) continue;
+      if (!open.reminded && nowMs >= openedMs + (deadlineMs - openedMs) * REMIND_AT) {
+        open.reminded = true;
+        this.#listeners.emit("reminder", open.item);
+      }
+      if (overdue || nowMs < deadlineMs) continue;
+      open.item = { ...open.item, overdue: true };
+      this.#listeners.emit("overdue", open.item);
+    }
+  }
+
+  async #decide(
+    itemId: string,
+    act: End,
+    { by = "operator", comment = "" }: Decision,
+  ): Promise<InboxItem> {
+    const open = await this.#requireOpen(itemId);
+    const atMs = this.#ports.nowMs();
+    // Only one of two concurrent decisions wins.
+    if (open.deciding) throw new MeshError("MESH_DECIDED", `${itemId} is being decided`);
+    open.deciding = true;
+    try {
+      await this.#write({ itemId, atMs, act, by, text: comment.slice(0, MAX_TEXT) });
+    } catch (error) {
+      open.deciding = false;
+      throw error;
+    }
+    this.#open.delete(itemId);
+    open.item = decided(open.item, act, { by, atMs, text: comment });
+    for (const wake of open.waiters) wake(open.item);
+    this.#listeners.emit("decided", open.item);
+    return open.item;
+  }
+
+  async #requireOpen(itemId: string): Promise<Open> {
+    const open = this.#open.get(itemId);
+    if (open !== undefined) return open;
+    const item = await this.show(itemId);
+    if (item === undefined) throw noItem(itemId);
+    throw new MeshError(
+      "MESH_DECIDED",
+      `${itemId} was ${item.state} by ${item.decidedBy ?? "somebody"}`,
+    );
+  }
+
+  #write(note: InboxNote): Promise<void> {
+    return this.#ports.recorder.record({ entry: { kind: "inbox", note } });
+  }
+}
+
+function noItem(itemId: string): MeshError {
+  return new MeshError("MESH_NO_ITEM", `the inbox has no ${itemId}`);
+}
+
+/** Replays inbox notes into the current state of each item. */
+export function fold(notes: readonly InboxNote[], nowMs: number): Map<string, InboxItem> {
+  const items = new Map<string, InboxItem>();
+  for (const note of notes) {
+    const { itemId, act, atMs, by, text } = note;
+    if (act === "opened") {
+      items.set(itemId, opened(note, nowMs));
+      continue;
+    }
+    const item = items.get(itemId);
+    if (item === undefined) continue;
+    if (isEnd(act)) items.set(itemId, decided(item, act, note));
+    else if (act === "commented") {
+      const comments = [...item.comments, { atMs, by, text }].slice(-MAX_COMMENTS);
+      items.set(itemId, { ...item, comments });
+    }
+  }
+  return items;
+}
+
+function opened(note: InboxNote, nowMs: number): InboxItem {
+  const { itemId, kind = "question", text, about, atMs, deadlineMs } = note;
+  return {
+    itemId,
+    kind,
+    text,
+    about,
+    openedMs: atMs,
+    state: "open",
+    overdue: deadlineMs !== undefined && deadlineMs <= nowMs,
+    comments: [],
+    ...(deadlineMs !== undefined && { deadlineMs }),
+  };
+}
+
+function isEnd(act: InboxNote["act"]): act is End {
+  return act === "approved" || act === "denied" || act === "closed";
+}
+
+function decided(
+  item: InboxItem,
+  state: End,
+  { by, atMs, text }: Pick<InboxNote, "by" | "atMs" | "text">,
+): InboxItem {
+  const comments = text === "" ? item.comments : [...item.comments, { atMs, by, text }];
+  const { deadlineMs } = item;
+  const overdue = deadlineMs !== undefined && atMs > deadlineMs;
+  return { ...item, state, decidedBy: by, decidedMs: atMs, overdue, comments };
+}

@@ -1,0 +1,228 @@
+import type { Priority } from "../../api/actor/context.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Receipt } from "../../api/actor/receipt.ts";
+import type { ConflictDetail } from "../../api/actor/result.ts";
+import type {
+  Quarantine,
+  QuarantinedData,
+  QuarantinedItem,
+  Release,
+} from "../../api/mesh/conflict-api.ts";
+import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
+import type { QuarantineNote } from "../../coordination/conflicts/conflict-entry.ts";
+import {
+  readValue,
+  whyUnwritable,
+  writeValue,
+} from "../../coordination/conflicts/written-value.ts";
+import type { ConflictRecorder } from "./conflict-recorder.ts";
+import { ORDERED_PRIORITY } from "./strategies/conflict-resolver.ts";
+
+/** Default limits of the quarantine. */
+const MAX_COUNT = 10_000;
+const MAX_BYTES = 128 * 1024 * 1024;
+/** Eviction of resolved conflicts' data starts when the quarantine is within this fraction of a limit. */
+const ROOM_AT_ONCE = 0.05;
+const DEFAULT_LIMIT = 100;
+
+/** Dependencies of {@link QuarantineStore}. */
+export interface QuarantinePorts {
+  readonly log: ConflictLog;
+  readonly recorder: ConflictRecorder;
+  readonly nowMs: () => number;
+  /** Resends a message to an agent. With a data directory, `accepted` means that it is on disk. */
+  readonly tell: (address: string, message: unknown, priority: Priority) => Receipt;
+  readonly maxCount?: number;
+  readonly maxBytes?: number;
+}
+
+/** A conflict's quarantined value, and whether it is the message itself. */
+interface Content {
+  readonly value: unknown;
+  readonly isMessage: boolean;
+}
+
+interface Found {
+  readonly conflictId: string;
+  readonly atMs: number;
+  readonly bytes: number;
+  readonly agent: string;
+  readonly messageId: string;
+  readonly content: Content;
+}
+
+/** Holds conflicting data back from the mesh. Bounded; the data of resolved conflicts is evicted to make room. */
+export class QuarantineStore implements Quarantine {
+  readonly #ports: QuarantinePorts;
+  readonly #maxCount: number;
+  readonly #maxBytes: number;
+  /** Conflicts whose data is being released or discarded. */
+  readonly #claimed = new Set<string>();
+  #held = 0;
+  #bytes = 0;
+  #rejectedCount = 0;
+  #eviction: Promise<void> | undefined;
+
+  constructor(ports: QuarantinePorts) {
+    this.#ports = ports;
+    this.#maxCount = ports.maxCount ?? MAX_COUNT;
+    this.#maxBytes = ports.maxBytes ?? MAX_BYTES;
+  }
+
+  /** Recounts the stored and pending data, because accepted data may be dropped while the log cannot be written. */
+  async resetCounts(): Promise<void> {
+    const { log, recorder } = this.#ports;
+    const held = await log.heldSums();
+    const waiting = recorder.waitingData;
+    this.#held = held.count + waiting.count;
+    this.#bytes = held.bytes + waiting.bytes;
+  }
+
+  /** The serialized data to quarantine for a conflict, or the reason why none is kept. */
+  take(
+    detail: ConflictDetail,
+    message: unknown,
+    hasMessage: boolean,
+  ): { readonly data: string } | { readonly missing: string } | undefined {
+    const isMessage = detail.conflictingData === undefined;
+    if (isMessage && !hasMessage) return undefined;
+    const value = isMessage ? message : detail.conflictingData;
+    const content: Content = { value: value ?? null, isMessage };
+    const why = whyUnwritable(content);
+    if (why !== undefined) return { missing: `its data cannot be quarantined: ${why}` };
+    const data = writeValue(content);
+    const bytes = Buffer.byteLength(data);
+    if (this.#held >= this.#maxCount || this.#bytes + bytes > this.#maxBytes) {
+      this.#rejectedCount++;
+      this.#makeRoom();
+      return { missing: "the quarantine is full of data from open conflicts" };
+    }
+    this.#held++;
+    this.#bytes += bytes;
+    if (
+      this.#held > this.#maxCount * (1 - ROOM_AT_ONCE) ||
+      this.#bytes > this.#maxBytes * (1 - ROOM_AT_ONCE)
+    )
+      this.#makeRoom();
+    return { data };
+  }
+
+  counts(): { readonly held: number; readonly bytes: number; readonly turnedAway: number } {
+    return { held: this.#held, bytes: this.#bytes, turnedAway: this.#rejectedCount };
+  }
+
+  list(limit: number = DEFAULT_LIMIT): Promise<readonly QuarantinedItem[]> {
+    return this.#ports.log.held(limit);
+  }
+
+  async show(conflictId: string): Promise<QuarantinedData | undefined> {
+    const found = await this.#find(conflictId);
+    if (found === undefined) return undefined;
+    const { atMs, bytes, agent, messageId, content } = found;
+    return { conflictId, atMs, bytes, agent, messageId, value: content.value };
+  }
+
+  async release(
+    conflictId: string,
+    options: { readonly to?: "agent" | "caller"; readonly by?: string } = {},
+  ): Promise<Release> {
+    const found = await this.#claim(conflictId);
+    if (found === undefined)
+      throw new MeshError("MESH_NOT_QUARANTINED", `no data is quarantined for ${conflictId}`);
+    try {
+      const { value, isMessage } = found.content;
+      const { to = isMessage ? "agent" : "caller", by = "operator" } = options;
+      if (to === "agent") {
+        const status = await this.#ports.tell(found.agent, value, ORDERED_PRIORITY);
+        if (status !== "accepted") return { conflictId, delivery: "refused", value };
+      }
+      const outcome = to === "agent" ? `redelivered to ${found.agent}` : "handed out";
+      await this.#end(found, "released", by, outcome);
+      return { conflictId, delivery: to === "agent" ? "accepted" : "handed-out", value };
+    } finally {
+      this.#claimed.delete(conflictId);
+    }
+  }
+
+  async discard(
+    conflictId: string,
+    options: { readonly by?: string; readonly reason?: string } = {},
+  ): Promise<boolean> {
+    const found = await this.#claim(conflictId);
+    if (found === undefined) return false;
+    try {
+      const { by = "operator", reason = "discarded" } = options;
+      await this.#end(found, "discarded", by, reason);
+      return true;
+    } finally {
+      this.#claimed.delete(conflictId);
+    }
+  }
+
+  /** Claims a conflict's data for release or discard. The second of two concurrent callers finds nothing. */
+  async #claim(conflictId: string): Promise<Found | undefined> {
+    if (this.#claimed.has(conflictId)) return undefined;
+    this.#claimed.add(conflictId);
+    const found = await this.#find(conflictId).catch((error) => {
+      this.#claimed.delete(conflictId);
+      throw error;
+    });
+    if (found === undefined) this.#claimed.delete(conflictId);
+    return found;
+  }
+
+  async #find(conflictId: string): Promise<Found | undefined> {
+    const held = await this.#ports.log.heldOf(conflictId);
+    const conflict = held && (await this.#ports.log.get(conflictId));
+    if (held === undefined || conflict === undefined) return undefined;
+    const { agent, messageId } = conflict.record;
+    const content = readValue(held.data) as Content;
+    return { conflictId, atMs: held.atMs, bytes: held.bytes, agent, messageId, content };
+  }
+
+  /** Writes the note before deleting the data, so that a crash never leaves data missing without a note. */
+  async #end(
+    { conflictId, bytes }: { readonly conflictId: string; readonly bytes: number },
+    state: QuarantineNote["state"],
+    by: string,
+    outcome: string,
+  ): Promise<void> {
+    const { log, recorder, nowMs } = this.#ports;
+    const note: QuarantineNote = { conflictId, atMs: nowMs(), state, by, outcome };
+    await recorder.record({ entry: { kind: "quarantine", note } });
+    await log.drop([conflictId]);
+    this.#held--;
+    this.#bytes -= bytes;
+  }
+
+  #makeRoom(): void {
+    this.#eviction ??= this.#evict()
+      .then(() => this.resetCounts())
+      // The recorder reports log failures.
+      .catch(() => {})
+      .finally(() => {
+        this.#eviction = undefined;
+      });
+  }
+
+  async #evict(): Promise<void> {
+    const { log, recorder, nowMs } = this.#ports;
+    const share = 1 - 2 * ROOM_AT_ONCE;
+    const surplus = await log.surplus(this.#maxCount * share, this.#maxBytes * share);
+    if (surplus.length === 0) return;
+    await Promise.all(
+      surplus.map((conflictId) => {
+        const outcome = "evicted: its conflict was resolved";
+        const note: QuarantineNote = {
+          conflictId,
+          atMs: nowMs(),
+          state: "evicted",
+          by: "mesh",
+          outcome,
+        };
+        return recorder.record({ entry: { kind: "quarantine", note } });
+      }),
+    );
+    await log.drop(surplus);
+  }
+}

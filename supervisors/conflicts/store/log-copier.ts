@@ -1,0 +1,34 @@
+import { existsSync } from "node:fs";
+import { Worker } from "node:worker_threads";
+import { MeshError } from "../../../api/actor/errors.ts";
+import { logFiles } from "../../../platform/data-paths.ts";
+import { codeUrl, loaderFlags } from "../../../platform/package-files.ts";
+
+/** Input of the copy thread. */
+export interface CopyTask {
+  readonly dataDir: string;
+  readonly into: string;
+}
+
+/** The result of the copy thread. */
+export type CopyAnswer = { readonly entries: number } | { readonly fault: string };
+
+/**
+ * Copies a data directory's conflict log and quarantined data to another directory, and verifies the copy's hash chain.
+ * The mesh may keep writing meanwhile. Runs on a dedicated thread, so that the disk does not block the mesh. Resolves
+ * to the number of entries, or undefined if there is no log. Rejects with MESH_CONFLICT_LOG if copying or verification
+ * fails.
+ */
+export async function copyLog(dataDir: string, into: string): Promise<number | undefined> {
+  if (!existsSync(logFiles(dataDir).log)) return undefined;
+  const url = codeUrl("supervisors/conflicts/store/log-copy-thread.ts");
+  const workerData: CopyTask = { dataDir, into };
+  const worker = new Worker(url, { workerData, execArgv: loaderFlags() });
+  const answer = await new Promise<CopyAnswer>((resolve, reject) => {
+    worker.once("message", resolve);
+    worker.once("error", reject);
+    worker.once("exit", (code) => resolve({ fault: `its thread exited with code ${code}` }));
+  });
+  if ("entries" in answer) return answer.entries;
+  throw new MeshError("MESH_CONFLICT_LOG", `the conflict log could not be copied: ${answer.fault}`);
+}

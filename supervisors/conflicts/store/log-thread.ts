@@ -1,0 +1,48 @@
+/** The thread that owns the conflict log, so that no other thread waits for a disk or server. See `log-client.ts`. */
+
+import { parentPort, workerData } from "node:worker_threads";
+import { type ConflictLog, promised } from "../../../api/mesh/conflict-log.ts";
+import type { DatabaseReply, DatabaseRequest } from "../../../platform/database-thread.ts";
+import type { LogTask, OpenedLog } from "./log-client.ts";
+import { SqliteLog } from "./sqlite-log.ts";
+
+const port = parentPort;
+if (port === null) throw new Error("log-thread.ts runs as a worker");
+const { dataDir, store } = workerData as LogTask;
+
+let opening: ReturnType<typeof open> | undefined;
+
+function send(reply: DatabaseReply): void {
+  port?.postMessage(reply);
+}
+
+async function open(): Promise<OpenedLog & { readonly log: ConflictLog }> {
+  const env = process.env;
+  if (store === undefined) {
+    const file = new SqliteLog(String(dataDir), { env });
+    return { log: promised(file), takenOver: file.takenOver };
+  }
+  // On demand, so that a mesh without a shared store does not load it, nor TLS.
+  const { PostgresLog } = await import("./postgres-log.ts");
+  const log = await PostgresLog.open({ store, dataDir, env }, (trouble) =>
+    send({ value: trouble?.message }),
+  );
+  return { log, node: log.node };
+}
+
+port.on("message", async ({ id, method, args }: DatabaseRequest<keyof ConflictLog | "open">) => {
+  try {
+    opening ??= open();
+    const { log, ...opened } = await opening;
+    send({ id, value: method === "open" ? opened : await Reflect.apply(log[method], log, args) });
+  } catch (error) {
+    const { code, message } = error as { code?: unknown; message?: unknown };
+    send({
+      id,
+      error: String(message),
+      code: typeof code === "string" ? code : "MESH_CONFLICT_LOG",
+    });
+    if (method === "open") port.close();
+  }
+  if (method === "close") port.close();
+});

@@ -1,0 +1,261 @@
+import { MeshError } from "../../../api/actor/errors.ts";
+import {
+  CONNECT_MS,
+  isOfServer,
+  NO_TLS,
+  PgClient,
+  type PgConfig,
+  type PgFailure,
+  type PgRow,
+  type PgValue,
+} from "../../../platform/postgres.ts";
+import { PgPool } from "../../../platform/postgres-pool.ts";
+import { lockNode, type NodeLock } from "./node-lock.ts";
+import {
+  migrate,
+  SCHEMA_NAME,
+  SCHEMA_VERSION,
+  schemaVersion,
+  serverFacts,
+} from "./postgres-schema.ts";
+import { STORE_PASSWORD, type StorePlan } from "./store-plan.ts";
+
+/** Write timeout. The connection is dropped along with the write. */
+const WRITE_MS = 10_000;
+const READ_MS = 60_000;
+/** Minimum server version that supports the schema. */
+const LEAST_SERVER = 130_000;
+
+const LEFT_IN_POOL =
+  ". If it was a node of version 0.1.0 that has stopped, its lock is still in the pooler: run RECONNECT in PgBouncer";
+const POOL_TOO_SMALL =
+  "the pooler has no free server connection: each node keeps one, so raise its pool size above the number of nodes";
+
+/** Called with the error when the store becomes unreachable, and with undefined when it is back. */
+export type LinkListener = (trouble: MeshError | undefined) => void;
+
+/**
+ * The connections to a store: a bounded pool for reads, and one write connection, which is open only while the
+ * node's name is locked. It is reopened on demand. Every error names the store and what was expected.
+ */
+export class PostgresConnections {
+  readonly #plan: StorePlan;
+  readonly #node: string;
+  readonly #listener: LinkListener;
+  readonly #pool: PgPool;
+  #writer: PgClient | undefined;
+  #lock: NodeLock | undefined;
+  #closed = false;
+  #currentError: MeshError | undefined;
+
+  constructor(plan: StorePlan, node: string, listener: LinkListener = () => {}) {
+    this.#plan = plan;
+    this.#node = node;
+    this.#listener = listener;
+    this.#pool = new PgPool(this.#config(READ_MS), plan.connections);
+  }
+
+  /** The current error while the store is unreachable. */
+  get trouble(): MeshError | undefined {
+    return this.#currentError;
+  }
+
+  /** Runs a query on the pool. */
+  async read(text: string, values: readonly PgValue[] = []): Promise<readonly PgRow[]> {
+    try {
+      return (await this.#pool.use((client) => client.query(numbered(text), values))).rows;
+    } catch (error) {
+      throw this.#toStoreError(error);
+    }
+  }
+
+  /** The write connection, if it is open. */
+  get writer(): PgClient | undefined {
+    return this.#writer;
+  }
+
+  /** Opens the write connection, migrates the tables and locks the node's name. */
+  async connect(): Promise<PgClient> {
+    const config = { ...this.#config(WRITE_MS), isDurable: true };
+    let client: PgClient | undefined;
+    let lock: NodeLock;
+    try {
+      client = await PgClient.open(config);
+      await this.#checkServer(client);
+      await migrate(client);
+      lock = await this.#lockName(client, config);
+    } catch (error) {
+      client?.destroy();
+      const spoken = this.#toStoreError(error);
+      this.#notify(spoken);
+      throw spoken;
+    }
+    this.#writer = client;
+    this.#lock = lock;
+    if (this.#closed) throw this.drop(this.#error("it was closed while connecting"));
+    void Promise.race([client.ended, lock.lost]).then(() => {
+      if (this.#lock === lock) this.drop(new Error("the connection was lost"));
+    });
+    this.#notify(undefined);
+    return client;
+  }
+
+  /** Discards a write connection that is no longer usable. */
+  drop(error: unknown): MeshError {
+    const spoken = this.#toStoreError(error);
+    this.#writer?.destroy();
+    this.#lock?.abandon();
+    this.#writer = undefined;
+    this.#lock = undefined;
+    if (!this.#closed) this.#notify(spoken);
+    return spoken;
+  }
+
+  /**
+   * Translates a write error, and drops the connection if it did not survive. Returns MESH_UNRECORDABLE if the server
+   * rejected the data itself.
+   */
+  failed(error: unknown): MeshError {
+    const { code = "", message } = error as PgFailure;
+    if (OF_DATA.test(code)) return new MeshError("MESH_UNRECORDABLE", message, { cause: error });
+    return isOfServer(error) ? this.#toStoreError(error) : this.drop(error);
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    const ended = Promise.all([this.#writer?.end(), this.#lock?.release(), this.#pool.end()]);
+    this.#writer = undefined;
+    this.#lock = undefined;
+    // Do not wait long for an unresponsive server, so that the process can exit.
+    await Promise.race([ended, pause(CONNECT_MS)]);
+  }
+
+  async #checkServer(client: PgClient): Promise<void> {
+    const { encoding, version, replica } = await serverFacts(client);
+    if (Number(version) < LEAST_SERVER)
+      throw this.#error(
+        `expected PostgreSQL 13 or later, got ${Math.floor(Number(version) / 1e4)}`,
+      );
+    if (encoding !== "UTF8")
+      throw this.#error(`expected a database of encoding UTF8, got ${String(encoding)}`);
+    if (replica === true) throw this.#error("expected a server that accepts writes, got a replica");
+  }
+
+  async #lockName(client: PgClient, config: PgConfig): Promise<NodeLock> {
+    const lock = await lockNode(this.#node, client, config);
+    if (lock === undefined)
+      throw new MeshError(
+        "MESH_DATA_IN_USE",
+        `store.node: another process writes as node ${this.#node} to ${this.#plan.shown}; ` +
+          `give each node a unique name${client.isPooled ? LEFT_IN_POOL : ""}`,
+      );
+    if (client.isPooled)
+      await client.query("SELECT 1").catch((error) => {
+        lock.abandon();
+        throw /timeout/i.test(error.message) ? this.#error(POOL_TOO_SMALL, error) : error;
+      });
+    return lock;
+  }
+
+  #notify(trouble: MeshError | undefined): void {
+    if (trouble?.message === this.#currentError?.message) return;
+    this.#currentError = trouble;
+    this.#listener(trouble);
+  }
+
+  #config(queryMs: number): PgConfig {
+    return connectionConfig(this.#plan, this.#node, queryMs);
+  }
+
+  #error(errorText: string, cause?: unknown): MeshError {
+    return new MeshError("MESH_STORE", `store ${this.#plan.shown}: ${errorText}`, { cause });
+  }
+
+  #toStoreError(error: unknown): MeshError {
+    return storeError(this.#plan, error);
+  }
+}
+
+/** The settings of a connection that the server lists under `name`. A query is abandoned after `queryMs`. */
+export function connectionConfig({ url, tls }: StorePlan, name: string, queryMs: number): PgConfig {
+  return { url, tls, name: `mesh-30k ${name}`, queryMs };
+}
+
+/** Translates an error of the driver or the server into MESH_STORE. A MeshError is returned as it is. */
+export function storeError({ shown, hasPassword }: StorePlan, cause: unknown): MeshError {
+  if (cause instanceof MeshError) return cause;
+  const text = errorTextFor(cause as PgFailure, hasPassword);
+  return new MeshError("MESH_STORE", `store ${shown}: ${text}`, { cause });
+}
+
+/** SQLSTATE codes for data that cannot be stored, such as text with a NUL or a value too long for an index. */
+const OF_DATA = /^(22|54)[0-9A-Z]{3}$/;
+
+/** Node's codes for a certificate that no trusted authority has signed. */
+const UNTRUSTED = /SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)/;
+
+/** Translates connection and server errors into actionable messages. */
+function errorTextFor({ code = "", message }: PgFailure, hasPassword: boolean): string {
+  switch (code) {
+    case "ECONNREFUSED":
+      return "the connection was refused: check that PostgreSQL is listening there";
+    case "ENOTFOUND":
+    case "EAI_AGAIN":
+      return "the host name could not be resolved";
+    case "28000":
+      return /client certificate/.test(message)
+        ? "the server requires a client certificate: set sslcert and sslkey in the URL"
+        : `the server's pg_hba.conf rejected the connection: ${message}`;
+    case "28P01":
+      return hasPassword
+        ? "authentication failed: check the user and the password"
+        : `expected a password (${STORE_PASSWORD}), got none`;
+    case "3D000":
+      return "the database does not exist";
+    case "42501":
+      return (
+        `expected a role that may read and append in ${SCHEMA_NAME} and the mesh's other schemas (docs/deployment.md has its grants), ` +
+        `or one that may create its tables: ${message}`
+      );
+    case "53300":
+      return "the server has too many connections (max_connections)";
+    case "57P03":
+      return "the server is starting or shutting down";
+    case "ERR_TLS_CERT_ALTNAME_INVALID":
+      return `${message}: connect by one of those names, or set sslmode=verify-ca with sslrootcert`;
+    case "":
+      if (NO_TLS.test(message))
+        return "the server has no TLS, which sslmode requires: enable ssl there, or set sslmode=prefer";
+      if (/password must be a (non-empty )?string/.test(message))
+        return `expected a password (${STORE_PASSWORD}), got none`;
+      if (/timeout/i.test(message)) return "the server did not answer in time";
+      return `the connection broke: ${message}`;
+    default:
+      if (UNTRUSTED.test(code))
+        return `${message}: set sslrootcert to the certificate of the server's authority`;
+      return message === "" ? code : `${message} (${code})`;
+  }
+}
+
+/** Converts `?` placeholders to PostgreSQL's numbered ones. */
+function numbered(text: string): string {
+  let place = 0;
+  return text.replaceAll("?", () => `$${++place}`);
+}
+
+function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, ms).unref());
+}
+
+/** For read-only access: rejects with MESH_STORE unless the tables exist in this program's version. */
+export async function assertReadable(link: PostgresConnections, shown: string): Promise<void> {
+  const version = await schemaVersion({
+    query: async (text) => ({ rows: await link.read(text) }),
+  });
+  if (version === SCHEMA_VERSION) return;
+  const got = version === 0 ? "none" : `version ${version}`;
+  throw new MeshError(
+    "MESH_STORE",
+    `store ${shown}: expected the tables of a mesh (version ${SCHEMA_VERSION}), got ${got}`,
+  );
+}

@@ -1,0 +1,142 @@
+import type { Resend } from "../../../actors/operations/orchestrator/resends.ts";
+import type { Look, Request } from "../../../actors/thread/control-requests.ts";
+import type { ThreadView } from "../../../actors/thread/memory.ts";
+import type { Priority } from "../../../api/actor/context.ts";
+import type { Log } from "../../../api/actor/ports.ts";
+import type { Receipt } from "../../../api/actor/receipt.ts";
+import type { Signal } from "../../../api/actor/signal.ts";
+import type { ConflictLog } from "../../../api/mesh/conflict-log.ts";
+import type { DelegateOptions, DelegationResult } from "../../../api/mesh/operation-api.ts";
+import type { Trace } from "../../../api/mesh/trace-api.ts";
+import type { ResolutionMethod } from "../../../coordination/conflicts/conflict.ts";
+import type {
+  ConflictRecord,
+  Resolution,
+  ResolutionStep,
+} from "../../../coordination/conflicts/conflict-entry.ts";
+import { readValue } from "../../../coordination/conflicts/written-value.ts";
+import type { CapabilityTable } from "../../../coordination/registry/capability.ts";
+import { indexOfAddress } from "../../../coordination/topology/address.ts";
+import { strategyBranch } from "./strategy-branch.ts";
+import { strategyClock } from "./strategy-clock.ts";
+import { strategyHold } from "./strategy-hold.ts";
+import { strategyProvenance } from "./strategy-provenance.ts";
+import { strategyReroute } from "./strategy-reroute.ts";
+
+/** Timeout for a shard to answer a strategy's query, ms. */
+const LOOK_MS = 2000;
+/** Priority of the messages sent on an operator's request. No mode refuses it. */
+export const ORDERED_PRIORITY: Priority = 3;
+
+/** Routes traffic around the source of a conflict for as long as any of its conflicts is unresolved. */
+export interface SourceHolds {
+  hold(source: string, conflictId: string): void;
+  release(source: string, conflictId: string): boolean;
+}
+
+/** Dependencies of the strategies. */
+export interface StrategyPorts {
+  readonly view: ThreadView;
+  readonly log: ConflictLog;
+  readonly holds: SourceHolds;
+  readonly capabilities: CapabilityTable;
+  /** Sends a request to a shard; resolves with undefined on timeout. */
+  readonly request: (target: number, request: Request, timeoutMs: number) => Promise<unknown>;
+  readonly signal: (target: number, signal: Signal) => void;
+  readonly lines: Log;
+  readonly tell: (address: string, message: unknown, priority: Priority) => Receipt;
+  /** Resends an operation's payload to an agent that got a corrupt copy, if it matches the `promised` hash. */
+  readonly resend: (operation: number, agent: number, promised: string) => Promise<Resend>;
+  readonly delegate: (task: unknown, options: DelegateOptions) => Promise<DelegationResult>;
+  /** Traces a message across all nodes; undefined in a single-node mesh. */
+  readonly traceOverNodes?: (messageId: string) => Promise<Trace> | undefined;
+}
+
+/** The result of a strategy: a resolution without its author, time and method. */
+export interface Finding {
+  readonly state: Resolution["state"];
+  readonly outcome: string;
+  readonly value?: unknown;
+  readonly steps: readonly ResolutionStep[];
+}
+
+/** The context of a strategy that works on one conflict. */
+export interface Case {
+  readonly record: ConflictRecord;
+  readonly ports: StrategyPorts;
+  /** Index of the reporting agent; negative if it is not in this mesh. */
+  readonly agent: number;
+  /** Index of the message's sender; negative if it came from outside. */
+  readonly source: number;
+  readonly steps: ResolutionStep[];
+  /** Priority of the messages that the strategy sends. */
+  readonly priority: Priority;
+  /** The quarantined data, usually the message; undefined if there is none. */
+  held(): Promise<{ readonly value: unknown } | undefined>;
+  /** Runs a read-only hook of an agent's behavior. Undefined if there is no hook, the agent is gone, or it throws. */
+  look(agent: number, look: Look): Promise<{ readonly found: unknown } | undefined>;
+}
+
+const STRATEGIES: Readonly<Record<ResolutionMethod, (at: Case) => Promise<Finding>>> = {
+  BRANCH_AND_RECONCILE: strategyBranch,
+  PROVENANCE_TRACE: strategyProvenance,
+  CLOCK_RECONCILIATION: strategyClock,
+  REROUTE: strategyReroute,
+  HOLD_AND_REREQUEST: strategyHold,
+  HUMAN_REVIEW: async ({ steps }) => ({ state: "review", outcome: "a person decides", steps }),
+};
+
+/** Runs resolution strategies. What they cannot settle goes to human review. */
+export class ConflictResolver {
+  readonly #ports: StrategyPorts;
+
+  constructor(ports: StrategyPorts) {
+    this.#ports = ports;
+  }
+
+  async run(
+    record: ConflictRecord,
+    method: ResolutionMethod,
+    priority: Priority = 1,
+  ): Promise<Finding> {
+    const at = this.#caseOf(record, priority);
+    try {
+      return await STRATEGIES[method](at);
+    } catch (error) {
+      const outcome = `the strategy failed: ${(error as Error).message}`;
+      return { state: "review", outcome, steps: at.steps };
+    }
+  }
+
+  #caseOf(record: ConflictRecord, priority: Priority): Case {
+    const { view, log } = this.#ports;
+    const indexOf = (address: string | undefined): number =>
+      address === undefined ? -1 : indexOfAddress(view.topology, address);
+    return {
+      record,
+      ports: this.#ports,
+      agent: indexOf(record.agent),
+      source: indexOf(record.source),
+      steps: [],
+      priority,
+      held: async () => {
+        const held = await log.heldOf(record.conflictId);
+        return held && (readValue(held.data) as { readonly value: unknown });
+      },
+      look: (agent, look) => this.#queryAgent(agent, look),
+    };
+  }
+
+  async #queryAgent(agent: number, look: Look): Promise<{ readonly found: unknown } | undefined> {
+    if (agent < 0) return undefined;
+    try {
+      const answer = await this.#ports.request(agent, { verb: "look", look }, LOOK_MS);
+      return answer !== undefined && "found" in (answer as object)
+        ? (answer as { readonly found: unknown })
+        : undefined;
+    } catch {
+      // Treat a hook that throws as absent. The agent keeps running.
+      return undefined;
+    }
+  }
+}

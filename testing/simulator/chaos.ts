@@ -1,0 +1,256 @@
+import type { Failpoint } from "../../actors/thread/context.ts";
+import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import type { MainServices } from "../../runtime/main-services.ts";
+import type { AgentFaults } from "./agent-faults.ts";
+import { DISK_FAULTS, type Disk } from "./disk.ts";
+import { Event, type EventTrace } from "./event-trace.ts";
+import {
+  FAULT_NAMES,
+  type Fault,
+  type FaultCounts,
+  type FaultName,
+  type FaultProfile,
+} from "./faults.ts";
+import type { Network } from "./network.ts";
+import type { SeededRandom } from "./random.ts";
+import type { Threads } from "./threads.ts";
+import type { VirtualTime } from "./virtual-time.ts";
+
+const HOUR_MS = 3_600_000;
+/** An armed failpoint kills its thread within this time. If it is not reached, the thread dies between two cycles. */
+const ARMED_MS = 200;
+const FAILPOINTS: readonly Failpoint[] = [
+  "frame-taken",
+  "turn-returned",
+  "commit-begun",
+  "commit-prepared",
+  "commit-done",
+  "commit-published",
+];
+
+/** The parts of the simulation that faults are injected into. */
+export interface ChaosPorts {
+  readonly profile: FaultProfile;
+  readonly chance: SeededRandom;
+  readonly time: VirtualTime;
+  readonly trace: EventTrace;
+  readonly counts: FaultCounts;
+  readonly threads: Threads;
+  readonly network: Network;
+  readonly disk: Disk;
+  readonly agentFaults: AgentFaults;
+  readonly mainServices: MainServices;
+  /** Agents that may crash: all but bookkeepers, whose state a restart would discard. */
+  readonly mayCrash: (agent: number) => boolean;
+}
+
+/** Injects faults: at random, at a profile's rates, and on request. */
+export class Chaos {
+  readonly #ports: ChaosPorts;
+  #isOver = false;
+
+  constructor(ports: ChaosPorts) {
+    this.#ports = ports;
+  }
+
+  /** Starts injecting random faults. */
+  begin(): void {
+    const { profile, chance } = this.#ports;
+    const { topology } = this.#ports.mainServices.dispatcher.view;
+    const worker = (): number =>
+      1 + chance.below(this.#ports.mainServices.dispatcher.plan.threads - 1);
+    this.#hourly(profile.workerDeathsAnHour, () => {
+      const place = chance.below(FAILPOINTS.length + 2);
+      const at = FAILPOINTS[place];
+      const thread = worker();
+      this.inject({
+        kind: "kill-worker",
+        thread,
+        ...(at === undefined ? { blameless: true } : { at }),
+      });
+    });
+    this.#hourly(profile.workerHangsAnHour, () =>
+      this.inject({ kind: "hang-worker", thread: worker() }),
+    );
+    this.#hourly(profile.workerOutagesAnHour, () =>
+      this.inject({
+        kind: "lose-worker",
+        thread: worker(),
+        ms: chance.between(0.5, 1) * profile.workerOutageMs,
+      }),
+    );
+    this.#hourly(profile.workerStallsAnHour, () =>
+      this.inject({ kind: "stall", thread: worker(), ms: chance.wait(profile.workerStallMs) }),
+    );
+    this.#hourly(profile.mainStallsAnHour, () =>
+      this.inject({ kind: "stall", thread: 0, ms: chance.wait(profile.mainStallMs) }),
+    );
+    this.#hourly(profile.diskFaultsAnHour, () =>
+      this.inject({
+        kind: "spoil-disk",
+        how: chance.pick(DISK_FAULTS),
+        ms: chance.wait(profile.diskFaultMs),
+      }),
+    );
+    this.#hourly(profile.clusterFailuresAnHour, () =>
+      this.inject({ kind: "fail-cluster", cluster: chance.below(topology.clusters) }),
+    );
+    this.#hourly(profile.coordinatorDeathsAnHour, () =>
+      this.inject({ kind: "kill-coordinator", sector: chance.below(topology.sectors) }),
+    );
+    this.#hourly(profile.leadDeathsAnHour, () =>
+      this.inject({ kind: "kill-lead", cluster: chance.below(topology.clusters) }),
+    );
+    this.#hourly(profile.partitionsAnHour, () =>
+      this.inject({
+        kind: "partition",
+        share: profile.partitionShare,
+        ms: chance.wait(profile.partitionMs),
+      }),
+    );
+    this.#hourly(profile.floodsAnHour, () =>
+      this.inject({
+        kind: "flood",
+        agent: chance.below(topology.agents),
+        messages: profile.floodMessages,
+      }),
+    );
+  }
+
+  /** Stops injecting faults, and heals the network, disk and agents. */
+  end(): void {
+    this.#isOver = true;
+    this.#ports.network.heal();
+    this.#ports.disk.heal();
+    this.#ports.agentFaults.heal();
+  }
+
+  #hourly(rate: number, act: () => void): void {
+    if (rate <= 0) return;
+    const { time, chance } = this.#ports;
+    const again = (): void => {
+      time.later(chance.wait(HOUR_MS / rate), () => {
+        if (this.#isOver) return;
+        act();
+        again();
+      });
+    };
+    again();
+  }
+
+  /** Injects a fault, and counts it if it took effect. */
+  inject(fault: Fault): void {
+    const { threads, agentFaults, mainServices } = this.#ports;
+    const { topology } = mainServices.dispatcher.view;
+    switch (fault.kind) {
+      case "kill-worker":
+        if (!threads.isUp(fault.thread)) return;
+        this.#note("kill-worker", fault.thread);
+        if (fault.at !== undefined) threads.arm(fault.thread, fault.at, ARMED_MS);
+        else if (fault.blameless === true) threads.kill(fault.thread, "killed at random");
+        else threads.replace(fault.thread, "crashed");
+        return;
+      case "hang-worker":
+        if (!threads.isUp(fault.thread)) return;
+        this.#note("hang-worker", fault.thread);
+        threads.stall(fault.thread, Number.POSITIVE_INFINITY);
+        return;
+      case "lose-worker":
+        if (!threads.isUp(fault.thread)) return;
+        this.#note("lose-worker", fault.thread);
+        threads.lose(fault.thread, fault.ms);
+        return;
+      case "stall":
+        this.#note(fault.thread === 0 ? "stall-main" : "stall-worker", fault.thread);
+        threads.stall(fault.thread, fault.ms);
+        return;
+      case "spoil-disk":
+        this.#note("spoil-disk", DISK_FAULTS.indexOf(fault.how));
+        this.#ports.disk.injectFault(fault.how, this.#ports.time.currentMs + fault.ms);
+        return;
+      case "crash-agent":
+        agentFaults.failNextTurn(fault.agent);
+        return;
+      case "fail-cluster":
+        this.#failCluster(fault.cluster);
+        return;
+      case "kill-coordinator":
+        this.#killHolder(fault.kind, fault.sector, sectorAddress(fault.sector));
+        return;
+      case "kill-lead":
+        this.#killHolder(fault.kind, fault.cluster, clusterAddress(topology, fault.cluster));
+        return;
+      case "partition":
+        this.#partition(fault);
+        return;
+      case "flood":
+        this.#flood(fault.agent, fault.messages);
+        return;
+      case "timing-attack":
+        this.#note("timing-attack", Math.round(fault.share * 100));
+        agentFaults.conspire(fault.share, fault.factor);
+        return;
+      case "corrupt":
+        this.#note("corrupt", fault.agents.length);
+        agentFaults.corrupt(fault.agents);
+        return;
+      default:
+        fault satisfies never;
+    }
+  }
+
+  #failCluster(cluster: number): void {
+    const { mainServices, mayCrash, threads } = this.#ports;
+    const { topology } = mainServices.dispatcher.view;
+    this.#note("fail-cluster", cluster);
+    threads.inside(0, () => {
+      const first = cluster * topology.agentsPerCluster;
+      for (let agent = first; agent < first + topology.agentsPerCluster; agent++) {
+        if (!mayCrash(agent)) continue;
+        // The result is not awaited. If the thread dies meanwhile, the mesh has to deal with it.
+        mainServices.adminActions.kill(addressOf(topology, agent)).catch(() => {});
+      }
+    });
+  }
+
+  /** Kills a role's holder, as an operator would. */
+  #killHolder(name: "kill-coordinator" | "kill-lead", about: number, address: string): void {
+    const { mainServices, threads } = this.#ports;
+    threads.inside(0, () => {
+      mainServices.adminActions.kill(address).then(
+        () => this.#note(name, about),
+        // Its thread was down for too long to answer.
+        () => {},
+      );
+    });
+  }
+
+  #partition({ share, ms, sector }: Extract<Fault, { kind: "partition" }>): void {
+    const { network, chance, time, mainServices } = this.#ports;
+    const { topology } = mainServices.dispatcher.view;
+    const cut: number[] = [];
+    for (let agent = 0; agent < topology.agents; agent++) {
+      const isInside =
+        sector === undefined || Math.floor(agent / topology.agentsPerSector) === sector;
+      if (isInside && chance.happens(share)) cut.push(agent);
+    }
+    if (cut.length === 0) return;
+    this.#note("partition", cut.length);
+    network.cut(cut, time.currentMs + ms);
+  }
+
+  #flood(agent: number, messages: number): void {
+    const { mainServices, threads } = this.#ports;
+    this.#note("flood", agent);
+    threads.inside(0, () => {
+      for (let i = 0; i < messages; i++)
+        mainServices.tell(agent, { flood: i }, { priority: 0, ttlMs: 10_000 });
+    });
+  }
+
+  #note(name: FaultName, about: number): void {
+    const { counts, trace, time } = this.#ports;
+    counts[name]++;
+    trace.note(time.elapsedMs, Event.fault, FAULT_NAMES.indexOf(name), about);
+  }
+}

@@ -1,0 +1,144 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Kpis } from "../../coordination/kpis/kpis.ts";
+import { loadTraceMix } from "../demo/traces.ts";
+import type { FaultCounts, FaultProfile } from "./faults.ts";
+import type { LivePicture } from "./live-picture.ts";
+import type { Violation } from "./oracle.ts";
+import { custodyBytesFor } from "./shape.ts";
+import { type MeshInUse, simulate } from "./simulation.ts";
+import { HOURLY_LOAD } from "./workload.ts";
+
+/** Warm-up before the first operation, in which heartbeats measure the agents' latencies, ms. */
+const WARM_UP_MS = 30_000;
+/** Virtual time that each operation may take, ms. It is long because an operation may wait for people. */
+const OPERATION_MS = 600_000;
+
+/** The part that is lost when the first operation starts: a worker or a sector, both counted from 1. */
+export type Loss =
+  | { readonly kind: "worker"; readonly thread: number }
+  | { readonly kind: "sector"; readonly sector: number };
+
+/** The methods of a mesh that run operations. */
+export type OperableMesh = Pick<Mesh, "cascade" | "scatterGather" | "forecast">;
+
+/** The options of a what-if simulation. */
+export interface WhatIfOptions {
+  readonly picture: LivePicture;
+  readonly seed: number;
+  readonly faults: FaultProfile;
+  readonly loss: Loss | undefined;
+  /** How long to repeat the operation, virtual ms; 0 runs it once. */
+  readonly forMs: number;
+  /** Runs the operation once. */
+  readonly operate: (mesh: OperableMesh) => Promise<unknown>;
+  /** Interval between runs, virtual ms. */
+  readonly everyMs: number;
+  readonly onProgress?: (elapsedMs: number) => void;
+}
+
+/** The result of a what-if simulation. */
+export interface WhatIfOutcome {
+  /** How often the operation ran. */
+  readonly uses: number;
+  readonly kpis: Kpis;
+  readonly faults: FaultCounts;
+  readonly violation: Violation | undefined;
+  /** Virtual ms from the start of the first run to the end of the last. */
+  readonly elapsedMs: number;
+}
+
+/**
+ * Runs a planned operation on a simulated copy of the mesh in `picture`. Rejects with the mesh's MeshError if the mesh
+ * refuses the operation.
+ */
+export async function simulateWhatIf(options: WhatIfOptions): Promise<WhatIfOutcome> {
+  const { picture, seed, faults, forMs, onProgress } = options;
+  const { workers } = picture;
+  let uses = 0;
+  let elapsedMs = 0;
+  let refusal: MeshError | undefined;
+  const outcome = await simulate({
+    topology: { ...picture.topology, classOf: Uint8Array.from(picture.classOf) },
+    workers,
+    seed,
+    faults,
+    forMs: WARM_UP_MS + forMs + OPERATION_MS,
+    load: HOURLY_LOAD,
+    traces: await loadTraceMix(),
+    custodyBytes: custodyBytesFor(picture.rttMs.length),
+    live: picture,
+    use: async (mesh) => {
+      applyLiveState(mesh, picture);
+      await mesh.pause(WARM_UP_MS);
+      const beginMs = mesh.elapsedMs();
+      lose(mesh, options.loss);
+      for (;;) {
+        try {
+          await options.operate(operable(mesh));
+        } catch (error) {
+          if (!(error instanceof MeshError)) throw error;
+          refusal = error;
+          return;
+        }
+        uses++;
+        elapsedMs = mesh.elapsedMs() - beginMs;
+        const nextMs = Math.ceil(elapsedMs / options.everyMs) * options.everyMs;
+        if (nextMs >= forMs) return;
+        await mesh.pause(nextMs - elapsedMs);
+      }
+    },
+    ...(onProgress !== undefined && { onProgress }),
+  });
+  if (refusal !== undefined) throw refusal;
+  const { kpis, violation } = outcome;
+  return { uses, kpis, faults: outcome.faults, violation, elapsedMs };
+}
+
+/** Applies the picture's absent agents, avoided routes, open breakers and mode to the simulated mesh. */
+function applyLiveState(
+  { mainServices }: MeshInUse,
+  { away, avoided, open, mode }: LivePicture,
+): void {
+  const { route, guards } = mainServices;
+  for (const target of away) route.avoid(target, { reason: "away" });
+  for (const { target, ...options } of avoided) route.avoid(target, options);
+  for (const target of open) guards.circuits.trip(target, "open in the live snapshot");
+  // Force the mode, because its cause may not be in the picture.
+  if (mode !== undefined) guards.modes.take(mode, true);
+}
+
+function lose(mesh: MeshInUse, loss: Loss | undefined): void {
+  switch (loss?.kind) {
+    case undefined:
+      return;
+    case "worker":
+      mesh.inject({ kind: "kill-worker", thread: loss.thread, blameless: true });
+      return;
+    case "sector":
+      mesh.inject({
+        kind: "partition",
+        share: 1,
+        sector: loss.sector - 1,
+        ms: Number.POSITIVE_INFINITY,
+      });
+      return;
+    default:
+      loss satisfies never;
+  }
+}
+
+function operable(mesh: MeshInUse): OperableMesh {
+  const { ingress, orchestrator } = mesh.mainServices;
+  return {
+    cascade: (operation, options) => {
+      mesh.runFor(OPERATION_MS);
+      return ingress.cascade(operation, options);
+    },
+    scatterGather: (operation, options) => {
+      mesh.runFor(OPERATION_MS);
+      return ingress.scatterGather(operation, options);
+    },
+    forecast: (operation, options) => orchestrator.forecast(operation, options),
+  };
+}
